@@ -391,7 +391,7 @@ def metrics(cluster):
     expect(len(names) > 50 and names == sorted(set(names)), f"metrics in order: {names}")
     for line in lines:
         expect(line.startswith(("# HELP vortex_", "# TYPE vortex_")) or sample.fullmatch(line), f"a valid line: {line}")
-    expect(any(line.startswith(f'vortex_node_info{{node="{node}"') for line in lines), "the metrics of the chosen node")
+    expect(any(line.startswith("vortex_node_info{") and f'id="{node}"' in line for line in lines), "the metrics of the chosen node")
     expect("vortex_node_info" in cluster.json("metrics")["text"], "metrics without --node, as JSON")
 
 
@@ -499,9 +499,10 @@ def fields(cluster):
         ("mounts",): {"mounts"},
     }
     lists = {
-        ("nodes",): {"id", "address", "zone", "health", "state", "capacity", "used", "leads", "uptime_s", "version"},
+        ("nodes",): {"id", "name", "machine", "class", "maintenance", "address", "zone", "health",
+                     "state", "capacity", "used", "leads", "uptime_s", "version"},
         ("partitions",): {"id", "leader", "term", "members", "applied", "lag", "records", "bytes"},
-        ("events",): {"time", "node", "kind", "text"},
+        ("events",): {"time", "node", "name", "kind", "text"},
         ("ls", "/"): {"path", "type", "size", "version", "etag", "mtime", "mode", "policy", "chunks"},
         ("dev", "status", "--data", cluster.data): {"index", "pid", "address", "data", "alive"},
     }

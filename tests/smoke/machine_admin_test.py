@@ -37,6 +37,9 @@ def kill_machine(cluster, number):
 
     cluster.run("dev", "kill", "--machine", str(number), "--data", cluster.data)
     until("a killed machine is not dead", lambda: len(dead()) == 2)
+    until("a dead machine is not one finding", lambda: [
+        text.split()[:2] for text in cluster.json("status")["warnings"] if "is dead" in text or "been dead" in text
+    ] == [["machine", dead()[0]]])
     return dead()[0]
 
 
@@ -49,12 +52,26 @@ def change_replicas(cluster):
         cluster.wait_healthy()
 
 
+def show_names(cluster, machine):
+    nodes = cluster.json("nodes")["nodes"]
+    for words in ("nodes", "ring", "partitions", "events", "scrub status", "where /", "top --every 0.1"):
+        text = cluster.run(*words.split()).decode()
+        assert any(node["name"] in text for node in nodes) and not any(node["id"][:8] in text for node in nodes), text
+    node = nodes_of(cluster, machine)[1]
+    assert f'name="{node["name"]}"' in cluster.json("metrics", "--node", f"{node['name']}@{node['id'][:8]}")["text"]
+    assert cluster.json("ring", "--with", f"2x1TiB,machine={machine}")["share"] > 0
+    until("the shared device is not noted", lambda: f"note        nodes {machine}/".encode() in cluster.run("status"))
+
+
 def maintain(cluster, machine, other):
+    show_names(cluster, machine)
     for _ in range(2):
         assert [node["maintenance"] for node in admin(cluster, "maintenance", "start", machine)["nodes"]] == [True] * 2
     assert [node["leads"] for node in nodes_of(cluster, machine)] == [0, 0]
     refused(cluster, "is in maintenance", "maintenance", "start", other)
     assert b"is in maintenance" in cluster.run("events")
+    until("doctor omits the maintenance",
+          lambda: f"vortex maintenance stop {machine}\n".encode() in cluster.start("doctor").communicate()[0])
     admin(cluster, "maintenance", "stop", machine)
     until("a machine leads nothing after its maintenance", lambda: any(n["leads"] for n in nodes_of(cluster, machine)))
 

@@ -44,7 +44,7 @@ def expect_files(cluster):
 
 
 def id_of(cluster, number):
-    return next(node["id"][:8] for node in cluster.json("nodes")["nodes"] if node["address"] == cluster.address(number))
+    return next(node["name"] for node in cluster.json("nodes")["nodes"] if node["address"] == cluster.address(number))
 
 
 def await_dead(cluster, count):

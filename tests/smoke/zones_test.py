@@ -29,7 +29,7 @@ def findings(cluster):
 
 
 def tolerates(cluster, failures):
-    return cluster.json("status")["tolerates"] == {"nodes": failures, "disks": failures, "zones": failures}
+    return cluster.json("status")["tolerates"] == dict.fromkeys(("nodes", "disks", "machines", "zones"), failures)
 
 
 def store_and_fetch(cluster, directory, contents):
@@ -50,7 +50,7 @@ def lose_zone(cluster):
     contents = {}
     store_and_fetch(cluster, "/before", contents)
     until("one zone may not fail", lambda: tolerates(cluster, 1))
-    until("status does not show what may fail", lambda: b"may fail    1 node, or 1 zone" in cluster.run("status"))
+    until("status does not show what may fail", lambda: b"may fail    1 disk, or 1 machine, or 1 zone" in cluster.run("status"))
     until("the metric is missing", lambda: b'vortex_tolerated_failures{domain="zone"} 1' in cluster.run("metrics"))
     for node in FIRST_ZONE:
         cluster.run("dev", "kill", node)

@@ -8,6 +8,7 @@
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor.h"
+#include "tools/commands/doctor_hardware.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/state_json.h"
@@ -28,22 +29,29 @@ constexpr Duration kConnectMin = milliseconds(1);
 // In seconds: the age from which on it is shown.
 constexpr std::uint64_t kOldCounts = 15;
 
-json partition_json(const net::PartitionReport& partition) {
+json partition_json(const net::PartitionReport& partition, const remote::NodeNames& names) {
   json members = json::array();
   for (const net::PartitionReplica& replica : partition.members)
-    members.push_back({{"id", replica.node.hex()}, {"voter", replica.voter}});
-  return {{"id", partition.id},           {"leader", partition.leader.hex()}, {"term", partition.term},
-          {"members", members},           {"applied", partition.applied},     {"lag", partition.lag},
-          {"records", partition.records}, {"bytes", partition.bytes}};
+    members.push_back({{"id", replica.node.hex()}, {"name", names(replica.node)}, {"voter", replica.voter}});
+  return {{"id", partition.id},
+          {"leader", partition.leader.hex()},
+          {"leader_name", names(partition.leader)},
+          {"term", partition.term},
+          {"members", members},
+          {"applied", partition.applied},
+          {"lag", partition.lag},
+          {"records", partition.records},
+          {"bytes", partition.bytes}};
 }
 
 Task<Status> partitions(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
+  const remote::NodeNames names(from.session.members().members);
   json list = json::array();
   TextTable table{">PARTITION", "LEADER", ">TERM", ">VOTERS", ">REPLICAS", ">APPLIED", ">LAG", ">RECORDS", ">SIZE"};
   for (const net::PartitionReport& each : all.partitions) {
-    list.push_back(partition_json(each));
-    std::vector<std::string> cells = {std::to_string(each.id), each.leader.short_hex(), std::to_string(each.term)};
+    list.push_back(partition_json(each, names));
+    std::vector<std::string> cells = {std::to_string(each.id), names(each.leader), std::to_string(each.term)};
     cells.push_back(std::to_string(std::ranges::count_if(each.members, &net::PartitionReplica::voter)));
     auto is_down = [&from](const net::PartitionReplica& replica) { return from.session.dead(replica.node); };
     const auto down = std::ranges::count_if(each.members, is_down);
@@ -86,16 +94,40 @@ constexpr std::array<const char*, 14> kTotals = {"chunks",
                                                  "repair",
                                                  "rebalance"};
 
+bool is_alive(const net::Member* node) { return node->health == net::Health::alive; }
+
+// The number of machines with such a node.
+template <class Condition>
+std::size_t machines_with(const ClusterState& state, Condition holds) {
+  std::size_t count = 0;
+  for (const auto& [name, nodes] : state.machines()) count += std::ranges::any_of(nodes, holds) ? 1 : 0;
+  return count;
+}
+
+std::string machines_text(const ClusterState& state) {
+  const std::size_t maintained = machines_with(state, &net::Member::maintenance);
+  return "machines    " + std::to_string(machines_with(state, is_alive)) + " of " +
+         std::to_string(state.machines().size()) + " alive" +
+         (maintained > 0 ? ", " + std::to_string(maintained) + " in maintenance\n" : "\n");
+}
+
 json status_with_totals(const ClusterState& state) {
   const net::FailureTolerance tolerates = state.tolerates();
   return {{"cluster_id", state.members.cluster.hex()},
+          {"machines_total", state.machines().size()},
+          {"machines_alive", machines_with(state, is_alive)},
+          {"machines_in_maintenance", machines_with(state, &net::Member::maintenance)},
           {"nodes_total", state.nodes_total},
           {"nodes_alive", state.nodes_alive},
           {"partitions", state.partitions_total},
           {"partitions_without_leader", state.without_leader},
           {"partitions_short_of_members", state.short_of_replicas},
           {"partitions_misplaced", state.partitions_misplaced},
-          {"tolerates", {{"nodes", tolerates.nodes}, {"disks", tolerates.nodes}, {"zones", tolerates.zones}}},
+          {"tolerates",
+           {{"nodes", tolerates.disks},
+            {"disks", tolerates.disks},
+            {"machines", tolerates.machines},
+            {"zones", tolerates.zones}}},
           {"chunks", state.counts.chunks},
           {"chunks_underreplicated", state.under_replicated()},
           {"chunks_below_policy", state.below_policy},
@@ -131,7 +163,8 @@ std::string chunks_text(const ClusterState& state) {
 
 std::string tolerance_text(const ClusterState& state) {
   const net::FailureTolerance tolerates = state.tolerates();
-  std::string text = "may fail    " + counted(tolerates.nodes, "node", "nodes");
+  std::string text = "may fail    " + counted(tolerates.disks, "disk", "disks") + ", or " +
+                     counted(tolerates.machines, "machine", "machines");
   auto has_zone = [](const net::Member& member) { return !member.location.zone.empty(); };
   if (std::ranges::any_of(state.members.members, has_zone)) text += ", or " + counted(tolerates.zones, "zone", "zones");
   return text + "\n";
@@ -145,6 +178,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   out.put_all(status_json(state));
   out.text("cluster     " + state.members.cluster.short_hex() + "\n");
+  out.text(machines_text(state));
   out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
            " alive\n");
   out.text("partitions  " + std::to_string(state.partitions_total) + ": " + std::to_string(state.without_leader) +
@@ -165,6 +199,8 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   };
   show("repair      ", state.repair);
   show("rebalance   ", state.rebalance);
+  for (const Finding& finding : diagnose_layout(state))
+    if (finding.severity == Finding::Severity::note) out.text("note        " + finding.problem + "\n");
   for (const std::string& warning : warnings_of(state)) out.text("warning     " + warning + "\n");
   co_return Status();
 }

@@ -1,14 +1,18 @@
 #include "tools/commands/doctor.h"
 
 #include <algorithm>
+#include <functional>
+#include <iterator>
 #include <map>
 #include <set>
 
+#include "dht/partition/key_space.h"
 #include "dht/ring/analysis.h"
 #include "node/client/remote/session.h"
 #include "node/client/remote/space_left.h"
 #include "node/server/scan/tolerance.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/doctor_hardware.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs {
@@ -34,9 +38,13 @@ constexpr std::uint64_t kFirstReplicaSeconds = 30;
 constexpr const char* kCheckAddress =
     "check its --listen and --advertise, and the firewall: all nodes and clients must be able to connect to it";
 
-std::string name_of(const Member& member) {
-  return "node " + member.id.short_hex() + " at " + member.address.to_string();
-}
+// What a finding is about: a machine, the nodes that divide a disk, or a node.
+struct Subject {
+  std::string title;
+  std::string argument;  // names exactly these nodes in a command
+  remote::MemberGroup nodes;
+  bool machine = false;
+};
 
 std::uint64_t least_space(const net::NodeReport& node) { return std::min(kSpaceForChunks, node.capacity / 4); }
 
@@ -54,9 +62,11 @@ class Doctor {
 
   std::vector<Finding> diagnose() {
     check_dead_zones();
+    check_health();
+    for (const Subject& subject : subjects(&Member::maintenance)) report_maintenance(subject);
+    auto drains = [this](const Member& node) { return node.state == MembershipState::draining && report_of(node.id); };
+    for (const Subject& subject : subjects(drains)) report_draining(subject);
     for (const Member& member : state_.members.members) {
-      check_health(member);
-      check_state(member);
       check_space(member);
       check_disk(member);
       check_memory(member);
@@ -73,8 +83,9 @@ class Doctor {
     check_old_disks();
     check_addresses();
     check_size();
-    check_zones();
+    check_placement();
     check_tolerance();
+    for (auto check : {diagnose_layout, compare_disks}) std::ranges::move(check(state_), std::back_inserter(findings_));
     auto more_severe = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
     std::stable_sort(findings_.begin(), findings_.end(), more_severe);
     return std::move(findings_);
@@ -91,55 +102,119 @@ class Doctor {
     auto found = reports_.find(id);
     return found == reports_.end() ? nullptr : found->second;
   }
+  // A node that waits is running, and check_old_disks() tells why it sends no heartbeats.
+  bool has_failed(const Member& node) const {
+    return node.health == Health::dead && !waits(node.id) && !node.maintenance;
+  }
+  std::string name_of(const Member& member) const {
+    return "node " + names_(member.id) + " at " + member.address.to_string();
+  }
   std::string name_of_id(const NodeId& id) const {
     for (const Member& member : state_.members.members)
       if (member.id == id) return name_of(member);
     return "node " + id.short_hex();
   }
 
+  // In a command, the name of the first node of a divided disk means all of them.
+  Subject subject_of(const Member& node) const {
+    const bool divided = node.location.shared_disk != 0;
+    return {name_of(node),
+            divided ? remote::printable(qualified_node_name(node.id, node.location)) : names_(node.id),
+            {&node}};
+  }
+
+  // The nodes for which the condition holds, combined to whole machines and disks.
+  std::vector<Subject> subjects(const std::function<bool(const Member&)>& condition) const {
+    auto holds = [&condition](const Member* node) { return condition(*node); };
+    std::vector<Subject> found;
+    for (const auto& [machine, nodes] : machines_) {
+      const std::string where = " at " + nodes.front()->address.host;
+      if (nodes.size() > 1 && std::ranges::all_of(nodes, holds)) {
+        found.push_back(
+            {"machine " + machine + where + " (" + counted(nodes.size(), "node", "nodes") + ")", machine, nodes, true});
+        continue;
+      }
+      std::map<std::uint64_t, remote::MemberGroup> disks;
+      for (const Member* node : nodes) disks[node->domains().disk].push_back(node);
+      for (const Member* node : nodes) {
+        if (!holds(node)) continue;
+        const remote::MemberGroup& disk = disks[node->domains().disk];
+        const std::string name = names_(disk.front()->id);
+        const bool whole = disk.back()->name().starts_with(name + ".") && std::ranges::all_of(disk, holds);
+        if (!whole)
+          found.push_back(subject_of(*node));
+        else if (node == disk.front())
+          found.push_back({"disk " + name + where, name, disk});
+      }
+    }
+    return found;
+  }
+
   // Eviction needs a leader in every partition.
-  std::string removal_of(const Member& member) const {
+  std::string removal_of(const Subject& subject) const {
     if (state_.without_leader > 0) return "remove it when all partitions have a leader again";
-    return "remove it permanently: vortex evict " + member.id.short_hex();
+    return "remove it permanently: vortex evict " + subject.argument;
   }
 
-  void check_health(const Member& member) {
-    if (member.health == Health::suspect)
-      return find(Severity::note, name_of(member) + " is not responding; its state will be confirmed within seconds");
-    if (member.health == Health::alive) {
-      if (!report_of(member.id))
-        find(Severity::warning,
-             name_of(member) + " is not responding; if it has stopped, that will be confirmed within seconds",
-             "if it stays alive, it is overloaded, or does not listen at this address (see --listen and --advertise): "
-             "check its log on " +
-                 member.address.host);
-      return;
-    }
-    // It is running, and check_old_disks() tells why it sends no heartbeats.
-    if (waits(member.id)) return;
-    auto failure = failures_.find(member.id);
-    const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
-    std::string restart = "restart it on " + member.address.host;
-    restart += state_.without_leader > 0 ? "; if its disk is lost, see what can be rebuilt: vortex recover"
-                                         : ", or " + removal_of(member);
-    if (lost(member.id)) {
+  void check_health() {
+    for (const Subject& subject : subjects([this](const Member& node) { return has_failed(node); }))
+      report_dead(subject);
+    auto suspect = [](const Member& node) { return node.health == Health::suspect && !node.maintenance; };
+    for (const Subject& subject : subjects(suspect))
+      find(Severity::note, subject.title + " is not responding; its state will be confirmed within seconds");
+    auto silent = [this](const Member& node) {
+      return node.health == Health::alive && !report_of(node.id) && !node.maintenance;
+    };
+    for (const Subject& subject : subjects(silent))
       find(Severity::warning,
-           name_of(member) + " has been dead for so long that its data is re-replicated to other nodes" + why,
-           std::move(restart));
-    } else {
-      find(Severity::critical, name_of(member) + " is dead" + why, std::move(restart));
-    }
+           subject.title + " is not responding; if it has stopped, that will be confirmed within seconds",
+           "if it stays alive, it is overloaded, or does not listen at this address (see --listen and --advertise): "
+           "check its log on " +
+               host_of(*subject.nodes.front()));
   }
 
-  void check_state(const Member& member) {
-    if (member.state != MembershipState::draining) return;
-    const net::NodeReport* report = report_of(member.id);
-    if (!report) return;
-    if (state_.totals_hidden) return find(Severity::note, name_of(member) + " is draining");
-    if (report->used > 0 || report->groups > 0)
-      return find(Severity::note, name_of(member) + " is draining: it still holds " + human_size(report->used) +
-                                      " and " + counted(report->groups, "partition", "partitions"));
-    find(Severity::note, name_of(member) + " is drained and holds no data", removal_of(member));
+  static std::string host_of(const Member& node) {
+    return node.location.machine.empty() ? node.address.host : remote::printable(node.location.machine);
+  }
+
+  void report_dead(const Subject& subject) {
+    const Member& first = *subject.nodes.front();
+    const auto failure = failures_.find(first.id);
+    const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
+    const remote::MemberGroup& siblings = machines_.at(remote::machine_name(first.id, first.location));
+    std::string fix = "restart it on " + host_of(first);
+    if (subject.machine) fix = "check the power, the network and the service vortex-node of " + host_of(first);
+    if (std::ranges::count(siblings, Health::alive, &Member::health) > 0)
+      fix = "see the log on " + host_of(first) + " and replace the disk if it has failed";
+    fix += state_.without_leader > 0 ? "; if its data is lost, see what can be rebuilt: vortex recover"
+                                     : ", or " + removal_of(subject);
+    if (std::ranges::all_of(subject.nodes, [this](const Member* node) { return lost(node->id); }))
+      return find(Severity::warning,
+                  subject.title + " has been dead for so long that its data is re-replicated to other nodes" + why,
+                  fix);
+    find(Severity::critical, subject.title + " is dead" + why, fix);
+  }
+
+  void report_maintenance(const Subject& subject) {
+    const auto down = static_cast<std::size_t>(std::ranges::count(subject.nodes, Health::dead, &Member::health));
+    std::string problem = subject.title + " is in maintenance";
+    if (down > 0)
+      problem += (down == subject.nodes.size() ? " and down" : " with " + counted(down, "node", "nodes") + " down") +
+                 ": missing copies are not replaced";
+    find(Severity::warning, problem, "when the work on it is done: vortex maintenance stop " + subject.argument);
+  }
+
+  void report_draining(const Subject& subject) {
+    if (state_.totals_hidden) return find(Severity::note, subject.title + " is draining");
+    std::uint64_t used = 0, groups = 0;
+    for (const Member* node : subject.nodes) {
+      used += report_of(node->id)->used;
+      groups += report_of(node->id)->groups;
+    }
+    if (used > 0 || groups > 0)
+      return find(Severity::note, subject.title + " is draining: it still holds " + human_size(used) + " and " +
+                                      counted(groups, "partition", "partitions"));
+    find(Severity::note, subject.title + " is drained and holds no data", removal_of(subject));
   }
 
   void check_space(const Member& member) {
@@ -250,7 +325,7 @@ class Doctor {
     for (const net::NodeReport& node : state_.nodes)
       if (node.chunks_damaged > 0)
         find(Severity::warning,
-             "node " + node.id.short_hex() + " has " + counted(node.chunks_damaged, "damaged chunk", "damaged chunks"),
+             "node " + names_(node.id) + " has " + counted(node.chunks_damaged, "damaged chunk", "damaged chunks"),
              "check its disk; 'vortex scrub start' reads all chunks again");
   }
 
@@ -273,6 +348,10 @@ class Doctor {
   void compare_views() {
     std::uint32_t newest = state_.members.settings.version;
     for (const MembershipView& view : views_) newest = std::max(newest, view.members.settings.version);
+    // One finding for each pair of machines.
+    std::set<std::pair<std::uint64_t, std::uint64_t>> separated;
+    std::map<NodeId, std::uint64_t> machine_of;
+    for (const Member& member : state_.members.members) machine_of[member.id] = member.domains().machine;
     for (const MembershipView& view : views_) {
       if (!view.unreachable.empty()) {
         if (report_of(view.node))
@@ -290,8 +369,9 @@ class Doctor {
         auto found = theirs.find(member.id);
         unknown += found == theirs.end() ? 1 : 0;
         if (found == theirs.end() || member.health != Health::alive || found->second->health != Health::dead) continue;
+        if (!separated.emplace(machine_of[view.node], machine_of[member.id]).second) continue;
         find(Severity::warning,
-             name_of_id(view.node) + " reports " + name_of(member) + " as dead, but " + member.id.short_hex() +
+             name_of_id(view.node) + " reports " + name_of(member) + " as dead, but " + names_(member.id) +
                  " is alive: check the network between them",
              "check that both can connect to each other; a firewall may block one direction");
       }
@@ -345,21 +425,22 @@ class Doctor {
     for (const auto& [address, there] : by_address) {
       if (there.size() < 2) continue;
       for (const Member* member : there)
-        if (member->health == Health::dead)
+        if (member->health == Health::dead && !member->maintenance)
           find(Severity::warning, name_of(*member) + " is dead, and another node now uses its address",
-               removal_of(*member));
+               removal_of(subject_of(*member)));
     }
   }
 
   void check_size() {
     const net::ClusterSettings& settings = state_.members.settings;
-    std::size_t storing = 0;
+    std::set<std::uint64_t> disks;
     for (const Member& member : state_.members.members)
-      if (member.state == MembershipState::active && !lost(member.id)) ++storing;
+      if (member.state == MembershipState::active && !lost(member.id)) disks.insert(member.domains().disk);
+    const std::size_t storing = disks.size();
     if (storing < settings.replicas)
       find(
           Severity::warning,
-          "only " + counted(storing, "node stores", "nodes store") + " data, but " + std::to_string(settings.replicas) +
+          "only " + counted(storing, "disk stores", "disks store") + " data, but " + std::to_string(settings.replicas) +
               " copies are required",
           "add a node: run 'vortex token create > FILE', then 'vortex-node --data DIR --join FILE' on another machine");
     if (state_.nodes_total > kAllToAllMax && settings.topology == net::Topology::all_to_all)
@@ -380,65 +461,78 @@ class Doctor {
   }
 
   // Nodes that die together usually have a common cause. Like for a node, it is critical until the data is copied.
+  // A zone of one machine is reported as that machine.
   void check_dead_zones() {
     std::map<std::string, std::vector<const Member*>> zones;
     for (const Member& member : state_.members.members)
       if (!member.location.zone.empty()) zones[member.location.zone].push_back(&member);
-    auto is_dead = [this](const Member* member) { return member->health == Health::dead && !waits(member->id); };
+    auto is_dead = [this](const Member* member) { return has_failed(*member); };
     auto is_lost = [this](const Member* member) { return lost(member->id); };
     for (const auto& [zone, members] : zones)
-      if (std::ranges::all_of(members, is_dead))
+      if (std::ranges::all_of(members, is_dead) &&
+          members.front()->domains().machine != members.back()->domains().machine)
         find(std::ranges::all_of(members, is_lost) ? Severity::warning : Severity::critical,
              "all nodes of zone " + remote::printable(zone) + " are dead (" + counted(members.size(), "node", "nodes") +
                  ")",
              "check the power and the network of this zone");
   }
 
-  void check_zones() {
+  void check_placement() {
     dht::Ring ring = node::ring_of(state_.members);
     if (ring.size() == 0) return;
-    for (const std::string& warning : dht::zone_warnings(ring, state_.members.settings.replicas))
-      find(Severity::warning, warning, "start the nodes with --zone NAME, and use one name per failure domain");
+    for (const std::string& warning : dht::placement_warnings(ring, state_.members.settings.replicas))
+      find(Severity::warning, warning,
+           "give machines and zones similar capacities, with one --zone NAME per failure domain or none at all; "
+           "'vortex ring' shows their shares");
   }
 
-  // What a partition would survive if all nodes were alive and its voters were spread evenly over the zones.
-  net::FailureTolerance intended_tolerance() const {
-    std::set<std::string> zones;
-    std::size_t voters = 0;
-    for (const Member& member : state_.members.members) {
-      if (member.state != MembershipState::active) continue;
-      zones.insert(member.location.zone);
-      if (voters < state_.members.settings.replicas) ++voters;
+  // What a majority of so many replicas would survive if all nodes were alive and the replicas were on their owners.
+  net::FailureTolerance intended_tolerance(std::size_t replicas) const {
+    net::ListMembersResponse all = state_.members;
+    all.lost.clear();
+    const dht::Ring ring = node::ring_of(all);
+    if (ring.size() == 0 || replicas == 0 || !dht::valid_partition_count(all.settings.partitions)) return {0, 0, 0};
+    std::vector<std::uint32_t> voters(std::min({replicas, ring.disks(), dht::kOwnersMax}));
+    if (voters.size() % 2 == 0) voters.pop_back();
+    net::FailureTolerance intended;
+    for (std::uint32_t partition = 0; partition < all.settings.partitions; ++partition) {
+      ring.owners(dht::partition_id(partition, all.settings.partitions), voters.size(), voters);
+      dht::Spread spread;
+      for (std::uint32_t voter : voters) spread.add(domains_of(ring.node(voter).id, ring.node(voter).location));
+      intended.lower_to(node::tolerance_of(spread, voters.size() / 2 + 1));
     }
-    if (voters % 2 == 0 && voters > 0) --voters;
-    std::vector<std::size_t> spread;
-    for (std::size_t voter = 0; voter < voters; ++voter) spread.push_back(voter % zones.size());
-    return node::tolerance_of(std::move(spread), voters / 2 + 1);
+    return intended;
   }
 
   void check_tolerance() {
     if (state_.without_leader > 0) return;
-    const net::FailureTolerance intended = intended_tolerance();
+    using net::FailureTolerance;
+    const FailureTolerance metadata = intended_tolerance(state_.members.settings.metadata_replicas);
+    const FailureTolerance chunks = intended_tolerance(state_.members.settings.replicas);
     const std::string fix = any_dead()
-                                ? "restart the nodes that are down, or replace them in the same zones"
+                                ? "restart the nodes that are down, or replace those that have failed in the same zones"
                                 : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
-                                  "add nodes or free space in the smallest zone";
-    auto check = [&](std::size_t wanted, std::size_t metadata, std::size_t chunks, const char* one, const char* many) {
-      if (std::min(metadata, chunks) >= wanted) return false;
+                                  "add nodes or free space in the smallest zone or machine";
+    auto check = [&](std::uint8_t FailureTolerance::*level, const char* one, const char* many) {
+      const bool majority = state_.metadata_tolerates.*level < metadata.*level;
+      if (!majority && state_.degraded_chunks_tolerate.*level >= chunks.*level) return false;
       find(Severity::warning,
-           "the cluster would not survive the failure of " + counted(wanted, one, many) + " now: " +
-               (metadata < wanted ? "some metadata partitions would lose their majority"
-                                  : "some chunks would have no available copy"),
+           "the cluster would not survive the failure of " + counted((majority ? metadata : chunks).*level, one, many) +
+               " now: " +
+               (majority ? "some metadata partitions would lose their majority"
+                         : "some chunks would have no available copy"),
            fix);
       return true;
     };
-    const net::FailureTolerance &metadata = state_.metadata_tolerates, &chunks = state_.degraded_chunks_tolerate;
-    if (!check(intended.nodes, metadata.nodes, chunks.nodes, "more node", "more nodes"))
-      check(intended.zones, metadata.zones, chunks.zones, "zone", "zones");
+    if (!check(&FailureTolerance::disks, "more disk", "more disks") &&
+        !check(&FailureTolerance::machines, "machine", "machines"))
+      check(&FailureTolerance::zones, "zone", "zones");
   }
 
   const remote::ClusterState& state_;
   const std::vector<MembershipView>& views_;
+  const remote::NodeNames names_ = state_.names();
+  const std::map<std::string, remote::MemberGroup> machines_ = state_.machines();
   std::map<NodeId, const net::NodeReport*> reports_;
   std::set<NodeId> capacity_given_;
   std::map<NodeId, const net::DiskReport*> disks_;

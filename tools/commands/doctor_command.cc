@@ -46,7 +46,9 @@ Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
     out.text(word_of(finding.severity) + ": " + finding.problem + "\n");
     if (!finding.fix.empty()) out.text("  fix: " + finding.fix + "\n");
   }
-  if (findings.empty()) out.text("no problems found on " + counted(state.nodes_total, "node", "nodes") + "\n");
+  if (findings.empty())
+    out.text("no problems found on " + counted(state.machines().size(), "machine", "machines") + " with " +
+             counted(state.nodes_total, "node", "nodes") + "\n");
   out.put("findings", findings_json(findings));
   auto critical = [](const Finding& finding) { return finding.severity == Finding::Severity::critical; };
   const auto count = static_cast<std::uint64_t>(std::ranges::count_if(findings, critical));
@@ -61,10 +63,16 @@ nlohmann::json findings_json(const std::vector<Finding>& findings) { return json
 Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
   std::vector<MembershipView> views;
   TaskGroup asking(from.env.loop());
+  // The first node of each machine, then the second, and so on.
+  std::multimap<std::size_t, const net::Member*> ranked;
+  for (const auto& [machine, nodes] : state.machines()) {
+    std::size_t rank = 0;
+    for (const net::Member* node : nodes)
+      if (node->health == net::Health::alive) ranked.emplace(rank++, node);
+  }
   std::size_t asked = 0;
-  for (const net::Member& member : state.members.members)
-    if (member.health == net::Health::alive && asked++ < kViewsMax)
-      asking.spawn(ask_view(from, net::Target(member.id, member.address), views));
+  for (const auto& [rank, node] : ranked)
+    if (asked++ < kViewsMax) asking.spawn(ask_view(from, net::Target(node->id, node->address), views));
   co_await asking.join();
   co_return diagnose(state, views);
 }

@@ -62,7 +62,8 @@ Result<std::vector<net::Member>> members_named(const net::ListMembersResponse& m
   ASSIGN_OR_RETURN(found, members_of_disk(members.members, name, prefer));
   if (!found.empty()) return found;
   found = members_where(members.members, [&](const net::Member& node) {
-    return node.address.to_string() == name || (name.size() >= kIdDigitsMin && node.id.hex().starts_with(name));
+    return node.address.to_string() == name || qualified_node_name(node.id, node.location) == name ||
+           (name.size() >= kIdDigitsMin && node.id.hex().starts_with(name));
   });
   if (found.size() > 1) return ambiguous_node(name, found);
   if (!found.empty()) return found;

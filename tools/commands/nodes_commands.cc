@@ -5,8 +5,6 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "base/hash.h"
-#include "base/units.h"
 #include "tools/cli/output.h"
 #include "tools/commands/node_arguments.h"
 #include "tools/commands/nodes_view.h"
@@ -30,13 +28,16 @@ std::map<NodeId, net::NodeReport> by_id(const ClusterState& state) {
 
 std::vector<NodeView> node_views(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports = by_id(state);
+  const remote::NodeNames names = state.names();
   std::vector<NodeView> views;
   for (const net::Member& member : state.members.members) {
     const net::NodeReport& report = reports[member.id];
     NodeView& view = views.emplace_back();
     view.id = member.id;
     view.address = member.address.to_string();
-    view.zone = member.location.zone;
+    view.name = names(member.id);
+    view.location = member.location;
+    view.maintenance = member.maintenance;
     view.health = dht::to_string(member.health);
     view.state = dht::to_string(member.state);
     view.capacity = member.capacity;
@@ -59,13 +60,15 @@ Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
 
 RingView view_of(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports = by_id(state);
+  const remote::NodeNames names = state.names();
   RingView view{.copies = state.members.settings.replicas, .stored = state.bytes_stored};
   for (const net::Member& member : state.members.members) {
     RingNodeView& node = view.nodes.emplace_back();
     bool lost = std::ranges::find(state.members.lost, member.id) != state.members.lost.end();
     node.id = member.id;
     node.address = member.address.to_string();
-    node.zone = member.location.zone;
+    node.name = names(member.id);
+    node.location = member.location;
     node.weight = member.state == net::MembershipState::active && !lost ? member.capacity : 0;
     node.used = reports[member.id].used;
     node.alive = member.health == net::Health::alive;
@@ -73,25 +76,13 @@ RingView view_of(const ClusterState& state) {
   return view;
 }
 
-// "2TiB" or "2TiB,rack-3".
-Result<dht::RingNode> parse_new_node(const std::string& text) {
-  std::size_t comma = std::min(text.find(','), text.size());
-  auto capacity = parse_size(text.substr(0, comma));
-  if (!capacity.ok() || *capacity == 0)
-    return Error(Code::invalid_argument,
-                 "--with " + text + ": expected SIZE or SIZE,ZONE, such as 2TiB or 2TiB,rack-3");
-  // Shares do not depend on the id.
-  return dht::RingNode{sha256(as_bytes("a node that may join")), *capacity,
-                       text.substr(std::min(comma + 1, text.size()))};
-}
-
 // The ring after the change that --with or --without describes.
 Result<dht::Ring> ring_after(const RingView& view, const net::ListMembersResponse& members,
                              const cli::Invocation& invocation) {
   dht::Ring ring = ring_of(view);
   if (auto joins = invocation.text("--with")) {
-    ASSIGN_OR_RETURN(dht::RingNode node, parse_new_node(*joins));
-    ring = dht::with_node(ring, std::move(node));
+    ASSIGN_OR_RETURN(std::vector<dht::RingNode> added, planned_nodes(*joins, view));
+    for (dht::RingNode& node : added) ring = dht::with_node(ring, std::move(node));
   }
   if (auto leaves = invocation.text("--without")) {
     ASSIGN_OR_RETURN(const std::vector<net::Member> leaving, members_named(members, *leaves));
@@ -123,10 +114,13 @@ nlohmann::json nodes_json(const ClusterState& state) { return nodes_json(node_vi
 std::vector<cli::Command> nodes_commands() {
   return {
       cli::declare("Monitoring", "nodes", "", "list nodes", remote::with_cluster(nodes)),
-      cli::declare("Monitoring", "ring", "", "show how data is distributed over the nodes", remote::with_cluster(ring),
-                   {{"--with", "SIZE[,ZONE]", "preview the addition of a node with this capacity"},
-                    {"--without", "NODE", "preview the removal of this node or machine"}},
-                   "--with and --without change nothing: they show how much data such a change would move.")};
+      cli::declare(
+          "Monitoring", "ring", "", "show how data is distributed over the nodes", remote::with_cluster(ring),
+          {{"--with", "DISKS", "preview the addition of a machine or of disks"},
+           {"--without", "MACHINE|NODE", "preview the removal of this node or machine"}},
+          "--with and --without change nothing: they show how much data such a change would move.\n"
+          "DISKS is [COUNTx]SIZE[,ZONE][,machine=NAME]: 4x2TiB,rack-3 is a new machine with four disks in a zone, and\n"
+          "2TiB,machine=alpha is another disk for alpha.")};
 }
 
 }  // namespace vnetfs

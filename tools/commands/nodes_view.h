@@ -14,7 +14,9 @@ namespace vnetfs {
 struct NodeView {
   NodeId id;
   std::string address;
-  std::string zone;
+  std::string name;
+  net::NodeLocation location;
+  bool maintenance = false;
   std::string health;  // alive, suspect, dead
   std::string state;   // joining, active, draining, left
   std::uint64_t capacity = 0;
@@ -24,12 +26,9 @@ struct NodeView {
   std::string version;
 };
 
-// Sorted by zone and address, and followed by a line with totals. Ids are shortened but remain distinct.
+// Sorted by zone, machine and disk, and followed by a line with totals.
 std::string nodes_text(std::vector<NodeView> nodes);
-// The list `nodes`, in the same order.
+// The list `nodes`, sorted by zone and address.
 nlohmann::json nodes_json(std::vector<NodeView> nodes);
-
-// The number of leading digits (at least 8) that distinguish these ids.
-std::size_t distinct_digits(const std::vector<NodeId>& ids);
 
 }  // namespace vnetfs

@@ -1,4 +1,5 @@
 // Commands that show and control repair, rebalancing and scrubbing, and the list of events.
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
@@ -62,18 +63,24 @@ Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::
 
 Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
+  const remote::NodeNames names = state.names();
+  auto position = [&state](const net::MaintenanceReport& node) {
+    return std::ranges::find(state.members.members, node.node, &net::Member::id);
+  };
+  std::ranges::sort(state.maintenance, {}, position);
   json nodes = json::array();
   for (const net::MaintenanceReport& node : state.maintenance) {
     const net::ScrubWork& scrub = node.scrub;
     std::string finished = scrub.finished_ns == 0 ? std::string() : node::time_text(scrub.finished_ns);
     nodes.push_back({{"id", node.node.hex()},
+                     {"name", names(node.node)},
                      {"active", scrub.active},
                      {"passes", scrub.passes},
                      {"bytes", scrub.bytes},
                      {"chunks", scrub.values},
                      {"damaged", scrub.damaged},
                      {"finished", finished}});
-    std::string text = node.node.short_hex() + "  " + (scrub.active ? "running, " : "idle, ");
+    std::string text = names(node.node) + "  " + (scrub.active ? "running, " : "idle, ");
     text += counted(scrub.passes, "pass", "passes");
     if (!finished.empty())
       text += "; last finished " + finished + ": " + counted(scrub.values, "chunk", "chunks") + ", " +
@@ -89,21 +96,26 @@ Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output
   net::ReportStatusRequest request(net::status::kEvents);
   request.events_max = static_cast<std::uint32_t>(std::min(count, 1000.0));
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.ask<net::ReportStatus>(request, from.timeout));
+  const remote::NodeNames names(from.session.members().members);
   for (const net::EventReport& event : all.events) {
     std::string time = node::time_text(event.time_ns);
-    out.text(time + "  " + event.node.short_hex() + "  " + event.kind + ": " + remote::printable(event.text) + "\n");
+    out.text(time + "  " + names(event.node) + "  " + event.kind + ": " + remote::printable(event.text) + "\n");
   }
-  out.put("events", events_json(all.events));
+  out.put("events", events_json(all.events, names));
   co_return Status();
 }
 
 }  // namespace
 
-json events_json(const std::vector<net::EventReport>& events) {
+json events_json(const std::vector<net::EventReport>& events, const remote::NodeNames& names) {
   json list = json::array();
   for (const net::EventReport& event : events) {
     const std::string time = node::time_text(event.time_ns);
-    list.push_back({{"time", time}, {"node", event.node.hex()}, {"kind", event.kind}, {"text", event.text}});
+    list.push_back({{"time", time},
+                    {"node", event.node.hex()},
+                    {"name", names(event.node)},
+                    {"kind", event.kind},
+                    {"text", event.text}});
   }
   return list;
 }

@@ -11,6 +11,7 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
 #include "tools/commands/shared_commands.h"
+#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -30,14 +31,15 @@ Task<Status> show_partition(Remote& from, Id partition_key, cli::Output& out) {
   const std::uint32_t partition = dht::partition_of(partition_key, partitions);
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
   const auto report = std::ranges::find(all.partitions, partition, &net::PartitionReport::id);
+  const remote::NodeNames names(from.session.members().members);
   json leader, members = json::array();
   std::string text = "partition  " + std::to_string(partition);
   if (report != all.partitions.end()) {
     leader = report->leader.hex();
-    text += "  leader " + report->leader.short_hex() + "  replicas";
+    text += "  leader " + names(report->leader) + "  replicas";
     for (const net::PartitionReplica& replica : report->members) {
       members.push_back(replica.node.hex());
-      text += " " + replica.node.short_hex();
+      text += " " + names(replica.node);
     }
   } else {
     text += "  (no leader responds)";
@@ -47,8 +49,8 @@ Task<Status> show_partition(Remote& from, Id partition_key, cli::Output& out) {
   co_return Status();
 }
 
-std::string short_ids(const std::vector<NodeId>& nodes) {
-  return nodes.empty() ? "-" : cli::joined(nodes, " ", &NodeId::short_hex);
+std::string name_list(const std::vector<NodeId>& nodes, const remote::NodeNames& names) {
+  return nodes.empty() ? "-" : cli::joined(nodes, " ", std::cref(names));
 }
 
 std::vector<NodeId> holders_of(const std::optional<node::ChunkRecord>& record) {
@@ -62,6 +64,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
   const std::uint64_t size = manifest.size;
   node::ChunkReader reader(from.env, from.files, from.holders);
   chunker::ManifestReader finder(reader, std::move(manifest));
+  const remote::NodeNames names(from.session.members().members);
   json list = json::array();
   TextTable table{">OFFSET", ">LENGTH", "CHUNK", "HOLDERS", "OWNERS"};
   for (std::uint64_t at = 0; at < size && list.size() < count;) {
@@ -90,9 +93,11 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
           from.session.ring().owners(placed.extent.chunk, record ? record->replicas : std::size_t(3));
       entry["chunk"] = placed.extent.chunk.hex();
       entry["holders"] = json_list(holders, &NodeId::hex);
+      entry["holder_names"] = json_list(holders, std::cref(names));
+      entry["owner_names"] = json_list(owners, std::cref(names));
       entry["owners"] = json_list(owners, &NodeId::hex);
       list.push_back(entry);
-      cells.insert(cells.end(), {placed.extent.chunk.short_hex(), short_ids(holders), short_ids(owners)});
+      cells.insert(cells.end(), {placed.extent.chunk.short_hex(), name_list(holders, names), name_list(owners, names)});
       table.row(std::move(cells));
     }
   }

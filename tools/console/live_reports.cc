@@ -103,7 +103,7 @@ Task<Result<std::string>> read_events(node::ClientParts& client) {
   net::ReportStatusRequest request(net::status::kEvents);
   request.events_max = kEventsShown;
   CO_ASSIGN_OR_RETURN(const auto all, co_await client.session.ask<net::ReportStatus>(request, kApiTimeout));
-  co_return json_text({{"events", events_json(all.events)}});
+  co_return json_text({{"events", events_json(all.events, remote::NodeNames(client.session.members().members))}});
 }
 
 // The history: step_s, and a list for each field of the samples.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <tuple>
 
 #include "dht/partition/key_space.h"
 #include "node/client/remote/space_left.h"
@@ -108,8 +109,10 @@ void summarize_placement(ClusterState& state) {
 
 void summarize(ClusterState& state) {
   std::set<NodeId> dead;
+  std::set<std::uint64_t> disks;
   for (const net::Member& member : state.members.members) {
     ++state.nodes_total;
+    disks.insert(member.domains().disk);
     if (member.health == net::Health::alive) ++state.nodes_alive;
     if (member.health == net::Health::dead) dead.insert(member.id);
   }
@@ -119,9 +122,9 @@ void summarize(ClusterState& state) {
   state.totals_hidden = std::ranges::any_of(state.disks, is_hidden);
   std::size_t led = state.partitions.size();
   state.without_leader = settings.partitions > led ? settings.partitions - led : 0;
-  if (state.without_leader > 0) state.metadata_tolerates = net::FailureTolerance{0, 0};
-  // A group has an odd number of voters, on different nodes.
-  std::size_t wanted = std::min<std::size_t>(settings.metadata_replicas, state.nodes_total);
+  if (state.without_leader > 0) state.metadata_tolerates = net::FailureTolerance{0, 0, 0};
+  // A group has an odd number of voters, on different disks.
+  std::size_t wanted = std::min<std::size_t>(settings.metadata_replicas, disks.size());
   if (wanted % 2 == 0 && wanted > 0) --wanted;
   auto votes = [&dead](const net::PartitionReplica& replica) { return replica.voter && !dead.contains(replica.node); };
   for (const net::PartitionReport& partition : state.partitions) {
@@ -132,9 +135,50 @@ void summarize(ClusterState& state) {
 
 }  // namespace
 
+std::map<std::string, MemberGroup> ClusterState::machines() const {
+  std::map<std::string, MemberGroup> all;
+  for (const net::Member& member : members.members) all[machine_name(member.id, member.location)].push_back(&member);
+  return all;
+}
+
+std::vector<SharedDevice> ClusterState::shared_devices() const {
+  struct Users {
+    MemberGroup nodes;
+    std::set<std::uint64_t> machines, disks, chunk_disks;
+  };
+  std::map<std::tuple<std::uint64_t, std::uint64_t, std::string>, Users> by_device;
+  for (const net::Member& member : members.members) {
+    const auto report = std::ranges::find(disks, member.id, &net::DiskReport::node);
+    if (report == disks.end()) continue;
+    const net::FailureDomains domains = member.domains();
+    const std::uint64_t scope = report->host == 0 || member.address.is_loopback() ? domains.machine : 0;
+    for (const net::StorageReport* storage : {&report->chunk_storage, &report->metadata_storage})
+      for (const std::string& device : storage->devices) {
+        Users& users = by_device[{report->host, scope, device}];
+        if (users.nodes.empty() || users.nodes.back() != &member) users.nodes.push_back(&member);
+        users.machines.insert(domains.machine);
+        users.disks.insert(domains.disk);
+        if (storage == &report->chunk_storage) users.chunk_disks.insert(domains.disk);
+      }
+  }
+  std::vector<SharedDevice> shared;
+  for (const auto& [key, users] : by_device)
+    if (users.disks.size() > 1)
+      shared.push_back(
+          {std::get<std::string>(key), users.nodes, users.chunk_disks.size() > 1, users.machines.size() > 1});
+  // The members of a RAID count once.
+  auto same = [](const SharedDevice& a, const SharedDevice& b) { return a.nodes == b.nodes && a.chunks == b.chunks; };
+  shared.erase(std::unique(shared.begin(), shared.end(), same), shared.end());
+  std::ranges::stable_sort(shared, {}, &SharedDevice::nodes);
+  return shared;
+}
+
 net::FailureTolerance ClusterState::tolerates() const {
   net::FailureTolerance all = metadata_tolerates;
   all.lower_to(chunks_tolerate);
+  // At worst, a shared device fails like its whole machine, or like all machines on its host.
+  for (const SharedDevice& device : shared_devices())
+    all.disks = device.several_machines ? 0 : std::min(all.disks, all.machines);
   return all;
 }
 
@@ -169,6 +213,7 @@ Task<Result<ClusterState>> read_cluster_state(Remote& from) {
   ClusterState state;
   CO_RETURN_IF_ERROR(co_await from.session.refresh(from.timeout));
   state.members = from.session.members();
+  std::ranges::stable_sort(state.members.members, listed_before<net::Member>);
   using namespace net::status;
   // First, since this updates the counts of chunks. And a damaged replica is deleted after it has lost its vote, so
   // either this report or that of its partition shows it.

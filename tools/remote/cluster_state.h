@@ -8,9 +8,20 @@
 
 #include "dht/members/member.h"
 #include "net/messages/status.h"
+#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::remote {
+
+using MemberGroup = std::vector<const net::Member*>;
+
+// A device below nodes that the ring takes for different disks.
+struct SharedDevice {
+  std::string name;
+  MemberGroup nodes;
+  bool chunks = false;  // of several disks; otherwise it is shared because of metadata
+  bool several_machines = false;
+};
 
 struct ClusterState : net::StatusReport {
   net::ListMembersResponse members;
@@ -47,7 +58,12 @@ struct ClusterState : net::StatusReport {
 
   // Missing copies, for whatever reason.
   std::uint64_t under_replicated() const { return counts.under + below_policy; }
-  // Of all data.
+  NodeNames names() const { return NodeNames(members.members); }
+  // By name. Groups point into `members`.
+  std::map<std::string, MemberGroup> machines() const;
+  // Of the nodes that respond. Machines on loopback addresses are made up for a trial, and count as separate hosts.
+  std::vector<SharedDevice> shared_devices() const;
+  // Of all data. A lower bound if devices are shared.
   net::FailureTolerance tolerates() const;
   bool healthy() const { return problem().empty(); }
   // Why the cluster is not healthy; empty if it is.

@@ -20,7 +20,7 @@ Task<Result<net::StatusReport>> read_metrics(Remote& from, std::optional<std::st
   CO_ASSIGN_OR_RETURN(net::Member member, member_named(from.session.members(), *node));
   net::Target target(member.id, member.address);
   auto reply = co_await from.session.peers().call<net::ReportStatus>(target, request, net::CallOptions(from.timeout));
-  if (!reply.ok()) co_return std::move(reply).error().with_context("node " + member.id.short_hex());
+  if (!reply.ok()) co_return std::move(reply).error().with_context("node " + member.name());
   co_return std::move(reply->response);
 }
 

@@ -13,6 +13,7 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
 #include "tools/remote/file_text.h"
+#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
 
@@ -70,7 +71,7 @@ nlohmann::json recoveries_json(const std::vector<net::Recovery>& recoveries) {
   return list;
 }
 
-void add_forecast_rows(const net::PartitionForecast& forecast, TextTable& table) {
+void add_forecast_rows(const net::PartitionForecast& forecast, const remote::NodeNames& names, TextTable& table) {
   const std::string number = std::to_string(forecast.partition);
   if (forecast.empty) table.row({number, "none", "-", "-", "-", loss_text(forecast)});
   for (const net::SurveyedReplica& replica : forecast.replicas) {
@@ -79,33 +80,34 @@ void add_forecast_rows(const net::PartitionForecast& forecast, TextTable& table)
     auto count = [&replica](std::uint64_t net::ReplicaContent::*field) {
       return replica.content ? std::to_string(*replica.content.*field) : "-";
     };
-    table.row({used ? number : "", replica.node.short_hex(), count(&net::ReplicaContent::files),
+    table.row({used ? number : "", names(replica.node), count(&net::ReplicaContent::files),
                count(&net::ReplicaContent::directories), count(&net::ReplicaContent::chunks),
                used ? loss_text(forecast) : loss});
   }
 }
 
-std::string absence_text(const net::AbsentNode& absent) {
-  const std::string node = "node " + absent.node.short_hex() + " at " + absent.address.to_string();
+std::string absence_text(const net::AbsentNode& absent, const remote::NodeNames& names) {
+  const std::string node = "node " + names(absent.node) + " at " + absent.address.to_string();
   if (absent.responds) return node + " does not take part: " + absent.why;
   if (absent.why.empty()) return node + " does not respond";
   return node + " may be running: " + absent.why;
 }
 
 // The partitions without a majority, what they would lose, and the nodes that are missing.
-void show_forecast(const net::ReportRecoveryResponse& report, cli::Output& out) {
+void show_forecast(const net::ReportRecoveryResponse& report, const remote::NodeNames& names, cli::Output& out) {
   TextTable table{">PARTITION", "SURVIVOR", ">FILES", ">DIRECTORIES", ">CHUNKS", "WOULD LOSE"};
   nlohmann::json partitions = nlohmann::json::array(), nodes = nlohmann::json::array();
   std::string notes;
   for (const net::PartitionForecast& forecast : report.partitions) {
-    add_forecast_rows(forecast, table);
+    add_forecast_rows(forecast, names, table);
     partitions.push_back(forecast_json(forecast));
     for (const std::string& what : forecast.holds)
       notes += "partition " + std::to_string(forecast.partition) + " holds the " + remote::printable(what) + "\n";
   }
   for (const net::AbsentNode& absent : report.absent) {
-    notes += remote::printable(absence_text(absent)) + "\n";
+    notes += remote::printable(absence_text(absent, names)) + "\n";
     nodes.push_back({{"id", absent.node.hex()},
+                     {"name", names(absent.node)},
                      {"address", absent.address.to_string()},
                      {"responds", absent.responds},
                      {"may_be_running", absent.responds || !absent.why.empty()},
@@ -160,11 +162,11 @@ void show_recoveries(const net::ReportRecoveryResponse& report, cli::Output& out
 }
 
 // What to do after the partitions of this report were rebuilt.
-void show_next_steps(const net::ReportRecoveryResponse& report, cli::Output& out) {
+void show_next_steps(const net::ReportRecoveryResponse& report, const remote::NodeNames& names, cli::Output& out) {
   std::string steps = "\nNext:\n";
   for (const net::AbsentNode& absent : report.absent)
     if (!absent.responds)
-      steps += "  vortex evict " + absent.node.short_hex() + "   lets other nodes take over its replicas now\n";
+      steps += "  vortex evict " + names(absent.node) + "   lets other nodes take over its replicas now\n";
   steps +=
       "  vortex events           tells what the check has restored, and what it found to be lost\n"
       "  vortex doctor --deep    finds changes that were lost in part\n"
@@ -273,7 +275,7 @@ Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse repor
   }
   auto after = co_await await_recovery_check(at);
   if (after.ok()) show_recoveries(*after, out);
-  show_next_steps(report, out);
+  show_next_steps(report, remote::NodeNames(at.session.members().members), out);
   co_return Status();
 }
 
@@ -295,7 +297,7 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
   if (!invocation.arguments.empty())
     std::erase_if(report.partitions, [&named](const auto& forecast) { return !named.contains(forecast.partition); });
   if (report.partitions.empty() && invocation.arguments.empty()) out.text("all partitions have a majority\n");
-  show_forecast(report, out);
+  show_forecast(report, remote::NodeNames(at.session.members().members), out);
   if (invocation.has("--yes-lose-data") && !named.empty())
     co_return co_await recover_named(at, std::move(report), std::move(named), out);
   show_recoveries(report, out);

@@ -43,13 +43,14 @@ void show(const ClusterState& state, const Sample& now, const Sample& before, cl
   const double seconds = before.nodes.empty() ? 0 : to_seconds(now.at - before.at);
   TextTable table{"NODE",      "ADDRESS", "HEALTH", ">USED",      ">SHARE",
                   ">STORED/s", ">CHUNKS", ">LEADS", ">CHANGES/s", ">METADATA"};
+  const remote::NodeNames names = state.names();
   nlohmann::json nodes = nlohmann::json::array();
   for (const net::Member& member : state.members.members) {
     auto report = now.nodes.find(member.id);
     std::string health(dht::to_string(member.health));
     if (report == now.nodes.end()) {
-      table.row({member.id.short_hex(), member.address.to_string(), health, "-", "-", "-", "-", "-", "-", "-"});
-      nodes.push_back({{"id", member.id.hex()}, {"health", health}});
+      table.row({names(member.id), member.address.to_string(), health, "-", "-", "-", "-", "-", "-", "-"});
+      nodes.push_back({{"id", member.id.hex()}, {"name", names(member.id)}, {"health", health}});
       continue;
     }
     const net::NodeReport& node = report->second;
@@ -59,10 +60,11 @@ void show(const ClusterState& state, const Sample& now, const Sample& before, cl
     bool both = applied != now.applied.end() && applied_before != before.applied.end();
     double changes = both ? rate(applied->second, applied_before->second, seconds) : 0;
     double share = node.capacity > 0 ? static_cast<double>(node.used) / static_cast<double>(node.capacity) : 0;
-    table.row({member.id.short_hex(), member.address.to_string(), health, human_size(node.used), human_share(share),
+    table.row({names(member.id), member.address.to_string(), health, human_size(node.used), human_share(share),
                stored > 0 ? human_size(static_cast<std::uint64_t>(stored)) : "-", std::to_string(node.chunks),
                std::to_string(node.leads), rate_text(changes), human_size(node.metadata_bytes)});
     nodes.push_back({{"id", member.id.hex()},
+                     {"name", names(member.id)},
                      {"health", health},
                      {"used", node.used},
                      {"capacity", node.capacity},

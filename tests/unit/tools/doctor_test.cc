@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "tests/unit/test.h"
+#include "tools/commands/node_arguments.h"
 
 using namespace vnetfs;
 
@@ -29,6 +30,19 @@ remote::ClusterState well(std::size_t nodes) {
     report.capacity = kCapacity;
     report.disk_available = kCapacity;
     state.disks.emplace_back().node = member.id;
+  }
+  return state;
+}
+
+// The nodes are m0/disk0, m0/disk1 and so on, each on a device of its own.
+remote::ClusterState well(std::size_t machines, std::size_t disks) {
+  remote::ClusterState state = well(machines * disks);
+  for (std::size_t i = 0; i < state.nodes_total; ++i) {
+    net::NodeLocation& location = state.members.members[i].location;
+    location.machine = "m" + std::to_string(i / disks);
+    location.disk = "disk" + std::to_string(i % disks);
+    state.disks[i].host = 1 + i / disks;
+    state.disks[i].chunk_storage = state.disks[i].metadata_storage = {{"sd" + std::to_string(i % disks)}, 2000};
   }
   return state;
 }
@@ -171,19 +185,19 @@ TEST_CASE("of two nodes with one address, the dead one should be evicted") {
 
 TEST_CASE("data that would not survive what the policy intends is reported") {
   remote::ClusterState state = well(6);
-  state.metadata_tolerates = net::FailureTolerance{1, 0};
+  state.metadata_tolerates = net::FailureTolerance{1, 1, 0};
   EXPECT(diagnose(state, {}).empty());
   for (std::size_t i = 0; i < 6; ++i) state.members.members[i].location.zone = "zone" + std::to_string(i % 3);
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone now: some metadata", "wait healthy"));
   state.metadata_tolerates.zones = 1;
   // A directory may ask for a single copy.
-  state.chunks_tolerate = net::FailureTolerance{0, 0};
+  state.chunks_tolerate = net::FailureTolerance{0, 0, 0};
   EXPECT(diagnose(state, {}).empty());
-  EXPECT_EQ(state.tolerates().nodes, 0);
+  EXPECT_EQ(state.tolerates().disks, 0);
   state.degraded_chunks_tolerate.zones = 0;
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 zone now: some chunks", ""));
-  state.metadata_tolerates.nodes = 0;
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 more node now: some metadata", ""));
+  state.metadata_tolerates.disks = 0;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 more disk now: some metadata", ""));
 }
 
 TEST_CASE("a cluster is not healthy while replicas are misplaced or records cannot be read") {
@@ -302,4 +316,95 @@ TEST_CASE("missing copies, paused repair and full disks are reported, and shown 
   EXPECT(says(findings, Finding::Severity::warning, "repair is paused", "vortex repair resume"));
   EXPECT(says(findings, Finding::Severity::warning, "left on its disk", "add a node"));
   EXPECT_EQ(warnings_of(state).size(), findings.size());
+}
+
+TEST_CASE("a dead machine is one finding, and is not to be evicted during its maintenance") {
+  remote::ClusterState state = well(3, 12);
+  std::vector<net::Member>& members = state.members.members;
+  EXPECT(diagnose(state, {}).empty());
+  for (std::size_t i = 0; i < 12; ++i) members[i].health = net::Health::dead;
+  auto findings = diagnose(state, {});
+  REQUIRE_EQ(findings.size(), 1);
+  EXPECT_EQ(findings[0].problem, "machine m0 at 10.0.0.1 (12 nodes) is dead");
+  EXPECT(findings[0].fix.ends_with("vortex evict m0"));
+  for (std::size_t i = 0; i < 12; ++i) members[i].maintenance = true;
+  findings = diagnose(state, {});
+  EXPECT_EQ(findings.size(), 1);
+  EXPECT(says(findings, Finding::Severity::warning, "in maintenance and down", "vortex maintenance stop m0"));
+}
+
+TEST_CASE("a suggested eviction names exactly the dead nodes") {
+  remote::ClusterState state = well(3, 4);
+  std::vector<net::Member>& members = state.members.members;
+  auto evicts_first = [&](long count) {
+    const std::string fix = diagnose(state, {}).at(0).fix;
+    const auto named = members_named(state.members, fix.substr(fix.rfind(' ') + 1));
+    return named.ok() && *named == std::vector(members.begin(), members.begin() + count);
+  };
+  members[0].health = net::Health::dead;
+  EXPECT(evicts_first(1));
+  members[1].location.disk = "disk0";
+  EXPECT(evicts_first(1));
+  members[1].location.disk = "disk0.2";
+  members[0].location.shared_disk = members[1].location.shared_disk = 7;
+  EXPECT(evicts_first(1));
+  members[1].health = net::Health::dead;
+  EXPECT(evicts_first(2));
+}
+
+TEST_CASE("one or two machines are healthy, with a note on what they do not survive") {
+  for (std::size_t machines : {1u, 2u}) {
+    remote::ClusterState state = well(machines, 4);
+    state.metadata_tolerates = {1, 0, 0};
+    EXPECT(state.healthy());
+    EXPECT(warnings_of(state).empty());
+    EXPECT(says(diagnose(state, {}), Finding::Severity::note, "does not survive", "three machines"));
+  }
+}
+
+TEST_CASE("a device that is shared unknown to the ring lowers the tolerance") {
+  remote::ClusterState state = well(1, 4);
+  state.metadata_tolerates = {1, 0, 0};
+  state.disks[1].metadata_storage = state.disks[0].metadata_storage;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning,
+              "m0/disk0, m0/disk1 use the same device (sd0) for metadata", ""));
+  EXPECT_EQ(state.tolerates().disks, 0);
+  state.disks[1].chunk_storage = state.disks[0].chunk_storage;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "same device", "each device once"));
+  state.members.members[0].location.shared_disk = state.members.members[1].location.shared_disk = 7;
+  EXPECT(state.shared_devices().empty());
+  EXPECT_EQ(state.tolerates().disks, 1);
+}
+
+TEST_CASE("machine names that do not match the hosts are reported, except in a trial") {
+  remote::ClusterState state = well(3, 2);
+  state.disks[1].host = 9;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "2 hosts use the machine name m0", "--machine"));
+  for (net::DiskReport& disk : state.disks) disk.host = 1;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "same device", "same --machine"));
+  for (net::Member& member : state.members.members) member.address.host = "127.0.0.1";
+  EXPECT(diagnose(state, {}).empty());
+}
+
+TEST_CASE("a disk is slow only compared with other devices of its class") {
+  remote::ClusterState state = well(3, 2);
+  auto slow = [&] { return says(diagnose(state, {}), Finding::Severity::warning, "m0/disk1 is slow", "sd1"); };
+  state.disks[1].chunk_storage.sync_us = 50'000;
+  EXPECT(!slow());
+  state.disks[1].chunk_storage.sync_us = 500'000;
+  EXPECT(slow());
+  state.members.members[1].location.disk_class = "hdd";
+  EXPECT(!slow());
+  state.members.members[1].location.disk_class = "";
+  state.disks[0].chunk_storage.devices = {"sd1"};
+  EXPECT(!slow());
+}
+
+TEST_CASE("unevenly filled disks are only noted while copies move") {
+  remote::ClusterState state = well(3, 2);
+  state.nodes[1].used = kCapacity / 2;
+  state.nodes[1].chunks = 1000;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "unevenly filled: m0/disk1", "vortex ring"));
+  state.counts.misplaced = 1;
+  EXPECT(warnings_of(state).empty());
 }

@@ -22,7 +22,8 @@ RingView view_of(const std::vector<std::pair<std::string, std::uint64_t>>& zones
     RingNodeView& node = view.nodes.emplace_back();
     node.id = sha256(as_bytes("node" + std::to_string(view.nodes.size())));
     node.address = "10.0.0." + std::to_string(view.nodes.size()) + ":7400";
-    node.zone = zone;
+    node.name = node.id.short_hex();
+    node.location.zone = zone;
     node.weight = weight;
   }
   view.stored = 3 * kTiB;
@@ -45,7 +46,8 @@ NodeView node_view(const std::string& address, const std::string& zone, const st
   NodeView node;
   node.id = sha256(as_bytes(address));
   node.address = address;
-  node.zone = zone;
+  node.name = node.id.short_hex();
+  node.location.zone = zone;
   node.health = health;
   node.state = "active";
   node.capacity = 2 * kTiB;
@@ -181,12 +183,12 @@ TEST_CASE("the shares in the ring's JSON add up to one") {
 TEST_CASE("a preview shows how much data would move between which nodes") {
   RingView view = view_of({{"", kTiB}, {"", kTiB}, {"", kTiB}});
   dht::Ring before = ring_of(view);
-  dht::RingNode joining{sha256(as_bytes("new")), kTiB, ""};
+  dht::RingNode joining{sha256(as_bytes("new")), kTiB, {}};
   dht::RingPreview preview = dht::preview_bytes(before, dht::with_node(before, joining), 3, view.stored);
   std::string text = preview_text(preview, view);
   EXPECT(has(text, "would move, 25."));
-  EXPECT(has(text, "the new node"));
-  EXPECT(has(text, view.nodes[0].id.short_hex() + " (10.0.0.1:7400)"));
+  EXPECT(has(text, "(new)"));
+  EXPECT(has(text, view.nodes[0].name));
   EXPECT_EQ(preview_json(preview).at("moves").size(), 3);
   EXPECT(has(preview_text(dht::preview_bytes(before, before, 3, view.stored), view), "no data would move"));
 }
@@ -208,10 +210,26 @@ TEST_CASE("nodes are ordered by zone and address, and counted by health") {
   EXPECT_EQ(json[0].at("address"), "10.0.0.5:7400");
 }
 
-TEST_CASE("ids are shortened as far as they stay unique") {
-  NodeId a = sha256(as_bytes("a")), b = a;
-  EXPECT_EQ(distinct_digits({a}), 8);
-  b.bytes[6] ^= 1;
-  EXPECT_EQ(distinct_digits({a, b}), 14);
-  EXPECT_EQ(distinct_digits({a, a}), 8);
+TEST_CASE("the ring and its previews know machines") {
+  RingView view = view_of(std::vector<std::pair<std::string, std::uint64_t>>(30, {"east", kTiB}));
+  for (std::size_t i = 0; i < view.nodes.size(); ++i) {
+    RingNodeView& node = view.nodes[i];
+    node.location.machine = "m" + std::to_string(i / 10);
+    node.location.disk = "disk" + std::to_string(i % 10 + 1);
+    node.name = node_name(node.id, node.location);
+  }
+  const std::string text = ring_text(view, RingStyle());
+  EXPECT_EQ(letters_in(text, RingStyle().rows).size(), 3);
+  EXPECT(text.find("m0/disk2") < text.find("m0/disk10"));
+  EXPECT_EQ(ring_json(view).at("machines").size(), 3);
+  const auto added = planned_nodes("4x2TiB,machine=m1", view);
+  REQUIRE(added.ok());
+  REQUIRE_EQ(added->size(), 4);
+  EXPECT_EQ(added->back().location.zone, "east");
+  dht::Ring after = ring_of(view);
+  for (const dht::RingNode& node : *added) after = dht::with_node(after, node);
+  EXPECT_EQ(after.machines(), 3);
+  EXPECT(has(preview_text(dht::preview_bytes(ring_of(view), after, 3, view.stored), view), "m1    (new)"));
+  for (const char* wrong : {"", "0x1TiB", "999x1TiB", "1TiB,a,b", "1TiB,machine=", "1TiB,west,machine=m1"})
+    EXPECT(!planned_nodes(wrong, view).ok());
 }
