@@ -14,7 +14,7 @@ namespace vnetfs {
 
 struct OpenOptions {
   bool create = false;     // create the file if it does not exist (durable only after sync_directory)
-  bool exclusive = false;  // with create: fail with `exists` if the file exists
+  bool exclusive = false;  // with create: fail with `exists` if the file exists; else: claim a block device
   bool read_only = false;
   bool truncate = false;
   bool direct = false;  // O_DIRECT if supported: offsets, sizes and buffers aligned to 4096

@@ -23,6 +23,7 @@
 #include "node/server/service/files_stack.h"
 #include "node/server/service/handlers.h"
 #include "node/server/sessions/mount_reports.h"
+#include "wal/device/binding.h"
 
 namespace vnetfs::node {
 
@@ -87,7 +88,9 @@ struct Node::Parts {
   Task<Status> create_root_key();
   Task<Status> provide_recovery_key();
   Task<Result<net::JoinToken>> token();
-  Task<Result<std::uint64_t>> capacity();
+  std::uint64_t capacity() const;
+  Task<Status> open_device();
+  DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
   Task<Status> open_chunks();
   Task<Status> open_metadata();
   Quotas* open_quotas();
@@ -104,7 +107,8 @@ struct Node::Parts {
   Env& env;
   const NodeOptions options;
   std::unique_ptr<FileLock> lock, meta_lock;
-  std::unique_ptr<DiskMonitor> data_disk;
+  std::unique_ptr<wal::device::DeviceDisk> device;  // only with a raw device, like device_disk
+  std::unique_ptr<DiskMonitor> data_disk, device_disk;
   std::unique_ptr<DiskMonitor> meta_disk;  // only with a metadata directory elsewhere, which may be on another disk
   net::Dispatcher dispatcher;
   std::unique_ptr<dht::Membership> membership;
@@ -137,13 +141,14 @@ Task<Status> Node::Parts::open() {
   CO_ASSIGN_OR_RETURN(lock, co_await env.disk().lock(path(kLock)));
   data_disk = std::make_unique<DiskMonitor>(env, options.data, "chunks/STORE");
   CO_RETURN_IF_ERROR(co_await data_disk->open());
+  CO_RETURN_IF_ERROR(co_await open_device());
   net::serve_basics(dispatcher);
   dht::MembershipOptions member_options{.directory = options.data,
                                         .listen = options.listen,
                                         .advertise = options.advertise,
                                         .transport = options.transport,
                                         .location = options.location};
-  CO_ASSIGN_OR_RETURN(member_options.capacity, co_await capacity());
+  member_options.capacity = capacity();
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
   member_options.accept_old_data = options.accept_old_data;
@@ -169,7 +174,7 @@ Task<Status> Node::Parts::open() {
   quota_service->serve(dispatcher);
   serve_sessions();
   ManagersOptions manager_options{.directory = options.data};
-  manager_options.disks.data = data_disk.get();
+  manager_options.disks.data = &chunk_disk();
   manager_options.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
   manager_options.disks.capacity = options.capacity;
   // A short grace period for deleted files also shortens the one for unfinished uploads.
@@ -202,22 +207,32 @@ Task<Status> Node::Parts::open() {
   co_return Status();
 }
 
+Task<Status> Node::Parts::open_device() {
+  const auto access = wal::device::DeviceDisk::Access::read_write;
+  CO_ASSIGN_OR_RETURN(device, co_await wal::device::attach_to_store(env, options.device, path("chunks"), access));
+  if (!device) co_return Status();
+  device_disk = std::make_unique<DiskMonitor>(device->env(), path("chunks"), "STORE");
+  device_disk->open_device(device->table().space());
+  co_return Status();
+}
+
 Task<Status> Node::Parts::open_chunks() {
   ChunkStoreOptions chunk_options;
   chunk_options.name = "chunks";
   chunk_options.epoch = membership->boot_epoch();
   chunk_options.capacity_bytes = options.capacity;
-  chunk_options.reserve_bytes = data_disk->margins().chunks;
-  chunk_options.needed_by_others = [this] { return data_disk->needs(); };
+  chunk_options.reserve_bytes = chunk_disk().margins().chunks;
+  chunk_options.needed_by_others = [this] { return chunk_disk().needs(); };
   // Space is reclaimed by segment, so a small store needs small ones.
-  std::uint64_t size = data_disk->space().total;
+  std::uint64_t size = chunk_disk().space().total;
   if (options.capacity > 0) size = std::min(size, options.capacity);
   chunk_options.segment_bytes = std::clamp(size / kSegmentsMin, kSegmentBytesMin, chunk_options.segment_bytes);
   chunk_options.matches_id = is_chunk;
   chunk_options.on_damage = [this](const wal::values::Damage& damage) {
     if (managers) managers->damaged(damage);
   };
-  CO_ASSIGN_OR_RETURN(chunks, co_await ChunkStore::open(env, path("chunks"), chunk_options));
+  Env& chunk_env = device ? device->env() : env;
+  CO_ASSIGN_OR_RETURN(chunks, co_await ChunkStore::open(chunk_env, path("chunks"), chunk_options));
   co_return Status();
 }
 
@@ -263,7 +278,7 @@ Quotas* Node::Parts::open_quotas() {
 
 void Node::Parts::watch_disks() {
   data_disk->check = [this] { return chunks->state(); };
-  for (DiskMonitor* disk : {data_disk.get(), meta_disk.get()}) {
+  for (DiskMonitor* disk : {data_disk.get(), meta_disk.get(), device_disk.get()}) {
     if (!disk) continue;
     disk->on_gone = [this](std::string why) { return managers->disk_reporter().announce_failure(std::move(why)); };
     disk->start();
@@ -372,10 +387,8 @@ Task<Status> Node::Parts::provide_recovery_key() {
 }
 
 // The configured capacity, or else the size of the disk.
-Task<Result<std::uint64_t>> Node::Parts::capacity() {
-  if (options.capacity > 0) co_return options.capacity;
-  CO_ASSIGN_OR_RETURN(DiskSpace space, co_await env.disk().space(options.data));
-  co_return std::max<std::uint64_t>(space.total, 1);
+std::uint64_t Node::Parts::capacity() const {
+  return options.capacity > 0 ? options.capacity : std::max<std::uint64_t>(chunk_disk().space().total, 1);
 }
 
 // The token given by --join, directly or as the name of a file.
@@ -412,7 +425,7 @@ Task<Result<bool>> Node::Parts::is_there(std::string name) {
 
 void Node::Parts::serve_status() {
   status = std::make_unique<StatusService>(env, dispatcher, *membership);
-  reporter = std::make_unique<NodeReporter>(env, *membership, *metadata, *chunks, *data_disk, options.version);
+  reporter = std::make_unique<NodeReporter>(env, *membership, *metadata, *chunks, chunk_disk(), options.version);
   reporter->serve(dispatcher, *status);
   managers->report_to(*status);
   status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });
@@ -425,6 +438,7 @@ void Node::Parts::serve_status() {
 // Also works after a start that failed halfway.
 Task<void> Node::Parts::stop() {
   if (data_disk) co_await data_disk->stop();
+  if (device_disk) co_await device_disk->stop();
   if (meta_disk) co_await meta_disk->stop();
   if (membership) membership->when_taking_part(nullptr);
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();

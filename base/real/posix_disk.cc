@@ -2,8 +2,10 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -58,13 +60,15 @@ class PosixFile final : public File {
   struct Opened {
     int descriptor = -1;
     bool direct = false;     // O_DIRECT is in effect
+    bool device = false;     // a block device
     bool in_memory = false;  // tmpfs or ramfs: no operation waits for a device
   };
 
   // Blocks.
   static Result<Opened> open_now(const std::string& path, const OpenOptions& options) {
     int flags = O_CLOEXEC | (options.read_only ? O_RDONLY : O_RDWR);
-    if (options.create) flags |= O_CREAT | (options.exclusive ? O_EXCL : 0);
+    if (options.create) flags |= O_CREAT;
+    if (options.exclusive) flags |= O_EXCL;
     if (options.truncate && !options.read_only) flags |= O_TRUNC;
     Opened opened;
     opened.direct = options.direct;
@@ -73,12 +77,16 @@ class PosixFile final : public File {
       opened.direct = false;
       opened.descriptor = ::open(path.c_str(), flags & ~O_EXCL, 0600);  // the first attempt may have created it
     }
+    if (opened.descriptor < 0 && errno == EBUSY)
+      return Error(Code::in_use, path + " is mounted, or in use by a node or another program");
     if (opened.descriptor < 0) return file_error(errno, "open", path);
-    struct stat status;
+    struct stat status = {};
     if (::fstat(opened.descriptor, &status) == 0 && S_ISDIR(status.st_mode)) {
       ::close(opened.descriptor);
       return file_error(EISDIR, "open", path);
     }
+    opened.device = S_ISBLK(status.st_mode);
+    if (opened.device) return opened;  // /dev is a tmpfs, but its devices are not in memory
     struct statfs system;
     opened.in_memory =
         ::fstatfs(opened.descriptor, &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
@@ -90,6 +98,10 @@ class PosixFile final : public File {
 
   // Closing the last descriptor of a removed file frees its space, which takes a while.
   ~PosixFile() override {
+    if (opened_.device) {
+      ::close(descriptor_);  // at once, so that it can be claimed again
+      return;
+    }
     struct Close final : Workers::Job {
       explicit Close(int d) : descriptor(d) {}
       void work() override { ::close(descriptor); }
@@ -179,6 +191,10 @@ class PosixFile final : public File {
 
   // The attributes of an open file are in memory.
   Task<Result<std::uint64_t>> size() override {
+    if (std::uint64_t bytes = 0; opened_.device) {
+      if (::ioctl(descriptor_, BLKGETSIZE64, &bytes) != 0) co_return failure("get the size of");
+      co_return bytes;
+    }
     struct stat status;
     if (::fstat(descriptor_, &status) != 0) co_return failure("get the size of");
     co_return static_cast<std::uint64_t>(status.st_size);
@@ -203,7 +219,8 @@ class PosixFile final : public File {
     const std::size_t bytes_per_call = opened_.direct ? SIZE_MAX : kCachedBytesPerCall;
     std::size_t piece = 0, skip = 0;  // where the next call begins
     while (piece < pieces.size()) {
-      std::size_t count = 0, bytes_left = bytes_per_call;
+      // Calls end between pages: a block device reads a page before it changes a part of it.
+      std::size_t count = 0, bytes_left = bytes_per_call - offset % bytes_per_call;
       while (bytes_left > 0 && count < kPiecesPerCall && piece + count < pieces.size()) {
         ByteView next = pieces[piece + count].subspan(count == 0 ? skip : 0);
         next = next.first(std::min(next.size(), bytes_left));

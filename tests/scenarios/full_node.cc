@@ -1,16 +1,19 @@
 #include "tests/scenarios/full_node.h"
 
 #include "tests/sim/world.h"
+#include "tests/support/simulated_device.h"
 
 namespace vnetfs::sim {
 
 namespace {
 
 constexpr std::size_t kSecretFileMax = 64 * kKiB;
+constexpr std::uint64_t kRawDeviceBytes = 10 * kGiB;
 
 node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   node::NodeOptions options;
   options.data = "data";
+  if (plan.raw_devices.contains(number)) options.device = "device";
   options.listen.host = "0.0.0.0";
   options.listen.port = plan.port;
   options.advertise.host = "m" + std::to_string(number);
@@ -45,6 +48,10 @@ std::string text_of(World& world, Machine& machine, const std::string& path) {
 }  // namespace
 
 Task<void> FullNode::run() {
+  if (!options_.device.empty()) {
+    const Status provided = co_await provide_device(env_, options_.device, kRawDeviceBytes);
+    if (!provided.ok()) co_return;
+  }
   auto started = co_await node::Node::start(env_, options_);
   if (!started.ok()) {
     bool ours = !started.is(Code::cancelled);

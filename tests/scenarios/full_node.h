@@ -51,6 +51,7 @@ struct ClusterPlan {
   std::uint64_t capacity = 10 * kGiB;  // for chunks; 0: the whole disk
   // Numbers of the machines whose addresses clients know; if empty, the first `nodes` machines.
   std::set<std::size_t> contacts;
+  std::set<std::size_t> raw_devices;  // numbers of the machines whose chunks are on a raw device
   EnvWrap wrap;
   std::uint16_t port = 7400;
   bool accept_old_data = false;

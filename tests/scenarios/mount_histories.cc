@@ -439,6 +439,7 @@ void mount_histories(Run& run) {
   KilledAtEnd killed(world);
   ClusterPlan plan;
   plan.partitions = 4;
+  plan.raw_devices = {2, 3};
   const node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;
   auto succeeds = [&](std::string name, MountedWork work) {

@@ -17,6 +17,7 @@ struct Options {
   double seconds = 1.0;   // approximate duration of a measurement
   int rounds = 5;         // number of measurements, whose median is used; odd
   std::string directory;  // for temporary files; never empty
+  std::string device;     // a raw device for the rows of large chunks; may be empty
   std::string only;       // run only workloads whose name contains this; empty: all
   // Workloads that run together give their names in lines.
   bool wanted(const std::string& names) const { return names.find(only) != std::string::npos; }

@@ -18,6 +18,7 @@
 #include "base/result.h"
 #include "tools/bench/bench.h"
 #include "tools/bench/support.h"
+#include "wal/device/device_disk.h"
 #include "wal/value_store/store.h"
 
 namespace vnetfs::bench {
@@ -44,6 +45,7 @@ struct ChunkLoad {
   double seconds = 0;            // of the mixed load
   bool reclaim = false;          // reclaim space at full speed at the same time
   std::string copy_before_stop;  // copy the files there before the shutdown, as a kill would leave them
+  std::string device;            // holds the segments, unless it is empty
 };
 
 struct LoadResult {
@@ -55,6 +57,7 @@ struct LoadResult {
   std::vector<double> latencies_us;
 };
 
+using wal::device::DeviceDisk;
 using wal::values::ValueStore;
 
 Id id_of(std::uint64_t n) {
@@ -237,10 +240,39 @@ Task<Result<LoadResult>> open_and_work(Env& env, LoadKind kind, const ChunkLoad&
   co_return result;
 }
 
+// Refuses a device that a node has ever used, so that all its segments come from a benchmark.
+Task<Result<std::unique_ptr<DeviceDisk>>> attach_unused(Env& env, const ChunkLoad& load) {
+  CO_ASSIGN_OR_RETURN(auto disk,
+                      co_await DeviceDisk::attach(env, load.device, load.directory, DeviceDisk::Access::read_write));
+  if (disk->table().starts() == 0) co_return std::move(disk);
+  co_return Error(Code::in_use, load.device + " belongs to a node; measure a device before its first use");
+}
+
+Task<Status> clear_device(Env& env, const ChunkLoad& load) {
+  CO_ASSIGN_OR_RETURN(auto disk, co_await attach_unused(env, load));
+  wal::device::SlotTable& table = disk->table();
+  while (!table.segments().empty()) table.remove(table.segments().begin()->first);
+  co_return co_await table.commit();
+}
+
+Status remove_store(const ChunkLoad& load) {
+  remove_directory(load.directory);
+  if (load.device.empty()) return Status();
+  Runner runner(quiet());
+  return run_task(runner, clear_device(runner.env(), load));
+}
+
+// The kernel drops the cache of a device when it is closed.
+Task<Result<LoadResult>> attach_and_work(Env& env, LoadKind kind, const ChunkLoad& load) {
+  if (load.device.empty()) co_return co_await open_and_work(env, kind, load);
+  CO_ASSIGN_OR_RETURN(auto disk, co_await attach_unused(env, load));
+  co_return co_await open_and_work(disk->env(), kind, load);
+}
+
 // Runs on the calling thread, with its own event loop.
 Result<LoadResult> run_load(LoadKind kind, const ChunkLoad& load) {
   Runner runner(quiet());
-  return run_task(runner, open_and_work(runner.env(), kind, load));
+  return run_task(runner, attach_and_work(runner.env(), kind, load));
 }
 
 // Drops the page cache of the files, so that reads go to the disk.
@@ -323,9 +355,10 @@ Status add_large_chunks(const Options& options, Report& report) {
   const Scratch scratch(options.directory);
   const std::string directory = scratch.path + "/chunks", file = directory + ".raw";
   const std::uint64_t bytes = options.scaled(256) * kLarge;
-  ChunkLoad load{.directory = directory, .count = bytes / kLarge, .size = kLarge, .clients = 4};
+  ChunkLoad load{
+      .directory = directory, .count = bytes / kLarge, .size = kLarge, .clients = 4, .device = options.device};
   auto write = [&]() -> Result<double> {
-    remove_directory(directory);
+    RETURN_IF_ERROR(remove_store(load));
     ASSIGN_OR_RETURN(LoadResult result, run_load(LoadKind::put, load));
     return double(bytes) / 1e6 / result.seconds;
   };
@@ -336,9 +369,11 @@ Status add_large_chunks(const Options& options, Report& report) {
     return double(bytes) / 1e6 / result.seconds;
   };
   auto raw_r = [&] { return raw_read(file, bytes); };
-  RETURN_IF_ERROR(
-      report.add(compare(options, "chunks 4 MiB, put and one sync", "MB/s", write, raw_w, Goal::ratio_at_least(0.9))));
-  return report.add(compare(options, "chunks 4 MiB, get", "MB/s", read, raw_r, Goal::ratio_at_least(0.9)));
+  const Goal goal = Goal::ratio_at_least(0.9);
+  Status added = report.add(compare(options, "chunks 4 MiB, put and one sync", "MB/s", write, raw_w, goal));
+  if (added.ok()) added = report.add(compare(options, "chunks 4 MiB, get", "MB/s", read, raw_r, goal));
+  const Status removed = remove_store(load);
+  return added.ok() ? removed : added;
 }
 
 // Operations per second of processor time of all threads, which other programs do not affect.

@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
 #include "chunker/unpack.h"
+#include "wal/device/binding.h"
+#include "wal/files.h"
 #include "wal/value_store/scanner.h"
 
 namespace vnetfs::salvage {
@@ -17,19 +19,30 @@ namespace values = wal::values;
 constexpr std::size_t kHeaderWindow = 16 * kKiB;
 constexpr std::size_t kCombinedMax = 16;
 
+Task<Result<std::vector<DirectoryEntry>>> list_store(Env& env, std::string directory, wal::device::DeviceDisk* device) {
+  if (!device) co_return co_await env.disk().list(std::move(directory));
+  std::vector<DirectoryEntry> files;
+  for (const auto& [number, segment] : device->table().segments())
+    files.push_back({.name = values::segment_name(number), .size = segment->size});
+  co_return files;
+}
+
 // All checksums of a store depend on its id, which is in each of its files.
-std::optional<values::StoreId> store_id(const std::string& directory, const std::vector<DirectoryEntry>& files,
-                                        DamageList& damage) {
+Task<std::optional<values::StoreId>> store_id(Env& env, std::string directory, const std::vector<DirectoryEntry>& files,
+                                              bool on_device, DamageList& damage) {
   auto store = values::decode_store_file(read_range(directory + "/STORE", 0, values::kStoreFileBytes));
-  if (store.ok()) return store->store;
-  damage.add(directory + "/STORE", store.error());
+  if (store.ok()) co_return store->store;
+  if (!on_device) damage.add(directory + "/STORE", store.error());
   for (const DirectoryEntry& file : files) {
     if (!values::parse_segment_name(file.name)) continue;
-    auto header =
-        values::decode_segment_header(read_range(directory + "/" + file.name, 0, values::kSegmentHeaderBytes));
-    if (header.ok()) return header->store;
+    auto opened = co_await wal::open_read_only(env.disk(), directory + "/" + file.name);
+    if (!opened.ok()) continue;
+    ByteVector bytes(values::kSegmentHeaderBytes);
+    const auto read = co_await (*opened)->read_at(0, bytes);
+    auto header = values::decode_segment_header(bytes);
+    if (read.ok() && header.ok()) co_return header->store;
   }
-  return std::nullopt;
+  co_return std::nullopt;
 }
 
 // A record as it was read from a disk.
@@ -81,18 +94,37 @@ Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std:
 }  // namespace
 
 Task<Status> ChunkCopies::load(Env& env, const Sources& sources, DamageList& damage) {
+  using wal::device::DeviceDisk;
+  std::vector<std::unique_ptr<DeviceDisk>> devices;
+  std::set<Id> given;
+  for (const std::string& path : sources.devices) {
+    auto device = co_await DeviceDisk::attach(env, path, path, DeviceDisk::Access::read_only);
+    if (device.is(Code::bad_config))
+      co_return Error(Code::not_found, path + " is neither a directory nor the raw device of a node");
+    if (!device.ok()) co_return std::move(device).error();
+    if ((*device)->table().lost_pages() > 0) damage.add(Damage{path, 0, "the slot table is damaged"});
+    given.insert((*device)->table().layout().id);
+    devices.push_back(std::move(*device));
+  }
+  for (const std::string& directory : sources.value_stores) {
+    const auto bound = co_await wal::device::read_binding(env.disk(), directory);
+    if (bound.ok() && *bound && !given.contains((*bound)->device))
+      damage.add(Damage{directory, 0, "the chunks are on a raw device; add it to --from"});
+  }
   TaskGroup disks(env.loop());
-  for (const std::string& directory : sources.value_stores) disks.spawn(load_store(env, directory, damage));
+  for (const auto& device : devices) disks.spawn(load_store(device->env(), device->path(), device.get(), damage));
+  for (const std::string& directory : sources.value_stores) disks.spawn(load_store(env, directory, nullptr, damage));
   co_await join_or_cancel(disks);
   if (disks.cancelled()) co_return Code::cancelled;
   co_return Status();
 }
 
-Task<void> ChunkCopies::load_store(Env& env, std::string directory, DamageList& damage) {
-  auto files = co_await env.disk().list(directory);
+Task<void> ChunkCopies::load_store(Env& env, std::string directory, wal::device::DeviceDisk* device,
+                                   DamageList& damage) {
+  auto files = co_await list_store(env, directory, device);
   if (!files.ok()) damage.add(directory, files.error());
   if (!files.ok()) co_return;
-  const std::optional<values::StoreId> store = store_id(directory, *files, damage);
+  const std::optional<values::StoreId> store = co_await store_id(env, directory, *files, device != nullptr, damage);
   if (!store) co_return;
   Numbers numbers;
   for (const DirectoryEntry& file : *files) {
@@ -100,6 +132,10 @@ Task<void> ChunkCopies::load_store(Env& env, std::string directory, DamageList& 
     if (!segment) continue;
     const auto index = static_cast<std::uint32_t>(files_.size());
     files_.push_back(SegmentFile{directory + "/" + file.name, directory});
+    if (device) {
+      files_.back().layout = device->table().layout();
+      files_.back().slots = device->table().segments().at(*segment)->slots;
+    }
     const std::uint64_t seed = values::segment_checksum_seed(*store, *segment);
     const Status read = co_await load_segment(env, index, file.size, seed, numbers, damage);
     if (!read.ok()) damage.add(files_[index].path, read.error());
@@ -136,6 +172,19 @@ Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64
   }
 }
 
+Buffer ChunkCopies::SegmentFile::read(std::uint64_t offset, std::size_t length) const {
+  if (!layout) return read_range(path, offset, length);
+  Buffer bytes = Buffer::allocate(length);
+  for (std::size_t done = 0; done < length;) {
+    const wal::device::Extent extent = layout->locate(slots, offset + done, length - done);
+    const MutableBytes part = bytes.writable().subspan(done, extent.length);
+    std::ranges::fill(part, std::uint8_t(0));
+    if (extent.offset) std::ranges::copy(read_range(store, *extent.offset, part.size()).view(), part.begin());
+    done += part.size();
+  }
+  return bytes;
+}
+
 std::vector<ChunkId> ChunkCopies::live() const {
   std::vector<ChunkId> chunks;
   for (const auto& [chunk, copies] : copies_)
@@ -153,7 +202,7 @@ ChunkContent ChunkCopies::read(const ChunkId& chunk) const {
     // The reads are spread over the disks.
     const Copy& copy = found->second[(chunk.bytes[0] + i) % found->second.size()];
     const std::size_t prefix = values::value_prefix_bytes(copy.length);
-    const Buffer record = read_range(files_[copy.file].path, copy.offset, prefix + copy.length);
+    const Buffer record = files_[copy.file].read(copy.offset, prefix + copy.length);
     ReadCopy read{record.slice(0, prefix), record.slice(prefix, copy.length), copy.form == 0};
     content.bytes = verified_content(chunk, read.stored, read.plain);
     if (!content.bytes.empty()) return content;

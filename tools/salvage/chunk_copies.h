@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tools/salvage/sources.h"
+#include "wal/device/device_disk.h"
 
 namespace vnetfs::salvage {
 
@@ -24,7 +25,7 @@ struct ChunkContent {
 // disk, count too.
 class ChunkCopies {
  public:
-  // Fails only if cancelled.
+  // Fails if cancelled, or if a device is in use or not recognized.
   Task<Status> load(Env& env, const Sources& sources, DamageList& damage);
 
   bool has(const ChunkId& chunk) const { return copies_.contains(chunk); }
@@ -46,12 +47,17 @@ class ChunkCopies {
   };
   using Numbers = std::unordered_map<ChunkId, CopyNumbers>;
 
-  Task<void> load_store(Env& env, std::string directory, DamageList& damage);
+  // With a `device`, `env` and `directory` are the device's.
+  Task<void> load_store(Env& env, std::string directory, wal::device::DeviceDisk* device, DamageList& damage);
   Task<Status> load_segment(Env& env, std::uint32_t file, std::uint64_t bytes, std::uint64_t seed, Numbers& numbers,
                             DamageList& damage);
 
   struct SegmentFile {
     std::string path, store;
+    std::optional<wal::device::Layout> layout;  // if the store is a device
+    std::vector<std::uint32_t> slots;
+    // Like read_range().
+    Buffer read(std::uint64_t offset, std::size_t length) const;
   };
   std::vector<SegmentFile> files_;
   std::unordered_map<ChunkId, std::vector<Copy>> copies_;

@@ -169,7 +169,7 @@ cli::Command salvage_command() {
   cli::Command command{.name = "salvage", .group = "Disaster", .arguments = "--from DIR...", .arguments_min = 1};
   command.arguments_max = cli::Command::kAny;
   command.summary = "extract files from the disks of a dead cluster";
-  command.flags = {{"--from", "", "precedes the data directories, and those that were given as --meta-dir"},
+  command.flags = {{"--from", "", "precedes the data directories, raw devices, and directories given as --meta-dir"},
                    {"--to", "OUT", "write to this new or empty local directory"},
                    {"--list", "", "only list what the disks have, without verifying chunks"}};
   command.details =

@@ -57,6 +57,10 @@ Result<Sources> find_sources(const std::vector<std::string>& directories, Damage
     std::error_code error;
     const std::string directory = std::filesystem::canonical(given, error).string();
     if (error) return remote::local_error(error.value(), "read", "local directory " + given);
+    if (std::filesystem::is_block_file(directory, error) || std::filesystem::is_regular_file(directory, error)) {
+      add_once(sources.devices, directory);
+      continue;
+    }
     RETURN_IF_ERROR(add_directory(directory, sources, damage));
     const std::string identity = directory + "/identity";
     if (!is_there(identity)) continue;

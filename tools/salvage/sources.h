@@ -34,12 +34,13 @@ class DamageList {
 struct Sources {
   std::vector<std::string> metadata;        // directories with a log and checkpoints
   std::vector<std::string> value_stores;    // directories with chunks
+  std::vector<std::string> devices;         // raw devices with chunks, or images of them
   std::optional<std::uint32_t> partitions;  // their number, if the identity of a node has survived
   std::vector<remote::Descriptor> locks;    // keep nodes from starting
 };
 
-// Takes data directories and metadata directories. Fails if a node is running on one, or if they belong to different
-// clusters.
+// Takes data directories, metadata directories and raw devices. Fails if a node is running on one, or if they belong to
+// different clusters.
 Result<Sources> find_sources(const std::vector<std::string>& directories, DamageList& damage);
 
 // Blocks, on any thread. What cannot be read, or lies behind the end of the file, is zero: checksums tell.

@@ -34,6 +34,7 @@ Result<bench::Options> options_of(const cli::Invocation& invocation) {
   options.only = invocation.text("--only").value_or("");
   const char* temporary = std::getenv("TMPDIR");
   options.directory = invocation.text("--dir").value_or(temporary != nullptr ? temporary : "/tmp");
+  options.device = invocation.text("--device").value_or("");
   return options;
 }
 
@@ -176,6 +177,7 @@ cli::Command bench_command() {
        {"--rounds", "N", "repeat component measurements N times and use the median"},
        {"--only", "TEXT", "run only component measurements whose name contains TEXT"},
        {"--dir", "DIR", "directory for temporary files (default: TMPDIR or /tmp)"},
+       {"--device", "DEVICE", "measure large chunks on this formatted raw device, which no node has used yet"},
        {"--limits", "", "measure the limits of this machine, too"},
        {"--check", "", "exit with status 1 if a result misses its goal"}},
       "Workloads run on the cluster:" + loads + ".\nComponents need no cluster:" + names +

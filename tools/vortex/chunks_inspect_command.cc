@@ -5,6 +5,7 @@
 #include "tools/cli/output.h"
 #include "tools/commands/json_list.h"
 #include "tools/vortex/commands.h"
+#include "wal/device/binding.h"
 #include "wal/value_store/inspect.h"
 
 namespace vnetfs {
@@ -53,7 +54,13 @@ void put(const wal::values::StoreInspection& store, bool chunks, cli::Output& ou
 
 Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Output& out) {
   const bool chunks = invocation.has("--chunks");
-  CO_ASSIGN_OR_RETURN(wal::values::StoreInspection store, co_await wal::values::inspect(env, invocation.arguments[0]));
+  const std::string& directory = invocation.arguments[0];
+  const std::string path = invocation.arguments.size() > 1 ? invocation.arguments[1] : std::string();
+  const auto access = wal::device::DeviceDisk::Access::read_only;
+  CO_ASSIGN_OR_RETURN(auto device, co_await wal::device::attach_to_store(env, path, directory, access));
+  Env& store_env = device ? device->env() : env;
+  CO_ASSIGN_OR_RETURN(wal::values::StoreInspection store, co_await wal::values::inspect(store_env, directory));
+  if (device && device->table().lost_pages() > 0) store.findings.push_back({.what = "the slot table is damaged"});
   if (chunks) {
     for (const wal::values::ValueInspection& chunk : store.values) {
       std::string line = chunk.id.hex() + " " + std::to_string(chunk.length) + " bytes in segment ";
@@ -70,10 +77,10 @@ Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Ou
 }  // namespace
 
 cli::Command chunks_inspect_command() {
-  return cli::declare("Diagnostics", "chunks inspect", "DIR", "verify a chunk store",
+  return cli::declare("Diagnostics", "chunks inspect", "DIR [DEVICE]", "verify a chunk store",
                       cli::with_event_loop(inspect_chunks), {{"--chunks", "", "list all chunks"}},
                       "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
-                      "The exit status is 7 if the store is damaged.");
+                      "DEVICE is its raw device, if it has one. The exit status is 7 if the store is damaged.");
 }
 
 }  // namespace vnetfs

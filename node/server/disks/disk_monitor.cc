@@ -51,6 +51,13 @@ Task<Status> DiskMonitor::open() {
   co_return Status();
 }
 
+void DiskMonitor::open_device(DiskSpace space) {
+  space_ = space;
+  margins_ = DiskMargins(space.total);
+  margins_.reserve = 0;
+  has_reserve_ = true;
+}
+
 void DiskMonitor::start() {
   tasks_.spawn(watch());
   tasks_.spawn(watch_responses());

@@ -30,6 +30,8 @@ class DiskMonitor {
   // Call it before anything else is written to the directory, which must exist. Deletes the reserve if the disk is
   // full.
   Task<Status> open();
+  // Instead of open(), for a raw device: no other program can fill it, so it needs no reserve.
+  void open_device(DiskSpace space);
   void start();
   Task<void> stop() { return tasks_.stop(); }
 

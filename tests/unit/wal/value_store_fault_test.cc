@@ -13,6 +13,7 @@ constexpr std::uint64_t kKeys = 24;
 
 // Uses all operations of a store once; failures are reported to the model, which knows their consequences.
 struct Script {
+  std::uint64_t device_bytes = 0;
   ValueModel model{kKeys};
   std::set<Code> codes;  // of the failures
   bool ended = false;
@@ -53,7 +54,8 @@ Task<void> look(ValueStore& store, Script& script) {
 }
 
 Task<void> play(Env& env, ValueStoreOptions options, Script& script) {
-  auto opening = co_await ValueStore::open(env, "values", options);
+  std::unique_ptr<wal::device::DeviceDisk> disk;
+  auto opening = co_await open_on_device(env, "values", options, script.device_bytes, disk);
   script.look_at(opening);
   if (!opening.ok()) co_return;
   auto store = std::move(opening).value();
@@ -81,7 +83,8 @@ Task<void> play(Env& env, ValueStoreOptions options, Script& script) {
 }
 
 Task<void> verify_script(Env& env, ValueStoreOptions options, Script& script) {
-  auto opening = co_await ValueStore::open(env, "values", options);
+  std::unique_ptr<wal::device::DeviceDisk> disk;
+  auto opening = co_await open_on_device(env, "values", options, script.device_bytes, disk);
   if (!opening.ok()) {
     script.model.fault("failed to open again:  " + opening.error().to_string());
     co_return;
@@ -114,8 +117,8 @@ sim::WorldOptions silent() {
 }
 
 // The number of disk calls in a run without faults.
-std::uint64_t clean_run() {
-  Script script;
+std::uint64_t clean_run(std::uint64_t device_bytes) {
+  Script script{.device_bytes = device_bytes};
   sim::World world(7, silent());
   sim::Machine& machine = world.add_machine();
   machine.spawn(play(machine.env(), tiny(), script));
@@ -127,11 +130,12 @@ std::uint64_t clean_run() {
 }
 
 void sweep(sim::DiskEffect effect) {
-  const std::uint64_t calls = clean_run();
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
+  const std::uint64_t calls = clean_run(device_bytes);
   REQUIRE(calls > 100);
   const std::set<Code> clear = {Code::io_error, Code::no_space, Code::not_found, Code::cancelled, Code::closed};
   for (std::uint64_t call = 0; call < calls; ++call) {
-    Script script;
+    Script script{.device_bytes = device_bytes};
     sim::World world(7, silent());
     sim::Machine& machine = world.add_machine();
     machine.drive().fail_call(call, effect);

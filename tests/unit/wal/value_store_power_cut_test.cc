@@ -2,6 +2,7 @@
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/value_store_model.h"
+#include "tests/unit/wal/value_store_rig.h"
 
 using namespace vnetfs;
 using namespace vnetfs::wal::values;
@@ -26,6 +27,7 @@ struct Trial {
   Trial(std::uint64_t seed, std::size_t keys) : model(keys), dice(seed, "value store trial") {}
   ValueModel model;
   sim::Dice dice;
+  std::uint64_t device_bytes = 0;
   std::uint64_t opened = 0, torn = 0, replayed = 0, reclaimed = 0, checkpoints = 0;
 };
 
@@ -34,7 +36,8 @@ Task<void> life(Env& env, Trial& trial) {
   options.on_damage = [&trial](const wal::values::Damage& damage) {
     if (!damage.torn) trial.model.fault("damage without a flipped bit: " + damage.what);
   };
-  auto opening = co_await ValueStore::open(env, "data/values", options);
+  std::unique_ptr<wal::device::DeviceDisk> disk;
+  auto opening = co_await open_on_device(env, "data/values", options, trial.device_bytes, disk);
   if (!opening.ok()) {
     if (!opening.is(Code::cancelled) && !opening.is(Code::closed))
       trial.model.fault("failed to open:  " + opening.error().to_string());
@@ -70,7 +73,9 @@ void run_trial(std::uint64_t seed, int rounds, Trial& trial) {
   Trial* at = &trial;
   machine.start(sim::program([at](Env& env) { return life(env, *at); }));
   for (int round = 0; round < rounds && trial.model.faults().empty(); ++round) {
-    world.run_for(microseconds(static_cast<std::int64_t>(trial.dice.below(trial.dice.one_in(3) ? 3'000 : 60'000))));
+    const int stretch = trial.device_bytes == 0 ? 1 : 3;  // attaching a device takes further syncs
+    world.run_for(stretch *
+                  microseconds(static_cast<std::int64_t>(trial.dice.below(trial.dice.one_in(3) ? 3'000 : 60'000))));
     if (trial.dice.one_in(6)) {
       machine.kill();
     } else {
@@ -85,6 +90,7 @@ void run_trial(std::uint64_t seed, int rounds, Trial& trial) {
 }  // namespace
 
 TEST_CASE("acknowledged values survive power cuts, erased ones do not return, and incomplete ones are never read") {
+  const std::uint64_t device_bytes = files_or_device(16 * kMiB);
   const char* wanted = std::getenv("VORTEX_POWER_CUTS");
   const int cuts = wanted ? std::atoi(wanted) : 600;
   const char* first = std::getenv("VORTEX_SEED");
@@ -92,6 +98,7 @@ TEST_CASE("acknowledged values survive power cuts, erased ones do not return, an
   std::uint64_t opened = 0, reclaimed = 0, checkpoints = 0, torn = 0, replayed = 0, reads = 0;
   for (int done = 0; done < cuts; done += 30, ++seed) {
     Trial trial(seed, 40 + seed % 5 * 60);
+    trial.device_bytes = device_bytes;
     run_trial(seed, 30, trial);
     CAPTURE(seed);
     INFO(trial.model.first_fault());
@@ -109,5 +116,5 @@ TEST_CASE("acknowledged values survive power cuts, erased ones do not return, an
   EXPECT_GT(opened, static_cast<std::uint64_t>(cuts) / 2);
   EXPECT_GT(reclaimed, static_cast<std::uint64_t>(cuts) / 10);
   EXPECT_GT(checkpoints, static_cast<std::uint64_t>(cuts) / 10);
-  EXPECT_GT(torn, 0);
+  if (device_bytes == 0) EXPECT_GT(torn, 0);  // a device hides what was not synced
 }

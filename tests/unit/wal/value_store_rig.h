@@ -9,11 +9,31 @@
 #include "tests/sim/drive.h"
 #include "tests/sim/process.h"
 #include "tests/sim/world.h"
+#include "tests/support/simulated_device.h"
 #include "tests/unit/test.h"
 #include "wal/value_store/reclaimer.h"
 #include "wal/value_store/store.h"
 
 namespace vnetfs::wal::values {
+
+// Opens a store whose segments are on a raw device of this size, or in files if it is 0. `disk` must outlive the store.
+inline Task<Result<std::unique_ptr<ValueStore>>> open_on_device(Env& env, std::string directory,
+                                                                ValueStoreOptions options, std::uint64_t device_bytes,
+                                                                std::unique_ptr<device::DeviceDisk>& disk) {
+  if (device_bytes == 0) co_return co_await ValueStore::open(env, directory, options);
+  CO_RETURN_IF_ERROR(co_await sim::provide_device(env, "device", device_bytes));
+  CO_ASSIGN_OR_RETURN(
+      disk, co_await device::attach_to_store(env, "device", directory, device::DeviceDisk::Access::read_write));
+  co_return co_await ValueStore::open(disk->env(), directory, options);
+}
+
+// Makes the calling test run twice: with files, and with a raw device of the returned size.
+inline std::uint64_t files_or_device(std::uint64_t bytes) {
+  std::uint64_t chosen = 0;
+  DOCTEST_SUBCASE("in files") { chosen = 0; }
+  DOCTEST_SUBCASE("on a raw device") { chosen = bytes; }
+  return chosen;
+}
 
 struct StoreRig {
   explicit StoreRig(std::uint64_t seed = 1) : world(seed, quiet()), machine(world.add_machine()) {
@@ -77,13 +97,15 @@ struct StoreRig {
   sim::World world;
   sim::Machine& machine;
   ValueStoreOptions options;
+  std::uint64_t device_bytes = 0;  // see open_on_device()
   std::vector<Damage> damages;
   ValueStore* store = nullptr;  // set while the store is open
 
  private:
   // The store lives in a task of the process, so that it dies with it as on a real node.
   static Task<void> keep(Env& env, StoreRig& rig) {
-    auto opening = co_await ValueStore::open(env, "values", rig.options);
+    std::unique_ptr<device::DeviceDisk> disk;
+    auto opening = co_await open_on_device(env, "values", rig.options, rig.device_bytes, disk);
     if (!opening.ok()) {
       rig.opened_ = Status(std::move(opening).error());
       co_return;

@@ -109,6 +109,7 @@ TEST_CASE("storing existing bytes repeatedly is limited on a full disk") {
 
 TEST_CASE("two stores in one process are independent") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   auto both = [&rig](Env& env) { return use_both(env, *rig.store); };
   auto left = rig.run(both);

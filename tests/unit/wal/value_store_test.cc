@@ -19,6 +19,7 @@ Id id_of(std::uint64_t n) { return model_id(n); }
 
 TEST_CASE("values of all sizes can be read completely and in ranges, before and after a restart") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   const std::size_t sizes[] = {0, 1, 300, 4096, 65535, 65536, 65537, 200'000, 1'000'003, 4 * kMiB, kValueBytesMax};
   std::uint64_t n = 0;
@@ -59,6 +60,7 @@ TEST_CASE("values of all sizes can be read completely and in ranges, before and 
 
 TEST_CASE("a small value of 300 bytes occupies at most 400 bytes on disk") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   rig.options.segment_bytes = kMiB;
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 1000; ++n) REQUIRE(rig.put(id_of(n), bytes_of(300, n)).ok());
@@ -98,6 +100,7 @@ TEST_CASE("storing bytes again gives a newer copy number, and only the newest nu
 
 TEST_CASE("bytes that were verified against their id are not verified again") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   int verified = 0;
   rig.options.matches_id = [&verified](const Id&, std::uint16_t, ByteView) { return ++verified > 0; };
   REQUIRE(rig.open().ok());
@@ -121,6 +124,7 @@ TEST_CASE("bytes that were verified against their id are not verified again") {
 
 TEST_CASE("a sync of copies from before a restart fails, whatever became of them") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   auto put = rig.put(id_of(1), bytes_of(100, 1));
   REQUIRE(put.ok());
@@ -137,6 +141,7 @@ TEST_CASE("a sync of copies from before a restart fails, whatever became of them
 
 TEST_CASE("an epoch that is not above the last one is refused") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   rig.options.epoch = 7;
   REQUIRE(rig.open().ok());
   EXPECT_EQ(rig.store->epoch(), 7);
@@ -148,6 +153,7 @@ TEST_CASE("an epoch that is not above the last one is refused") {
 
 TEST_CASE("concurrent syncs are combined") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 50; ++n) REQUIRE(rig.put(id_of(n), bytes_of(100, n)).ok());
   const std::uint64_t before = rig.store->stats().syncs;
@@ -262,6 +268,7 @@ TEST_CASE("a full disk refuses only puts, and erasing releases space") {
 
 TEST_CASE("the configured capacity limits the store like the disk's size") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   rig.options.capacity_bytes = 100'000;
   REQUIRE(rig.open().ok());
   REQUIRE(rig.put(id_of(1), bytes_of(90'000, 1)).ok());
@@ -278,6 +285,7 @@ TEST_CASE("a directory can be used by one store at a time") {
 
 TEST_CASE("a store of a later version is refused") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   REQUIRE(rig.close().ok());
   StoreFile file;
@@ -291,6 +299,7 @@ TEST_CASE("a store of a later version is refused") {
 
 TEST_CASE("a restart reads only what was written after the last index checkpoint") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 200; ++n) REQUIRE(rig.put(id_of(n), bytes_of(500, n)).ok());
   REQUIRE(rig.checkpoint().ok());
@@ -333,6 +342,7 @@ TEST_CASE("without its index a store is restored from its segments, and erased v
 
 TEST_CASE("compaction after erasing everything leaves almost nothing, including tombstones") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   for (int round = 0; round < 5; ++round) {
     std::vector<CopyNumber> numbers;
@@ -385,6 +395,7 @@ TEST_CASE("compaction starts nothing that the free space could not hold") {
 
 TEST_CASE("compaction terminates and then has nothing left to do") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   rig.options.reclaim_dead_share = 0.05;
   REQUIRE(rig.open().ok());
   std::vector<CopyNumber> numbers;
@@ -479,6 +490,7 @@ TEST_CASE("a scrub goes on behind a segment that cannot be opened, and then fail
 
 TEST_CASE("a scrub compares the bytes with their id") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(kGiB);
   REQUIRE(rig.open().ok());
   const ByteVector good = bytes_of(1000, 1), wrong = bytes_of(1000, 2);
   REQUIRE(rig.put(sha256(good), good).ok());
