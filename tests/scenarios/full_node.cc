@@ -28,7 +28,6 @@ node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   options.accept_old_data = plan.accept_old_data;
   options.rereplicate_after = plan.rereplicate_after;
   if (number <= plan.locations.size()) options.location = plan.locations[number - 1];
-  if (number <= plan.zones.size()) options.location.zone = plan.zones[number - 1];
   return options;
 }
 

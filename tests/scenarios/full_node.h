@@ -57,7 +57,6 @@ struct ClusterPlan {
   bool accept_old_data = false;
   Duration trash{0};  // unlike real nodes, none by default
   std::uint64_t metadata_memory = 4 * kGiB;
-  std::vector<std::string> zones;            // of the machines m1, m2, …; further ones have none
   std::vector<net::NodeLocation> locations;  // the same
   Duration rereplicate_after = node::NodeOptions().rereplicate_after;
 };

@@ -22,7 +22,6 @@ from pathlib import Path
 
 from cluster import Cluster, until
 from http_test import expect, expect_status
-from s3_client import S3
 from s3_speed import KEYS_PER_SECOND_MAX, SMALL, WRK_SCRIPT, clients_of, head, large
 
 MACHINES, DISKS = 3, (1, 4)
@@ -143,9 +142,6 @@ def large_objects(servers, method):
 
 def s3_loads(cluster, seconds):
     servers = list({s3.address: s3 for s3 in clients_of(cluster)}.values())
-    # A gateway refuses a burst of requests with a key that it has not seen yet. Several may share a port.
-    for s3 in servers * (CONNECTIONS // len(servers)):
-        expect_status(S3(s3.address, s3.key, s3.secret).ask("GET", "/"), 200, "list the buckets")
     for count in (1, BUCKETS):
         buckets = [f"/bucket-{count}-{number}" for number in range(count)]
         paths = [f"{buckets[number // len(servers) % count]}/{number}" for number in range(KEYS_PER_SECOND_MAX * seconds)]

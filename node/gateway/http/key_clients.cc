@@ -42,15 +42,28 @@ bool KeyClients::may_guess(const std::string& peer) {
 }
 
 Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
+  // Many connections may begin with the same key. That is one guess.
+  while (guessed_.contains(id)) {
+    const bool woken = co_await guess_ended_.wait();
+    if (!woken) co_return Code::cancelled;
+  }
   const Known* known = known_.find(id);
   if (known && env_.now() - known->found < kKnownFor) co_return known->key;
-  const bool guess = !known;
-  if (guess && !may_guess(peer))
+  if (known) co_return co_await look_up(std::move(id));
+  if (!may_guess(peer))
     co_return Error(Code::busy, "too many requests with unknown access keys came from this address; try again");
+  guessed_.insert(id);
+  auto key = co_await look_up(id);
+  guessed_.erase(id);
+  Guesses* guesses = guesses_.find(peer);
+  if (guesses && guesses->count > 0 && !key.is(Code::not_found)) --guesses->count;
+  guess_ended_.notify_all();
+  co_return key;
+}
+
+Task<Result<net::AccessKey>> KeyClients::look_up(std::string id) {
   CO_ASSIGN_OR_RETURN(Permit permit, co_await lookups_.acquire(1));
   auto key = co_await find_(id);
-  Guesses* guesses = guesses_.find(peer);
-  if (guess && guesses && guesses->count > 0 && !key.is(Code::not_found)) --guesses->count;
   if (!key.ok()) {
     known_.erase(id);
     co_return key;

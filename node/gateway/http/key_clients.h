@@ -5,8 +5,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
+#include "base/event.h"
 #include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
@@ -57,6 +59,7 @@ class KeyClients {
   };
   // Counts a lookup. False if there were too many.
   bool may_guess(const std::string& peer);
+  Task<Result<net::AccessKey>> look_up(std::string id);
   Status make_space();
   Task<void> disconnect(std::shared_ptr<KeyClient> client);
 
@@ -64,6 +67,8 @@ class KeyClients {
   const FindKey find_;
   const node::SessionOptions common_;
   Semaphore lookups_;
+  std::set<std::string> guessed_;  // unknown ids that are being looked up
+  Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;
   LruCache<std::string, Guesses> guesses_;  // by address
   std::map<std::string, std::shared_ptr<KeyClient>> clients_;

@@ -57,7 +57,34 @@ Task<void> leave_client_unused(Env& env, std::string id, Lookups* lookups) {
   co_await keys.stop();
 }
 
+Task<Result<net::AccessKey>> look_up_slowly(Env* env, Lookups* lookups, std::string id) {
+  CO_RETURN_IF_ERROR(co_await sleep_for(*env, milliseconds(5)));
+  co_return co_await look_up(lookups, std::move(id));
+}
+
+Task<void> use_new_key(KeyClients& keys, Lookups* lookups) {
+  auto key = co_await keys.find("new", "a");
+  lookups->refused += !key.ok();
+}
+
+Task<void> begin_many_connections(Env& env, Lookups* lookups) {
+  KeyClients keys(env, std::bind_front(look_up_slowly, &env, lookups), node::SessionOptions());
+  TaskGroup connections(env.loop());
+  for (int i = 0; i < 100; ++i) connections.spawn(use_new_key(keys, lookups));
+  co_await connections.join();
+  co_await keys.stop();
+}
+
 }  // namespace
+
+TEST_CASE("many connections that begin with one key share its lookup") {
+  sim::World world(1);
+  Lookups lookups;
+  world.add_machine().start(sim::program(begin_many_connections, &lookups));
+  world.run_for(seconds(1));
+  EXPECT_EQ(lookups.refused, 0);
+  EXPECT_EQ(lookups.all, 1);
+}
 
 TEST_CASE("the client of a revoked key is disconnected at once, and an unused one later") {
   Lookups revoked, valid;
