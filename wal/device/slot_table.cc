@@ -33,29 +33,31 @@ Task<Result<Layout>> format_device(File& device, Id id) {
 }
 
 // Errors may be transient, and the other copy may be older.
-Task<std::optional<TablePage>> SlotTable::read_page(unsigned copy, std::uint32_t number) {
+Task<Result<TablePage>> SlotTable::read_page(unsigned copy, std::uint32_t number) {
   ByteVector bytes(kPageBytes);
-  std::optional<TablePage> page;
-  for (int attempt = 0; attempt < kPageReads && !page; ++attempt) {
-    auto got = co_await device_.read_at(layout_.page_offset(copy, number), bytes);
-    if (got.ok()) page = decode_page(layout_, number, ByteView(bytes).first(*got));
+  Result<std::size_t> got = Code::io_error;
+  for (int attempt = 0; attempt < kPageReads; ++attempt) {
+    got = co_await device_.read_at(layout_.page_offset(copy, number), bytes);
+    if (!got.ok()) continue;
+    if (auto page = decode_page(layout_, number, ByteView(bytes).first(*got))) co_return *page;
   }
-  co_return page;
+  if (!got.ok()) co_return std::move(got).error();
+  co_return Error(Code::damaged, "the slot table is damaged; replace the device");
 }
 
 Task<Status> SlotTable::load_page(std::uint32_t number, bool read_only) {
-  const std::optional<TablePage> first = co_await read_page(0, number);
-  const std::optional<TablePage> second = co_await read_page(1, number);
-  if (!first && !second) {
+  const Result<TablePage> first = co_await read_page(0, number);
+  const Result<TablePage> second = co_await read_page(1, number);
+  if (!first.ok() && !second.ok()) {
     ++lost_pages_;
     if (read_only) co_return Status();
-    co_return Error(Code::damaged, "both copies of the slot table are damaged; replace the device");
+    co_return (first.is(Code::damaged) ? second : first).error();
   }
-  const unsigned outdated = first && (!second || first->sequence >= second->sequence) ? 1 : 0;
+  const unsigned outdated = first.ok() && (!second.ok() || first->sequence >= second->sequence) ? 1 : 0;
   const TablePage& page = pages_[number] = outdated == 1 ? *first : *second;
   sequence_ = std::max(sequence_, page.sequence);
   starts_ = std::max(starts_, page.starts);
-  if (read_only || (first && second && first->sequence == second->sequence)) co_return Status();
+  if (read_only || (first.ok() && second.ok() && first->sequence == second->sequence)) co_return Status();
   ++changes_;
   co_return co_await write_page(device_, layout_.page_offset(outdated, number), encode_page(layout_, number, page));
 }

@@ -52,7 +52,7 @@ class SlotTable {
 
  private:
   using Pages = std::map<std::uint32_t, ByteVector>;
-  Task<std::optional<TablePage>> read_page(unsigned copy, std::uint32_t number);
+  Task<Result<TablePage>> read_page(unsigned copy, std::uint32_t number);
   Task<Status> load_page(std::uint32_t number, bool read_only);
   void gather_segments();
   Task<Status> write_changes();
