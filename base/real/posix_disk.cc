@@ -236,6 +236,10 @@ class PosixFile final : public File {
       skip += bytes;
       while (piece < pieces.size() && skip >= pieces[piece].size()) skip -= pieces[piece++].size();
     }
+    // A sync waits for all writes to a device, so large ones start at once. It also reports their errors.
+    if (const std::size_t bytes = total(pieces); opened_.device && bytes >= kCachedBytesPerCall)
+      ::sync_file_range(descriptor_, static_cast<off_t>(offset - bytes), static_cast<off_t>(bytes),
+                        SYNC_FILE_RANGE_WRITE);
     return Status();
   }
 

@@ -174,8 +174,9 @@ Task<Status> SlotTable::commit() {
     CHECK(woken.ok());
   }
   if (failure_.ok() && durable_changes_ < wanted) {
-    const Status written = co_await write_changes();
-    if (!written.ok()) failure_ = Error(Code::io_error, std::string(written.error().message()));
+    failure_ = co_await write_changes();
+    // To callers, `no_space` would mean that earlier writes are intact.
+    if (failure_.is(Code::no_space)) failure_ = Error(Code::io_error, std::string(failure_.error().message()));
   }
   committers_.pop_front();
   if (!committers_.empty()) committers_.front()->set(Status());
