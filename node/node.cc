@@ -91,6 +91,7 @@ struct Node::Parts {
   std::uint64_t capacity() const;
   Task<Status> open_device();
   DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
+  Task<Status> open_membership();
   Task<Status> open_chunks();
   Task<Status> open_metadata();
   Quotas* open_quotas();
@@ -143,17 +144,7 @@ Task<Status> Node::Parts::open() {
   CO_RETURN_IF_ERROR(co_await data_disk->open());
   CO_RETURN_IF_ERROR(co_await open_device());
   net::serve_basics(dispatcher);
-  dht::MembershipOptions member_options{.directory = options.data,
-                                        .listen = options.listen,
-                                        .advertise = options.advertise,
-                                        .transport = options.transport,
-                                        .location = options.location};
-  member_options.capacity = capacity();
-  member_options.rereplicate_after = options.rereplicate_after;
-  CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
-  member_options.connections = options.connections;
-  member_options.accept_old_data = options.accept_old_data;
-  CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, member_options));
+  CO_RETURN_IF_ERROR(co_await open_membership());
   CO_RETURN_IF_ERROR(co_await open_chunks());
   CO_RETURN_IF_ERROR(co_await open_metadata());
   auto read_locally = [this](const dht::Key& key) { return metadata->read_locally(key); };
@@ -206,6 +197,21 @@ Task<Status> Node::Parts::open() {
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
+  co_return Status();
+}
+
+Task<Status> Node::Parts::open_membership() {
+  dht::MembershipOptions member_options{.directory = options.data,
+                                        .listen = options.listen,
+                                        .advertise = options.advertise,
+                                        .transport = options.transport,
+                                        .location = options.location};
+  member_options.capacity = capacity();
+  member_options.rereplicate_after = options.rereplicate_after;
+  CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
+  member_options.connections = options.connections;
+  member_options.accept_old_data = options.accept_old_data;
+  CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, member_options));
   co_return Status();
 }
 
