@@ -155,6 +155,17 @@ Status end_child(const Child& child, int signal, Duration timeout) {
   return Status();
 }
 
+Child child_with_file(const Child& parent, const std::string& file) {
+  if (!parent.alive()) return Child();
+  for (const Child& child : family_of(parent)) {
+    std::error_code error, ignored;
+    std::filesystem::directory_iterator each("/proc/" + std::to_string(child.pid) + "/fd", error), end;
+    for (; !error && each != end; each.increment(error))
+      if (std::filesystem::equivalent(each->path(), file, ignored)) return child;
+  }
+  return Child();
+}
+
 std::string program_directory() {
   std::error_code error;
   std::filesystem::path self = std::filesystem::read_symlink("/proc/self/exe", error);

@@ -29,6 +29,9 @@ Result<Started> start_child(const std::vector<std::string>& command, const std::
 // Sends the signal and waits until the process and its children have exited. Succeeds if it was not running.
 Status end_child(const Child& child, int signal, Duration timeout);
 
+// The child of `parent` that has the file open; one that is not alive if there is none.
+Child child_with_file(const Child& parent, const std::string& file);
+
 // The directory of the running program.
 std::string program_directory();
 

@@ -228,6 +228,14 @@ Status Cluster::end(std::size_t index, int signal) {
 Status Cluster::stop(std::size_t index) { return end(index, SIGTERM); }
 Status Cluster::kill(std::size_t index) { return end(index, SIGKILL); }
 
+Status Cluster::kill_disk(std::size_t index) {
+  std::size_t counted = 0;
+  for (const DevNode& node : nodes_)
+    for (const DevDisk& disk : disks_of(node))
+      if (++counted == index) return end_child(child_with_file(node.child, disk.data + "/LOCK"), SIGKILL, kStopTimeout);
+  return Error(Code::not_found, "there is no node " + std::to_string(index));
+}
+
 Result<std::string> Cluster::join_token_file() const {
   const std::string first = nodes_.front().data + "/join.token", fresh = nodes_.front().data + "/dev.token";
   std::error_code error;

@@ -59,6 +59,8 @@ class Cluster {
   Status start(std::size_t index);
   Status stop(std::size_t index);
   Status kill(std::size_t index);
+  // Kills the node of one disk, counted through all machines. Its supervisor restarts it.
+  Status kill_disk(std::size_t index);
   // Adds a node and returns its index.
   Result<std::size_t> add();
   // Kills all nodes and removes the directory.

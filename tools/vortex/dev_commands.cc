@@ -111,13 +111,14 @@ Status act_on_node(NodeAction action, const cli::Invocation& invocation, cli::Ou
   const auto machine = invocation.text("--machine");
   if (machine.has_value() != invocation.arguments.empty())
     return Error(Code::invalid_argument, "this command requires NODE or --machine, but not both");
-  if (!machine && cluster.has_several_disks())
+  const bool one_disk = !machine && cluster.has_several_disks();
+  if (one_disk && action != &Cluster::kill)
     return Error(Code::invalid_argument, "the machines of this cluster restart their nodes: use --machine");
   std::string which = machine ? *machine : invocation.arguments[0];
   for (const DevNode& node : cluster.nodes())
-    if (node.machine() == which) which = std::to_string(node.index);
+    if (!one_disk && node.machine() == which) which = std::to_string(node.index);
   ASSIGN_OR_RETURN(std::uint64_t index, whole_number(which, machine ? "--machine" : "NODE"));
-  Status done = (cluster.*action)(index);
+  Status done = one_disk ? cluster.kill_disk(index) : (cluster.*action)(index);
   if (done.is(Code::not_found)) out.hint("'vortex dev status' lists the nodes");
   RETURN_IF_ERROR(done);
   show(cluster, out);
