@@ -61,7 +61,10 @@ function remedy(command) {
     // A node is named by its id: while the dialog is open, a new disk may take over its name.
     const named = one => [one.name, `${one.name}@${shortId(one.id)}`].includes(object);
     const subject = [...machines(), ...state.overview.nodes].find(named);
-    return subject && {label: 'Evict…', run: () => evict(subject)};
+    const isPart = ({name}) => name.startsWith(`${object}.`) && /^\d+$/.test(name.slice(object.length + 1));
+    // Only its name means all nodes of a divided disk.
+    const disk = object.includes('/') && state.overview.nodes.some(isPart) && {id: object, name: object, first: subject};
+    return subject && {label: 'Evict…', run: () => evict(disk || subject)};
   }
   if (verb === 'maintenance') return {label: 'Stop maintenance', run: () => steer('maintenance/stop', {arg})};
   if (!['repair resume', 'rebalance resume', 'scrub start'].includes(`${verb} ${object}`)) return null;

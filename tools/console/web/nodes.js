@@ -9,7 +9,7 @@ import {complain, dialog, facts, icon, iconButton, meter, select, toast} from '.
 const NEGLIGIBLE = 0.01;  // of the largest move in a preview
 const MOVES_SHOWN = 8;
 
-const titleOf = subject => `${subject.nodes ? 'machine' : 'node'} ${subject.name}`;
+const titleOf = subject => `${subject.nodes ? 'machine' : subject.first ? 'disk' : 'node'} ${subject.name}`;
 
 // Opens or closes a machine or a node.
 export function toggle({id, machine, nodes}) {
@@ -34,6 +34,8 @@ function guarded({title, text, action, command, subject, forced, done}) {
         ${refused ? html`<label class="check"><input type="checkbox" name="force">${forced}</label>` : nothing}`;
     },
     async submit(data) {
+      if (subject.first && state.overview.nodes.some(({id, name}) => name === subject.name && id !== subject.first.id))
+        throw new Error(`${capital(titleOf(subject))} has been replaced in the meantime.`);
       await post(command, {arg: subject.id, force: data.has('force')});
       update({preview: null});
       toast(done, {level: 'good'});
