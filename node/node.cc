@@ -12,6 +12,7 @@
 #include "node/model/access/revoked_key_monitor.h"
 #include "node/server/admin/administration.h"
 #include "node/server/admin/history_service.h"
+#include "node/server/admin/machine_tokens.h"
 #include "node/server/admin/node_reporter.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
@@ -149,6 +150,10 @@ Task<Status> Node::Parts::open() {
   CO_RETURN_IF_ERROR(co_await open_metadata());
   auto read_locally = [this](const dht::Key& key) { return metadata->read_locally(key); };
   registry = std::make_unique<AccessRegistryAdapter>(env, metadata->records(), read_locally);
+  registry->access().set_member_test([this](const NodeId& id) {
+    const auto member = membership->directory().find(id);
+    return member && dht::is_member(member->state);
+  });
   TreeOptions tree;
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.paths = &metadata->paths();
@@ -492,10 +497,13 @@ NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<std::string>> Node::create_join_token() {
-  dht::TokenLimits limits;
-  limits.lifetime = 10 * kJoinTimeout;
-  CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await parts_->membership->create_token(limits, kLookupTimeout));
-  co_return token.to_text();
+  return create_machine_token(*parts_->membership, parts_->registry->access(), 10 * kJoinTimeout);
+}
+Task<Result<std::string>> Node::provide_spare_token(std::string old) {
+  return keep_or_replace_spare(*parts_->membership, parts_->registry->access(), std::move(old));
+}
+Result<std::string> Node::with_current_addresses(const std::string& token) const {
+  return readdress_token(*parts_->membership, parts_->env.random(), token);
 }
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
   if (id == parts_->registry->recovery_key_id()) co_return Code::not_found;

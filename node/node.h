@@ -34,6 +34,10 @@ class Node {
   const std::string& waits_for() const;
   // A token that admits one node within the next minutes.
   Task<Result<std::string>> create_join_token();
+  // A token that admits one node as long as this one is a member. Returns `old` if it is one, and otherwise revokes it.
+  Task<Result<std::string>> provide_spare_token(std::string old);
+  // The same token with addresses of other machines that are alive.
+  Result<std::string> with_current_addresses(const std::string& token) const;
   // For programs that serve clients in their own way. `not_found` if the key does not exist or was revoked.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.

@@ -38,9 +38,13 @@ Task<Status> token_list(Remote& at, const cli::Invocation&, cli::Output& out) {
   json tokens = json::array();
   TextTable table{"ID", "EXPIRES", ">USES LEFT", ">USED"};
   for (const net::TokenReport& token : all.tokens) {
-    std::string expires = node::time_text(token.expires_ns);
-    tokens.push_back(
-        {{"id", token.id}, {"expires", expires}, {"uses_left", token.uses_left}, {"redeemed", token.redeemed}});
+    const bool spare = token.expires_ns == INT64_MAX;
+    const std::string expires = spare ? "never (spare of a machine)" : node::time_text(token.expires_ns);
+    tokens.push_back({{"id", token.id},
+                      {"expires", spare ? json() : json(expires)},
+                      {"spare", spare},
+                      {"uses_left", token.uses_left},
+                      {"redeemed", token.redeemed}});
     table.row({token.id, expires, std::to_string(token.uses_left), std::to_string(token.redeemed)});
   }
   out.text(table.to_text());

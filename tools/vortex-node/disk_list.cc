@@ -20,6 +20,8 @@ Result<ListedDisk*> DiskList::reserve(const DiskSetting& disk, std::size_t ports
   if (entry->ports.size() < ports)
     return Error(Code::bad_config, "all " + std::to_string(kMachinePortsMax) +
                                        " ports of this machine are assigned: use the path of a removed disk");
+  if (std::ranges::any_of(entry->ports, [](std::size_t port) { return port >= kMachinePortsMax; }))
+    return Error(Code::bad_config, "machine.json has an invalid port for " + disk.path);
   return &*entry;
 }
 

@@ -39,13 +39,21 @@ constexpr int kSignals[] = {SIGINT, SIGTERM, SIGHUP};
 
 // Descriptors reserved for files; half of all if the limit is below twice this number.
 constexpr std::size_t kOpenFiles = 1024;
+// Every gateway connects to every node for each access key in use. So half of any further descriptors are for more
+// clients, up to this many connections, and the others for the connections of this node's own gateway.
+constexpr std::size_t kClientConnectionsMax = 16'384, kDescriptorsUseful = 131'072;
+constexpr Duration kSpareTokenCheckEvery = seconds(2);
 
 net::ConnectionLimits raise_descriptor_limit(Log& log) {
   net::ConnectionLimits limits;
   std::size_t wanted = limits.total() + kOpenFiles;
-  std::size_t descriptors = raise_descriptors_max(wanted);
+  std::size_t descriptors = raise_descriptors_max(kDescriptorsUseful);
   if (descriptors >= wanted) {
-    log.info("node", "the limit of open files is sufficient", Field("descriptors", descriptors));
+    const std::size_t more = std::min((descriptors - wanted) / 2, kClientConnectionsMax - limits.guests);
+    limits.guests += more;
+    limits.accepted += more;
+    log.info("node", "the limit of open files is sufficient", Field("descriptors", descriptors),
+             Field("clients", limits.guests));
     return limits;
   }
   limits = net::ConnectionLimits::within(descriptors - std::min(kOpenFiles, descriptors / 2));
@@ -64,6 +72,31 @@ Task<void> provide_tokens(Env& env, node::Node& node, Signals& requests, Process
     if (!token.ok())
       env.log().warn("machine", "cannot create a join token for a new disk", Field("error", token.error()));
     channel.send(ProcessChannel::Kind::token, token.ok() ? *token : std::string());
+  }
+}
+
+// Asks the cluster once per start, so that a revoked token is not replaced at once.
+Task<void> keep_spare_token(Env& env, node::Node& node, std::string file) {
+  auto read = [&file] {
+    const auto text = cli::read_text_file(file);
+    return text.ok() ? *text : std::string();
+  };
+  std::string saved = read();
+  Result<std::string> token = Code::not_found;
+  Status slept;
+  bool warned = false;
+  while (slept.ok()) {
+    if (!token.ok()) token = co_await node.provide_spare_token(saved);
+    if (token.is(Code::cancelled)) co_return;
+    if (token.ok()) token = node.with_current_addresses(*token);
+    if (token.ok() && *token != saved) {
+      if (read() != saved) co_return;  // another disk has become the first
+      const Status written = save_text_file(file, *token);
+      if (written.ok()) saved = *token;
+      if (!written.ok() && !std::exchange(warned, true))
+        env.log().warn("machine", "cannot save the spare join token", Field("error", written.error()));
+    }
+    slept = co_await sleep_for(env, kSpareTokenCheckEvery);
   }
 }
 
@@ -168,6 +201,24 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   return std::make_unique<gateway::Gateway>(env, node, std::move(options));
 }
 
+// The configured token is usually the one that the machine has used up long ago, so the spare one goes first.
+Task<Result<std::unique_ptr<node::Node>>> start_with_any_token(Env& env, const node::NodeOptions& options,
+                                                               const Supervision* supervision) {
+  if (supervision && !supervision->spare_token.empty()) {
+    node::NodeOptions with_spare = options;
+    with_spare.join = supervision->spare_token;
+    auto started = co_await node::Node::start(env, with_spare);
+    if (started.ok() || options.join.empty()) co_return std::move(started);
+    env.log().warn("machine", "cannot join with the spare token; trying the configured one",
+                   Field("error", started.error()));
+    // A used token must not turn a passing failure into one after which the service is not restarted.
+    auto second = co_await node::Node::start(env, options);
+    if (second.ok() || started.is(Code::expired)) co_return std::move(second);
+    co_return std::move(started);
+  }
+  co_return co_await node::Node::start(env, options);
+}
+
 struct RunningNode {
   std::unique_ptr<node::Node> node;
   std::unique_ptr<gateway::Gateway> gateway;  // may be null
@@ -177,7 +228,7 @@ struct RunningNode {
 Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,
                                      const LogFiles& logs, const Supervision* supervision) {
   RunningNode running;
-  CO_ASSIGN_OR_RETURN(running.node, co_await node::Node::start(env, settings.node));
+  CO_ASSIGN_OR_RETURN(running.node, co_await start_with_any_token(env, settings.node, supervision));
   export_credentials(env.log(), settings);
   running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
@@ -211,6 +262,7 @@ Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& 
   TaskGroup watching(env.loop());
   if (supervision) {
     watching.spawn(provide_tokens(env, *running.node, token_requests, supervision->channel));
+    if (!supervision->spare_file.empty()) watching.spawn(keep_spare_token(env, *running.node, supervision->spare_file));
     if (supervision->http) watching.spawn(publish_metrics(env, *supervision, settings.node_name()));
     supervision->channel.send(ProcessChannel::Kind::ready, running.ready);
   } else {

@@ -24,6 +24,8 @@ struct Supervision {
   SharedHttp* http = nullptr;  // null without HTTP
   std::size_t slot = 0;        // the node's port offset
   std::size_t nodes = 1;       // of the machine
+  std::string spare_file;      // in which this node keeps the machine's spare token; empty if it does not
+  std::string spare_token;     // to try before the setting "join"; may be empty
 };
 
 // Makes a supervised node send a join token over its channel, or an empty text if it cannot create one.

@@ -2,9 +2,19 @@
 
 #include <algorithm>
 #include <csignal>
+#include <fstream>
 #include <utility>
 
 namespace vnetfs {
+
+namespace {
+// A node exits when its disk hangs, but the threads that wait for the disk remain.
+bool main_thread_has_ended(int pid) {
+  std::string line;
+  std::getline(std::ifstream("/proc/" + std::to_string(pid) + "/stat"), line);
+  return line.find(") Z ") != std::string::npos;
+}
+}  // namespace
 
 bool SupervisedNode::poll(Log& log) {
   if (!process) return false;
@@ -21,7 +31,16 @@ bool SupervisedNode::poll(Log& log) {
     failure.reset();
     log.info("machine", name + " is ready", Field("pid", process->pid()));
   }
+  if (!ending_since && ((kill_at && now >= *kill_at) || main_thread_has_ended(process->pid()))) ending_since = now;
+  if (!status && ending_since && now >= *ending_since + kKillTimeout && !std::exchange(stuck, true))
+    log.error("machine",
+              name +
+                  " hangs in the kernel and keeps its port, so no new disk can take its place: detach the old disk, or "
+                  "reboot",
+              Field("pid", process->pid()));
   if (!status) return false;
+  stuck = false;
+  ending_since.reset();
   if (!ready.empty() && now - ready_at > kRestartPauseMax) pause = kRestartPauseMin;
   if (error.empty()) error = "the process exited with status " + std::to_string(*status);
   if (!kill_at) fail(log, {std::max(*status, 1), error});

@@ -24,6 +24,7 @@ struct SupervisedNode {
   static constexpr Duration kRestartPauseMin = seconds(1), kRestartPauseMax = seconds(60);
   // Less than systemd grants the service.
   static constexpr Duration kStopTimeout = seconds(45);
+  static constexpr Duration kKillTimeout = seconds(10);
 
   // Reads the messages of the process. Returns true if it has just ended.
   bool poll(Log& log);
@@ -31,7 +32,7 @@ struct SupervisedNode {
   void stop();
   void fail(Log& log, ServiceFailure why);
   bool may_start() const { return !process && SupervisorClock::now() >= start_at; }
-  bool serves() const { return !ready.empty() && !kill_at; }
+  bool serves() const { return !ready.empty() && !kill_at && !stuck; }
 
   std::string name;
   bool member = false;  // it needs no token
@@ -41,7 +42,8 @@ struct SupervisedNode {
   std::optional<std::string> token;  // its answer to kTokenSignal
   std::optional<ServiceFailure> failure;
   SupervisorClock::time_point start_at, ready_at;
-  std::optional<SupervisorClock::time_point> kill_at;
+  std::optional<SupervisorClock::time_point> kill_at, ending_since;
+  bool stuck = false;  // its process cannot end
   Duration pause = kRestartPauseMin;
 };
 

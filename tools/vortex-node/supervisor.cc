@@ -10,6 +10,7 @@
 
 #include "base/real/real_clock.h"
 #include "base/real/tcp.h"
+#include "tools/cli/text.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/machine_disks.h"
 #include "tools/vortex-node/node_process.h"
@@ -23,6 +24,7 @@ constexpr Duration kSiblingsTimeout = seconds(30);
 // After this time another node is asked for a token; a token that was not used in it is dropped.
 constexpr Duration kTokenAnswerTimeout = seconds(10);
 constexpr Duration kAbandonAfter = SupervisedNode::kStopTimeout + seconds(5);
+constexpr const char* kSpareTokenFile = "/spare.token";
 
 // The settings of one node among `nodes` on the machine.
 Result<NodeSettings> settings_of_node(NodeSettings settings, const MachineDisk& disk, std::size_t part,
@@ -202,6 +204,18 @@ class Supervisor {
     return std::nullopt;
   }
 
+  // The first node of the first disk keeps the spare token, if that would outlive the disk.
+  std::string spare_file_of(const MachineDisk& disk, std::size_t part) const {
+    if (part > 0 || disk.setting.path != settings_.disks.front().path || settings_.state_dir.empty()) return "";
+    return is_within(normal_path(settings_.state_dir), disk.setting.path) ? "" : settings_.state_dir + kSpareTokenFile;
+  }
+
+  std::string spare_token_for(const SupervisedNode& node) {
+    if (node.member || !serving().empty() || !disks_.has_cluster() || settings_.state_dir.empty()) return "";
+    const auto text = cli::read_text_file(settings_.state_dir + kSpareTokenFile);
+    return text.ok() ? *text : "";
+  }
+
   Status start_node(MachineDisk& disk, std::size_t part, const std::string& join) {
     SupervisedNode& node = disk.nodes[part];
     node.name = disk.setting.path;
@@ -210,7 +224,8 @@ class Supervisor {
     own.node.create = creating();
     own.node.join = own.node.create ? "" : join;
     own.node.new_root_key = std::exchange(new_root_key_, false);
-    if (create_ && !own.node.create && !node.member && join.empty())
+    const std::string spare = spare_token_for(node);
+    if (create_ && !own.node.create && !node.member && join.empty() && spare.empty())
       return Error(Code::bad_config,
                    "this machine has belonged to a cluster: mount its disks, or use --join. To create "
                    "a new cluster, remove machine.json from the state directory and the disks");
@@ -222,7 +237,8 @@ class Supervisor {
       const auto label = read_disk_label(disk.facts.directory);
       if (!label.ok()) return channel.fail(label.error());
       if (label->id != disk.label_id) return channel.fail(Error(Code::io_error, disk.setting.path + " was removed"));
-      const Supervision supervision{channel, http_.get(), disk.listed.ports[part], node_count()};
+      const Supervision supervision{
+          channel, http_.get(), disk.listed.ports[part], node_count(), spare_file_of(disk, part), spare};
       return run_node_process(own, logs_, &supervision, out_, err_);
     };
     ASSIGN_OR_RETURN(node.process, Subprocess::start(std::move(keep), body));

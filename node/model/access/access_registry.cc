@@ -31,7 +31,9 @@ struct TokenRecord {
   std::int64_t created_ns = 0, expires_ns = 0;
   std::uint32_t uses_left = 0;
   std::vector<NodeId> redeemed_by;
-  VORTEX_FIELDS(format, secret, created_ns, expires_ns, uses_left, redeemed_by)
+  std::optional<NodeId> maker;  // of a machine's token
+  bool is_spare() const { return maker && expires_ns == INT64_MAX; }
+  VORTEX_FIELDS(format, secret, created_ns, expires_ns, uses_left, redeemed_by, maker)
 };
 
 dht::Key key_named(std::string_view partition_key, const std::string& id) {
@@ -214,11 +216,39 @@ Task<Result<JoinTokenInfo>> AccessRegistry::add_token(net::Secret secret, dht::T
   co_return info_of(id, record);
 }
 
+Task<Result<net::Secret>> AccessRegistry::add_machine_token(NodeId maker, std::optional<Duration> lifetime,
+                                                            Duration timeout) {
+  constexpr std::size_t kRemovalsMax = 16;
+  const Instant deadline = env_.now() + timeout;
+  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(join_token_key("").partition_key, timeout));
+  TokenRecord record{
+      .secret = net::Secret::random(env_.random()), .created_ns = wall_now(), .uses_left = 1, .maker = maker};
+  record.expires_ns = lifetime ? record.created_ns + lifetime->count() : INT64_MAX;
+  dht::Batch batch = replacement_of(join_token_key(net::JoinToken::id_of(record.secret)), 0, encode(record));
+  for (const dht::Record& each : records) {
+    const auto old = read_value<TokenRecord>(each.value);
+    if (old.ok() && old->maker && wall_now() >= old->expires_ns && batch.writes.size() <= kRemovalsMax)
+      batch.writes.push_back({.key = each.key});
+  }
+  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));
+  if (!commit.done) co_return Code::exists;
+  co_return record.secret;
+}
+
+Task<Result<bool>> AccessRegistry::is_unused_spare(std::string id, NodeId maker, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(join_token_key(id), timeout));
+  if (!found) co_return false;
+  CO_ASSIGN_OR_RETURN(TokenRecord record, read_value<TokenRecord>(found->value));
+  co_return record.is_spare() && record.maker == maker&& record.uses_left > 0;
+}
+
 Task<Result<std::vector<JoinTokenInfo>>> AccessRegistry::tokens(Duration timeout) {
   CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(join_token_key("").partition_key, timeout));
   std::vector<JoinTokenInfo> tokens;
   for (const dht::Record& each : records) {
     CO_ASSIGN_OR_RETURN(TokenRecord record, read_value<TokenRecord>(each.value));
+    if (record.maker && (record.uses_left == 0 || wall_now() >= record.expires_ns)) continue;
+    if (record.is_spare() && !is_member_(*record.maker)) continue;
     tokens.push_back(info_of(std::string(as_text(each.key.name)), record));
   }
   co_return tokens;
@@ -251,6 +281,10 @@ Task<Status> AccessRegistry::redeem(std::string id, NodeId joiner, Duration time
       co_return Error(Code::expired, "the join token has been used; 'vortex token create' creates another one");
     if (wall_now() >= record.expires_ns)
       co_return Error(Code::expired, "the join token has expired; 'vortex token create' creates another one");
+    if (record.is_spare() && !is_member_(*record.maker))
+      co_return Error(
+          Code::expired,
+          "the spare join token is void, because its node was removed; 'vortex token create' creates another one");
     --record.uses_left;
     record.redeemed_by.push_back(joiner);
     dht::Batch batch = replacement_of(key, found->version, encode(record));

@@ -30,7 +30,7 @@ struct AccessKeyInfo {
 
 struct JoinTokenInfo {
   std::string id;
-  std::int64_t created_ns = 0, expires_ns = 0;  // wall time
+  std::int64_t created_ns = 0, expires_ns = 0;  // wall time; a spare token expires at INT64_MAX
   std::uint32_t uses_left = 0;
   std::vector<NodeId> redeemed_by;
 };
@@ -61,6 +61,12 @@ class AccessRegistry {
 
   // `exists` when there is a token with this secret.
   Task<Result<JoinTokenInfo>> add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout);
+  // A token for one new disk of the maker's machine. Without a lifetime it is a spare one, which is valid while its
+  // maker is a member. Removes such tokens that have expired.
+  Task<Result<net::Secret>> add_machine_token(NodeId maker, std::optional<Duration> lifetime, Duration timeout);
+  Task<Result<bool>> is_unused_spare(std::string id, NodeId maker, Duration timeout);
+  void set_member_test(std::function<bool(const NodeId&)> test) { is_member_ = std::move(test); }
+  // Omits the tokens of machines that admit no further node.
   Task<Result<std::vector<JoinTokenInfo>>> tokens(Duration timeout);
   Task<Status> revoke_token(std::string id, Duration timeout);
   Task<Result<net::Secret>> find_token(std::string id, Duration timeout);
@@ -77,6 +83,7 @@ class AccessRegistry {
   Task<Result<std::vector<dht::Record>>> all(Id partition_key, Duration timeout, std::size_t max = SIZE_MAX);
   Task<Status> add(dht::Key key, ByteVector value, Duration timeout);
 
+  std::function<bool(const NodeId&)> is_member_ = [](const NodeId&) { return false; };
   Env& env_;
   dht::Records& records_;
 };

@@ -198,6 +198,29 @@ TEST_CASE("a join token expires, but still admits the nodes that used it before"
   EXPECT(Cluster().run(body));
 }
 
+TEST_CASE("a spare token admits one node while its maker is a member, and other tokens of machines vanish") {
+  auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
+    const NodeId maker = node_number(1);
+    CO_ASSIGN_OR_RETURN(net::Secret sibling, co_await book.add_machine_token(maker, seconds(1), kTimeout));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+    CO_ASSIGN_OR_RETURN(net::Secret spare, co_await book.add_machine_token(maker, std::nullopt, kTimeout));
+    const auto removed = co_await book.find_token(net::JoinToken::id_of(sibling), kTimeout);
+    EXPECT(removed.is(Code::not_found));
+    const std::string id = net::JoinToken::id_of(spare);
+    CO_ASSIGN_OR_RETURN(bool kept, co_await book.is_unused_spare(id, maker, kTimeout));
+    EXPECT(kept);
+    for (int joiner = 2; joiner <= 4; ++joiner) {
+      book.set_member_test([joiner](const NodeId&) { return joiner > 2; });
+      CO_ASSIGN_OR_RETURN(std::vector<JoinTokenInfo> listed, co_await book.tokens(kTimeout));
+      const Status redeemed = co_await book.redeem(id, node_number(joiner), kTimeout);
+      EXPECT_EQ(redeemed.ok(), joiner == 3);
+      EXPECT_EQ(listed.empty(), joiner != 3);
+    }
+    co_return Status();
+  };
+  EXPECT(Cluster().run(body));
+}
+
 TEST_CASE("only one of several concurrent attempts gets the last use of a join token") {
   auto body = [](Env& env, AccessRegistry& book) -> Task<Status> {
     auto race = [](AccessRegistry& in, std::string with, NodeId joining, int& let_in) -> Task<void> {
