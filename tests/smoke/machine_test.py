@@ -26,26 +26,26 @@ def expect(what, wanted):
 
 
 class Machine:
-    def __init__(self, programs, cluster):
-        self.cluster = cluster
-        self.base = Path(cluster.file("omega"))
+    def __init__(self, programs, cluster, name="omega", first=FIRST):
+        self.cluster, self.name, self.first = cluster, name, first
+        self.base = Path(cluster.file(name))
         self.base.mkdir()
-        self.log = Path(cluster.data, "omega.log")
-        self.http = cluster.address(FIRST + HTTP_OFFSET)
+        self.log = Path(cluster.data, name + ".log")
+        self.http = cluster.address(first + HTTP_OFFSET)
         self.command = [os.path.join(programs, "vortex-node"), "--config", self.base / "node.json"]
         self.token = cluster.json("token", "create")["token"]  # for one use
 
-    def configure(self, *disks, nodes=1):
+    def configure(self, *disks, nodes=1, **more):
         (self.base / "node.json").write_text(json.dumps({
-            "data": [str(self.base / disk) for disk in disks], "machine": "omega", "nodes-per-disk": nodes,
-            "listen": self.cluster.address(FIRST), "http": self.http, "transport": "plain", "join": self.token}))
+            "data": [str(self.base / disk) for disk in disks], "machine": self.name, "nodes-per-disk": nodes,
+            "listen": self.cluster.address(self.first), "http": self.http, "transport": "plain", "join": self.token, **more}))
 
     @contextlib.contextmanager
     def running(self, nodes):
         with self.log.open("a") as log, subprocess.Popen(self.command, stdout=subprocess.PIPE, stderr=log, text=True) as process:
             try:
                 line = process.stdout.readline()
-                expect(line.startswith("ready id=") and line.endswith(f" nodes={nodes}\n"), f"ready with {nodes}: {line}")
+                expect(line.startswith("ready id=") and line.strip().partition(" nodes=")[2] == nodes, f"ready with {nodes}: {line}")
                 yield process
                 process.terminate()
                 expect(process.wait(WAIT_SECONDS) == 0 and not process.stdout.read(), "a quiet, graceful exit")
@@ -53,13 +53,17 @@ class Machine:
                 process.kill()
 
     def pids(self, disk):
-        return [int(pid) for pid in re.findall(rf"omega/{disk} is ready pid=(\d+)", self.log.read_text())]
+        return [int(pid) for pid in re.findall(rf"{self.name}/{disk} is ready pid=(\d+)", self.log.read_text())]
+
+    def replace(self, disk):
+        (self.base / disk).rename(self.base / f"{disk}-old-{len(self.pids(disk))}")
+        (self.base / disk).mkdir()
 
     def members(self):
-        return [node for node in self.cluster.json("nodes")["nodes"] if node["machine"] == "omega"]
+        return [node for node in self.cluster.json("nodes")["nodes"] if node["machine"] == self.name]
 
     def ports(self):
-        return {node["name"].split("/")[1]: self.cluster.index_of(node["address"]) - FIRST for node in self.members()}
+        return {node["name"].split("/")[1]: self.cluster.index_of(node["address"]) - self.first for node in self.members()}
 
     def request(self, method, page, **headers):
         with contextlib.closing(http.client.HTTPConnection(self.http, timeout=WAIT_SECONDS)) as connection:
@@ -130,11 +134,78 @@ def unmounted_disk(machine):
         until("the mounted disk does not start", lambda: len(machine.pids("a")) == 4)
 
 
+def growth_and_eviction(machine):
+    cluster = machine.cluster
+    machine.configure()
+    settings = json.loads((machine.base / "node.json").read_text())
+    del settings["nodes-per-disk"]
+    (machine.base / "node.json").write_text(json.dumps({**settings, "data": str(machine.base / "a")}))
+    with machine.running(""):
+        until("the single node is not listed", machine.members)
+        single = machine.members()[0]["id"]
+    machine.configure("b", "a")
+    with machine.running("2/2"):
+        until("the single node loses its port", lambda: machine.ports() == {"a": 0, "b": 1})
+        expect(single in [node["id"] for node in machine.members()], "the single node keeps its identity")
+        cluster.wait_healthy()
+        with machine.paused("b"):
+            until("doctor misses a stopped node",
+                  lambda: re.search(rb"psi/b at \S+ (is|has been) dead", cluster.start("doctor").communicate()[0]))
+            cluster.run("evict", "--force", "psi/b")
+        until("an evicted node is restarted", lambda: "psi/b stays down" in machine.log.read_text())
+        starts = len(machine.pids("b"))
+        machine.replace("b")
+        until("the replacement does not join", lambda: len(machine.pids("b")) > starts)
+        cluster.wait_healthy()
+    cluster.run("evict", "--force", machine.name)
+
+
+def only_disk(machine):
+    cluster, file = machine.cluster, machine.base / "state" / "spare.token"
+
+    def spares():
+        return {token["id"] for token in cluster.json("token", "list")["tokens"] if token["spare"]}
+
+    until("not every machine has one spare token", lambda: len(spares()) == 2)
+    others = spares()
+    machine.configure("a", **{"state-dir": str(file.parent)})
+    with machine.running("1/1"):
+        until("no spare token is saved", file.exists)
+        cluster.wait_healthy()
+    first = file.read_text()
+    machine.replace("a")
+    with machine.running("1/1"):
+        until("the spare token is not renewed", lambda: file.read_text() != first and len(spares() - others) == 1)
+        cluster.wait_healthy()
+    cluster.run("evict", "--force", machine.name)
+    cluster.wait_healthy()
+    expect(spares() == others, "a void token is not listed")
+    machine.replace("a")
+    refused = subprocess.run(machine.command, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
+    expect(refused.returncode != 0 and "cannot join with the spare token" in refused.stderr, refused.stderr)
+
+
+def salvage(machine, content):
+    cluster = machine.cluster
+    for name in ("alpha", "beta"):
+        cluster.run("dev", "kill", "--machine", name)
+    # With all other nodes as further parts of the divided disk, the file is there wherever its copies are.
+    disks = [node["data"] for node in cluster.json("dev", "status")["nodes"]] + [machine.base / disk for disk in "ab"]
+    for part, disk in enumerate(disks, 3):
+        os.rename(disk, machine.base / "c" / f"part-{part}")
+    cluster.run("salvage", "--from", str(machine.base / "c"), "--to", cluster.file("out"))
+    expect(Path(cluster.file("out"), "file").read_bytes() == content, "the file is salvaged")
+
+
 def main(programs):
     cluster = Cluster(programs, 2, transport="plain", flags=("--partitions", "4"))
     at = cluster.up.index("--nodes")
     cluster.up[at:at + 1] = ["--disks", "2", "--machines"]
     with cluster:
+        cluster.run("dev", "kill", "4")
+        until("the node is not restarted", lambda: Path(cluster.data, "beta.log").read_text().count("disk2 is ready") == 2)
+        only_disk(Machine(programs, cluster, "chi", FIRST - 3))
+        growth_and_eviction(Machine(programs, cluster, "psi", FIRST - 2))
         machine = Machine(programs, cluster)
         machine.configure("a", "b")
         content = os.urandom(300_000)
@@ -150,6 +221,7 @@ def main(programs):
             reload(machine, process)
         unmounted_disk(machine)
         expect(cluster.run("cat", "/file") == content, "the file is intact")
+        salvage(machine, content)
 
 
 if __name__ == "__main__":
