@@ -194,7 +194,7 @@ def salvage(machine, content):
     for part, disk in enumerate(disks, 3):
         os.rename(disk, machine.base / "c" / f"part-{part}")
     cluster.run("salvage", "--from", str(machine.base / "c"), "--to", cluster.file("out"))
-    expect(Path(cluster.file("out"), "file").read_bytes() == content, "the file is salvaged")
+    expect(Path(cluster.file("out"), "files", "file").read_bytes() == content, "the file is salvaged")
 
 
 def main(programs):
