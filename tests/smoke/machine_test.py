@@ -141,12 +141,12 @@ def growth_and_eviction(machine):
     del settings["nodes-per-disk"]
     (machine.base / "node.json").write_text(json.dumps({**settings, "data": str(machine.base / "a")}))
     with machine.running(""):
-        until("the single node is not listed", machine.members)
-        single = machine.members()[0]["id"]
+        single = []
+        until("the single node is not listed", lambda: single.extend(machine.members()) or single)
     machine.configure("b", "a")
     with machine.running("2/2"):
         until("the single node loses its port", lambda: machine.ports() == {"a": 0, "b": 1})
-        expect(single in [node["id"] for node in machine.members()], "the single node keeps its identity")
+        until("the single node loses its id", lambda: single[0]["id"] in [node["id"] for node in machine.members()])
         cluster.wait_healthy()
         with machine.paused("b"):
             until("doctor misses a stopped node",
@@ -179,7 +179,7 @@ def only_disk(machine):
         cluster.wait_healthy()
     cluster.run("evict", "--force", machine.name)
     cluster.wait_healthy()
-    expect(spares() == others, "a void token is not listed")
+    until("a void token is listed", lambda: spares() == others)
     machine.replace("a")
     refused = subprocess.run(machine.command, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
     expect(refused.returncode != 0 and "cannot join with the spare token" in refused.stderr, refused.stderr)
