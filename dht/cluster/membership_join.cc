@@ -13,7 +13,6 @@ constexpr std::size_t kContactsGiven = 16;
 // Recent directory changes that other members may not know yet, and their maximum size in the response.
 constexpr std::uint32_t kLateChanges = 512;
 constexpr std::size_t kLateBytes = 48 * kKiB;
-constexpr std::size_t kLateMemberBytes = 96;
 constexpr Duration kJoinAttempt = seconds(5);
 constexpr Duration kJoinPause = milliseconds(500);
 constexpr Duration kAddressProbeTimeout = seconds(2);
@@ -46,7 +45,7 @@ void add_latest(const MemberDirectory& directory, std::vector<Member>& members) 
   std::size_t bytes = 0;
   auto add = [&](std::size_t index, std::uint32_t) {
     members.push_back(directory.at(index));
-    bytes += kLateMemberBytes + members.back().address.host.size() + members.back().location.bytes();
+    bytes += encode(members.back()).size();
     return bytes < kLateBytes;
   };
   directory.changed_since(directory.position() - kLateChanges, add);

@@ -22,7 +22,6 @@ constexpr Duration kFillRoutes = seconds(30);
 constexpr Duration kFillAnyway = std::chrono::minutes(3);
 // Size of the evicted members in one response, and of one of them without its strings.
 constexpr std::size_t kEvictedBytes = 64 * kKiB;
-constexpr std::size_t kEvictedMemberBytes = 96;
 }  // namespace
 
 Task<void> Membership::maintain() {
@@ -230,7 +229,7 @@ std::uint32_t Membership::add_evicted(std::size_t first, std::vector<Member>& me
     if (directory_.state_at(index) != MembershipState::evicted) continue;
     if (bytes > kEvictedBytes) return static_cast<std::uint32_t>(index);
     members.push_back(directory_.at(index));
-    bytes += kEvictedMemberBytes + members.back().address.host.size() + members.back().location.bytes();
+    bytes += encode(members.back()).size();
   }
   return 0;
 }

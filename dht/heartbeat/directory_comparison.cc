@@ -15,7 +15,6 @@ static_assert(kPageBytes + MemberDirectory::kBuckets * 4 + 64 < kFrameBodyMax);
 constexpr Duration kComparisonPause = seconds(5);
 constexpr Duration kCompareWithin = seconds(10);
 
-std::size_t page_bytes(const Member& member) { return 96 + member.address.host.size() + member.location.bytes(); }
 }  // namespace
 
 DirectoryComparison::DirectoryComparison(Env& env, net::Peers& peers, MemberDirectory& directory, Isolation& isolation,
@@ -120,7 +119,7 @@ Result<net::CompareMembersResponse> DirectoryComparison::serve(const NodeId& fro
     std::vector<Member> members;
     for (std::uint32_t index : indices[bucket]) {
       members.push_back(directory_.at(index));
-      bytes += page_bytes(members.back());
+      bytes += encode(members.back()).size();
     }
     if (bytes > kPageBytes && bucket > request.first) break;
     std::move(members.begin(), members.end(), std::back_inserter(response.members));

@@ -5,13 +5,6 @@
 namespace vnetfs::dht {
 
 namespace {
-// Size of an encoded member without its strings.
-constexpr std::size_t kMemberBytes = 80;
-
-std::size_t change_bytes(const Member& member) {
-  return kMemberBytes + member.address.host.size() + member.location.bytes();
-}
-
 // Is `a` before `b`? Positions wrap around.
 bool before(std::uint32_t a, std::uint32_t b) { return static_cast<std::int32_t>(b - a) > 0; }
 }  // namespace
@@ -67,7 +60,7 @@ bool GossipCursor::add_changes(const MemberDirectory& directory, const NodeId& s
     while (passed != skipped_.end() && before(*passed, position)) ++passed;
     if (passed != skipped_.end() && *passed == position) return true;
     Member member = directory.at(index);
-    bytes += change_bytes(member);
+    bytes += encode(member).size();
     more = bytes > kChangesBytesMax;
     if (more) return false;
     message.changed.push_back(std::move(member));

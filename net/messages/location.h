@@ -23,8 +23,6 @@ struct NodeLocation {
 
   // Whether no name is longer than kNameMax.
   bool valid() const;
-  // An upper bound of the encoded size, beyond that of an empty location.
-  std::size_t bytes() const { return zone.size() + machine.size() + disk.size() + disk_class.size(); }
   auto operator<=>(const NodeLocation&) const = default;
   VORTEX_FIELDS(zone, machine, disk, disk_class, shared_disk, kExtensions)
 };
