@@ -21,8 +21,9 @@ NodeLocation in_zone(std::string zone) { return {.zone = std::move(zone)}; }
 
 constexpr const char* kDirectory = "data";
 constexpr const char* kGoldenContacts =
-    "56584d420100010000009f507a0f3580912ea7f1323a0397fc06fee4096e5c147d839813596a29dfeb4d0800000031302e302e302e31"
-    "e81c030000000000000000000000000200000000000000010000500000000000040000007261636bdcf3c5d7c238a734";
+    "56584d420200010000009f507a0f3580912ea7f1323a0397fc06fee4096e5c147d839813596a29dfeb4d0800000031302e302e302e31"
+    "e81c030000000000000000000000000200000000000000010000500000000000040000007261636b0000000000000000000000000000"
+    "00000000000000000081a85d712c9c7abc";
 
 Member known(std::size_t i) {
   Member it;
@@ -395,7 +396,7 @@ TEST_CASE("a node's state is restored from its file, and a corrupted file is ref
   EXPECT(older.error().to_string().find("vortex restore") != std::string::npos);
 }
 
-TEST_CASE("the list of members has the bytes of format 1") {
+TEST_CASE("the list of members has the bytes of format 2") {
   ByteVector file = encode_contacts({known(1)});
   EXPECT_EQ(to_hex(file), kGoldenContacts);
   auto read = decode_contacts(file);
