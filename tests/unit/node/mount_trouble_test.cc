@@ -101,11 +101,24 @@ Task<Status> report_loss(Env&, FakeKernel& one, FakeKernel& two) {
   co_return co_await one.mount.files().flush(*file);
 }
 
+// In a new cluster, the first node has the only votes.
+Task<Status> await_three_voters(Env& env, Session& session) {
+  auto complete = [](const net::PartitionReport& it) {
+    return std::ranges::count(it.members, true, &net::PartitionReplica::voter) == 3 && it.lag == 0;
+  };
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto report, co_await session.report(net::status::kPartitions, kTroubleTimeout));
+    if (std::ranges::count_if(report.partitions, complete) == report.partitions_total) co_return Status();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
+  }
+}
+
 // The node to which the first mount sends its append is suspended, and the second mount appends meanwhile.
 Task<Status> append_past_silent_node(Env& env, MountedCluster cluster) {
   FakeKernel one(env, cluster), two(env, cluster);
   CO_RETURN_IF_ERROR(co_await one.start());
   CO_RETURN_IF_ERROR(co_await two.start());
+  CO_RETURN_IF_ERROR(co_await await_three_voters(env, one.client.session));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor here, co_await two.create("log"));
   CO_ASSIGN_OR_RETURN(here, co_await one.open("log"));
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor there, co_await two.open("log"));
