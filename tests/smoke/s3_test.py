@@ -489,7 +489,7 @@ def monitoring(s3):
             expect(found, f"the metric {name} exists")
             series += " ".join(found)
         labels = re.findall(r'(\w+)(?:=~?|!=)"', query) + re.findall(r"\w+", " ".join(re.findall(r"by \((.*?)\)", query)))
-        for label in set(labels) - {"instance", "job"}:
+        for label in set(labels) - {"instance", "job", "node"}:  # added by Prometheus and by the supervisor
             expect(f'{label}="' in series, f"the label {label} of {query} exists")
 
 

@@ -27,12 +27,12 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.node }} has partitions without a leader, so some files are unavailable; run 'vortex doctor'"
+          summary: "{{ or $labels.node $labels.instance }} has partitions without a leader, so some files are unavailable; run 'vortex doctor'"
       - alert: VortexMetadataDamaged
         expr: vortex_raft_groups_damaged > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.node }} has damaged replicas of metadata; check its disk"
+          summary: "{{ or $labels.node $labels.instance }} has damaged replicas of metadata; check its disk"
       - alert: VortexChunksDamaged
         # The counter appears with the first damage.
         expr: >-
@@ -40,7 +40,7 @@ groups:
           or (vortex_value_store_damaged_total unless vortex_value_store_damaged_total offset 1h)
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} has found damaged copies of chunks; check its disk"
+          summary: "{{ or $labels.node $labels.instance }} has found damaged copies of chunks; check its disk"
       - alert: VortexChunksLost
         expr: sum(vortex_chunks_lost) > 0
         for: 5m
@@ -64,24 +64,24 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} has little space left; delete files or add a node"
+          summary: "{{ or $labels.node $labels.instance }} has little space left; delete files or add a node"
       - alert: VortexDiskFull
         expr: vortex_raft_groups_disk_full > 0
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.node }} is full; delete files or add a node"
+          summary: "The disk of {{ or $labels.node $labels.instance }} is full; delete files or add a node"
       - alert: VortexMetadataMemoryNearlyFull
         expr: vortex_metadata_memory_bytes > 0.85 * (vortex_metadata_memory_limit_bytes > 0)
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} uses more than 85% of its memory for metadata; raise the limit or add a node"
+          summary: "{{ or $labels.node $labels.instance }} uses more than 85% of its memory for metadata; raise the limit or add a node"
       - alert: VortexSlowDisk
         expr: histogram_quantile(0.99, rate(vortex_wal_group_commit_seconds_bucket[5m])) > 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} needs more than a second to make changes durable; check its disk"
+          summary: "{{ or $labels.node $labels.instance }} needs more than a second to make changes durable; check its disk"
       - alert: VortexHttpErrors
         expr: >-
           sum by (instance, interface) (rate(vortex_http_requests_total{status=~"500|503|507"}[5m]))
@@ -94,4 +94,4 @@ groups:
         expr: increase(vortex_lifecycle_failures_total[6h]) > 2
         labels: {severity: warning}
         annotations:
-          summary: "The lifecycle rules of a bucket cannot be applied; see the log of {{ $labels.node }}"
+          summary: "The lifecycle rules of a bucket cannot be applied; see the log of {{ or $labels.node $labels.instance }}"
