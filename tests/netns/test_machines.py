@@ -175,7 +175,7 @@ class Site:
 
     def __init__(self, servers, programs):
         self.servers, self.loads, self.since = servers, [], time.monotonic()
-        servers[0].switch_on("--create", "--partitions", "32")
+        servers[0].switch_on("--create")
         for server in servers[1:]:
             server.switch_on("--join", servers[0].secret("join.token"))
         addresses = ",".join(f"{server.machine.address}:{PORT}" for server in servers)
@@ -249,8 +249,10 @@ def end_loads(site):
 
 
 def check_shares(site):
-    """Each machine holds every chunk once, and its disks share that by their sizes."""
-    nodes, deviations = site.nodes(), []
+    """Each machine holds every chunk once, and its disks share that by their sizes. `ring` counts only chunks: the
+    small files of one directory are in one partition, which is too coarse for disks with so little on them."""
+    nodes = {node["name"]: node for node in json.loads(site.vortex("--json", "ring"))["nodes"]}
+    deviations = []
     for server in site.servers:
         used = sum(nodes[name]["used"] for name in server.nodes)
         expect(used >= CHUNKS * CHUNK, f"{server.name} holds only {used} bytes")
