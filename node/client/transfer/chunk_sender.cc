@@ -110,8 +110,8 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
     race.repeated = env_.now() > begun + options_.slow_after;
     CO_RETURN_IF_ERROR(co_await ask_owners(race));
     const dht::Spread::Level narrow = too_narrow(pending);
-    // Without an error, the missing machine has joined so recently that this client does not know it yet.
-    const bool may_widen = narrow && race.last.is(Code::too_few_nodes);
+    // Without an error, the missing node has joined so recently that this client does not know it yet.
+    const bool may_appear = race.last.is(Code::too_few_nodes);
     if (enough(pending)) {
       pending.staged_in_one_zone = narrow != nullptr;
       auto elsewhere = [&](const NodeId& node) { return is_elsewhere(pending, node, narrow); };
@@ -119,7 +119,7 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
       if (!narrow || !in_time || std::ranges::none_of(race.busy, elsewhere)) co_return Status();
     } else if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) {
       co_return race.last;
-    } else if ((!for_now(race.last) && !may_widen) || env_.now() >= retry_until) {
+    } else if ((!for_now(race.last) && !may_appear) || env_.now() >= retry_until) {
       const std::size_t counted = narrow ? spread(pending).distinct(narrow) : pending.copies();
       co_return Error(Code::too_few_nodes,
                       "only " + std::to_string(counted) + " of " + std::to_string(options_.required.disks) +
