@@ -10,15 +10,17 @@
 
 namespace vnetfs {
 
+class SharedListener;
+
 // The exit status after fail_stop() (EX_SOFTWARE).
 inline constexpr int kFailStopStatus = 70;
 
 struct RealOptions {
   LogSink* log_sink = nullptr;  // must outlive the Env; null: text to stderr
   LogLevel log_level = LogLevel::info;
-  std::size_t disk_threads = 16;  // started on demand; measurements: base/README.md
-  std::size_t pool_threads = 0;   // 0: one per core
-  int listening_socket = -1;      // if set, Network::listen() accepts from it instead of opening one; not owned
+  std::size_t disk_threads = 16;       // started on demand; measurements: base/README.md
+  std::size_t pool_threads = 0;        // 0: one per core
+  SharedListener* listener = nullptr;  // if set, Network::listen() accepts from it instead of opening one; not owned
 
   RealOptions() {}
 };

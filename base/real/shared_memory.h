@@ -12,6 +12,13 @@
 
 namespace vnetfs {
 
+// Zero bytes, to be freed with munmap().
+inline void* map_shared(std::size_t bytes) {
+  void* memory = ::mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  CHECK(memory != MAP_FAILED);
+  return memory;
+}
+
 // The value begins as zero bytes, and takes memory only where it is used. It is reset to that if a process dies while
 // it holds the lock.
 template <class T>
@@ -23,10 +30,7 @@ class SharedMemory {
   };
 
  public:
-  SharedMemory() {
-    void* memory = ::mmap(nullptr, sizeof(Region), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(memory != MAP_FAILED);
-    region_ = static_cast<Region*>(memory);
+  SharedMemory() : region_(static_cast<Region*>(map_shared(sizeof(Region)))) {
     pthread_mutexattr_t attributes;
     ::pthread_mutexattr_init(&attributes);
     ::pthread_mutexattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED);

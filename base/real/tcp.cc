@@ -7,6 +7,7 @@
 #include <array>
 #include <asio/buffer.hpp>
 #include <asio/ip/tcp.hpp>
+#include <asio/steady_timer.hpp>
 #include <cerrno>
 #include <utility>
 
@@ -24,6 +25,7 @@ using TcpSocket = asio::basic_stream_socket<asio::ip::tcp, TcpExecutor>;
 using TcpAcceptor = asio::basic_socket_acceptor<asio::ip::tcp, TcpExecutor>;
 
 constexpr Duration kAttemptMax = seconds(2);
+constexpr Duration kAcceptTurn = std::chrono::microseconds(200);
 
 Result<tcp::endpoint> to_asio(const Address& endpoint) {
   asio::error_code error;
@@ -187,10 +189,11 @@ class TcpConnection final : public Connection {
 
 class TcpListener final : public Listener {
  public:
-  TcpListener(Loop& loop, TcpAcceptor acceptor)
-      : loop_(loop), acceptor_(std::move(acceptor)), socket_(loop.context()), accepting_(loop) {
+  TcpListener(Loop& loop, TcpAcceptor acceptor, SharedListener* shared)
+      : loop_(loop), shared_(shared), acceptor_(std::move(acceptor)), accepting_(loop) {
     asio::error_code ignored;
     local_ = address_of(acceptor_.local_endpoint(ignored));
+    acceptor_.non_blocking(true, ignored);
   }
 
   Task<Result<std::unique_ptr<Connection>>> accept() override {
@@ -198,14 +201,18 @@ class TcpListener final : public Listener {
       if (closed_) co_return Code::closed;
       auto state = co_await asio::this_coro::cancellation_state;
       if (state.cancelled() != asio::cancellation_type::none) co_return Code::cancelled;
-      acceptor_.async_accept(socket_, accepting_.start());
+      acceptor_.async_wait(TcpAcceptor::wait_read, accepting_.start());
       auto error = co_await accepting_.wait();
-      TcpSocket socket = std::exchange(socket_, TcpSocket(loop_.context()));
+      if (!error && shared_) error = co_await wait_for_turn();
+      TcpSocket socket(loop_.context());
+      if (!error) acceptor_.accept(socket, error);
+      if (!error && shared_) last_turn_ = ++shared_->turns().accepted;
       // The peer may have disconnected already; the first read reports it.
       if (!error) co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
       if (closed_) co_return Code::closed;
       if (error == asio::error::operation_aborted) co_return Code::cancelled;
-      if (error == asio::error::connection_aborted) continue;  // the peer disconnected before it was accepted
+      // The peer has disconnected before it was accepted, or another process was faster.
+      if (error == asio::error::connection_aborted || error == asio::error::would_block) continue;
       co_return system_error(error.value(), "accept on", local_.to_string());
     }
   }
@@ -217,9 +224,26 @@ class TcpListener final : public Listener {
   Address local() const override { return local_; }
 
  private:
+  // The kernel wakes the processes in a fixed order, so one would get most connections. Each lets those go first that
+  // have
+  // waited longer, but only briefly: they may hang.
+  Task<asio::error_code> wait_for_turn() {
+    asio::steady_timer timer(loop_.context());
+    asio::error_code error;
+    for (std::uint64_t passed = 1; !error && !closed_; ++passed) {
+      const SharedListener::Turns& turns = shared_->turns();
+      if (last_turn_ == 0 || turns.accepted - last_turn_ + passed >= turns.processes) break;
+      timer.expires_after(kAcceptTurn);
+      timer.async_wait(accepting_.start());
+      error = co_await accepting_.wait();
+    }
+    co_return error;
+  }
+
   Loop& loop_;
+  SharedListener* const shared_;  // may be null
+  std::uint64_t last_turn_ = 0;   // the number of the latest connection that this process accepted from it
   TcpAcceptor acceptor_;
-  TcpSocket socket_;  // the next one to be accepted
   Address local_;
   bool closed_ = false;
   Operation accepting_;
@@ -296,8 +320,7 @@ Result<int> open_listening_socket(Loop& loop, const Address& at) {
 }
 
 Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
-  ASSIGN_OR_RETURN(const int socket,
-                   listening_socket_ < 0 ? open_listening_socket(loop_, at) : Result<int>(::dup(listening_socket_)));
+  ASSIGN_OR_RETURN(const int socket, shared_ ? Result<int>(::dup(shared_->socket)) : open_listening_socket(loop_, at));
   if (socket < 0) return system_error(errno, "listen on", at.to_string());
   tcp::endpoint local;
   auto size = static_cast<socklen_t>(local.capacity());
@@ -305,7 +328,7 @@ Result<std::unique_ptr<Listener>> TcpNetwork::listen(const Address& at) {
   TcpAcceptor acceptor(loop_.context());
   asio::error_code error;
   acceptor.assign(local.protocol(), socket, error);
-  if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor));
+  if (!error) return std::make_unique<TcpListener>(loop_, std::move(acceptor), shared_);
   ::close(socket);
   return system_error(error.value(), "listen on", at.to_string());
 }

@@ -7,13 +7,14 @@
 #include "base/loop.h"
 #include "base/network.h"
 #include "base/real/resolver.h"
+#include "base/real/shared_listener.h"
 
 namespace vnetfs {
 
 class TcpNetwork final : public Network {
  public:
-  TcpNetwork(Loop& loop, Clock& clock, int listening_socket = -1)
-      : loop_(loop), clock_(clock), resolver_(loop), listening_socket_(listening_socket) {}
+  TcpNetwork(Loop& loop, Clock& clock, SharedListener* shared = nullptr)
+      : loop_(loop), clock_(clock), resolver_(loop), shared_(shared) {}
 
   // If a name has several addresses, they are tried one after another, all but the last for at most kAttemptMax.
   Task<Result<std::unique_ptr<Connection>>> connect(Address to) override;
@@ -26,10 +27,10 @@ class TcpNetwork final : public Network {
   Loop& loop_;
   Clock& clock_;
   Resolver resolver_;
-  const int listening_socket_;
+  SharedListener* const shared_;
 };
 
-// For RealOptions::listening_socket of several processes. The caller owns the descriptor.
+// For a SharedListener. The caller owns the descriptor.
 Result<int> open_listening_socket(Loop& loop, const Address& at);
 
 }  // namespace vnetfs

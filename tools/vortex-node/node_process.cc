@@ -191,7 +191,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   console::ConsoleOptions pages{node.id(), "vortex-" + node.id().short_hex(), !options.certificate.empty()};
   if (supervision) {
     SharedHttp* shared = supervision->http;
-    options.real.listening_socket = shared->listener;
+    options.real.listener = &shared->listener;
     options.metrics_text = [shared] { return shared->metrics.text(); };
     options.gateways = supervision->nodes;
     pages.cookie = "vortex-" + settings.node.location.machine + "-" + std::to_string(settings.http.port);

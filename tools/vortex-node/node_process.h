@@ -4,6 +4,7 @@
 #include <csignal>
 #include <iosfwd>
 
+#include "base/real/shared_listener.h"
 #include "tools/console/authenticator.h"
 #include "tools/vortex-node/log_file.h"
 #include "tools/vortex-node/machine_metrics.h"
@@ -14,7 +15,7 @@ namespace vnetfs {
 
 // What makes the HTTP servers of a machine appear as one.
 struct SharedHttp {
-  int listener = -1;
+  SharedListener listener;
   std::shared_ptr<console::SessionTable> sessions = std::make_shared<console::SessionTable>();
   MachineMetrics metrics;
 };

@@ -78,6 +78,7 @@ class Supervisor {
       if (fatal_) break;
       start_nodes();
       report_status();
+      if (http_) http_->listener.turns().processes = serving().size();
       const int number = wait();
       if (number == SIGHUP) reload();
       if (number == SIGINT || number == SIGTERM) break;
@@ -85,7 +86,7 @@ class Supervisor {
     if (!going.ok()) fatal_ = ServiceFailure::of(going.error());
     const int status = shut_down();
     // Also frees the port if a node hangs in the kernel.
-    if (http_) ::shutdown(http_->listener, SHUT_RDWR);
+    if (http_) ::shutdown(http_->listener.socket, SHUT_RDWR);
     if (fatal_) err_ << "vortex-node: " << fatal_->text << std::endl;
     return fatal_ ? fatal_->status : status;
   }
@@ -105,7 +106,7 @@ class Supervisor {
     auto listener = open_listening_socket(loop, settings_.http);
     if (!listener.ok()) return std::move(listener).error().with_context("cannot serve HTTP");
     http_ = std::make_unique<SharedHttp>();
-    http_->listener = *listener;
+    http_->listener.socket = *listener;
     return Status();
   }
 
@@ -230,7 +231,7 @@ class Supervisor {
                    "this machine has belonged to a cluster: mount its disks, or use --join. To create "
                    "a new cluster, remove machine.json from the state directory and the disks");
     std::vector<int> keep = logs_.descriptors();
-    if (http_) keep.push_back(http_->listener);
+    if (http_) keep.push_back(http_->listener.socket);
     auto body = [&](ProcessChannel channel) {
       drop_disk_capabilities();
       restart_allocator_thread();
