@@ -108,6 +108,7 @@ struct Node::Parts {
 
   Env& env;
   const NodeOptions options;
+  bool founding = false;  // this start writes the first records of the cluster
   std::unique_ptr<FileLock> lock, meta_lock;
   std::unique_ptr<wal::device::DeviceDisk> device;  // only with a raw device, like device_disk
   std::unique_ptr<DiskMonitor> data_disk, device_disk;
@@ -316,8 +317,8 @@ Task<Status> Node::Parts::begin() {
   }
   membership->when_taking_part([this] { recovery->start(); });
   // Also completes the creation of a cluster that was interrupted by a crash.
-  CO_ASSIGN_OR_RETURN(bool unfinished, co_await is_there(kFounding));
-  if (unfinished) CO_RETURN_IF_ERROR(co_await found());
+  CO_ASSIGN_OR_RETURN(founding, co_await is_there(kFounding));
+  if (founding) CO_RETURN_IF_ERROR(co_await found());
   membership->when_taking_part([this] {
     managers->start();
     retention->start();
@@ -328,7 +329,7 @@ Task<Status> Node::Parts::begin() {
   Status provided = co_await provide_recovery_key();
   if (provided.is(Code::cancelled)) co_return provided;
   if (!provided.ok()) env.log().warn("node", "cannot write the recovery key", Field("error", provided.error()));
-  if (!options.new_root_key || unfinished) co_return Status();
+  if (!options.new_root_key || founding) co_return Status();
   Status created = co_await create_root_key();
   if (!created.ok())
     co_return std::move(created).error().with_context("cannot create a new root key (are the other nodes running?)");
@@ -400,9 +401,11 @@ Task<Status> Node::Parts::provide_recovery_key() {
   co_return Status();
 }
 
-// The configured capacity, or else the size of the disk.
+// The configured capacity, or else the size of the disk. A file system may grow, but a raw device cannot.
 std::uint64_t Node::Parts::capacity() const {
-  return options.capacity > 0 ? options.capacity : std::max<std::uint64_t>(chunk_disk().space().total, 1);
+  const std::uint64_t size = std::max<std::uint64_t>(chunk_disk().space().total, 1);
+  const bool given = options.capacity > 0 && (options.device.empty() || options.capacity < size);
+  return given ? options.capacity : size;
 }
 
 // The token given by --join, directly or as the name of a file.
@@ -495,6 +498,7 @@ Task<Result<std::unique_ptr<Node>>> Node::start(Env& env, NodeOptions options) {
 Task<void> Node::stop() { return parts_->stop(); }
 NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
+bool Node::has_created_cluster() const { return parts_->founding; }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<std::string>> Node::create_join_token() {
   return create_machine_token(*parts_->membership, parts_->registry->access(), 10 * kJoinTimeout);

@@ -28,6 +28,8 @@ class Node {
 
   NodeId id() const;
   ClusterId cluster() const;
+  // During this start, which may have completed an earlier attempt.
+  bool has_created_cluster() const;
   // The address for other nodes, with the actual port.
   Address address() const;
   // Why the node does not take part in its cluster yet, for administrators; empty if it does.

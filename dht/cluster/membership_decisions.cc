@@ -97,6 +97,14 @@ Task<void> Membership::publish_attributes() {
 
 // While this node was away, a new node joined at its address, and this one was recorded as having left.
 Task<void> Membership::rejoin() {
+  // If the old disk was put back, its replacement leaves in turn.
+  const std::vector<Member> members = directory_.all();
+  for (const Member& other : members) {
+    if (other.id == id() || other.address != address() || !is_member(other.state)) continue;
+    if (other.health != Health::dead) co_return;
+    const auto retired = co_await decide_state(*this, other.id, MembershipState::left, kDescribeWithin);
+    if (!retired.ok()) co_return;
+  }
   auto admitting = decisions_->admit(id(), options_.location, options_.capacity, kDescribeWithin);
   auto decision = co_await std::move(admitting);
   if (decision.ok()) {

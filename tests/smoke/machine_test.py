@@ -160,6 +160,34 @@ def growth_and_eviction(machine):
     cluster.run("evict", "--force", machine.name)
 
 
+def swapped_and_returned(machine):
+    cluster, base = machine.cluster, machine.base
+
+    def swap(one, other):
+        for old, new in ((one, "x"), (other, one), ("x", other)):
+            (base / old).rename(base / new)
+
+    def ids_after_start():
+        with machine.running("2/2"):
+            until("the machine has not two live nodes", lambda: [n["health"] for n in machine.members()] == ["alive"] * 2)
+            cluster.wait_healthy()
+            return {node["address"]: node["id"] for node in machine.members()}
+
+    machine.configure("a", "b")
+    first = ids_after_start()
+    swap("a", "b")
+    expect(ids_after_start() == first, "disks that change places keep their ports")
+    (base / "new").mkdir()
+    swap("a", "new")
+    expect(ids_after_start() != first, "a disk is replaced")
+    swap("a", "new")
+    with machine.running("2/2"):
+        until("the old disk does not retire its replacement", lambda: {n["id"] for n in machine.members()} == set(first.values()))
+        cluster.wait_healthy()
+    cluster.run("evict", "--force", machine.name)
+    cluster.wait_healthy()
+
+
 def only_disk(machine):
     cluster, file = machine.cluster, machine.base / "state" / "spare.token"
 
@@ -204,6 +232,7 @@ def main(programs):
     with cluster:
         cluster.run("dev", "kill", "4")
         until("the node is not restarted", lambda: Path(cluster.data, "beta.log").read_text().count("disk2 is ready") == 2)
+        swapped_and_returned(Machine(programs, cluster, "phi", FIRST - 5))
         only_disk(Machine(programs, cluster, "chi", FIRST - 3))
         growth_and_eviction(Machine(programs, cluster, "psi", FIRST - 2))
         machine = Machine(programs, cluster)

@@ -25,6 +25,16 @@ Result<ListedDisk*> DiskList::reserve(const DiskSetting& disk, std::size_t ports
   return &*entry;
 }
 
+Status DiskList::follow(const DiskSetting& disk, std::uint64_t id,
+                        const std::function<bool(const std::string&)>& is_there) {
+  ASSIGN_OR_RETURN(ListedDisk * now, reserve(disk, 0));
+  const auto before = std::ranges::find(disks, id, &ListedDisk::id);
+  if (id == 0 || now->id == id || before == disks.end() || is_there(before->path)) return Status();
+  std::swap(now->ports, before->ports);
+  std::swap(now->id, before->id);
+  return Status();
+}
+
 void DiskList::adopt(const DiskList& copy, const std::string& own_machine) {
   auto rank = [&](const DiskList& list) { return std::pair(list.machine == own_machine, list.generation); };
   if (rank(copy) > rank(*this)) *this = copy;

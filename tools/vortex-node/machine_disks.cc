@@ -50,6 +50,7 @@ Status MachineDisks::advance() {
   auto answered = [](const MachineDisk& disk) { return disk.step == DiskStep::inspected || disk.failure; };
   if (!loaded_ && !std::ranges::all_of(disks_, answered)) return Status();
   if (!loaded_) RETURN_IF_ERROR(load_list());
+  follow_moved_disks();
   std::vector<MachineDisk*> admitted;
   for (MachineDisk& disk : disks_) {
     if (disk.step != DiskStep::inspected || disk.removed) continue;
@@ -131,6 +132,19 @@ Status MachineDisks::load_list() {
   return Status();
 }
 
+void MachineDisks::follow_moved_disks() {
+  for (const MachineDisk& disk : disks_) {
+    if (disk.step != DiskStep::inspected || disk.removed || disk.has_processes()) continue;
+    auto is_there = [&](const std::string& path) {
+      return std::ranges::any_of(disks_, [&](const MachineDisk& other) {
+        const bool same = !other.failure && other.facts.label.id == disk.facts.label.id;
+        return other.setting.path == path && (same || other.has_processes());
+      });
+    };
+    (void)list_.follow(disk.setting, disk.facts.label.id, is_there).ok();  // admit() reports the same error
+  }
+}
+
 void MachineDisks::save_list() {
   ++list_.generation;
   saved_ = list_;
@@ -193,6 +207,7 @@ Status MachineDisks::admit(MachineDisk& disk) {
   if (facts.label.id == 0) facts.label = new_label(disk, *listed);
   ASSIGN_OR_RETURN(listed, list_.reserve(disk.setting, facts.label.nodes));
   listed->mount_point = facts.mount_point;
+  listed->id = facts.label.id;
   disk.listed = *listed;
   if (std::exchange(disk.label_id, facts.label.id) != facts.label.id) {
     disk.nodes = std::vector<SupervisedNode>(facts.label.nodes);

@@ -48,6 +48,7 @@ class MachineDisks {
   void start_probe(MachineDisk& disk, MachineDisk::Step step, const std::function<int(ProcessChannel)>& body);
   void fail(MachineDisk& disk, ServiceFailure why);
   Status load_list();
+  void follow_moved_disks();
   void save_list();
   Status check_unique(const MachineDisk& disk) const;
   Status check_mounted(const MachineDisk& disk, const ListedDisk& listed) const;

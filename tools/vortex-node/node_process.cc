@@ -109,10 +109,10 @@ Task<void> publish_metrics(Env& env, const Supervision& supervision, std::string
 }
 
 // Copies new credentials to the state directory, where they are easy to find and outlive the disk.
-void export_credentials(Log& log, const NodeSettings& settings) {
+void export_credentials(Log& log, const NodeSettings& settings, bool created) {
   const std::string& directory = settings.state_dir.empty() ? settings.node.data : settings.state_dir;
   for (const std::string name : {"root.key", "join.token"}) {
-    const bool is_new = settings.node.create || (settings.node.new_root_key && name == "root.key");
+    const bool is_new = created || (settings.node.new_root_key && name == "root.key");
     const std::string path = directory + "/" + name;
     const auto text = cli::read_text_file(settings.node.data + "/" + name);
     if (!is_new || !text.ok()) continue;
@@ -229,7 +229,7 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
                                      const LogFiles& logs, const Supervision* supervision) {
   RunningNode running;
   CO_ASSIGN_OR_RETURN(running.node, co_await start_with_any_token(env, settings.node, supervision));
-  export_credentials(env.log(), settings);
+  export_credentials(env.log(), settings, running.node->has_created_cluster());
   running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
   if (running.gateway) {

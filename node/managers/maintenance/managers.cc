@@ -274,7 +274,8 @@ void Managers::member_changed(const dht::Member& now, const dht::MemberChange& c
   if (change.maintenance && dht::is_member(now.state))
     events_.add("maintenance", who + (now.maintenance ? " is in maintenance" : " is no longer in maintenance"));
   else if (change.decision && !change.added)
-    events_.add("membership", who + " is " + std::string(dht::to_string(now.state)));
+    events_.add("membership", who + (now.state == dht::MembershipState::left ? " has " : " is ") +
+                                  std::string(dht::to_string(now.state)));
 }
 
 Task<void> Managers::watch_leaders() {
@@ -343,7 +344,7 @@ std::string Managers::delay_reason(const std::string& waits, bool busy) const {
   if (busy && !waits.empty()) return waits;
   std::string full;
   for (const NodeId& node : placement_.all_full()) full += (full.empty() ? "" : ", ") + placement_.name(node);
-  if (!full.empty()) return "no space left on " + full + ": other nodes store its share";
+  if (!full.empty()) return "no space left on " + full + ": other nodes store its share, as far as they can";
   if (!disk_warning_.empty()) return disk_warning_;
   return busy ? copier_.limit_reason() : std::string();
 }
