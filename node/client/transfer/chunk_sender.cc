@@ -235,7 +235,9 @@ Task<void> ChunkSender::sync_round(std::vector<std::unique_ptr<PendingChunk>>& p
 }
 
 Task<Status> ChunkSender::make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
-  for (unsigned round = 0; round < kSyncRounds; ++round) {
+  const Instant retry_until = env_.now() + options_.retry_for;
+  for (unsigned round = 0; round < kSyncRounds || env_.now() < retry_until; ++round) {
+    if (round >= kSyncRounds) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskOwnersAgain));
     co_await sync_round(pending_chunks);
     // The loss of a zone must neither fail the store, nor delay it for each chunk of the batch.
     const Instant spread_until = env_.now() + 2 * options_.slow_after;

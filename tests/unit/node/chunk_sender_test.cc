@@ -101,7 +101,7 @@ TEST_CASE("a store does not succeed with copies on one machine") {
   TwoZones holders(rig.machine.env());
   holders.machine = "alpha";
   holders.refusals = 10;
-  holders.restarts = 2;
+  holders.restarts = 8;
   EXPECT_EQ(zones_after_store(rig, holders), 2);
 
   holders.refusals = 100'000;
