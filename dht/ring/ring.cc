@@ -48,6 +48,7 @@ Ring::Ring(std::vector<RingNode> nodes) : nodes_(std::move(nodes)) {
     auto scale = (static_cast<unsigned __int128>(largest) << kScaleBits) / node.weight;
     lanes_.add(xxh3(node.id.bytes), static_cast<std::uint64_t>(std::min<unsigned __int128>(scale, kScaleMax)));
     const net::FailureDomains at = domains_of(node.id, node.location);
+    digest_ += xxh3(node.id.bytes, node.weight + at.zone + at.machine + at.disk);
     domains_.push_back({number(zones, at.zone), number(machines, at.machine), number(disks, at.disk)});
   }
   counts_ = {zones.size(), machines.size(), disks.size()};

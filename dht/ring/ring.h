@@ -35,6 +35,8 @@ class Ring {
   std::size_t zones() const { return counts_.zone; }
   std::size_t machines() const { return counts_.machine; }
   std::size_t disks() const { return counts_.disk; }
+  // Equal for equal rings.
+  std::uint64_t digest() const { return digest_; }
   const std::vector<RingNode>& nodes() const { return nodes_; }
   const RingNode& node(std::size_t index) const { return nodes_[index]; }
 
@@ -71,6 +73,7 @@ class Ring {
   Lanes lanes_;                               // in the order of nodes_
   std::vector<net::FailureDomains> domains_;  // of nodes_[i], numbered from 0
   net::FailureDomains counts_;                // how many there are
+  std::uint64_t digest_ = 0;
 };
 
 }  // namespace vnetfs::dht

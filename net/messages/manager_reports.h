@@ -38,7 +38,8 @@ struct MaintenanceReport {
   std::uint64_t under_peak = 0;
   WorkReport repair, rebalance;
   ScrubWork scrub;
-  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub, kExtensions)
+  std::uint64_t ring = 0;  // the digest of the ring by which the chunks were counted
+  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub, ring, kExtensions)
 };
 
 struct EventReport {

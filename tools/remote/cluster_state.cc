@@ -36,8 +36,10 @@ void add(net::ChunkCounts& sum, const net::ChunkCounts& one) {
 
 void summarize_chunks(ClusterState& state) {
   std::size_t seen = 0;
+  const std::uint64_t ring = node::ring_of(state.members).digest();
   for (const net::MaintenanceReport& node : state.maintenance) {
-    seen += node.partitions_seen;
+    // A leader that has not heard of a new member takes misplaced chunks for placed ones.
+    if (node.ring == ring) seen += node.partitions_seen;
     add(state.counts, node.counts);
     state.under_peak += node.under_peak;
     add(state.repair, node.repair);

@@ -350,7 +350,7 @@ std::string Managers::delay_reason(const std::string& waits, bool busy) const {
 }
 
 net::MaintenanceReport Managers::report() const {
-  net::MaintenanceReport report{.node = membership_.id(), .scrub = scrub_.state()};
+  net::MaintenanceReport report{.node = membership_.id(), .scrub = scrub_.state(), .ring = placement_.ring().digest()};
   MaintenanceScanner::Progress seen = scanner_.progress();
   report.partitions_led = static_cast<std::uint32_t>(seen.led);
   report.partitions_seen = static_cast<std::uint32_t>(seen.current);

@@ -102,6 +102,7 @@ class MemberPlacement final : public Placement {
   std::size_t members() const override { return census().machines; }
   std::size_t silent() const override { return census().silent; }
   std::uint64_t changes() const override;
+  const dht::Ring& ring() const { return view_.ring(); }
 
  private:
   struct Census {
@@ -114,7 +115,7 @@ class MemberPlacement final : public Placement {
   const Clock& clock_;
   const dht::MemberDirectory& directory_;
   const DeadSince reported_dead_since_;
-  MembersView view_;
+  mutable MembersView view_;
   FullNodes full_;
   // Since when each member has been dead, by its index in the directory. `heard_` and `placed_` are the changes of the
   // directory that are included.
