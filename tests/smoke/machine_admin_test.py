@@ -69,7 +69,8 @@ def maintain(cluster, machine, other):
         assert [node["maintenance"] for node in admin(cluster, "maintenance", "start", machine)["nodes"]] == [True] * 2
     assert [node["leads"] for node in nodes_of(cluster, machine)] == [0, 0]
     refused(cluster, "is in maintenance", "maintenance", "start", other)
-    assert b"is in maintenance" in cluster.run("events")
+    events = [each["text"] for each in cluster.json("events")["events"] if each["text"].endswith("is in maintenance")]
+    assert events and len(events) < 3 * len(set(events)), f"the observers of an event are merged: {events}"
     until("doctor omits the maintenance",
           lambda: f"vortex maintenance stop {machine}\n".encode() in cluster.start("doctor").communicate()[0])
     admin(cluster, "maintenance", "stop", machine)

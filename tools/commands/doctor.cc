@@ -201,7 +201,8 @@ class Doctor {
     if (down > 0)
       problem += (down == subject.nodes.size() ? " and down" : " with " + counted(down, "node", "nodes") + " down") +
                  ": missing copies are not replaced";
-    find(Severity::warning, problem, "when the work on it is done: vortex maintenance stop " + subject.argument);
+    find(Severity::warning, problem,
+         "end the maintenance when the work is done: vortex maintenance stop " + subject.argument);
   }
 
   void report_draining(const Subject& subject) {
@@ -510,7 +511,7 @@ class Doctor {
     const FailureTolerance metadata = intended_tolerance(state_.members.settings.metadata_replicas);
     const FailureTolerance chunks = intended_tolerance(state_.members.settings.replicas);
     const std::string fix = any_dead()
-                                ? "restart the nodes that are down, or replace those that have failed in the same zones"
+                                ? "restart the nodes that are down, or replace them where they are"
                                 : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
                                   "add nodes or free space in the smallest zone or machine";
     auto check = [&](std::uint8_t FailureTolerance::*level, const char* one, const char* many) {

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "dht/partition/key_space.h"
+#include "dht/ring/spread.h"
 #include "node/client/remote/space_left.h"
 #include "tools/cli/text_table.h"
 
@@ -178,6 +179,16 @@ std::vector<SharedDevice> ClusterState::shared_devices() const {
 net::FailureTolerance ClusterState::tolerates() const {
   net::FailureTolerance all = metadata_tolerates;
   all.lower_to(chunks_tolerate);
+  // The leaders count on a node until it is confirmed dead.
+  dht::Spread suspects;
+  for (const net::Member& member : members.members)
+    if (member.health == net::Health::suspect) suspects.add(member.domains());
+  auto subtract = [&](std::uint8_t& failures, dht::Spread::Level level) {
+    failures -= static_cast<std::uint8_t>(std::min<std::size_t>(failures, suspects.distinct(level)));
+  };
+  subtract(all.disks, dht::Spread::kDisk);
+  subtract(all.machines, dht::Spread::kMachine);
+  subtract(all.zones, dht::Spread::kZone);
   // At worst, a shared device fails like its whole machine, or like all machines on its host.
   for (const SharedDevice& device : shared_devices())
     all.disks = device.several_machines ? 0 : std::min(all.disks, all.machines);

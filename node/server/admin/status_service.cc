@@ -13,6 +13,18 @@ namespace vnetfs::node {
 namespace {
 constexpr std::size_t kEventsAnswered = 1000;
 
+// Every node notices what happens to a member. Removes the events that another node has reported at about that time.
+void drop_known_events(const std::vector<net::EventReport>& known, std::vector<net::EventReport>& events) {
+  constexpr Duration kSameWithin = seconds(10);
+  for (const net::EventReport& first : known) {
+    if (first.kind != "health" && first.kind != "maintenance" && !first.kind.starts_with("member")) continue;
+    const auto same = std::ranges::find_if(events, [&](const net::EventReport& event) {
+      return std::abs(event.time_ns - first.time_ns) < kSameWithin.count() && event.text == first.text;
+    });
+    if (same != events.end()) events.erase(same);
+  }
+}
+
 void add_report(net::StatusReport& all, net::StatusReport one, std::size_t events_max) {
   auto append = [](auto& to, auto& from) { std::ranges::move(from, std::back_inserter(to)); };
   append(all.nodes, one.nodes);
@@ -21,6 +33,7 @@ void add_report(net::StatusReport& all, net::StatusReport one, std::size_t event
   append(all.disks, one.disks);
   append(all.maintenance, one.maintenance);
   append(all.replication, one.replication);
+  drop_known_events(all.events, one.events);
   append(all.events, one.events);
   std::ranges::stable_sort(all.events, {}, &net::EventReport::time_ns);
   const std::size_t events = std::min({all.events.size(), events_max, kEventsAnswered});

@@ -362,6 +362,14 @@ TEST_CASE("one or two machines are healthy, with a note on what they do not surv
   }
 }
 
+TEST_CASE("a suspect node counts as a failure that has happened") {
+  remote::ClusterState state = well(3, 2);
+  state.metadata_tolerates = {2, 2, 0};
+  state.members.members[0].health = state.members.members[1].health = net::Health::suspect;
+  EXPECT_EQ(state.tolerates().disks, 0);
+  EXPECT_EQ(state.tolerates().machines, 1);
+}
+
 TEST_CASE("a device that is shared unknown to the ring lowers the tolerance") {
   remote::ClusterState state = well(1, 4);
   state.metadata_tolerates = {1, 0, 0};
