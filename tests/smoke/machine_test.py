@@ -110,6 +110,10 @@ def failure_and_replacement(machine):
 
 
 def reload(machine, process):
+    for disks, status in (("bb", 2), ("cb", 0)):
+        machine.configure(*disks)
+        checked = subprocess.run([*machine.command, "--check"], capture_output=True, timeout=WAIT_SECONDS, check=False)
+        expect(checked.returncode == status, f"the check of the disks {disks}: {checked}")
     machine.configure("c", "b", nodes=2)
     process.send_signal(signal.SIGHUP)
     until("the added disk does not join", lambda: machine.pids("c") and machine.pids("c.2"))

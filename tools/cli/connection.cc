@@ -108,7 +108,9 @@ Result<std::vector<Address>> parse_addresses(const std::string& list) {
 Result<node::AccessKeyText> read_key(const std::string& key) {
   if (key.starts_with("vxkey")) return node::AccessKeyText::parse(key);
   auto read = read_text_file(key);
-  if (!read.ok()) return std::move(read).error().with_context("access key");
+  if (!read.ok())
+    return Error(read.error().code(), "access key: " + std::string(read.error().message()) +
+                                          ". Use root.key of the first machine, or a key from 'vortex key create'");
   const std::string text = std::move(*read);
   if (text.find("vxkey") == std::string::npos) return Error(Code::bad_config, key + " does not contain an access key");
   auto parsed = node::AccessKeyText::parse(text);

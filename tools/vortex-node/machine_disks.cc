@@ -33,6 +33,10 @@ void MachineDisks::configure() {
   }
   for (MachineDisk& disk : disks_) {
     if (!disk.removed) continue;
+    for (const SupervisedNode& node : disk.nodes)
+      if (node.serves() && !settings_.disks.empty())
+        log_.warn("machine",
+                  node.name + " is no longer configured; it remains a member until 'vortex evict " + node.name + "'");
     for (SupervisedNode& node : disk.nodes) node.stop();
     if (disk.probe) disk.probe->signal(SIGKILL);
   }

@@ -52,8 +52,8 @@ net::ConnectionLimits raise_descriptor_limit(Log& log) {
     const std::size_t more = std::min((descriptors - wanted) / 2, kClientConnectionsMax - limits.guests);
     limits.guests += more;
     limits.accepted += more;
-    log.info("node", "the limit of open files is sufficient", Field("descriptors", descriptors),
-             Field("clients", limits.guests));
+    log.debug("node", "the limit of open files is sufficient", Field("descriptors", descriptors),
+              Field("clients", limits.guests));
     return limits;
   }
   limits = net::ConnectionLimits::within(descriptors - std::min(kOpenFiles, descriptors / 2));

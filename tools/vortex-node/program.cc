@@ -58,6 +58,7 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     out << cli::version_line("vortex-node") << std::endl;
     return 0;
   }
+  if (settings->check) return 0;
   const Result<int> status = run_service(std::move(*settings), arguments, out, err);
   return status.ok() ? *status : fail(status.error());
 }

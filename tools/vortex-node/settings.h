@@ -27,6 +27,7 @@ struct NodeSettings {
   std::string log_file;  // empty: stderr
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;
+  bool check = false;
   bool help = false;
   bool version = false;
 

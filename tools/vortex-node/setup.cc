@@ -90,7 +90,7 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   if (::access(directory.c_str(), W_OK) != 0)
     return Error(Code::io_error, "cannot write to " + directory + ": " + std::strerror(errno) + ". Run setup as root");
   nlohmann::json config = nlohmann::json::parse(settings.given_json);
-  for (const char* once : {"create", "config", "new-root-key", "accept-old-data"}) config.erase(once);
+  for (const char* once : {"create", "check", "config", "new-root-key", "accept-old-data"}) config.erase(once);
   for (const nlohmann::json& disk : config["data"])
     if (!disk.get<std::string>().starts_with('/'))
       return Error(Code::bad_config, "setting \"data\": use absolute paths");
@@ -107,6 +107,8 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   if (settings.node.create)
     out << "\nIt creates the cluster, and writes the token for the other machines to " << state
         << "/join.token\nand the access key with all rights to " << state << "/root.key.\n";
+  else
+    out << "\nTo administer the cluster from here, copy root.key of the first machine to " << state << ".\n";
   return Status();
 }
 
