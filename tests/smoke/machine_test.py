@@ -203,6 +203,7 @@ def only_disk(machine):
     machine.configure("a", **{"state-dir": str(file.parent)})
     with machine.running("1/1"):
         until("no spare token is saved", file.exists)
+        until("the cluster is not remembered", lambda: json.loads(file.with_name("machine.json").read_text())["cluster"])
         cluster.wait_healthy()
     first = file.read_text()
     machine.replace("a")
