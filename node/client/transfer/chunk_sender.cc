@@ -36,10 +36,11 @@ struct ChunkSender::Race {
 
   PendingChunk* pending = nullptr;
   unsigned timeouts = 0;
-  std::size_t running = 0;  // requests in flight
-  std::size_t late = 0;     // those of them that have exceeded `slow_after`
-  unsigned wave = 0;        // 1: substitutes for late nodes have been started
-  bool repeated = false;    // earlier attempts have taken longer than `slow_after`
+  std::size_t running = 0;   // requests in flight
+  std::size_t late = 0;      // those of them that have exceeded `slow_after`
+  unsigned wave = 0;         // 1: substitutes for late nodes have been started
+  bool repeated = false;     // earlier attempts have taken longer than `slow_after`
+  bool may_recover = false;  // a node has failed only for now
   Instant retry_until;
   std::vector<NodeId> busy;
   Error last{Code::too_few_nodes};
@@ -73,6 +74,7 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   bool matches = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
   if (matches) race.pending->staged.push_back(std::move(*receipt));
   if (!receipt.ok()) race.last = receipt.error();
+  if (!receipt.ok() && for_now(race.last)) race.may_recover = true;
   if (receipt.is(Code::busy)) race.busy.push_back(node);
   race.changed.notify_all();
 }
@@ -117,6 +119,8 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
       auto elsewhere = [&](const NodeId& node) { return is_elsewhere(pending, node, narrow); };
       const bool in_time = env_.now() < std::min(retry_until, begun + 2 * options_.slow_after);
       if (!narrow || !in_time || std::ranges::none_of(race.busy, elsewhere)) co_return Status();
+    } else if (narrow && race.may_recover && env_.now() < retry_until) {
+      // One full disk does not speak for its machine.
     } else if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) {
       co_return race.last;
     } else if ((!for_now(race.last) && !may_appear) || env_.now() >= retry_until) {
