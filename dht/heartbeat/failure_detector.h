@@ -53,6 +53,8 @@ class FailureDetector final : private DirectoryComparison::Observer {
   // --- for the host of the Raft groups ---
   // What Raft groups need to know about other nodes. The reference stays valid.
   const raft::NodeLiveness& liveness() const { return liveness_; }
+  // The member is alive for others, but this node does not reach it.
+  bool link_is_down(const NodeId& id) const;
   // Replaces the set of nodes that this node shares groups with. Partners exchange heartbeats in both directions, in
   // every topology.
   void set_partners(std::vector<NodeId> partners);

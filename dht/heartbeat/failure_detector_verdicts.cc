@@ -24,6 +24,11 @@ MonitorTimes FailureDetector::times_of(const Link& link) const {
   return {.period = period, .probe = wait, .confirm = wait};
 }
 
+bool FailureDetector::link_is_down(const NodeId& id) const {
+  const auto link = links_.find(id);
+  return link != links_.end() && link->second->monitor.link_is_down();
+}
+
 void FailureDetector::check_member(Link& link, Instant now) {
   switch (link.monitor.tick(now, times_of(link))) {
     case MemberMonitor::Action::none:

@@ -10,7 +10,7 @@ void MemberMonitor::become(State state, Instant now) {
 void MemberMonitor::heard(Instant now) {
   if (heard_ > since_) timeout_.add_interval(now - heard_);
   heard_ = std::max(heard_, now);
-  broken_ = false;
+  broken_ = link_down_ = false;
   if (state_ >= State::suspect) flapped(now);
   if (state_ != State::healthy) become(State::healthy, now);
 }
@@ -52,6 +52,7 @@ void MemberMonitor::probe_returned(bool reached, Instant now, const MonitorTimes
   ++answers_;
   if (!reached || (state_ != State::probing && state_ != State::suspect)) return;
   // Only the connection from this node is bad.
+  link_down_ = true;
   broken_ = false;
   reachable_until_ = now + kReachablePeriods * times.period;
   become(State::healthy, now);

@@ -61,6 +61,9 @@ class MemberMonitor {
   // When the member was last heard; long ago if never.
   Instant heard_at() const { return heard_; }
 
+  // Other members have reached it since this node last heard it.
+  bool link_is_down() const { return link_down_; }
+
   void heard(Instant now);
   // The connection broke or could not be made: start probing without waiting for the timeout.
   void connection_lost() { broken_ = true; }
@@ -109,7 +112,7 @@ class MemberMonitor {
   Instant probed_at_{};
   Instant flapped_{};
   AdaptiveTimeout timeout_;
-  bool broken_ = false;
+  bool broken_ = false, link_down_ = false;
   int flaps_ = 0;
   std::size_t helpers_ = 0, answers_ = 0;
 };

@@ -510,10 +510,11 @@ class Doctor {
     using net::FailureTolerance;
     const FailureTolerance metadata = intended_tolerance(state_.members.settings.metadata_replicas);
     const FailureTolerance chunks = intended_tolerance(state_.members.settings.replicas);
-    const std::string fix = any_dead()
-                                ? "restart the nodes that are down, or replace them where they are"
-                                : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
-                                  "add nodes or free space in the smallest zone or machine";
+    const std::string fix =
+        any_dead()
+            ? "restart the nodes that are down, or replace them where they are"
+            : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
+              "check that all machines reach each other, and add nodes or free space in the smallest zone or machine";
     auto check = [&](std::uint8_t FailureTolerance::*level, const char* one, const char* many) {
       const bool majority = state_.metadata_tolerates.*level < metadata.*level;
       if (!majority && state_.degraded_chunks_tolerate.*level >= chunks.*level) return false;

@@ -59,7 +59,7 @@ static_assert(2 * kCountWithin < kMembersAnswerWithin);
 
 // During a change of the configuration, both the old and the new voters need a majority.
 net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::GroupId group,
-                                         const Placement& placement) {
+                                         const Placement& placement, const dht::FailureDetector& links) {
   net::FailureTolerance tolerance;
   const auto view = host.view(group);
   if (!view) return tolerance;
@@ -67,7 +67,8 @@ net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::G
   for (const auto* voters : {&view->configuration.voters, &view->configuration.outgoing}) {
     dht::Spread available;
     for (const dht::raft::Replica& voter : *voters)
-      if (placement.health(voter.node) == HolderState::available && std::ranges::count(lost, voter) == 0)
+      if (placement.health(voter.node) == HolderState::available && std::ranges::count(lost, voter) == 0 &&
+          !links.link_is_down(voter.node))
         available.add(placement.domains(voter.node));
     if (!voters->empty()) tolerance.lower_to(tolerance_of(available, voters->size() / 2 + 1));
   }
@@ -195,6 +196,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   scanner_.on_needs(std::bind_front(&RepairManager::needs, &repair_));
   repair_.on_event = [this](std::string kind, std::string text) { events_.add(std::move(kind), std::move(text)); };
   removal_.on_event = repair_.on_event;
+  removal_.is_full = [this](const NodeId& node) { return placement_.full(node) || free_space_.permille(node) == 0; };
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
   inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
     events_.add("missing", "node " + placement_.name(node) + " has lost its copy of chunk " + chunk.short_hex());
@@ -376,13 +378,13 @@ net::ReplicationReport Managers::replication_report() const {
   own.degraded = counts.degraded;
   own.unreadable = counts.unreadable;
   for (dht::PartitionNumber partition : records_.led())
-    own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_));
+    own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_, membership_.failure_detector()));
   // Without a majority, no node would report on the partition.
   for (dht::groups::GroupId group : metadata_.host().groups())
     if (const auto view = metadata_.host().view(group);
         view && !view->leader && !view->damaged &&
         membership_.directory().alive() < membership_.directory().member_count())
-      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_));
+      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_, membership_.failure_detector()));
   return own;
 }
 

@@ -235,6 +235,10 @@ Task<Status> NodeRemoval::may_switch_off(Nodes nodes, const dht::ClusterDecision
   const std::size_t copies = std::min<std::size_t>(found.replicas_min, before.disks());
   if (const std::string lack = remaining(off, all).lack_for_copies(copies, before); why.empty() && !lack.empty())
     why = lack + " to store a file";
+  for (const dht::Member& node : members_of(all))
+    if (is_full(node.id)) off.push_back(node);
+  if (why.empty() && !remaining(off, all).lack_for_copies(copies, before).empty())
+    why = "too few of the other machines have space to store a file";
   if (why.empty()) co_return Status();
   const std::string other = other_absence(nodes, all);
   co_return refused(nodes, "cannot be switched off" + (other.empty() ? "" : " while " + other) + ": " + why);

@@ -26,6 +26,7 @@ class NodeRemoval {
   Task<Result<net::ChangeSettingsResponse>> change_settings(net::ChangeSettingsRequest request, Instant deadline);
 
   std::function<void(std::string kind, std::string text)> on_event;
+  std::function<bool(const NodeId&)> is_full = [](const NodeId&) { return false; };
 
  private:
   // The combined responses of all members.

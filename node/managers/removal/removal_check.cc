@@ -85,7 +85,8 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const net::CheckR
   const std::vector<dht::raft::Replica> lost = host_.lost_members(partition);
   auto usable = [&](const dht::raft::Replica& replica) {
     return !is_among(request.nodes, replica.node) && dht::is_member(directory.membership_state(replica.node)) &&
-           directory.health(replica.node) != dht::Health::dead && std::ranges::count(lost, replica) == 0;
+           directory.health(replica.node) != dht::Health::dead && std::ranges::count(lost, replica) == 0 &&
+           !membership_.failure_detector().link_is_down(replica.node);
   };
   bool votes = false, running_votes = false, with_removed_voter = false, majority = true;
   // The next leader may undo an uncommitted configuration, so the committed one counts as well.

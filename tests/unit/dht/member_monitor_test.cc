@@ -53,6 +53,17 @@ TEST_CASE("a silent peer is probed through others, then suspected, then declared
   EXPECT(rig.monitor.state() == State::dead);
 }
 
+TEST_CASE("the link to a peer that only others reach is down until the peer is heard") {
+  WatchRig rig;
+  rig.beat(20);
+  rig.wait_for(Action::probe);
+  EXPECT(!rig.monitor.link_is_down());
+  rig.monitor.probe_returned(true, rig.now, rig.times);
+  EXPECT(rig.monitor.link_is_down());
+  rig.beat(1);
+  EXPECT(!rig.monitor.link_is_down());
+}
+
 TEST_CASE("an irregular link is given more time, within limits") {
   WatchRig regular, irregular;
   regular.beat(100);
