@@ -47,11 +47,13 @@ std::size_t total(std::span<const ByteView> pieces) {
 
 class PosixLock final : public FileLock {
  public:
-  explicit PosixLock(int descriptor) : descriptor_(descriptor) {}
+  PosixLock(int descriptor, std::shared_ptr<const void> directory)
+      : descriptor_(descriptor), directory_(std::move(directory)) {}
   ~PosixLock() override { ::close(descriptor_); }
 
  private:
   const int descriptor_;
+  const std::shared_ptr<const void> directory_;
 };
 
 }  // namespace
@@ -263,25 +265,48 @@ bool PosixDisk::must_yield(std::size_t bytes) {
   return true;
 }
 
+struct PosixDisk::LockedDirectory {
+  std::string path;  // ends with a slash
+  struct stat status = {};
+
+  // Blocks.
+  Status check() const {
+    struct stat now;
+    if (::stat(path.c_str(), &now) == 0 && now.st_dev == status.st_dev && now.st_ino == status.st_ino) return Status();
+    return Error(Code::io_error, path + " was unmounted, removed or replaced");
+  }
+};
+
+template <class Call>
+Task<std::invoke_result_t<Call&>> PosixDisk::run_at(const std::string& path, Call call) {
+  std::shared_ptr<const LockedDirectory> around;
+  for (const auto& each : locked_)
+    if (auto directory = each.lock(); directory && (path + "/").starts_with(directory->path)) around = directory;
+  return workers_.run([around, call]() -> std::invoke_result_t<Call&> {
+    if (around) RETURN_IF_ERROR(around->check());
+    return call();
+  });
+}
+
 Task<Result<std::unique_ptr<File>>> PosixDisk::open(std::string path, OpenOptions options) {
   auto call = [&path, &options] { return PosixFile::open_now(path, options); };
-  CO_ASSIGN_OR_RETURN(PosixFile::Opened opened, co_await workers_.run(call));
+  CO_ASSIGN_OR_RETURN(PosixFile::Opened opened, co_await run_at(path, call));
   co_return std::make_unique<PosixFile>(*this, std::move(path), opened);
 }
 
 Task<Status> PosixDisk::rename(std::string from, std::string to) {
-  return workers_.run([from, to]() -> Status {
+  return run_at(to, [from, to]() -> Status {
     if (::rename(from.c_str(), to.c_str()) != 0) return file_error(errno, "rename", from + " to " + to);
     return Status();
   });
 }
 
 Task<Status> PosixDisk::remove(std::string path) {
-  return workers_.run([path] { return std::remove(path.c_str()) == 0 ? Status() : file_error(errno, "remove", path); });
+  return run_at(path, [path] { return std::remove(path.c_str()) == 0 ? Status() : file_error(errno, "remove", path); });
 }
 
 Task<Status> PosixDisk::make_directories(std::string path) {
-  return workers_.run([path]() -> Status {
+  return run_at(path, [path]() -> Status {
     for (std::size_t end = 1; end <= path.size(); ++end) {
       if (end < path.size() && path[end] != '/') continue;
       std::string part = path.substr(0, end);
@@ -297,7 +322,7 @@ Task<Status> PosixDisk::make_directories(std::string path) {
 }
 
 Task<Status> PosixDisk::sync_directory(std::string path) {
-  return workers_.run([path]() -> Status {
+  return run_at(path, [path]() -> Status {
     int descriptor = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (descriptor < 0) return file_error(errno, "open directory", path);
     int failed = ::fsync(descriptor), number = errno;
@@ -309,7 +334,7 @@ Task<Status> PosixDisk::sync_directory(std::string path) {
 }
 
 Task<Result<std::vector<DirectoryEntry>>> PosixDisk::list(std::string path) {
-  return workers_.run([path]() -> Result<std::vector<DirectoryEntry>> {
+  return run_at(path, [path]() -> Result<std::vector<DirectoryEntry>> {
     std::unique_ptr<DIR, int (*)(DIR*)> directory(::opendir(path.c_str()), &::closedir);
     if (!directory) return file_error(errno, "list", path);
     std::vector<DirectoryEntry> entries;
@@ -333,7 +358,7 @@ Task<Result<std::vector<DirectoryEntry>>> PosixDisk::list(std::string path) {
 }
 
 Task<Result<DiskSpace>> PosixDisk::space(std::string path) {
-  return workers_.run([path]() -> Result<DiskSpace> {
+  return run_at(path, [path]() -> Result<DiskSpace> {
     struct statvfs status;
     if (::statvfs(path.c_str(), &status) != 0) return file_error(errno, "get the free space of", path);
     const std::uint64_t block = status.f_frsize;
@@ -342,20 +367,27 @@ Task<Result<DiskSpace>> PosixDisk::space(std::string path) {
 }
 
 Task<Result<DiskHardware>> PosixDisk::hardware(std::string path) {
-  return workers_.run([path] { return hardware_below(path); });
+  return run_at(path, [path] { return hardware_below(path); });
 }
 
 // flock() belongs to the open file, so a second lock by this process fails too.
 Task<Result<std::unique_ptr<FileLock>>> PosixDisk::lock(std::string path) {
-  return workers_.run([path]() -> Result<std::unique_ptr<FileLock>> {
+  auto directory = std::make_shared<LockedDirectory>();
+  auto call = [&path, &directory]() -> Result<std::unique_ptr<FileLock>> {
     int descriptor = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (descriptor < 0) return file_error(errno, "open", path);
-    if (::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return std::make_unique<PosixLock>(descriptor);
+    directory->path = path.substr(0, path.rfind('/') + 1);
+    if (::stat(directory->path.c_str(), &directory->status) != 0) directory.reset();
+    if (::flock(descriptor, LOCK_EX | LOCK_NB) == 0) return std::make_unique<PosixLock>(descriptor, directory);
     int number = errno;
     ::close(descriptor);
     if (number == EWOULDBLOCK) return Error(Code::in_use, path + " is in use by another process");
     return file_error(number, "lock", path);
-  });
+  };
+  auto taken = co_await run_at(path, call);
+  std::erase_if(locked_, [](const auto& each) { return each.expired(); });
+  if (taken.ok()) locked_.push_back(directory);
+  co_return taken;
 }
 
 }  // namespace vnetfs

@@ -25,11 +25,17 @@ class PosixDisk final : public Disk {
 
  private:
   friend class PosixFile;
+  struct LockedDirectory;
+  // Runs the call on a worker thread, unless the path is in a locked directory that another one has replaced: after a
+  // disk was unmounted or exchanged, its owner must not touch what is there now.
+  template <class Call>
+  Task<std::invoke_result_t<Call&>> run_at(const std::string& path, Call call);
   // Counts an operation that runs on the loop thread. True if the caller must yield before it.
   bool must_yield(std::size_t bytes);
 
   Loop& loop_;
   Workers workers_;
+  std::vector<std::weak_ptr<const LockedDirectory>> locked_;  // owned by their locks
   std::size_t inline_calls_ = 0, inline_bytes_ = 0;
 };
 

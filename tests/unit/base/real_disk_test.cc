@@ -1,6 +1,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <fstream>
 #include <vector>
 
@@ -301,6 +302,24 @@ TEST_CASE("a lock is exclusive, within this process and between processes, until
     first->reset();
     second = co_await env.disk().lock(path);
     EXPECT(second.ok());
+  };
+  in_real_world(body);
+}
+
+TEST_CASE("a directory that has taken the place of a locked one is not touched") {
+  auto body = [](Env& env) -> Task<void> {
+    TestDirectory directory("/dev/shm");
+    const std::string disk = directory / "disk", inner = disk + "/new", lock_path = disk + "/LOCK";
+    std::filesystem::create_directory(disk);
+    auto lock = co_await env.disk().lock(lock_path);
+    std::filesystem::rename(disk, directory / "old");
+    std::filesystem::create_directory(disk);
+    Status made = co_await env.disk().make_directories(inner);
+    EXPECT(made.is(Code::io_error));
+    EXPECT(std::filesystem::is_empty(disk));
+    lock->reset();
+    made = co_await env.disk().make_directories(inner);
+    EXPECT(made.ok());
   };
   in_real_world(body);
 }
