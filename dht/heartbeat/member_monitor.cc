@@ -2,6 +2,11 @@
 
 namespace vnetfs::dht {
 
+namespace {
+// Until then the connection may only be waiting to be made again.
+constexpr Duration kLinkDownAfter = seconds(10);
+}  // namespace
+
 void MemberMonitor::become(State state, Instant now) {
   state_ = state;
   entered_ = now;
@@ -23,7 +28,7 @@ void MemberMonitor::flapped(Instant now) {
 
 void MemberMonitor::restart(Instant now) {
   since_ = now;
-  broken_ = false;
+  broken_ = link_down_ = false;
   become(State::healthy, now);
 }
 
@@ -52,7 +57,7 @@ void MemberMonitor::probe_returned(bool reached, Instant now, const MonitorTimes
   ++answers_;
   if (!reached || (state_ != State::probing && state_ != State::suspect)) return;
   // Only the connection from this node is bad.
-  link_down_ = true;
+  link_down_ = silence(now) >= kLinkDownAfter;
   broken_ = false;
   reachable_until_ = now + kReachablePeriods * times.period;
   become(State::healthy, now);

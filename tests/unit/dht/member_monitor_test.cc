@@ -57,7 +57,10 @@ TEST_CASE("the link to a peer that only others reach is down until the peer is h
   WatchRig rig;
   rig.beat(20);
   rig.wait_for(Action::probe);
+  rig.monitor.probe_returned(true, rig.now, rig.times);
   EXPECT(!rig.monitor.link_is_down());
+  rig.now += seconds(10);
+  rig.wait_for(Action::probe);
   rig.monitor.probe_returned(true, rig.now, rig.times);
   EXPECT(rig.monitor.link_is_down());
   rig.beat(1);
