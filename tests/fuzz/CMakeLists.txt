@@ -4,7 +4,7 @@ set(VORTEX_FUZZ_SECONDS 10 CACHE STRING "how long ctest runs each fuzz target")
 # Of dht/ and node/, only the parts that parse something: the rest would take longer to compile than everything else.
 set_target_properties(vortex_dht vortex_node PROPERTIES EXCLUDE_FROM_ALL ON)
 file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/dht/members/*.cc ${CMAKE_SOURCE_DIR}/dht/partition/*.cc)
-foreach(name cluster/node_state groups/recoveries groups/starts)
+foreach(name cluster/node_state groups/recoveries groups/starts ring/spread)
   list(APPEND format_sources ${CMAKE_SOURCE_DIR}/dht/${name}.cc)
 endforeach()
 add_library(vortex_dht_formats STATIC ${format_sources})
