@@ -379,12 +379,14 @@ net::ReplicationReport Managers::replication_report() const {
   own.unreadable = counts.unreadable;
   for (dht::PartitionNumber partition : records_.led())
     own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_, membership_.failure_detector()));
-  // Without a majority, no node would report on the partition.
-  for (dht::groups::GroupId group : metadata_.host().groups())
-    if (const auto view = metadata_.host().view(group);
-        view && !view->leader && !view->damaged &&
-        membership_.directory().alive() < membership_.directory().member_count())
-      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_, membership_.failure_detector()));
+  if (membership_.directory().alive() == membership_.directory().member_count()) return own;
+  // Without a majority, no node would report on the partition. Other replicas without a leader may have been removed.
+  for (dht::groups::GroupId group : metadata_.host().groups()) {
+    const auto view = metadata_.host().view(group);
+    if (!view || view->leader || view->damaged) continue;
+    const auto tolerance = tolerance_of_group(metadata_.host(), group, placement_, membership_.failure_detector());
+    if (tolerance.disks == 0) own.metadata.lower_to(tolerance);
+  }
   return own;
 }
 
