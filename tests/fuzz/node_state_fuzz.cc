@@ -13,7 +13,9 @@ void try_files(ByteView file) {
   if (auto state = decode_state(file); state.ok()) CHECK(decode_state(encode_state(*state)).ok());
   auto members = decode_contacts(file);
   if (!members.ok()) return;
-  CHECK(equal(encode_contacts(*members), file));
+  // Unknown extensions are skipped, so the input may have more bytes.
+  const ByteVector known = encode_contacts(*members);
+  CHECK(equal(encode_contacts(*decode_contacts(known)), known));
   MemberDirectory directory;
   for (const Member& member : *members) (void)directory.merge(member);
   CHECK(directory.size() <= members->size());

@@ -40,7 +40,7 @@ struct ChunkSender::Race {
   std::size_t late = 0;      // those of them that have exceeded `slow_after`
   unsigned wave = 0;         // 1: substitutes for late nodes have been started
   bool repeated = false;     // earlier attempts have taken longer than `slow_after`
-  bool may_recover = false;  // a node has failed only for now
+  bool may_recover = false;  // a node has failed with a transient error
   Instant retry_until;
   std::vector<NodeId> busy;
   Error last{Code::too_few_nodes};
