@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "base/bytes.h"
-#include "chunker/keys.h"
+#include "base/keys.h"
 #include "chunker/policy.h"
 
 namespace vnetfs::chunker {

@@ -14,7 +14,7 @@ namespace vnetfs::chunker {
 
 // A set of shard indexes, as bits.
 using ShardSet = std::uint64_t;
-static_assert(kDataShardsMax + kParityShardsMax <= 64);
+static_assert(kShardsMax <= 64);
 
 // Size of parity shards and full data shards for `data_size` bytes: a multiple of 64.
 std::size_t shard_data_size(CodePolicy code, std::size_t data_size);

@@ -31,7 +31,7 @@ struct Extent {
 
   static Extent hole(std::uint64_t length);
   // The whole chunk.
-  static Extent of(const StoredChunk& chunk, CodePolicy code);
+  static Extent of(const StoredChunk& chunk);
 
   bool is_hole() const { return chunk.is_zero(); }
   StoredForm form() const { return {stored_size, compressed, sealed}; }

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/codec.h"
+#include "base/keys.h"
 #include "base/result.h"
 #include "chunker/extent.h"
-#include "chunker/keys.h"
 
 namespace vnetfs::chunker {
 

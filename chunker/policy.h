@@ -49,9 +49,9 @@ struct CodePolicy {
   VORTEX_FIELDS(data, parity)
 };
 
-inline constexpr int kDataShardsMax = 32;
-inline constexpr int kParityShardsMax = 16;
-static_assert(kDataShardsMax + kParityShardsMax <= 255, "the Cauchy matrix in GF(256) has at most 255 rows");
+inline constexpr int kShardsMax = 16;
+// "4+2" or "none".
+std::string to_string(const CodePolicy& code);
 
 struct Policy {
   CutPolicy cut;

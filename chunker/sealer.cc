@@ -1,8 +1,8 @@
 #include "chunker/sealer.h"
 
+#include "base/aead.h"
 #include "base/check.h"
 #include "base/endian.h"
-#include "chunker/aead.h"
 
 namespace vnetfs::chunker {
 namespace {

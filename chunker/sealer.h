@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/keys.h"
 #include "base/random.h"
 #include "chunker/form.h"
-#include "chunker/keys.h"
 
 namespace vnetfs::chunker {
 

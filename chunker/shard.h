@@ -1,5 +1,5 @@
-// Shards of an erasure-coded chunk. A shard has a header with checksums, followed by a part of the chunk's stored form
-// (data shard) or by redundant data (parity shard). docs/formats/chunks.md specifies the format.
+// Shards of an erasure-coded chunk. A shard has a header of kHeaderSize bytes, followed by a part of the chunk's stored
+// form (data shard) or by redundant data (parity shard). docs/formats/chunks.md specifies the format.
 #pragma once
 
 #include <cstdint>
@@ -10,47 +10,59 @@
 #include "base/id.h"
 #include "base/result.h"
 #include "chunker/erasure.h"
-#include "chunker/pack.h"
+#include "chunker/form.h"
 
 namespace vnetfs::chunker {
 
+// How a chunk is divided. Only shards with equal layouts can be combined.
+struct StripeLayout {
+  CodePolicy code;
+  bool compressed = false;
+  std::uint32_t stored_size = 0;  // of the whole stored form
+  // A part of the checksum in the chunk's header, since LZ4 may encode the same content in several ways.
+  std::uint32_t variant = 0;
+
+  // With its header.
+  std::size_t shard_size(int index) const { return kHeaderSize + shard_data_size(code, stored_size, index); }
+
+  bool operator==(const StripeLayout&) const = default;
+  VORTEX_FIELDS(code, compressed, stored_size, variant)
+};
+
+// Returns `damaged` if no chunk can have this layout. The other functions require a valid one.
+Status validate(const StripeLayout& layout);
+// `stored` must be a valid stored form.
+StripeLayout layout_of(CodePolicy code, ByteView stored);
+
 struct ShardHeader {
-  static constexpr std::uint32_t kMagic = 0x31535856;  // "VXS1"
+  static constexpr std::uint16_t kMagic = 0x5356;  // "VS"
   static constexpr std::uint8_t kVersion = 1;
 
-  CodePolicy code;
+  StripeLayout layout;
   std::uint8_t index = 0;
   ChunkId chunk;
-  std::uint32_t chunk_stored_size = 0;  // of the whole stored form
-  // The first 4 bytes of the checksum in the chunk's header. They tell stored forms of the same size apart, since LZ4
-  // may encode the same content in several ways.
-  std::uint32_t chunk_form = 0;
-  BlockChecksums checksums;  // of this shard's data, one for every 64 KiB
+  std::uint32_t plain_size = 0;  // of the chunk
+  std::uint64_t checksum = 0;    // of the data behind the header
 
   bool operator==(const ShardHeader&) const = default;
 };
 
-// Size of the header of a shard with `data_size` bytes of data.
-std::size_t shard_header_size(std::size_t data_size);
-ByteVector encode_shard_header(const ShardHeader& header);
-// Decodes the header at the beginning of `bytes`. Returns `damaged` or `unsupported_version`.
+// `out` has kHeaderSize bytes.
+void encode_shard_header(const ShardHeader& header, MutableBytes out);
+// Decodes the first kHeaderSize bytes. Returns `damaged` or `unsupported_version`.
 Result<ShardHeader> decode_shard_header(ByteView bytes);
+// Also verifies the size and the checksum of a whole shard.
+Result<ShardHeader> check_shard(ByteView shard);
 
-// Data shards share the memory of the chunk.
-struct Shard {
-  ByteVector header;
-  Buffer data;
-};
+// All k + m shards, with their headers. `stored` must have been verified. Can be called on any thread.
+std::vector<Buffer> make_shards(CodePolicy code, const ChunkId& chunk, ByteView stored);
 
-// Returns all k + m shards in order. Can be called on any thread.
-std::vector<Shard> make_shards(const ErasureCode& code, const StoredChunk& chunk);
+// Restores the stored form from whole shards in any order, and verifies it against the id. Ignores shards that are
+// damaged or belong to another chunk or layout, and tries other combinations if the result is wrong. Returns `damaged`
+// if none fits. Can be called on any thread.
+Result<Buffer> join_shards(const ChunkId& chunk, std::span<const Buffer> shards);
 
-// True if both shards belong to the same stored form and code, so that they can be combined.
-bool same_chunk(const ShardHeader& a, const ShardHeader& b);
-// Verifies the data of a shard against its header.
-Status check_shard(const ShardHeader& header, ByteView data);
-
-// A range of a shard's data to be read. It consists of whole 64 KiB blocks, so that check_blocks() can verify it.
+// A range of a shard. The offset includes the header.
 struct ShardPiece {
   int shard = 0;
   std::size_t offset = 0;
@@ -59,39 +71,40 @@ struct ShardPiece {
 };
 
 // Reads a range of a chunk's stored form from as few shards as possible: from the data shards that hold it or, if some
-// of these are missing, from k other shards. All shards must agree according to same_chunk().
+// of these are missing, from k other shards.
 class ShardRead {
  public:
-  // Returns `damaged`, with the numbers of shards, if fewer than the k required shards are available. The range must
-  // lie within `stored_size`.
-  static Result<ShardRead> plan(CodePolicy code, std::size_t stored_size, std::size_t offset, std::size_t length,
-                                ShardSet available);
+  // Returns `damaged`, with the numbers of shards, if fewer than the required shards are available. The range must lie
+  // within the stored form.
+  static Result<ShardRead> plan(const StripeLayout& layout, std::size_t offset, std::size_t length, ShardSet available);
 
   const std::vector<ShardPiece>& pieces() const { return pieces_; }
+  // Otherwise the range consists of the pieces, in order.
+  bool decodes() const { return !lost_.empty(); }
+
   // Assembles the range from the bytes of the pieces, in the order of pieces(). Returns `damaged` if a piece has the
-  // wrong length.
-  Result<Buffer> assemble(const ErasureCode& code, std::span<const ByteView> bytes) const;
+  // wrong length. Can be called on any thread.
+  Result<Buffer> assemble(std::span<const Buffer> bytes) const;
 
  private:
-  ShardRead(CodePolicy code, std::size_t stored_size, std::size_t offset, std::size_t length)
-      : code_(code), stored_size_(stored_size), offset_(offset), length_(length) {}
-  ByteView columns(std::span<const ByteView> bytes, int shard, std::size_t begin, std::size_t end) const;
+  // The same range of the data of several shards.
+  struct Columns {
+    std::size_t begin = 0, end = 0;
+    bool empty() const { return begin >= end; }
+    void include(const Columns& other);
+  };
 
-  CodePolicy code_;
-  std::size_t stored_size_, offset_, length_;
-  std::vector<ShardPiece> pieces_;                   // sorted by shard
-  std::vector<int> lost_, sources_;                  // shards to restore, and those used for it; both may be empty
-  std::size_t columns_begin_ = 0, columns_end_ = 0;  // range of columns to be restored
-};
+  ShardRead(const StripeLayout& layout, std::size_t offset, std::size_t length)
+      : layout_(layout), offset_(offset), length_(length) {}
 
-// Restores shard `wanted`, including its header, from the complete data of other shards. Sources are ignored if their
-// data does not match their header, or if they belong to another chunk or stored form: otherwise the new checksums
-// would hide old damage. Returns `damaged`, with the first reason, if fewer than k sources remain.
-struct ShardSource {
-  ShardHeader header;
-  ByteView data;
+  // The part of the range that a shard holds.
+  Columns columns_in(int shard) const;
+  ByteView view(std::span<const Buffer> bytes, int shard, Columns columns) const;
+
+  StripeLayout layout_;
+  std::size_t offset_, length_;
+  std::vector<ShardPiece> pieces_;   // sorted by shard
+  std::vector<int> lost_, sources_;  // shards to restore, and those used for it; both may be empty
 };
-Result<Shard> rebuild_shard(const ErasureCode& code, const ChunkId& chunk, std::size_t stored_size,
-                            std::span<const ShardSource> sources, int wanted);
 
 }  // namespace vnetfs::chunker

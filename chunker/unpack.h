@@ -4,9 +4,9 @@
 #include <cstdint>
 
 #include "base/bytes.h"
+#include "base/keys.h"
 #include "base/result.h"
 #include "chunker/extent.h"
-#include "chunker/keys.h"
 
 namespace vnetfs::chunker {
 
@@ -21,8 +21,7 @@ enum class AlreadyVerified : std::uint8_t {
 // uncompressed, unless they would keep more than kSlackMax times their size in memory. `stored` must have the form that
 // the extent names; it is not taken from the data, since the manifest of a sealed file is authenticated and the data is
 // not. Returns `permission_denied` for a sealed chunk without `file_key`, and `damaged` if anything does not match.
-Result<Buffer> unpack(const FileExtent& placed, const Buffer& stored, const SecretKey* file_key,
-                      AlreadyVerified verified);
+Result<Buffer> unpack(const FileExtent& placed, const Buffer& stored, AlreadyVerified verified);
 
 // Verifies that `stored` is the chunk `id` in the given form. As expensive as unpack(), but needs no key, since the id
 // of a sealed chunk is the hash of its stored form.

@@ -9,7 +9,12 @@ namespace vnetfs::net {
 
 struct ChunkCounts {
   std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0, bytes = 0;
-  VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes, kExtensions)
+  std::uint64_t coded = 0;        // stored as shards alone
+  std::uint64_t converting = 0;   // to be changed from copies to shards or back; possible now
+  std::uint64_t uncodable = 0;    // keep their copies until there are enough available disks for their code
+  std::uint64_t bytes_saved = 0;  // by coded chunks, against their number of copies
+  VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes, coded, converting, uncodable, bytes_saved,
+                kExtensions)
 };
 
 struct WorkReport {
@@ -36,10 +41,11 @@ struct MaintenanceReport {
   std::uint32_t partitions_seen = 0;  // partitions scanned since the membership last changed
   ChunkCounts counts;
   std::uint64_t under_peak = 0;
-  WorkReport repair, rebalance;
+  WorkReport repair, rebalance, conversion;
   ScrubWork scrub;
   std::uint64_t ring = 0;  // the digest of the ring by which the chunks were counted
-  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, scrub, ring, kExtensions)
+  VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, conversion, scrub, ring,
+                kExtensions)
 };
 
 struct EventReport {

@@ -168,11 +168,12 @@ struct ClusterSettings {
   Topology topology = Topology::all_to_all;
   std::uint32_t heartbeat_ms = 300;
   std::uint32_t metadata_replicas = 3;  // of each partition; odd
+  bool require_encryption = false;      // all members encrypt their disks, and no others are admitted
   // Fixed when the cluster is created.
   std::uint32_t partitions = 256;
   std::uint32_t replicas = 3;  // copies of chunks in the first policy of the root directory
   bool operator==(const ClusterSettings&) const = default;
-  VORTEX_FIELDS(version, topology, heartbeat_ms, metadata_replicas, partitions, replicas)
+  VORTEX_FIELDS(version, topology, heartbeat_ms, metadata_replicas, require_encryption, partitions, replicas)
 };
 
 // Admits a joiner, which has proven a token and its id. It receives the cluster secret and some contacts.

@@ -37,7 +37,7 @@ void try_page(ByteView page) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const ByteView input(data, size);
   (void)decode_settings(framed(0x46425856, input)).ok();
-  for (const ObjectCodec& codec : {ObjectCodec(), ObjectCodec(chunker::SecretKey())}) {
+  for (const ObjectCodec& codec : {ObjectCodec(), ObjectCodec(SecretKey())}) {
     (void)codec.decode(summary_name(7), framed(0x4f425856, input)).ok();
     if (input.empty()) continue;
     const Id name = codec.name_of(key_of_content(ObjectKind::page, input));

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "base/aead.h"
 #include "base/checked_file.h"
 #include "base/hash.h"
-#include "chunker/aead.h"
 #include "chunker/compress.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/patches.h"
@@ -108,10 +108,10 @@ ByteVector ObjectCodec::encode(const Id& name, ObjectKind kind, ByteView content
   if (key_) Encoder(body).put(salt);
   append_packed(kind, content, body);
   if (key_) {
-    body.resize(body.size() + chunker::kTagSize);
-    const MutableBytes text = MutableBytes(body).subspan(Id::kSize, body.size() - Id::kSize - chunker::kTagSize);
-    chunker::aead_seal(key_->derive(kObjectLabel, salt.bytes), chunker::Nonce(), name.bytes, text, text,
-                       MutableBytes(body).last(chunker::kTagSize));
+    body.resize(body.size() + kTagSize);
+    const MutableBytes text = MutableBytes(body).subspan(Id::kSize, body.size() - Id::kSize - kTagSize);
+    aead_seal(key_->derive(kObjectLabel, salt.bytes), Nonce(), name.bytes, text, text,
+              MutableBytes(body).last(kTagSize));
   }
   return add_frame(kObjectFrame, body);
 }
@@ -120,10 +120,10 @@ Result<Object> ObjectCodec::decode(const Id& name, ByteView file) const {
   ASSIGN_OR_RETURN(ByteView body, remove_frame(kObjectFrame, file));
   ByteVector opened;
   if (key_) {
-    if (body.size() <= Id::kSize + chunker::kTagSize) return invalid("too short");
-    opened.resize(body.size() - Id::kSize - chunker::kTagSize);
-    if (!chunker::aead_open(key_->derive(kObjectLabel, body.first(Id::kSize)), chunker::Nonce(), name.bytes,
-                            body.subspan(Id::kSize, opened.size()), body.last(chunker::kTagSize), opened))
+    if (body.size() <= Id::kSize + kTagSize) return invalid("too short");
+    opened.resize(body.size() - Id::kSize - kTagSize);
+    if (!aead_open(key_->derive(kObjectLabel, body.first(Id::kSize)), Nonce(), name.bytes,
+                   body.subspan(Id::kSize, opened.size()), body.last(kTagSize), opened))
       return invalid("it was not encrypted with this key and under this name");
     body = opened;
   }

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "chunker/keys.h"
+#include "base/keys.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/trash.h"
@@ -44,7 +44,7 @@ struct Object {
 
 // The file `format`.
 struct Settings {
-  std::optional<chunker::WrappedKey> key;  // if the backups are encrypted
+  std::optional<WrappedKey> key;  // if the backups are encrypted
   VORTEX_FIELDS(key)
 };
 ByteVector encode_settings(const Settings& settings);
@@ -54,7 +54,7 @@ Result<Settings> decode_settings(ByteView file);
 class ObjectCodec {
  public:
   ObjectCodec() = default;
-  explicit ObjectCodec(const chunker::SecretKey& key) : key_(key) {}
+  explicit ObjectCodec(const SecretKey& key) : key_(key) {}
 
   Id name_of(const ObjectKey& key) const;
   // `salt` must be random. An encrypted file can only be decoded under the same name.
@@ -63,7 +63,7 @@ class ObjectCodec {
   Result<Object> decode(const Id& name, ByteView file) const;
 
  private:
-  std::optional<chunker::SecretKey> key_;
+  std::optional<SecretKey> key_;
 };
 
 // A range of a file: a part of a chunk, or a hole.

@@ -157,8 +157,8 @@ Status Repository::lock_for_changes(Use use) {
 Status Repository::initialize(const std::optional<std::string>& passphrase, Random& random) {
   Settings settings;
   if (passphrase) {
-    ASSIGN_OR_RETURN(const chunker::UserKey user, chunker::UserKey::from_passphrase(*passphrase, random));
-    settings.key = chunker::wrap(chunker::SecretKey::generate(random), user, random);
+    ASSIGN_OR_RETURN(const UserKey user, UserKey::from_passphrase(*passphrase, random));
+    settings.key = wrap(SecretKey::generate(random), user, random);
   }
   return write_durably(path(kSettingsName), encode_settings(settings));
 }
@@ -175,8 +175,8 @@ Status Repository::unlock(const std::optional<std::string>& passphrase) {
     return Error(Code::invalid_argument,
                  "the backups in " + directory_ + " are not encrypted; encrypted ones need a directory of their own");
   if (!encrypted_) return Status();
-  ASSIGN_OR_RETURN(const chunker::UserKey user, chunker::UserKey::from_passphrase(*passphrase, settings->key->origin));
-  auto key = chunker::unwrap(*settings->key, user);
+  ASSIGN_OR_RETURN(const UserKey user, UserKey::from_passphrase(*passphrase, settings->key->origin));
+  auto key = unwrap(*settings->key, user);
   if (key.is(Code::permission_denied)) return Error(Code::permission_denied, "wrong passphrase for " + directory_);
   if (!key.ok()) return key.error();
   codec_ = ObjectCodec(*key);

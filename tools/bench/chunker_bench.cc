@@ -6,13 +6,13 @@
 #include <array>
 #include <memory>
 
+#include "base/aead.h"
 #include "base/asio.h"
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/real/os_random.h"
 #include "base/real/thread_pool.h"
 #include "base/task_group.h"
-#include "chunker/aead.h"
 #include "chunker/compress.h"
 #include "chunker/cutter.h"
 #include "chunker/pipeline.h"

@@ -25,7 +25,7 @@ using remote::Remote;
 
 const std::vector<std::string> kSettingNames = {"replicas", "min-replicas", "inline-max", "cut",
                                                 "chunk",    "chunk-min",    "chunk-max",  "compression",
-                                                "sealing",  "code",         "trash",      "snapshots"};
+                                                "code",     "trash",        "snapshots"};
 
 // The settings `trash` and `snapshots`.
 class RetentionSettings {

@@ -65,7 +65,7 @@ Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain) 
   whole.extent.length = header->plain_size;
   whole.extent.stored_size = static_cast<std::uint32_t>(stored.size());
   whole.extent.compressed = header->form().compressed;
-  auto content = chunker::unpack(whole, stored, nullptr, chunker::AlreadyVerified::nothing);
+  auto content = chunker::unpack(whole, stored, chunker::AlreadyVerified::nothing);
   return content.ok() ? *content : Buffer();
 }
 

@@ -25,8 +25,7 @@ constexpr unsigned kBusyReadsMax = 4;
 
 // Copies of a chunk may differ in form when they were stored with different files.
 chunker::StoredForm form_of(const HeldBytes& held) {
-  return chunker::StoredForm{
-      .size = held.length, .compressed = (held.form & kFormCompressed) != 0, .sealed = (held.form & kFormSealed) != 0};
+  return chunker::StoredForm{.size = held.length, .compressed = (held.form & kFormCompressed) != 0};
 }
 
 }  // namespace
@@ -250,8 +249,8 @@ Task<Result<Buffer>> ChunkReader::read(chunker::Extent extent, std::uint64_t fil
 
 Task<Result<Buffer>> ChunkReader::read_chunk(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                              std::uint64_t count) {
-  if (!extent.compressed && !extent.sealed) {
-    // Uncompressed, unencrypted bytes follow the chunk's header directly.
+  if (!extent.compressed) {
+    // Uncompressed bytes follow the chunk's header directly.
     Wanted part{.chunk = extent.chunk,
                 .offset = chunker::kHeaderSize + extent.chunk_offset + from,
                 .length = count,
@@ -293,14 +292,10 @@ Task<Result<Buffer>> ChunkReader::fetch_plain(chunker::Extent extent, std::uint6
   chunker::FileExtent placed{.extent = extent};
   placed.extent.chunk_offset = 0;
   placed.extent.length = header.plain_size;
-  if (!extent.sealed) {
-    placed.extent.compressed = form_of(held).compressed;
-    placed.extent.stored_size = held.length;
-  }
+  placed.extent.compressed = form_of(held).compressed;
+  placed.extent.stored_size = held.length;
   Buffer stored = std::move(held.bytes);
-  auto work = [placed, stored] {
-    return chunker::unpack(placed, stored, nullptr, chunker::AlreadyVerified::checksums);
-  };
+  auto work = [placed, stored] { return chunker::unpack(placed, stored, chunker::AlreadyVerified::checksums); };
   co_return co_await env_.pool().run(std::move(work));
 }
 
@@ -312,7 +307,7 @@ Result<ByteVector> ChunkReader::node_in(const Result<HeldBytes>& held, const Chu
   placed.extent.length = header.plain_size;
   placed.extent.stored_size = held->length;
   placed.extent.compressed = form_of(*held).compressed;
-  ASSIGN_OR_RETURN(Buffer plain, chunker::unpack(placed, held->bytes, nullptr, chunker::AlreadyVerified::checksums));
+  ASSIGN_OR_RETURN(Buffer plain, chunker::unpack(placed, held->bytes, chunker::AlreadyVerified::checksums));
   return to_vector(plain.view());
 }
 

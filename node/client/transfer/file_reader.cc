@@ -70,7 +70,7 @@ Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
 }
 
 Task<Result<Buffer>> FileReader::read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count) {
-  const bool parts = !placed.extent.compressed && !placed.extent.sealed;
+  const bool parts = !placed.extent.compressed;
   if (parts) co_return co_await chunks_.read(placed.extent, placed.offset, from, count);
   CO_ASSIGN_OR_RETURN(Buffer whole, co_await unpacked(placed));
   co_return whole.slice(from, count);

@@ -103,7 +103,6 @@ Task<Result<Inode>> Storer::upload(std::string path, AddContent add, StoreOption
     CO_RETURN_IF_ERROR(co_await check_early(files_, path, change.only_if, options.record_timeout));
   CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await files_.open_upload(path, options.replicas, options.record_timeout));
   if (!edit) kill_point(env_, kill_points::kClientBegins);
-  CO_RETURN_IF_ERROR(storable(upload.policy));
   UploadRun run(env_, files_, holders_, upload, options);
   auto stored = co_await add(run);
   stats_ = run.stats();

@@ -201,7 +201,7 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
       if (!ready.ok()) consumed = ready.error();
       if (!ready.ok() || !ready->has_value()) break;
       chunker::StoredChunk& chunk = (*ready)->chunk;
-      consumed = take(chunker::Extent::of(chunk, upload_.policy.chunks.code));
+      consumed = take(chunker::Extent::of(chunk));
       if (consumed.ok()) consumed = co_await add(std::move(chunk));
       if (consumed.ok() && builder) consumed = co_await add_nodes(builder->take_nodes());
     }

@@ -79,7 +79,7 @@ Task<Result<Copier::VerifiedCopy>> Copier::check(ChunkId chunk, net::Fingerprint
 
 Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t length, std::uint16_t form_bits,
                                                    Buffer stored, net::Fingerprint known) {
-  const chunker::StoredForm form{length, (form_bits & kFormCompressed) != 0, (form_bits & kFormSealed) != 0};
+  const chunker::StoredForm form{length, (form_bits & kFormCompressed) != 0};
   // A new random key, which the sender of the bytes cannot have known.
   net::Fingerprint fresh;
   env_.random().fill(fresh.key);

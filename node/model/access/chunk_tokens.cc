@@ -29,7 +29,7 @@ net::TokenSeal seal_of(const Id& id, ChunkGrant grant, std::uint8_t level, std::
 }
 
 ChunkGrant grant_if_whole(const chunker::Extent& extent) {
-  const bool raw = !extent.compressed && !extent.sealed;
+  const bool raw = !extent.compressed;
   const bool part = extent.chunk_offset > 0 || (raw && chunker::kHeaderSize + extent.length != extent.stored_size);
   if (part) return ChunkGrant{TokenScope::none, 0};
   return ChunkGrant{TokenScope::whole, raw ? 0 : static_cast<std::uint32_t>(extent.length)};

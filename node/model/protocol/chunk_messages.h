@@ -61,6 +61,21 @@ struct Fingerprint {
   VORTEX_FIELDS(key, mac, length, form)
 };
 
+// Makes the receiver verify a chunk, encode it, and put shard i on `targets[i]`. The payload is the stored form. A
+// member may leave it out: then the receiver encodes its own copy, and returns fingerprints. Fails unless all shards
+// are stored.
+struct EncodeChunkRequest {
+  ChunkId chunk;
+  chunker::CodePolicy code;
+  std::vector<NodeId> targets;
+  VORTEX_FIELDS(chunk, code, targets)
+};
+struct EncodedChunk {
+  std::vector<node::Receipt> receipts;    // by index; staged, or durable already
+  std::vector<Fingerprint> fingerprints;  // of the shards as the encoder made them
+  VORTEX_FIELDS(receipts, fingerprints)
+};
+
 // Makes the receiver store the chunk: it uses its own copy or fetches one from `sources`, verifies it against the id,
 // and makes it durable. `busy` if it has enough copies in progress.
 struct CopyChunkRequest {

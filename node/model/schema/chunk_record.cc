@@ -41,13 +41,6 @@ bool add_copy(ChunkRecord& record, const Receipt& receipt) {
   return true;
 }
 
-std::uint16_t form_of(const chunker::ChunkHeader& header) {
-  std::uint16_t form = 0;
-  if (header.compression != chunker::Compression::none) form |= kFormCompressed;
-  if (header.sealed()) form |= kFormSealed;
-  return form;
-}
-
 Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored,
                                 const CopyRequirement& rule) {
   ChunkRecord record{.replicas = stored.replicas};

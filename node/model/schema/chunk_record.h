@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "net/messages/location.h"
+#include "node/model/schema/policy.h"
 #include "node/model/schema/receipt.h"
 #include "node/model/schema/upload.h"
 
@@ -16,8 +17,8 @@ namespace vnetfs::node {
 
 struct Holder {
   NodeId node;
-  CopyNumber copy;         // the latest copy known to be durable there
-  std::uint8_t shard = 0;  // of an erasure-coded chunk
+  CopyNumber copy;      // the latest copy known to be durable there
+  ValueForm shard = 0;  // the form of a shard; zero for a copy
   bool operator==(const Holder&) const = default;
   VORTEX_FIELDS(node, copy, shard)
 };
@@ -27,28 +28,47 @@ struct Drop {
   NodeId node;
   CopyNumber up_to;
   bool erased = false;  // erased; the drop stays while a receipt for one of these copies may still arrive
+  ValueForm shard = 0;  // as in Holder
   bool operator==(const Drop&) const = default;
-  VORTEX_FIELDS(node, up_to, erased)
+  VORTEX_FIELDS(node, up_to, erased, shard)
 };
 
 inline constexpr std::size_t kHoldersMax = 64;
 
-// Flags of a copy's stored form. Copies of one chunk may differ in form, since the chunk id is the hash of the content.
-inline constexpr std::uint16_t kFormCompressed = 1, kFormSealed = 2;
-std::uint16_t form_of(const chunker::ChunkHeader& header);
+// The shards of an erasure-coded chunk.
+struct Stripe {
+  chunker::StripeLayout layout;
+  // By node and shard; never empty. While shards move, an index may be on two nodes, and a node may have two shards.
+  std::vector<Holder> shards;
+
+  bool operator==(const Stripe&) const = default;
+  VORTEX_FIELDS(layout, shards)
+};
 
 struct ChunkRecord {
   static constexpr std::uint8_t kFormat = 1;
   std::uint32_t stored_size = 0;
   std::uint16_t form = 0;
-  chunker::CodePolicy code;
+  chunker::CodePolicy code;         // what the references ask for together
   std::uint8_t replicas = 3;        // the highest number that any reference asks for
   bool checked = false;             // every holder has verified its copy against the chunk id
   Id stored_by;                     // while not `checked`, only files stored with this access key may share the chunk
   FileTime unreferenced_since = 0;  // when the last reference went; 0 while there are references
-  std::vector<Holder> holders;      // by node
-  std::vector<Drop> drops;          // by node
-  VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, drops)
+  std::vector<Holder> holders;      // of copies, by node
+  std::optional<Stripe> stripe;
+  std::vector<Drop> drops;  // by node and shard
+
+  // Not coded if the chunk should have copies.
+  chunker::CodePolicy wanted_code() const {
+    return (stripe ? stripe->layout.stored_size : stored_size) >= kCodedBytesMin ? code : chunker::CodePolicy();
+  }
+  // The holders of copies, then those of shards.
+  std::vector<Holder> all_holders() const;
+  // Whether it names a copy, or enough different shards.
+  bool readable() const;
+  // What all copies and shards occupy.
+  std::uint64_t bytes_stored() const;
+  VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops)
 };
 
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.
@@ -91,23 +111,23 @@ struct CopyRequirement {
 // cannot be shared with this access key until every copy has been verified.
 Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored,
                                 const CopyRequirement& rule);
-// Adds a durable copy. False when a drop under way may erase it.
+// Adds a durable copy or shard. False when a drop under way may erase it, or the stripe has another layout.
 bool add_copy(ChunkRecord& record, const Receipt& receipt);
 // Removes the node as a holder of copies up to this number. False when it is not recorded as a holder, or with a newer
 // copy.
-bool remove_copy(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to);
+bool remove_copy(ChunkRecord& record, const Holder& up_to);
 // Removes a node that has left the cluster. False when the record does not name it.
 bool forget_node(ChunkRecord& record, const NodeId& node);
 // Starts a drop of orphaned copies, on a node that is not recorded as a holder. False when nothing changes.
-bool begin_orphan_drop(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to);
+bool begin_orphan_drop(ChunkRecord& record, const Holder& up_to);
 // Turns a holder into a drop of its recorded copy.
-bool begin_drop(ChunkRecord& record, const NodeId& node);
+bool begin_drop(ChunkRecord& record, const NodeId& node, ValueForm shard = 0);
 // Removes the drop, after the copies were erased.
-bool end_drop(ChunkRecord& record, const NodeId& node, const CopyNumber& up_to);
+bool end_drop(ChunkRecord& record, const Drop& done);
 // Marks the drop as erased but keeps it: used while the chunk has no holders. False when nothing changes.
 bool note_erased(ChunkRecord& record, const Drop& drop);
 // True when a drop has copies that are not erased yet.
 bool to_erase(const ChunkRecord& record);
-const Holder* holder_of(const ChunkRecord& record, const NodeId& node);
+const Holder* holder_of(const ChunkRecord& record, const NodeId& node, ValueForm shard = 0);
 
 }  // namespace vnetfs::node

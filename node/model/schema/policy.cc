@@ -15,11 +15,4 @@ Status validate(const FilePolicy& policy) {
   return Status();
 }
 
-Status storable(const FilePolicy& policy) {
-  if (policy.chunks.code.coded()) return Error(Code::unsupported, "erasure-coded files cannot be stored yet");
-  if (policy.chunks.sealing != chunker::Sealing::none)
-    return Error(Code::unsupported, "sealed files cannot be stored yet");
-  return Status();
-}
-
 }  // namespace vnetfs::node

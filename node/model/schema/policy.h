@@ -10,24 +10,23 @@ namespace vnetfs::node {
 
 inline constexpr std::uint8_t kReplicasMax = 16;
 
+// Chunks whose stored form is smaller keep their copies: shards would cost more requests than they save space.
+inline constexpr std::size_t kCodedBytesMin = 256 * kKiB;
+
 struct FilePolicy {
   chunker::Policy chunks;
   std::uint8_t replicas = 3;      // the number of copies that the managers maintain
   std::uint8_t replicas_min = 2;  // durable copies before a store is acknowledged
   std::uint32_t inline_max = kInlineMax;
 
+  // Of chunks that are not coded, or not yet: they survive as many failures as the code.
+  std::uint8_t copies() const { return std::max(replicas, static_cast<std::uint8_t>(chunks.code.parity + 1)); }
+
   bool operator==(const FilePolicy&) const = default;
   VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max)
 };
 
-// The size up to which a file is stored beside its inode. That content is not encrypted.
-inline std::uint32_t inline_max_of(const FilePolicy& policy) {
-  return policy.chunks.sealing == chunker::Sealing::none ? policy.inline_max : 0;
-}
-
 // Fails with `bad_config`, naming the setting and its valid values.
 Status validate(const FilePolicy& policy);
-// Fails with `unsupported` if the policy asks for erasure coding or encryption.
-Status storable(const FilePolicy& policy);
 
 }  // namespace vnetfs::node

@@ -1,4 +1,5 @@
-// A holder's signed statement about its copy of a chunk. Clients pass receipts on and cannot forge or change them.
+// A holder's signed statement about its copy or shard of a chunk. Clients pass receipts on and cannot forge or change
+// them.
 #pragma once
 
 #include <array>
@@ -8,6 +9,7 @@
 
 #include "base/codec.h"
 #include "base/id.h"
+#include "node/model/schema/value_form.h"
 #include "node/server/disks/chunk_store.h"
 
 namespace vnetfs::node {
@@ -16,13 +18,14 @@ struct Receipt {
   NodeId node;
   ChunkId chunk;
   CopyNumber copy;
-  std::uint32_t length = 0;  // size of the stored form
-  std::uint16_t form = 0;
+  std::uint32_t length = 0;  // of the value
+  ValueForm form = 0;
+  std::optional<chunker::StripeLayout> layout;  // of a shard, from the header of the stored value
   // The holder has verified the bytes against the chunk id. Otherwise the sender of the bytes vouches for them.
   bool checked = false;
   bool durable = false;  // otherwise staged: the receipt can be used to have the holder sync the copy
   std::array<std::uint8_t, 16> seal{};
-  VORTEX_FIELDS(node, chunk, copy, length, form, checked, durable, seal)
+  VORTEX_FIELDS(node, chunk, copy, length, form, layout, checked, durable, seal)
 };
 
 // Signs receipts, and verifies them, with keys that only members know.

@@ -96,8 +96,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
   response.inode = inode;
-  response.defaults.inline_max =
-      std::min(response.defaults.inline_max, inline_max_of(inode.policy.value_or(FilePolicy())));
+  response.defaults.inline_max = std::min(response.defaults.inline_max, inode.policy.value_or(FilePolicy()).inline_max);
   co_return response;
 }
 

@@ -103,7 +103,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   plan.in_part(here);
   const std::size_t first_name = 1 + (added.held ? plan.require_exists(lock_hold_key(id_, lease_.hold))
                                                  : plan.require_absent(key_of(id_, kWriteLeaseKind)));
-  const std::size_t inline_max = inline_max_of(loaded.header.policy.value_or(FilePolicy()));
+  const std::size_t inline_max = loaded.header.policy.value_or(FilePolicy()).inline_max;
   Growth growth = Growth::of(id_, 0, 0);
   std::vector<std::size_t> planned;
   for (std::size_t i = 0; i < addition.entries.size(); ++i) {

@@ -17,7 +17,7 @@ Task<Result<std::uint32_t>> InlineLimits::max(Id directory, const std::string& n
   }
   // Small files must be as durable as the policy demands, but metadata may have fewer replicas than chunks.
   const bool durable = is_durable_(tree_.upload_partition_key(directory, name), cached->policy.replicas_min);
-  co_return durable ? inline_max_of(cached->policy) : 0;
+  co_return durable ? cached->policy.inline_max : 0;
 }
 
 }  // namespace vnetfs::node

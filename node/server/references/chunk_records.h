@@ -86,13 +86,13 @@ class ChunkRecords {
   Task<Status> mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout);
 
   // -- replication and rebalancing of referenced chunks --
-  // Adds a durable, verified copy. `not_found` when the chunk is gone or unreferenced, `stale` when the copy is being
-  // erased.
-  Task<Status> add_copy(Receipt receipt, Duration timeout);
+  // Adds durable, verified copies or shards of one chunk, all or none. `not_found` when the chunk is gone or
+  // unreferenced, `stale` when the copy is being erased.
+  Task<Status> add_holders(std::vector<Receipt> receipts, Duration timeout);
   // Removes the node as a holder of copies up to this number.
-  Task<Status> remove_copy(ChunkId chunk, NodeId node, CopyNumber up_to, Duration timeout);
+  Task<Status> remove_copy(ChunkId chunk, Holder up_to, Duration timeout);
   // Turns these holders into drops, without erasing anything yet. False when the record has changed since `version`.
-  Task<Result<bool>> begin_drops(ChunkId chunk, dht::Version version, std::vector<NodeId> nodes, Duration timeout);
+  Task<Result<bool>> begin_drops(ChunkId chunk, dht::Version version, std::vector<Holder> holders, Duration timeout);
   // Removes nodes that have left the cluster.
   Task<Status> forget_nodes(ChunkId chunk, std::vector<NodeId> nodes, Duration timeout);
   // Records orphaned copies as to be erased, in a new chunk record if there is none. Does nothing when the node is a
@@ -101,7 +101,7 @@ class ChunkRecords {
     std::optional<ChunkRecord> record;
     dht::Version version = 0;
   };
-  Task<Status> drop_orphan(ChunkId chunk, Versioned known, NodeId node, CopyNumber up_to, Duration timeout);
+  Task<Status> drop_orphan(ChunkId chunk, Versioned known, Holder up_to, Duration timeout);
 
   Task<Result<Versioned>> read(ChunkId chunk, Duration timeout);
 

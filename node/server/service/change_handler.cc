@@ -137,7 +137,6 @@ Task<Status> ChangeExecutor::operator()(op::RemoveTree&) {
 
 Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
   // Refuse unsupported policies now, not when the first file is stored.
-  if (set.attributes.policy) CO_RETURN_IF_ERROR(storable(*set.attributes.policy));
   const FollowSymlinks follow = set.follow ? FollowSymlinks::yes : FollowSymlinks::no;
   co_return co_await take(names_.set(caller_, path_, follow, std::move(set.attributes), options_));
 }

@@ -20,7 +20,6 @@ constexpr Duration kAskOwnMax = milliseconds(500);
 // In the form of a staged receipt: its holder has verified the bytes that the client sent. The receipt is only marked
 // as checked when the copy is durable, since a checked one tells clients that the chunk existed.
 constexpr std::uint16_t kFormVerified = 0x8000;
-static_assert((kFormVerified & (kFormCompressed | kFormSealed)) == 0);
 
 Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestContext context,
                                         net::PutChunkRequest request) {
@@ -97,13 +96,13 @@ Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& 
 Result<std::vector<chunker::Record>> records_of(const ChunkId& node, std::uint8_t level, const Chunk& copy) {
   const Error damaged(Code::damaged, "the copy is no manifest node");
   auto header = chunker::decode_header(copy.bytes);
-  if (!header.ok() || header->plain_size > chunker::kNodeSizeMax || header->sealed()) return damaged;
+  if (!header.ok() || header->plain_size > chunker::kNodeSizeMax) return damaged;
   chunker::FileExtent placed;
   placed.extent.chunk = node;
   placed.extent.length = header->plain_size;
   placed.extent.stored_size = copy.length;
   placed.extent.compressed = !header->plain();
-  ASSIGN_OR_RETURN(Buffer plain, chunker::unpack(placed, copy.bytes, nullptr, chunker::AlreadyVerified::nothing));
+  ASSIGN_OR_RETURN(Buffer plain, chunker::unpack(placed, copy.bytes, chunker::AlreadyVerified::nothing));
   return chunker::decode_node(plain.view(), level);
 }
 

@@ -59,7 +59,6 @@ Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& u
     if (!referred.ok()) co_return referred.error();
     co_return *source.inode.manifest;
   }
-  CO_RETURN_IF_ERROR(storable(upload.policy));
   LocalMetadataClient files(*this, Caller::root());
   const StoreOptions options;
   UploadRun run(env_, files, *options_.holders, upload, options);

@@ -181,7 +181,6 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
   } else {
     CO_ASSIGN_OR_RETURN(opened, co_await service_.open_upload(caller_, path_, 0, left()));
   }
-  CO_RETURN_IF_ERROR(storable(opened.policy));
   StoreOptions options;
   options.record_timeout = left();
   run_ = std::make_unique<UploadRun>(env_, files_, *service_.options_.holders, std::move(opened), options);

@@ -75,7 +75,6 @@ Task<Result<UploadRun*>> FileService::Edit::uploading_in_series(const Inode& ino
                       co_await service_.open_own_upload(target_.directory.id, target_.name, id, left()));
   // Its chunks are read in small parts.
   opened.policy.chunks.compression = chunker::Compression::none;
-  CO_RETURN_IF_ERROR(storable(opened.policy));
   StoreOptions options;
   options.record_timeout = left();
   series_run_ = std::make_unique<UploadRun>(env_, files_, *service_.options_.holders, std::move(opened), options);

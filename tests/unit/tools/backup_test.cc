@@ -77,7 +77,7 @@ TEST_CASE("the objects of a backup have their documented bytes") {
   EXPECT_EQ(to_hex(encode_settings(Settings())), kGoldenSettings);
   const ByteView content = as_bytes("The moon is up.");
   const ObjectKey key = key_of_content(ObjectKind::chunk, content);
-  const ObjectCodec plain, encrypted{chunker::SecretKey(id_filled(1).bytes)};
+  const ObjectCodec plain, encrypted{SecretKey(id_filled(1).bytes)};
   EXPECT_EQ(to_hex(plain.encode(plain.name_of(key), key.kind, content, Id())), kGoldenChunk);
   EXPECT_EQ(to_hex(encrypted.encode(encrypted.name_of(key), key.kind, content, id_filled(2))), kGoldenEncrypted);
   EXPECT(equal(encrypted.decode(encrypted.name_of(key), golden_bytes(kGoldenEncrypted))->content, content));
@@ -114,13 +114,13 @@ TEST_CASE("the policies of directories follow the fields of a summary") {
 TEST_CASE("an object of a backup is refused if a byte, its name or the key differs") {
   const ByteVector content(300, 'x');
   const ObjectKey key = key_of_content(ObjectKind::chunk, content);
-  for (const ObjectCodec& codec : {ObjectCodec(), ObjectCodec(chunker::SecretKey(id_filled(1).bytes))}) {
+  for (const ObjectCodec& codec : {ObjectCodec(), ObjectCodec(SecretKey(id_filled(1).bytes))}) {
     const Id name = codec.name_of(key);
     ByteVector file = codec.encode(name, key.kind, content, id_filled(2));
     EXPECT_LT(file.size(), content.size());
     EXPECT_EQ(codec.decode(name, file)->content, content);
     EXPECT(codec.decode(id_filled(3), file).is(Code::damaged));
-    EXPECT(ObjectCodec(chunker::SecretKey(id_filled(4).bytes)).decode(name, file).is(Code::damaged));
+    EXPECT(ObjectCodec(SecretKey(id_filled(4).bytes)).decode(name, file).is(Code::damaged));
     EXPECT(codec.decode(name, codec.encode(name, key.kind, as_bytes("other"), id_filled(2))).is(Code::damaged));
     for (std::uint8_t& byte : file) {
       byte ^= 1;

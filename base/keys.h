@@ -9,7 +9,7 @@
 #include "base/random.h"
 #include "base/result.h"
 
-namespace vnetfs::chunker {
+namespace vnetfs {
 
 // A 256-bit secret, erased from memory on destruction.
 class SecretKey {
@@ -85,4 +85,4 @@ Result<SecretKey> unwrap(const WrappedKey& wrapped, const UserKey& user_key);
 // Rotates the user's key: wraps the same file key with another user key. No chunk changes.
 Result<WrappedKey> rewrap(const WrappedKey& wrapped, const UserKey& from, const UserKey& to, Random& random);
 
-}  // namespace vnetfs::chunker
+}  // namespace vnetfs

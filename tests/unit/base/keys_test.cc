@@ -1,6 +1,6 @@
-#include "chunker/keys.h"
+#include "base/keys.h"
 
-#include "chunker/aead.h"
+#include "base/aead.h"
 #include "tests/unit/chunker/support.h"
 #include "tests/unit/test.h"
 

@@ -1,4 +1,4 @@
-#include "chunker/aead.h"
+#include "base/aead.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 
-namespace vnetfs::chunker {
+namespace vnetfs {
 namespace {
 
 // Fetched once, since the lookup takes longer than encrypting a small message.
@@ -62,4 +62,4 @@ bool aead_open(const SecretKey& key, const Nonce& nonce, ByteView associated_dat
   return false;
 }
 
-}  // namespace vnetfs::chunker
+}  // namespace vnetfs

@@ -5,9 +5,9 @@
 #include <cstdint>
 
 #include "base/bytes.h"
-#include "chunker/keys.h"
+#include "base/keys.h"
 
-namespace vnetfs::chunker {
+namespace vnetfs {
 
 using Nonce = std::array<std::uint8_t, 12>;
 inline constexpr std::size_t kTagSize = 16;
@@ -20,4 +20,4 @@ void aead_seal(const SecretKey& key, const Nonce& nonce, ByteView associated_dat
 bool aead_open(const SecretKey& key, const Nonce& nonce, ByteView associated_data, ByteView sealed, ByteView tag,
                MutableBytes out);
 
-}  // namespace vnetfs::chunker
+}  // namespace vnetfs

@@ -1,14 +1,14 @@
-#include "chunker/keys.h"
+#include "base/keys.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 
 #include <string>
 
+#include "base/aead.h"
 #include "base/hash.h"
-#include "chunker/aead.h"
 
-namespace vnetfs::chunker {
+namespace vnetfs {
 namespace {
 
 // Parameters of new keys. Weaker ones are refused: a manipulated origin could otherwise weaken a later wrapping.
@@ -105,4 +105,4 @@ Result<WrappedKey> rewrap(const WrappedKey& wrapped, const UserKey& from, const 
   return wrap(file_key, to, random);
 }
 
-}  // namespace vnetfs::chunker
+}  // namespace vnetfs
