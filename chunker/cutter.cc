@@ -10,6 +10,9 @@
 namespace vnetfs::chunker {
 namespace {
 
+// The numbers that the gear hash adds for each byte value.
+using Gear = std::array<std::uint64_t, 256>;
+
 // Number of bytes that the fingerprint depends on: each byte shifts it by one bit.
 constexpr std::size_t kWindow = 64;
 // Before the relaxation point a boundary is 2^kNormalisation times less likely than 1/average, after it
@@ -32,36 +35,16 @@ constexpr Gear make_gear() {
 constexpr Gear kGear = make_gear();
 static_assert(kGear[0] == 0xE220A8397B1DCDAF, "the published first output of SplitMix64 with seed 0");
 
-// For sealed files: each derived key gives four numbers.
-constexpr std::string_view kGearLabel = "vortex gear 1";
-Gear gear_of(const SecretKey& file_key) {
-  Gear gear;
-  constexpr std::size_t kPerKey = SecretKey::kSize / sizeof(std::uint64_t);
-  for (std::size_t i = 0; i < gear.size(); ++i) {
-    const std::array<std::uint8_t, 1> block{static_cast<std::uint8_t>(i / kPerKey)};
-    const SecretKey derived = file_key.derive(kGearLabel, block);
-    gear[i] = load_le<std::uint64_t>(derived.bytes().data() + i % kPerKey * sizeof(std::uint64_t));
-  }
-  return gear;
-}
-
-std::uint64_t roll(const Gear& gear, std::uint64_t fingerprint, std::uint8_t byte) {
-  return (fingerprint << 1) + gear[byte];
-}
+std::uint64_t roll(std::uint64_t fingerprint, std::uint8_t byte) { return (fingerprint << 1) + kGear[byte]; }
 
 // The highest bits depend on the whole window.
 constexpr std::uint64_t top_bits(int count) { return ~std::uint64_t(0) << (64 - count); }
 
 }  // namespace
 
-Cutter::Cutter(const CutPolicy& policy, const SecretKey* file_key)
-    : by_content_(policy.kind == Cutting::content), gear_(&kGear), end_(policy.average) {
+Cutter::Cutter(const CutPolicy& policy) : by_content_(policy.kind == Cutting::content), end_(policy.average) {
   CHECK(validate(policy).ok());
   if (!by_content_) return;
-  if (file_key != nullptr) {
-    keyed_gear_ = std::make_unique<const Gear>(gear_of(*file_key));
-    gear_ = keyed_gear_.get();
-  }
   end_ = policy.maximum;
   test_from_ = policy.minimum;
   hash_from_ = test_from_ - kWindow;
@@ -86,7 +69,6 @@ bool Cutter::search(ByteView next, std::size_t& used, std::size_t until, std::ui
   const std::uint8_t* const begin = next.data() + used;
   const std::uint8_t* const end = begin + std::min(until - pending_, next.size() - used);
   const std::uint8_t* at = begin;
-  const Gear& gear = *gear_;
   std::uint64_t fingerprint = fingerprint_;
   bool found = false;
   // Unrolling makes the loop 1.5 times faster, at one byte per cycle.
@@ -94,7 +76,7 @@ bool Cutter::search(ByteView next, std::size_t& used, std::size_t until, std::ui
   while (!found && end - at >= kUnrolled) {
 #pragma GCC unroll 8
     for (int i = 0; i < kUnrolled; ++i) {
-      fingerprint = roll(gear, fingerprint, *at++);
+      fingerprint = roll(fingerprint, *at++);
       if (__builtin_expect((fingerprint & mask) == 0, 0)) {
         found = true;
         break;
@@ -102,7 +84,7 @@ bool Cutter::search(ByteView next, std::size_t& used, std::size_t until, std::ui
     }
   }
   while (!found && at < end) {
-    fingerprint = roll(gear, fingerprint, *at++);
+    fingerprint = roll(fingerprint, *at++);
     found = (fingerprint & mask) == 0;
   }
   fingerprint_ = fingerprint;
@@ -118,7 +100,7 @@ std::optional<std::size_t> Cutter::scan(ByteView next) {
   if (by_content_) {
     advance(next, used, hash_from_);
     while (pending_ >= hash_from_ && pending_ < test_from_ && used < next.size()) {
-      fingerprint_ = roll(*gear_, fingerprint_, next[used++]);
+      fingerprint_ = roll(fingerprint_, next[used++]);
       ++pending_;
     }
     if (pending_ >= test_from_)

@@ -3,25 +3,19 @@
 
 #include <array>
 #include <cstdint>
-#include <memory>
 #include <optional>
 
 #include "base/bytes.h"
-#include "base/keys.h"
 #include "chunker/policy.h"
 
 namespace vnetfs::chunker {
-
-// The numbers that the gear hash adds for each byte value.
-using Gear = std::array<std::uint64_t, 256>;
 
 // Splits a stream into chunks of fixed size, or by content with FastCDC (see docs/formats/chunks.md). Keeps no data.
 // The boundaries depend on the stream alone, not on how it is divided into calls.
 class Cutter {
  public:
-  // The policy must be valid. With `file_key` the content-defined boundaries depend on the key: chunk sizes are not
-  // encrypted, and would otherwise reveal which known content a sealed file has.
-  explicit Cutter(const CutPolicy& policy, const SecretKey* file_key = nullptr);
+  // The policy must be valid.
+  explicit Cutter(const CutPolicy& policy);
 
   // Scans the next bytes. If the current chunk ends within them, returns how many bytes belong to it; the rest must be
   // passed again. Otherwise returns nothing.
@@ -38,8 +32,6 @@ class Cutter {
   bool search(ByteView next, std::size_t& used, std::size_t until, std::uint64_t mask);
 
   bool by_content_;
-  std::unique_ptr<const Gear> keyed_gear_;
-  const Gear* gear_;
   // Positions in the chunk where hashing begins, where boundaries are allowed, where the condition is relaxed, and
   // where the chunk ends at the latest.
   std::size_t hash_from_ = 0, test_from_ = 0, relax_from_ = 0, end_ = 0;

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kShardAlignment = 64;
 constexpr std::size_t kTableBytes = 32;
 // Zeros are only needed if data shards are empty, and shards are not longer than this then.
-constexpr std::size_t kZerosMax = kShardAlignment * (kDataShardsMax + 1);
+constexpr std::size_t kZerosMax = kShardAlignment * (kShardsMax + 1);
 alignas(64) constexpr std::array<std::uint8_t, kZerosMax> kZeros{};
 
 // Treats shards that end early as padded with zeros, without copying them: works on ranges of columns in which each
@@ -29,8 +29,8 @@ void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes>
       if (from.size() > begin) stop = std::min(stop, from.size());
     for (MutableBytes to : out)
       if (to.size() > begin) stop = std::min(stop, to.size());
-    std::array<const std::uint8_t*, kDataShardsMax> inputs{};
-    std::array<std::uint8_t*, kParityShardsMax> outputs{};
+    std::array<const std::uint8_t*, kShardsMax> inputs{};
+    std::array<std::uint8_t*, kShardsMax> outputs{};
     // Receives output for shards that have ended.
     std::array<std::uint8_t, kZerosMax> nowhere;
     for (std::size_t i = 0; i < in.size(); ++i) {
@@ -78,7 +78,7 @@ void ErasureCode::encode(ByteView data, std::span<const MutableBytes> parity) co
   std::size_t full = shard_size(data.size());
   CHECK(parity.size() == policy_.parity && data.size() <= kChunkStoredMax);
   for (MutableBytes out : parity) CHECK(out.size() == full);
-  std::array<ByteView, kDataShardsMax> shards;
+  std::array<ByteView, kShardsMax> shards;
   for (int i = 0; i < policy_.data; ++i) {
     std::size_t begin = std::min(full * static_cast<std::size_t>(i), data.size());
     shards[static_cast<std::size_t>(i)] = data.subspan(begin, shard_size(data.size(), i));

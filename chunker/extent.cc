@@ -8,13 +8,12 @@
 namespace vnetfs::chunker {
 namespace {
 
-// An extent has 24-bit numbers; a hole has a 64-bit length instead. One byte is reserved.
-constexpr std::size_t kLengthAt = 32, kChunkOffsetAt = 35, kStoredAt = 38, kFormAt = 41, kDataAt = 42, kParityAt = 43,
-                      kZeroAt = 44, kWidth = 3;
+// An extent has 24-bit numbers; a hole has a 64-bit length instead. The form has only one bit in use.
+constexpr std::size_t kLengthAt = 32, kChunkOffsetAt = 35, kStoredAt = 38, kFormAt = 41, kFormWidth = 4, kWidth = 3;
 constexpr std::size_t kHoleWidth = 8, kHoleZerosAt = kLengthAt + kHoleWidth;
-static_assert(kZeroAt + 1 == kRecordSize);
-static_assert(kChunkSizeMax + kHeaderSize + kSealTagSize < std::size_t(1) << 8 * kWidth);
-constexpr std::uint8_t kCompressedBit = 1, kSealedBit = 2;
+static_assert(kFormAt + kFormWidth == kRecordSize);
+static_assert(kChunkSizeMax + kHeaderSize < std::size_t(1) << 8 * kWidth);
+constexpr std::uint8_t kCompressedBit = 1;
 
 Error bad_extent(const char* why) { return Error(Code::damaged, std::string("extent: ") + why); }
 
@@ -22,13 +21,11 @@ Error bad_extent(const char* why) { return Error(Code::damaged, std::string("ext
 
 Extent Extent::hole(std::uint64_t length) { return {.length = length}; }
 
-Extent Extent::of(const StoredChunk& chunk, CodePolicy code) {
+Extent Extent::of(const StoredChunk& chunk) {
   return {.chunk = chunk.id,
           .length = chunk.header.plain_size,
           .stored_size = static_cast<std::uint32_t>(chunk.stored.size()),
-          .compressed = chunk.header.compression != Compression::none,
-          .sealed = chunk.header.sealed(),
-          .code = code};
+          .compressed = chunk.header.compression != Compression::none};
 }
 
 Extent Extent::part(std::uint64_t from, std::uint64_t count) const {
@@ -61,10 +58,7 @@ Record encode_extent(const Extent& extent) {
     put_record_number(record, kLengthAt, kWidth, extent.length);
     put_record_number(record, kChunkOffsetAt, kWidth, extent.chunk_offset);
     put_record_number(record, kStoredAt, kWidth, extent.stored_size);
-    record[kFormAt] =
-        static_cast<std::uint8_t>((extent.compressed ? kCompressedBit : 0) | (extent.sealed ? kSealedBit : 0));
-    record[kDataAt] = extent.code.data;
-    record[kParityAt] = extent.code.parity;
+    record[kFormAt] = extent.compressed ? kCompressedBit : 0;
   }
   CHECK(decode_extent(record).ok());
   return record;
@@ -83,19 +77,15 @@ Result<Extent> decode_extent(const Record& record) {
   extent.length = record_number(record, kLengthAt, kWidth);
   extent.chunk_offset = static_cast<std::uint32_t>(record_number(record, kChunkOffsetAt, kWidth));
   extent.stored_size = static_cast<std::uint32_t>(record_number(record, kStoredAt, kWidth));
-  const std::uint8_t form = record[kFormAt];
+  const std::uint64_t form = record_number(record, kFormAt, kFormWidth);
   extent.compressed = (form & kCompressedBit) != 0;
-  extent.sealed = (form & kSealedBit) != 0;
-  extent.code = CodePolicy{record[kDataAt], record[kParityAt]};
-  if (record[kZeroAt] != 0 || form > (kCompressedBit | kSealedBit)) return bad_extent("reserved bits are not zero");
+  if (form > kCompressedBit) return bad_extent("reserved bits are not zero");
   if (extent.length == 0 || extent.length > kChunkSizeMax || extent.chunk_offset > kChunkSizeMax - extent.length)
     return bad_extent("invalid length");
-  std::size_t overhead = kHeaderSize + (extent.sealed ? kSealTagSize : 0);
-  if (extent.stored_size <= overhead || extent.stored_size > kChunkSizeMax + overhead)
+  if (extent.stored_size <= kHeaderSize || extent.stored_size > kChunkSizeMax + kHeaderSize)
     return bad_extent("invalid stored size");
-  if (!extent.compressed && extent.stored_size - overhead < extent.chunk_offset + extent.length)
+  if (!extent.compressed && extent.stored_size - kHeaderSize < extent.chunk_offset + extent.length)
     return bad_extent("exceeds its chunk");
-  if (!validate(extent.code).ok()) return bad_extent("invalid erasure code");
   return extent;
 }
 

@@ -26,15 +26,13 @@ struct Extent {
   // Form of the stored copies. An existing chunk keeps its form when another file refers to it, so readers need the
   // form here: only raw chunks can be read in parts.
   bool compressed = false;
-  bool sealed = false;
-  CodePolicy code;  // as the chunk was stored; the chunk record is authoritative
 
   static Extent hole(std::uint64_t length);
   // The whole chunk.
   static Extent of(const StoredChunk& chunk);
 
   bool is_hole() const { return chunk.is_zero(); }
-  StoredForm form() const { return {stored_size, compressed, sealed}; }
+  StoredForm form() const { return {stored_size, compressed}; }
   // Bytes [from, from + count) of this extent.
   Extent part(std::uint64_t from, std::uint64_t count) const;
   bool operator==(const Extent&) const = default;

@@ -16,13 +16,13 @@ constexpr std::size_t kChecksumAt = kHeaderSize - 8;
 struct Layout : ChunkHeader {
   std::uint32_t magic = ChunkHeader::kMagic;
   std::uint8_t version = ChunkHeader::kVersion;
-  std::uint8_t zero = 0;
-  VORTEX_FIELDS(magic, version, compression, sealing, zero, plain_size, packed_size, nonce, packed_checksum)
+  std::uint16_t zero = 0;
+  Id reserved;
+  VORTEX_FIELDS(magic, version, compression, zero, plain_size, packed_size, reserved, packed_checksum)
 };
 
 std::string describe(const StoredForm& form) {
-  return std::string(form.sealed ? "sealed" : "unsealed") + (form.compressed ? ", compressed, of " : ", raw, of ") +
-         std::to_string(form.size) + " bytes";
+  return (form.compressed ? "compressed, of " : "raw, of ") + std::to_string(form.size) + " bytes";
 }
 
 Error bad_header(std::string_view why) { return Error(Code::damaged, "chunk header: " + std::string(why)); }
@@ -35,9 +35,7 @@ const char* impossible(const ChunkHeader& header) {
   if (header.compression == Compression::lz4 &&
       (header.packed_size == 0 || header.packed_size > packed_max(header.plain_size)))
     return "invalid compressed size";
-  if (!header.sealed() && header.nonce != SealNonce()) return "an unsealed chunk with a salt or a number";
-  if (header.packed_checksum != 0 && (header.sealed() || header.compression == Compression::none))
-    return "unexpected content checksum";
+  if (header.packed_checksum != 0 && header.plain()) return "unexpected content checksum";
   return nullptr;
 }
 
@@ -60,7 +58,7 @@ Result<ChunkHeader> decode_header(ByteView stored) {
     return Error(Code::unsupported_version, "the chunk has format version " + std::to_string(version));
   auto layout = decode<Layout>(stored.first(kChecksumAt));
   if (!layout.ok()) return bad_header("invalid field");
-  if (layout->zero != 0) return bad_header("reserved byte is not zero");
+  if (layout->zero != 0 || !layout->reserved.is_zero()) return bad_header("reserved bytes are not zero");
   const ChunkHeader& header = *layout;
   if (const char* why = impossible(header)) return bad_header(why);
   return header;

@@ -10,7 +10,6 @@ namespace {
 
 constexpr std::uint32_t kNodeMagic = 0x314D5856;  // "VXM1"
 constexpr std::uint8_t kNodeVersion = 1;
-constexpr std::string_view kProofLabel = "vortex manifest 1";
 // A 64-bit length and a 40-bit number of extents.
 constexpr std::size_t kTotalAt = 32, kTotalWidth = 8, kExtentsAt = 40, kExtentsWidth = 5;
 static_assert(kExtentsAt + kExtentsWidth == kRecordSize);
@@ -27,7 +26,6 @@ struct NodeHeader {
 
 Error bad_manifest(std::string_view why) { return Error(Code::damaged, "manifest: " + std::string(why)); }
 
-// Covers the content, but not the seal, which can change independently.
 Id hash_of(const Manifest& manifest) {
   ByteVector bytes;
   Encoder encoder(bytes);
@@ -39,10 +37,6 @@ Etag etag_from(const Id& hash) {
   Etag etag;
   std::copy_n(hash.bytes.begin(), etag.size(), etag.begin());
   return etag;
-}
-
-std::array<std::uint8_t, 32> proof_of(const Manifest& manifest, const SecretKey& file_key) {
-  return hmac_sha256(file_key.derive(kProofLabel, ByteView()).bytes(), hash_of(manifest).bytes).bytes;
 }
 
 }  // namespace
@@ -62,24 +56,6 @@ Status validate(const Manifest& manifest) {
 void Manifest::update_etag() { etag = etag_from(hash_of(*this)); }
 
 Etag etag_of_inline(ByteView content) { return etag_from(sha256(content)); }
-
-void seal_manifest(Manifest& manifest, const SecretKey& file_key, const WrappedKey& wrapped) {
-  manifest.seal.emplace(ManifestSeal{wrapped, proof_of(manifest, file_key)});
-}
-
-Result<SecretKey> open_seal(const Manifest& manifest, const UserKey& user_key) {
-  if (!manifest.seal) return bad_manifest("the file should be sealed, but has no seal");
-  ASSIGN_OR_RETURN(SecretKey file_key, unwrap(manifest.seal->key, user_key));
-  if (!equal_constant_time(proof_of(manifest, file_key), manifest.seal->proof))
-    return bad_manifest("it was modified without the file's key");
-  return file_key;
-}
-
-Status rotate_seal(Manifest& manifest, const UserKey& from, const UserKey& to, Random& random) {
-  ASSIGN_OR_RETURN(SecretKey file_key, open_seal(manifest, from));
-  manifest.seal->key = wrap(file_key, to, random);
-  return {};
-}
 
 Record encode_reference(const NodeReference& reference) {
   Record record{};

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/codec.h"
-#include "base/keys.h"
 #include "base/result.h"
 #include "chunker/extent.h"
 
@@ -28,16 +27,7 @@ inline constexpr std::size_t kNodeSizeMax = kNodeHeaderSize + kNodeRecordsMax * 
 static_assert(kRootRecordsMax * kRecordSize <= 4 * kKiB, "a manifest root must fit into an inode");
 static_assert(kNodeSizeMax <= kChunkSizeMax);
 
-// For sealed files: the wrapped file key, and a MAC which proves that the manifest was written with that key. It
-// prevents others from removing, replacing or truncating chunks unnoticed.
-struct ManifestSeal {
-  WrappedKey key;
-  std::array<std::uint8_t, 32> proof{};
-  bool operator==(const ManifestSeal&) const = default;
-  VORTEX_FIELDS(key, proof)
-};
-
-// Identifies the content: files with equal extents have equal ETags, whether sealed or not.
+// Identifies the content: files with equal extents have equal ETags.
 using Etag = std::array<std::uint8_t, 16>;
 
 struct Manifest {
@@ -47,14 +37,13 @@ struct Manifest {
   std::uint64_t size = 0;  // of the file: the sum of the records' lengths
   std::vector<Record> records;
   Etag etag{};  // derived from the fields above
-  std::optional<ManifestSeal> seal;
 
   Manifest() { update_etag(); }
   // Updates the ETag. Must be called after changing any field above it.
   void update_etag();
 
   bool operator==(const Manifest&) const = default;
-  VORTEX_FIELDS(version, level, size, records, etag, seal)
+  VORTEX_FIELDS(version, level, size, records, etag)
 };
 
 // Checks what decoding does not. Returns `damaged` or `unsupported_version`. Required for every manifest that was
@@ -63,15 +52,6 @@ Status validate(const Manifest& manifest);
 
 // The ETag of a file whose content is stored inline.
 Etag etag_of_inline(ByteView content);
-
-// Sets the seal. Must be repeated after every change of a sealed file's manifest.
-void seal_manifest(Manifest& manifest, const SecretKey& file_key, const WrappedKey& wrapped);
-// Verifies the seal and returns the file key. For files that are known to be sealed. Returns `permission_denied` if the
-// user's key is wrong, and `damaged` if the proof is wrong or the seal is missing, as removing it would allow any
-// content.
-Result<SecretKey> open_seal(const Manifest& manifest, const UserKey& user_key);
-// Rotates the user's key. Only the wrapped key changes; the proof, the ETag and all chunks stay.
-Status rotate_seal(Manifest& manifest, const UserKey& from, const UserKey& to, Random& random);
 
 // A record of level 1 or higher.
 struct NodeReference {
@@ -92,8 +72,7 @@ struct RecordTotals {
 // Validates all records and returns their totals, which must not exceed kFileSizeMax and kExtentsMax.
 Result<RecordTotals> sum_records(std::uint8_t level, const std::vector<Record>& records);
 
-// A manifest node. Its bytes are stored as the plain content of a chunk, always replicated and never compressed or
-// sealed.
+// A manifest node. Its bytes are stored as the plain content of a chunk, always replicated and never compressed.
 struct ManifestNode {
   ChunkId id;
   std::uint8_t level = 0;

@@ -43,15 +43,6 @@ class NewNodes {
   std::map<ChunkId, std::size_t> by_id_;
 };
 
-bool any_sealed(const std::vector<Record>& extents) {
-  return std::ranges::any_of(extents, [](const Record& record) { return decode_extent(record)->sealed; });
-}
-
-Error moves_sealed() {
-  return Error(Code::invalid_argument,
-               "the length of a sealed file can only change at its end, since its chunks are bound to their offsets");
-}
-
 // The records before `begin` and those from `end` on. `records` begin at offset `at`.
 struct SplitRecords {
   std::vector<Record> before, after;
@@ -67,10 +58,9 @@ SplitRecords split(std::uint8_t level, const std::vector<Record>& records, std::
   return sides;
 }
 
-// Extends the range to whole extents, and adds their parts outside the range to the replacement. `moved`: the data
-// behind the range changes its offset.
+// Extends the range to whole extents, and adds their parts outside the range to the replacement.
 Task<Result<Change>> align_to_extents(ManifestReader& reader, std::uint64_t begin, std::uint64_t end,
-                                      std::vector<Extent> replacement, bool moved) {
+                                      std::vector<Extent> replacement) {
   Change change{begin, end};
   const std::uint64_t size = reader.manifest().size;
   if (begin < size) {
@@ -86,7 +76,6 @@ Task<Result<Change>> align_to_extents(ManifestReader& reader, std::uint64_t begi
     CO_ASSIGN_OR_RETURN(ExtentLookup found, co_await reader.find(end, 1, 1));
     const FileExtent& last = found.extents.at(0);
     if (last.offset < end) {
-      if (moved && last.extent.sealed) co_return moves_sealed();
       std::uint64_t used = end - last.offset;
       replacement.push_back(last.extent.part(used, last.extent.length - used));
       change.end = last.offset + last.extent.length;
@@ -118,7 +107,6 @@ Task<Result<Change>> rewrite_nodes(ManifestReader& reader, std::uint8_t level, C
     CO_ASSIGN_OR_RETURN(const auto* next, co_await reader.locate(level, at));
     if (!moved && cutter.between_nodes() && next->begin == at) break;
     const SplitRecords sides = split(level, next->records, next->begin, at, at);
-    if (moved && level == 0 && any_sealed(sides.after)) co_return moves_sealed();
     for (const Record& record : sides.after) cutter.add(record, cut, above.records);
     CO_RETURN_IF_ERROR(new_nodes.keep(std::exchange(cut, {})));
     at = next->end;
@@ -179,15 +167,6 @@ Status add_levels(Manifest& manifest, NewNodes& new_nodes) {
   return {};
 }
 
-// Checks whether the edit is allowed in a sealed file. Readers would treat unsealed content in it as damage.
-Status check_sealed(const std::vector<Extent>& replacement, bool moved) {
-  if (moved) return moves_sealed();
-  auto clear = [](const Extent& extent) { return !extent.is_hole() && !extent.sealed; };
-  if (std::any_of(replacement.begin(), replacement.end(), clear))
-    return Error(Code::invalid_argument, "a sealed file cannot contain unsealed chunks");
-  return {};
-}
-
 }  // namespace
 
 Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::uint64_t begin, std::uint64_t end,
@@ -214,16 +193,14 @@ Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::ui
   if (replacement.size() + 2 > kExtentsMax - totals.extents)
     co_return Error(Code::too_large, "the file would have too many extents");
   const bool moved = end < manifest.size && edit.manifest.size != manifest.size;
-  if (manifest.seal) CO_RETURN_IF_ERROR(check_sealed(replacement, moved));
   const std::uint8_t level = manifest.level;
   NewNodes new_nodes;
   ManifestReader reader(source, std::move(manifest));
-  CO_ASSIGN_OR_RETURN(Change change, co_await align_to_extents(reader, begin, end, std::move(replacement), moved));
+  CO_ASSIGN_OR_RETURN(Change change, co_await align_to_extents(reader, begin, end, std::move(replacement)));
   for (std::uint8_t at = 0; at < level; ++at) {
     CO_ASSIGN_OR_RETURN(change, co_await rewrite_nodes(reader, at, std::move(change), moved, new_nodes));
   }
   SplitRecords sides = split(level, reader.manifest().records, 0, change.begin, change.end);
-  if (moved && level == 0 && any_sealed(sides.after)) co_return moves_sealed();
   edit.manifest.level = level;
   edit.manifest.records = std::move(sides.before);
   auto& records = edit.manifest.records;

@@ -12,7 +12,7 @@ namespace vnetfs::chunker {
 inline constexpr std::size_t kEditBytesMax = 64 * kMiB;
 
 struct ManifestEdit {
-  Manifest manifest;                    // without a seal
+  Manifest manifest;
   std::vector<ManifestNode> new_nodes;  // to be stored before the manifest is used; some may exist already
 };
 
@@ -21,8 +21,7 @@ struct ManifestEdit {
 // to the end of the file. If the length of the file changes before its end, all following nodes are rewritten;
 // otherwise only a few. The manifest must be valid; its nodes are verified when they are read. The result equals the
 // manifest that a ManifestBuilder makes from the new list.
-// Errors: `invalid_argument` for an invalid range, for an edit that would move sealed chunks (which are bound to their
-// offsets), and for unsealed content in a sealed file. `too_large` if the file or its number of extents would exceed
+// Errors: `invalid_argument` for an invalid range. `too_large` if the file or its number of extents would exceed
 // the limit, or if more than kEditBytesMax would have to be rewritten: split the edit, or write the file again.
 Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::uint64_t begin, std::uint64_t end,
                                   std::vector<Extent> replacement);

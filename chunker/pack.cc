@@ -10,7 +10,7 @@
 namespace vnetfs::chunker {
 namespace {
 
-std::size_t compressed_block(std::size_t plain_size) { return kHeaderSize + packed_max(plain_size) + kSealTagSize; }
+std::size_t compressed_block(std::size_t plain_size) { return kHeaderSize + packed_max(plain_size); }
 
 // Returns a buffer with the compressed content at its final offset and updates the header, or returns nothing.
 Buffer try_compress(ByteView plain, const PackOptions& options, ChunkHeader& header) {
@@ -21,7 +21,7 @@ Buffer try_compress(ByteView plain, const PackOptions& options, ChunkHeader& hea
   if (size == 0) return {};
   header.compression = Compression::lz4;
   header.packed_size = static_cast<std::uint32_t>(size);
-  if (!options.seal) header.packed_checksum = xxh3(out.view().subspan(kHeaderSize, size));
+  header.packed_checksum = xxh3(out.view().subspan(kHeaderSize, size));
   return out;
 }
 
@@ -46,7 +46,7 @@ ChunkBuffer& ChunkBuffer::operator=(ChunkBuffer&& other) noexcept {
 
 MutableBytes ChunkBuffer::free_space() {
   if (block_.empty()) return {};
-  return block_.writable().subspan(kHeaderSize + size_, block_.size() - kOverhead - size_);
+  return block_.writable().subspan(kHeaderSize + size_, block_.size() - kHeaderSize - size_);
 }
 
 ChunkBuffer ChunkBuffer::copy_of(ByteView plain) {
@@ -73,7 +73,7 @@ void ChunkBuffer::truncate(std::size_t size) {
 
 std::size_t packing_memory(const ChunkBuffer& buffer, Compression compression) {
   std::size_t second = 0;
-  if (buffer.memory() > kSlackMax * buffer.size()) second = buffer.size() + kHeaderSize + kSealTagSize;
+  if (buffer.memory() > kSlackMax * buffer.size()) second = buffer.size() + kHeaderSize;
   if (compression != Compression::none) second = std::max(second, compressed_block(buffer.size()));
   return buffer.memory() + second;
 }
@@ -84,35 +84,14 @@ StoredChunk pack(ChunkBuffer buffer, PackOptions options) {
   StoredChunk chunk{.file_offset = options.file_offset};
   ChunkHeader& header = chunk.header;
   header.plain_size = header.packed_size = static_cast<std::uint32_t>(buffer.size_);
-  const bool sealed = options.seal.has_value();
-  if (sealed) {
-    header.sealing = Sealing::aes_256_gcm;
-    header.nonce = options.seal->nonce();
-  }
   ByteView plain = stored.view().subspan(kHeaderSize, header.plain_size);
   Buffer packed = try_compress(plain, options, header);
-  // The id of an unsealed chunk is the hash of its plain content. For uncompressed chunks, hash_chunk() below also
-  // computes the checksums in the same pass.
-  const bool compressed = !packed.empty();
-  if (compressed && !sealed) chunk.id = sha256(plain);
-  if (compressed) stored = std::move(packed);
+  chunk.id = sha256(plain);
+  if (!packed.empty()) stored = std::move(packed);
   shrink_to_fit(stored, header);
   chunk.memory = stored.size();
   stored = stored.slice(0, header.stored_size());
-  MutableBytes bytes = stored.writable();
-  encode_header(header, bytes.first(kHeaderSize));
-  if (sealed) {
-    std::move(*options.seal)
-        .seal(header, bytes.first(kHeaderSize), options.file_offset, bytes.subspan(kHeaderSize, header.packed_size),
-              bytes.last(kSealTagSize));
-  }
-  if (compressed && !sealed) {
-    chunk.checksums = block_checksums(bytes);
-  } else {
-    ChunkHashes hashes = hash_chunk(bytes, sealed ? 0 : kHeaderSize);
-    chunk.id = hashes.id;
-    chunk.checksums = std::move(hashes.checksums);
-  }
+  encode_header(header, stored.writable().first(kHeaderSize));
   chunk.stored = std::move(stored);
   return chunk;
 }

@@ -2,14 +2,11 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 
 #include "base/bytes.h"
 #include "base/id.h"
-#include "chunker/checksums.h"
 #include "chunker/form.h"
 #include "chunker/policy.h"
-#include "chunker/sealer.h"
 
 namespace vnetfs::chunker {
 
@@ -17,9 +14,8 @@ struct StoredChunk {
   ChunkId id;
   std::uint64_t file_offset = 0;
   ChunkHeader header;
-  Buffer stored;             // header and content
-  BlockChecksums checksums;  // of `stored`
-  std::size_t memory = 0;    // memory that `stored` occupies: at most kSlackMax times its size
+  Buffer stored;           // header and content
+  std::size_t memory = 0;  // memory that `stored` occupies: at most kSlackMax times its size
 };
 
 // A stored form whose buffer is more than this many times larger than needed is copied to a smaller one.
@@ -28,15 +24,14 @@ inline constexpr std::size_t kSlackMax = 2;
 // How to convert a chunk.
 struct PackOptions {
   Compression compression = Compression::none;
-  std::optional<SealPermit> seal;  // encrypts the chunk if set
   std::uint64_t file_offset = 0;
 };
 
-// The plain content of a chunk under construction. Its buffer has space for the header and for the tag of a seal, so
+// The plain content of a chunk under construction. Its buffer has space for the header, so
 // that uncompressed chunks are never copied.
 class ChunkBuffer {
  public:
-  explicit ChunkBuffer(std::size_t plain_max) : block_(Buffer::allocate(kHeaderSize + plain_max + kSealTagSize)) {}
+  explicit ChunkBuffer(std::size_t plain_max) : block_(Buffer::allocate(kHeaderSize + plain_max)) {}
   // Move-only, since two objects must not write to the same buffer. A moved-from object is empty and has no capacity.
   ChunkBuffer(ChunkBuffer&& other) noexcept;
   ChunkBuffer& operator=(ChunkBuffer&& other) noexcept;
@@ -55,7 +50,6 @@ class ChunkBuffer {
 
  private:
   friend StoredChunk pack(ChunkBuffer buffer, PackOptions options);
-  static constexpr std::size_t kOverhead = kHeaderSize + kSealTagSize;
   Buffer block_;
   std::size_t size_ = 0;
 };

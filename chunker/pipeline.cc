@@ -13,30 +13,9 @@ namespace {
 static_assert(Pipeline::kWindowDefault <= kUnusedBlockBytesMax / 2,
               "the next pipeline should reuse the blocks of the last one");
 
-std::size_t parity_memory(CodePolicy code, std::size_t stored_size) {
-  return code.coded() ? code.parity * shard_data_size(code, stored_size) : 0;
-}
-
-// Maximum memory for processing this chunk.
-std::size_t work_memory(const ChunkBuffer& buffer, const Policy& policy) {
-  return packing_memory(buffer, policy.compression) +
-         parity_memory(policy.code, buffer.size() + kHeaderSize + kSealTagSize);
-}
-
 // Most content-defined chunks are near the average, and few exceed twice the average.
 std::size_t buffer_size_for(const CutPolicy& cut) {
   return cut.kind == Cutting::fixed ? cut.average : std::min(2 * cut.average, cut.maximum);
-}
-
-ReadyChunk prepare(ChunkBuffer buffer, PackOptions options, const ErasureCode* code) {
-  ReadyChunk ready;
-  ready.chunk = pack(std::move(buffer), std::move(options));
-  ready.memory = ready.chunk.memory;
-  if (code != nullptr) {
-    ready.shards = make_shards(*code, ready.chunk);
-    ready.memory += parity_memory(code->policy(), ready.chunk.stored.size());
-  }
-  return ready;
 }
 
 }  // namespace
@@ -44,14 +23,11 @@ ReadyChunk prepare(ChunkBuffer buffer, PackOptions options, const ErasureCode* c
 Pipeline::Pipeline(Loop& loop, Pool& pool, const Policy& policy, const Options& options)
     : loop_(loop),
       policy_(policy),
-      sealer_(options.sealer),
-      code_(policy.code.coded() ? std::make_unique<const ErasureCode>(policy.code) : nullptr),
       buffer_size_(buffer_size_for(policy.cut)),
-      cutter_(policy.cut, sealer_ != nullptr ? &sealer_->file_key() : nullptr),
+      cutter_(policy.cut),
       chunk_begin_(options.file_offset),
-      window_(loop, pool, options.window, [](const ReadyChunk& ready) { return ready.memory; }) {
+      window_(loop, pool, options.window, [](const ReadyChunk& ready) { return ready.chunk.memory; }) {
   CHECK(validate(policy).ok());
-  CHECK((sealer_ != nullptr) == (policy.sealing != Sealing::none));
 }
 
 MutableBytes Pipeline::space() {
@@ -114,11 +90,10 @@ void Pipeline::abandon() {
 
 Task<Status> Pipeline::emit() {
   PackOptions options{.compression = policy_.compression, .file_offset = chunk_begin_};
-  if (sealer_ != nullptr) options.seal = sealer_->next_permit();
   chunk_begin_ += buffer_->size();
-  const std::size_t weight = work_memory(*buffer_, policy_);
-  auto work = [buffer = std::move(*buffer_), options = std::move(options), code = code_.get()]() mutable {
-    return prepare(std::move(buffer), std::move(options), code);
+  const std::size_t weight = packing_memory(*buffer_, policy_.compression);
+  auto work = [buffer = std::move(*buffer_), options]() mutable {
+    return ReadyChunk{.chunk = pack(std::move(buffer), options)};
   };
   UniqueFunction<ReadyChunk()> job(std::move(work));
   buffer_.reset();

@@ -10,15 +10,12 @@
 #include "chunker/cutter.h"
 #include "chunker/ordered_window.h"
 #include "chunker/pack.h"
-#include "chunker/shard.h"
 
 namespace vnetfs::chunker {
 
 struct ReadyChunk {
   StoredChunk chunk;
-  std::vector<Shard> shards;  // if the policy asks for them, these are sent instead of chunk.stored
-  std::size_t memory = 0;     // memory that all of this occupies
-  WindowShare share;          // the share of the pipeline's window that it occupies
+  WindowShare share;  // the share of the pipeline's window that it occupies
 };
 
 // One producer (space, commit, write, finish) and one consumer (next), in two tasks on the loop thread. stop() must
@@ -33,7 +30,6 @@ class Pipeline {
   struct Options {
     std::uint64_t file_offset = 0;        // of the first byte, for appending to a file
     std::size_t window = kWindowDefault;  // maximum memory of chunks in progress, waiting or in use
-    Sealer* sealer = nullptr;  // must outlive the pipeline; required if the policy seals chunks, null otherwise
     Options() {}
   };
   // The policy must be valid.
@@ -66,8 +62,6 @@ class Pipeline {
 
   Loop& loop_;
   const Policy policy_;
-  Sealer* const sealer_;
-  const std::unique_ptr<const ErasureCode> code_;
   const std::size_t buffer_size_;  // of a new chunk; the rare chunk that is larger moves to a buffer of maximum size
   Cutter cutter_;
   std::uint64_t chunk_begin_;

@@ -87,10 +87,8 @@ Status validate(const CutPolicy& cut) {
 
 Status validate(const CodePolicy& code) {
   if (code.data == 0 && code.parity == 0) return {};
-  if (code.data == 0 || code.data > kDataShardsMax)
-    return bad("code", "data shards must be from 1 to " + std::to_string(kDataShardsMax));
-  if (code.parity == 0 || code.parity > kParityShardsMax)
-    return bad("code", "parity shards must be from 1 to " + std::to_string(kParityShardsMax));
+  if (code.data == 0 || code.parity == 0 || code.shards() > kShardsMax)
+    return bad("code", "needs data shards and parity shards, at most " + std::to_string(kShardsMax) + " together");
   return {};
 }
 
@@ -121,10 +119,6 @@ Result<Policy> with_setting(Policy policy, std::string_view name, std::string_vi
     auto compression = named<Compression>(value);
     if (!compression) return bad("compression", "must be none, lz4 or lz4-high");
     policy.compression = *compression;
-  } else if (name == "sealing") {
-    auto sealing = named<Sealing>(value);
-    if (!sealing) return bad("sealing", "must be none or aes-256-gcm");
-    policy.sealing = *sealing;
   } else if (name == "code") {
     ASSIGN_OR_RETURN(policy.code, parse_code(value));
   } else {
@@ -132,6 +126,10 @@ Result<Policy> with_setting(Policy policy, std::string_view name, std::string_vi
   }
   RETURN_IF_ERROR(validate(policy));
   return policy;
+}
+
+std::string to_string(const CodePolicy& code) {
+  return code.coded() ? std::to_string(code.data) + "+" + std::to_string(code.parity) : "none";
 }
 
 std::string to_string(const Policy& policy) {
@@ -142,10 +140,8 @@ std::string to_string(const Policy& policy) {
     if (cut.minimum != usual.minimum) bounds += " chunk-min=" + byte_text(cut.minimum);
     if (cut.maximum != usual.maximum) bounds += " chunk-max=" + byte_text(cut.maximum);
   }
-  std::string code = "none";
-  if (policy.code.coded()) code = std::to_string(policy.code.data) + "+" + std::to_string(policy.code.parity);
   return std::string("cut=") + name_of(cut.kind) + " chunk=" + byte_text(cut.average) + bounds +
-         " compression=" + name_of(policy.compression) + " sealing=" + name_of(policy.sealing) + " code=" + code;
+         " compression=" + name_of(policy.compression) + " code=" + to_string(policy.code);
 }
 
 const char* name_of(Cutting cutting) { return cutting == Cutting::fixed ? "fixed" : "content"; }
@@ -154,7 +150,5 @@ const char* name_of(Compression compression) {
   constexpr std::array kNames = {"none", "lz4", "lz4-high"};
   return kNames.at(static_cast<std::size_t>(compression));
 }
-
-const char* name_of(Sealing sealing) { return sealing == Sealing::none ? "none" : "aes-256-gcm"; }
 
 }  // namespace vnetfs::chunker

@@ -1,4 +1,4 @@
-// Storage policy of a file: how it is divided into chunks, compressed, encrypted (sealed) and erasure-coded. Policies
+// Storage policy of a file: how it is divided into chunks, compressed and erasure-coded. Policies
 // are stored in inodes and sent in requests; every receiver must validate them.
 #pragma once
 
@@ -17,9 +17,6 @@ constexpr Cutting max_enum_value(Cutting) { return Cutting::content; }
 
 enum class Compression : std::uint8_t { none = 0, lz4 = 1, lz4_high = 2 };
 constexpr Compression max_enum_value(Compression) { return Compression::lz4_high; }
-
-enum class Sealing : std::uint8_t { none = 0, aes_256_gcm = 1 };
-constexpr Sealing max_enum_value(Sealing) { return Sealing::aes_256_gcm; }
 
 // fixed: all chunks but the last have `average` bytes; minimum and maximum are ignored.
 // content: content-defined chunks with a mean size of `average`. All but the last have at least `minimum` bytes, and
@@ -56,11 +53,11 @@ std::string to_string(const CodePolicy& code);
 struct Policy {
   CutPolicy cut;
   Compression compression = Compression::lz4;
-  Sealing sealing = Sealing::none;
+  std::uint8_t reserved = 0;  // part of the backup format
   CodePolicy code;
 
   bool operator==(const Policy&) const = default;
-  VORTEX_FIELDS(cut, compression, sealing, code)
+  VORTEX_FIELDS(cut, compression, reserved, code)
 };
 
 Status validate(const CutPolicy& cut);
@@ -73,15 +70,13 @@ Status validate(const Policy& policy);
 //   chunk=4MiB                      size, or average size for cut=content
 //   chunk-min=1MiB, chunk-max=8MiB  only for cut=content; reset by cut and chunk
 //   compression=none|lz4|lz4-high
-//   sealing=none|aes-256-gcm
 //   code=none|4+2                   data and parity shards
 // Returns a valid policy, or an error that explains what is wrong.
 Result<Policy> with_setting(Policy policy, std::string_view name, std::string_view value);
-// For example "cut=content chunk=1MiB compression=lz4 sealing=none code=none". chunk-min and chunk-max are included if
+// For example "cut=content chunk=1MiB compression=lz4 code=none". chunk-min and chunk-max are included if
 // they are not the defaults. Applying these settings in order gives an equivalent policy.
 std::string to_string(const Policy& policy);
 const char* name_of(Cutting cutting);
 const char* name_of(Compression compression);
-const char* name_of(Sealing sealing);
 
 }  // namespace vnetfs::chunker

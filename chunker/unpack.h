@@ -4,14 +4,12 @@
 #include <cstdint>
 
 #include "base/bytes.h"
-#include "base/keys.h"
 #include "base/result.h"
 #include "chunker/extent.h"
 
 namespace vnetfs::chunker {
 
-// What has been verified before, for unsealed chunks. Sealed chunks are always verified completely: the id excludes
-// older chunks for the same position, and the authentication tag proves that the file's key was used.
+// What has been verified before.
 enum class AlreadyVerified : std::uint8_t {
   nothing,    // verify the SHA-256 of the content against the id
   checksums,  // the checksums of the copy were verified; detect decoding errors only
@@ -19,12 +17,10 @@ enum class AlreadyVerified : std::uint8_t {
 
 // Returns the content of the extent, which must not be a hole. The bytes are not copied if `stored` holds them
 // uncompressed, unless they would keep more than kSlackMax times their size in memory. `stored` must have the form that
-// the extent names; it is not taken from the data, since the manifest of a sealed file is authenticated and the data is
-// not. Returns `permission_denied` for a sealed chunk without `file_key`, and `damaged` if anything does not match.
+// the extent names. Returns `damaged` if anything does not match.
 Result<Buffer> unpack(const FileExtent& placed, const Buffer& stored, AlreadyVerified verified);
 
-// Verifies that `stored` is the chunk `id` in the given form. As expensive as unpack(), but needs no key, since the id
-// of a sealed chunk is the hash of its stored form.
+// Verifies that `stored` is the chunk `id` in the given form. As expensive as unpack().
 Status check_stored(const ChunkId& id, const StoredForm& form, ByteView stored);
 
 }  // namespace vnetfs::chunker

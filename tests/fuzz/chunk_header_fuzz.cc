@@ -15,24 +15,18 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     encode_header(*header, again);
     CHECK(equal(again, input.first(kHeaderSize)));
   }
-  if (auto head = decode_shard_header(input); head.ok()) {
-    ByteVector again = encode_shard_header(*head);
-    CHECK(equal(again, input.first(again.size())));
-  }
   // Use it as an extent of each form.
   Buffer stored = Buffer::copy_of(input);
-  SecretKey key;
   FileExtent placed;
   placed.extent.chunk = sha256(input);
   placed.extent.stored_size = static_cast<std::uint32_t>(size);
   if (size >= 8) placed.extent.chunk_offset = data[7];
   placed.extent.length = 1;
   auto try_forms = [&](const Buffer& bytes) {
-    for (int form = 0; form < 4; ++form) {
-      placed.extent.compressed = (form & 1) != 0;
-      placed.extent.sealed = (form & 2) != 0;
+    for (bool compressed : {false, true}) {
+      placed.extent.compressed = compressed;
       for (AlreadyVerified trust : {AlreadyVerified::nothing, AlreadyVerified::checksums}) {
-        auto plain = unpack(placed, bytes, &key, trust);
+        auto plain = unpack(placed, bytes, trust);
         if (plain.ok()) CHECK(plain->size() == 1 && decode_header(bytes)->form() == placed.extent.form());
       }
       (void)check_stored(placed.extent.chunk, placed.extent.form(), bytes).ok();
@@ -48,5 +42,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   store_le(bytes.data() + kHeaderSize - 8, xxh3(ByteView(bytes).first(kHeaderSize - 8)));
   placed.extent.chunk = sha256(fixed);
   try_forms(fixed);
+
+  store_le(bytes.data(), ShardHeader::kMagic);
+  bytes[2] = data[2];
+  bytes[3] = data[3];
+  store_le(bytes.data() + kHeaderSize - 4, static_cast<std::uint32_t>(xxh3(ByteView(bytes).first(kHeaderSize - 4))));
+  if (auto header = decode_shard_header(bytes); header.ok()) {
+    std::array<std::uint8_t, kHeaderSize> again{};
+    encode_shard_header(*header, again);
+    CHECK(equal(again, bytes.first(kHeaderSize)));
+    (void)check_shard(bytes).ok();
+  }
   return 0;
 }

@@ -1,5 +1,6 @@
 // The input as a manifest, as one of its nodes, as a wrapped key and as a policy.
 #include "base/check.h"
+#include "base/keys.h"
 #include "base/task_group.h"
 #include "chunker/manifest.h"
 #include "chunker/manifest_edit.h"

@@ -58,7 +58,7 @@ class Fields:
             self.sized()  # the name or value of an extended attribute
         self.take(8 + 16), self.sized()  # size, ETag, target
         if self.number(1):
-            self.take(10), self.take(45 * self.number(4)), self.take(16 + 1)  # a manifest without a seal
+            self.take(10), self.take(45 * self.number(4)), self.take(16)  # a manifest
         self.take(32 * self.number(4))  # uploads
         self.take(POLICY_BYTES * self.number(1) + 2)  # also no device; whether it is patched
         self.take(self.number(1))  # extensions

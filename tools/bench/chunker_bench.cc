@@ -16,6 +16,7 @@
 #include "chunker/compress.h"
 #include "chunker/cutter.h"
 #include "chunker/pipeline.h"
+#include "chunker/shard.h"
 #include "tools/bench/bench.h"
 
 namespace vnetfs::bench {
@@ -91,26 +92,9 @@ struct BareSha256 {
   }
 };
 
-struct BareGcm {
-  std::shared_ptr<EVP_CIPHER> algorithm{EVP_CIPHER_fetch(nullptr, "AES-256-GCM", nullptr), &EVP_CIPHER_free};
-  std::shared_ptr<EVP_CIPHER_CTX> context{EVP_CIPHER_CTX_new(), &EVP_CIPHER_CTX_free};
-  std::array<unsigned char, 32> key{1};
-  std::array<unsigned char, 12> nonce{};
-  void operator()(MutableBytes bytes) {
-    std::array<unsigned char, 16> tag;
-    int size = 0;
-    ++nonce[0];
-    EVP_EncryptInit_ex2(context.get(), algorithm.get(), key.data(), nonce.data(), nullptr);
-    EVP_EncryptUpdate(context.get(), bytes.data(), &size, bytes.data(), static_cast<int>(bytes.size()));
-    EVP_EncryptFinal_ex(context.get(), bytes.data() + size, &size);
-    EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_AEAD_GET_TAG, 16, tag.data());
-    keep(tag);
-  }
-};
-
 Result<Row> identity(const Options& options, const std::string& name) {
   ByteVector bytes = random_content(kChunk);
-  auto ours = [&bytes] { keep(hash_chunk(bytes)); };
+  auto ours = [&bytes] { keep(sha256(bytes)); };
   auto bare = [&bytes, sha = BareSha256()]() mutable { sha(bytes); };
   return compare_steps(options, name, ours, bare);
 }
@@ -153,26 +137,6 @@ Result<Row> unpacking_text(const Options& options, const std::string& name) {
     keep(LZ4_decompress_safe(reinterpret_cast<const char*>(packed.data()), reinterpret_cast<char*>(out.data()),
                              static_cast<int>(packed.size()), static_cast<int>(out.size())));
   };
-  return compare_steps(options, name, ours, bare);
-}
-
-Result<Row> sealing(const Options& options, const std::string& name) {
-  ByteVector bytes = random_content(kChunk), copy = bytes;
-  OsRandom random;
-  Sealer sealer(SecretKey::generate(random), random);
-  ChunkHeader header;
-  header.plain_size = header.packed_size = kChunk;
-  header.sealing = Sealing::aes_256_gcm;
-  auto ours = [&] {
-    std::array<std::uint8_t, kHeaderSize> encoded;
-    std::array<std::uint8_t, kSealTagSize> tag;
-    SealPermit permit = sealer.next_permit();
-    header.nonce = permit.nonce();
-    encode_header(header, encoded);
-    std::move(permit).seal(header, encoded, 0, bytes, tag);
-    keep(tag);
-  };
-  auto bare = [&copy, gcm = BareGcm()]() mutable { gcm(copy); };
   return compare_steps(options, name, ours, bare);
 }
 
@@ -220,7 +184,7 @@ Result<Row> decoding(const Options& options, const std::string& name, int k, int
   CodePolicy policy{static_cast<std::uint8_t>(k), static_cast<std::uint8_t>(m)};
   ErasureCode code(policy);
   StoredChunk chunk = pack(ChunkBuffer::copy_of(random_content(kChunk - kHeaderSize)), PackOptions());
-  std::vector<Shard> shards = make_shards(code, chunk);
+  const std::vector<Buffer> shards = make_shards(policy, chunk.id, chunk.stored);
   const std::size_t full = code.shard_size(kChunk);
   std::vector<int> indexes, wanted;
   std::vector<ByteView> sources;
@@ -236,7 +200,7 @@ Result<Row> decoding(const Options& options, const std::string& name, int k, int
   std::vector<Buffer> padded;
   for (int i = m; i < k + m; ++i) {
     indexes.push_back(i);
-    sources.push_back(shards[static_cast<std::size_t>(i)].data);
+    sources.push_back(shards[static_cast<std::size_t>(i)].view().subspan(kHeaderSize));
     padded.push_back(Buffer::allocate(full));
     std::fill(padded.back().writable().begin(), padded.back().writable().end(), std::uint8_t(0));
     std::copy(sources.back().begin(), sources.back().end(), padded.back().writable().begin());
@@ -280,13 +244,10 @@ Result<double> pipeline_rate(const Options& options, const Policy& policy, ByteV
   Loop loop(context);
   std::unique_ptr<Pool> pool = std::make_unique<InlinePool>(loop);
   if (threads > 0) pool = std::make_unique<ThreadPool>(loop, threads);
-  OsRandom random;
-  Sealer sealer(SecretKey::generate(random), random);
   Stopwatch watch;
   std::size_t total = 0;
   do {
     Pipeline::Options how;
-    if (policy.sealing != Sealing::none) how.sealer = &sealer;
     Pipeline pipeline(loop, *pool, policy, how);
     Status fed, drained;
     std::size_t taken = 0;
@@ -315,25 +276,21 @@ Result<Row> whole(const Options& options, const std::string& name, const Policy&
 
 Status bench_chunker(const Options& options, Report& report) {
   using namespace std::placeholders;
-  Policy plain, content, all;
-  all.cut = content.cut = CutPolicy::content(1 * kMiB);
-  all.sealing = Sealing::aes_256_gcm;
-  all.code = CodePolicy{4, 2};
+  Policy plain, content;
+  content.cut = CutPolicy::content(1 * kMiB);
   using Case = std::pair<const char*, std::function<Result<Row>(const Options&, const std::string&)>>;
   const std::vector<Case> cases = {
-      {"identity: SHA-256 and XXH3, compared with SHA-256", identity},
+      {"identity: SHA-256, compared with OpenSSL", identity},
       {"split by content, 1 MiB on average", cutting},
       {"compress text, compared with LZ4", compressing_text},
       {"skip compression of random data", declining_random},
       {"decompress text, compared with LZ4", unpacking_text},
-      {"encrypt, compared with AES-256-GCM", sealing},
       {"encode 4+2, compared with ISA-L", std::bind(coding, _1, _2, 4, 2)},
       {"encode 10+4, compared with ISA-L", std::bind(coding, _1, _2, 10, 4)},
       {"recover 2 of 4+2, compared with ISA-L", std::bind(decoding, _1, _2, 4, 2)},
       {"recover 4 of 10+4, compared with ISA-L", std::bind(decoding, _1, _2, 10, 4)},
       {"pipeline, default policy: 2 threads compared with 1", std::bind(whole, _1, _2, plain)},
       {"pipeline, split by content: 2 threads compared with 1", std::bind(whole, _1, _2, content)},
-      {"pipeline, everything: 2 threads compared with 1", std::bind(whole, _1, _2, all)},
   };
   for (const auto& [name, run] : cases)
     if (options.wanted(name)) RETURN_IF_ERROR(report.add(run(options, name)));

@@ -13,6 +13,8 @@
 #include "chunker/manifest_builder.h"
 #include "chunker/pipeline.h"
 #include "chunker/policy.h"
+#include "chunker/shard.h"
+#include "node/model/schema/policy.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/vortex/commands.h"
@@ -61,7 +63,7 @@ class ChunkAnalysis {
 
   void add(const ReadyChunk& ready, CodePolicy code) {
     const StoredChunk& chunk = ready.chunk;
-    Extent extent = Extent::of(chunk, code);
+    Extent extent = Extent::of(chunk);
     builder_.add(extent);
     count_nodes();
     report_.smallest = report_.chunks == 0 ? extent.length : std::min(report_.smallest, extent.length);
@@ -70,9 +72,10 @@ class ChunkAnalysis {
     ++report_.chunks;
     report_.compressed += extent.compressed ? 1 : 0;
     bool fresh = seen_.insert(chunk.id).second;
-    if (fresh && ready.shards.empty()) report_.stored += chunk.stored.size();
-    for (const Shard& shard : ready.shards)
-      if (fresh) report_.stored += shard.header.size() + shard.data.size();
+    const bool coded = code.coded() && chunk.stored.size() >= node::kCodedBytesMin;
+    if (fresh && !coded) report_.stored += chunk.stored.size();
+    for (int i = 0; fresh && coded && i < code.shards(); ++i)
+      report_.stored += layout_of(code, chunk.stored).shard_size(i);
     if (!fresh) {
       ++report_.duplicates;
       report_.duplicate_bytes += extent.length;
@@ -119,15 +122,13 @@ Task<void> side(Task<Status> work, Status& first_failure, TaskGroup& group) {
   }
 }
 
-// Reads the file once and runs it through the pipeline without storing it. A sealing policy uses a temporary key.
+// Reads the file once and runs it through the pipeline without storing it.
 Task<Result<ChunkReport>> analyze_file(Env& env, std::string path, Policy policy, bool lines) {
   CO_RETURN_IF_ERROR(validate(policy));
   OpenOptions how;
   how.read_only = true;
   CO_ASSIGN_OR_RETURN(std::unique_ptr<File> file, co_await env.disk().open(path, how));
-  Sealer sealer(SecretKey::generate(env.random()), env.random());
   Pipeline::Options options;
-  if (policy.sealing != Sealing::none) options.sealer = &sealer;
   Pipeline pipeline(env.loop(), env.pool(), policy, options);
   ChunkAnalysis analysis(lines);
   Status failure;
@@ -140,7 +141,7 @@ Task<Result<ChunkReport>> analyze_file(Env& env, std::string path, Policy policy
   co_return analysis.finish();
 }
 
-constexpr const char* kSettings[] = {"cut", "chunk", "chunk-min", "chunk-max", "compression", "sealing", "code"};
+constexpr const char* kSettings[] = {"cut", "chunk", "chunk-min", "chunk-max", "compression", "code"};
 
 Result<Policy> policy_of(const cli::Invocation& invocation) {
   Policy policy;
@@ -161,10 +162,7 @@ std::string format(const char* pattern, Values... values) {
 
 using Number = unsigned long long;
 
-std::string form_of(const Extent& extent) {
-  std::string form = extent.compressed ? "lz4" : "raw";
-  return extent.sealed ? form + " sealed" : form;
-}
+std::string form_of(const Extent& extent) { return extent.compressed ? "lz4" : "raw"; }
 
 void print_text(const ChunkReport& report, const Policy& policy, cli::Output& out) {
   for (const ChunkReport::Line& line : report.lines)
@@ -200,7 +198,6 @@ void put_json(const ChunkReport& report, const Policy& policy, cli::Output& out)
                        {"length", line.extent.length},
                        {"stored", line.extent.stored_size},
                        {"compressed", line.extent.compressed},
-                       {"sealed", line.extent.sealed},
                        {"chunk", line.extent.chunk.hex()},
                        {"duplicate", line.duplicate}});
   out.put("extents", std::move(extents));
@@ -225,7 +222,6 @@ cli::Command chunk_command() {
                        {"--chunk-min", "SIZE", "smallest chunk with --cut content"},
                        {"--chunk-max", "SIZE", "largest chunk with --cut content"},
                        {"--compression", "none|lz4|lz4-high", "compression of chunks (default: lz4)"},
-                       {"--sealing", "none|aes-256-gcm", "encryption of chunks (default: none)"},
                        {"--code", "K+M", "erasure code with K data and M parity shards, such as 4+2 (default: none)"},
                        {"--list", "", "list all chunks"}},
                       "Shows the number and sizes of chunks, the compression ratio and duplicates. Nothing is stored.");

@@ -1,9 +1,9 @@
-// SHA-256 of encrypted chunks and of manifests. If one of these changes, the format has changed and existing data
+// SHA-256 of wrapped keys and of manifests. If one of these changes, the format has changed and existing data
 // cannot be read any more.
 #include "base/hash.h"
+#include "base/keys.h"
 #include "chunker/cutter.h"
 #include "chunker/manifest_builder.h"
-#include "chunker/sealer.h"
 #include "tests/unit/chunker/support.h"
 #include "tests/unit/test.h"
 
@@ -30,19 +30,6 @@ Extent counted_extent(std::uint64_t number) {
 
 }  // namespace
 
-TEST_CASE("an encrypted chunk has the specified bytes") {
-  SeededRandom random(1);
-  Sealer sealer(counted_key(), random);
-  (void)sealer.next_permit();
-  PackOptions options;
-  options.seal = sealer.next_permit();
-  options.file_offset = 0x0102030405060708;
-  StoredChunk chunk = pack(ChunkBuffer::copy_of(as_bytes(std::string_view("what is sealed"))), std::move(options));
-  EXPECT_EQ(chunk.stored.size(), kHeaderSize + 14 + kSealTagSize);
-  EXPECT_EQ(chunk.id.hex(), digest(chunk.stored));
-  EXPECT_EQ(digest(chunk.stored), "4d7f5567e4d0148ab4078ccb8bb315a517c222a8928baadfb45c612f1ae5f484");
-}
-
 TEST_CASE("a wrapped key has the specified bytes") {
   SeededRandom random(2);
   auto user = UserKey::from_key_file(counted_key().bytes());
@@ -51,21 +38,7 @@ TEST_CASE("a wrapped key has the specified bytes") {
             "c2ea64dd2149af77f5c6169a6ca724c7274e2b5be318e9620ab092de438bd5b5");
 }
 
-TEST_CASE("an encrypted file with content-defined chunks has the specified cuts") {
-  SeededRandom random(3);
-  const ByteVector bytes = text_bytes(random, 100'000);
-  const SecretKey key = counted_key();
-  Cutter cutter(CutPolicy::content(8 * kKiB), &key);
-  ByteView rest = bytes;
-  std::string cuts;
-  while (auto cut = cutter.scan(rest)) {
-    cuts += std::to_string(*cut) + " ";
-    rest = rest.subspan(*cut);
-  }
-  EXPECT_EQ(cuts, "5070 8469 9505 7079 7311 7175 8520 7299 8056 9603 10060 11054 ");
-}
-
-TEST_CASE("a manifest, its nodes and its authentication code have the specified bytes") {
+TEST_CASE("a manifest and its nodes have the specified bytes") {
   ManifestBuilder builder;
   for (std::uint64_t i = 0; i < 1000; ++i) builder.add(counted_extent(i));
   Manifest manifest = builder.finish();
@@ -74,9 +47,5 @@ TEST_CASE("a manifest, its nodes and its authentication code have the specified 
   for (const ManifestNode& node : nodes) all.insert(all.end(), node.bytes.begin(), node.bytes.end());
   EXPECT_EQ(nodes.size(), std::size_t(25));
   EXPECT_EQ(digest(all), "6895b6546661d723152fb21aaf32abe98ec8eb275adf229178463fe71b4237bf");
-  SeededRandom random(4);
-  auto user = UserKey::from_key_file(counted_key().bytes());
-  REQUIRE(user.ok());
-  seal_manifest(manifest, counted_key(), wrap(counted_key(), *user, random));
   EXPECT_EQ(digest(encode(manifest)), "c581cc646be7b20e53058a35f93785f3d6b7f64f1166080e92212834259ed553");
 }

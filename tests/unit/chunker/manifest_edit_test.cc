@@ -19,13 +19,6 @@ Extent one_extent(Random& random, std::uint64_t length) {
   return extent;
 }
 
-Extent sealed_extent(Random& random, std::uint64_t length) {
-  Extent extent = one_extent(random, length);
-  extent.sealed = true;
-  extent.stored_size += kSealTagSize;
-  return extent;
-}
-
 }  // namespace
 
 TEST_CASE("overwriting one of very many equal extents reads and writes only a few nodes") {
@@ -85,47 +78,6 @@ TEST_CASE("an edit that would rewrite too much of a manifest is refused, one bel
   EXPECT(world.run(splice(nodes, manifest, 0, kLength, {one_extent(random, kLength)})).ok());
   EXPECT(world.run(splice(nodes, manifest, manifest.size / 2, manifest.size / 2, {one_extent(random, kLength)})).ok());
   EXPECT(world.run(splice(nodes, manifest, kLength, manifest.size, {})).ok());
-}
-
-TEST_CASE("edits that would move encrypted chunks, or leave bytes of an encrypted file unencrypted, are refused") {
-  SeededRandom random(23);
-  World world;
-  constexpr std::uint64_t kLength = 4 * kKiB;
-  UserKey user = *UserKey::from_key_file(random_bytes(random, 32));
-  SecretKey file_key = SecretKey::generate(random);
-  for (std::size_t count : {3, 300}) {
-    for (bool has_seal : {true, false}) {
-      CAPTURE(count);
-      CAPTURE(has_seal);
-      std::vector<Extent> extents;
-      for (std::size_t i = 0; i < count; ++i) extents.push_back(sealed_extent(random, kLength));
-      MemoryNodes nodes;
-      Manifest manifest = build(extents, nodes);
-      if (has_seal) seal_manifest(manifest, file_key, wrap(file_key, user, random));
-      auto edit = [&](std::uint64_t begin, std::uint64_t end, std::vector<Extent> replacement) {
-        auto result = world.run(splice(nodes, manifest, begin, end, std::move(replacement)));
-        return result.ok() ? Status() : Status(result.error());
-      };
-      const std::uint64_t size = manifest.size;
-      // Longer, shorter and removed, between extents and inside one.
-      EXPECT(edit(kLength, kLength, {sealed_extent(random, kLength)}).is(Code::invalid_argument));
-      EXPECT(edit(kLength, 2 * kLength, {sealed_extent(random, kLength - 1)}).is(Code::invalid_argument));
-      EXPECT(edit(kLength, 2 * kLength, {Extent::hole(kLength + 1)}).is(Code::invalid_argument));
-      EXPECT(edit(0, size - kLength, {}).is(Code::invalid_argument));
-      EXPECT(edit(100, 101, {}).is(Code::invalid_argument));
-      EXPECT(edit(size - 2, size - 1, {}).is(Code::invalid_argument));
-      // All edits that leave the following extents at their offsets are accepted.
-      EXPECT(edit(kLength, 2 * kLength, {sealed_extent(random, kLength)}).ok());
-      EXPECT(edit(100, 200, {Extent::hole(100)}).ok());
-      EXPECT(edit(size, size, {sealed_extent(random, kLength)}).ok());
-      EXPECT(edit(size + 100, size + 100, {sealed_extent(random, kLength)}).ok());
-      EXPECT(edit(kLength + 5, size, {}).ok());
-      EXPECT(edit(kLength, kFileSizeMax, {sealed_extent(random, kLength)}).ok());
-      // An encrypted file must not contain plaintext.
-      EXPECT_EQ(edit(size, size, {one_extent(random, kLength)}).is(Code::invalid_argument), has_seal);
-      EXPECT_EQ(edit(0, kLength, {one_extent(random, kLength)}).is(Code::invalid_argument), has_seal);
-    }
-  }
 }
 
 TEST_CASE("an empty edit leaves the manifest unchanged") {

@@ -97,11 +97,9 @@ TEST_CASE("an extent has the specified bytes") {
   extent.chunk_offset = 0x445;
   extent.stored_size = 0x6677;
   extent.compressed = true;
-  extent.sealed = true;
-  extent.code = CodePolicy{10, 4};
   EXPECT_EQ(to_hex(encode_extent(extent)),
             "0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f20"
-            "231201450400776600030a0400");
+            "23120145040077660001000000");
   EXPECT_EQ(to_hex(encode_extent(Extent::hole(0x0000123456789ABC))),
             std::string(64, '0') + "bc9a7856341200000000000000");
 }
@@ -305,17 +303,13 @@ TEST_CASE("every flipped bit of a manifest's root and of a node is detected") {
   MemoryNodes nodes;
   for (std::size_t count : {5, 200}) {
     Manifest manifest = build(any_extents(random, count), nodes);
-    UserKey user = *UserKey::from_key_file(random_bytes(random, 32));
-    SecretKey file_key = SecretKey::generate(random);
-    seal_manifest(manifest, file_key, wrap(file_key, user, random));
-    REQUIRE(open_seal(manifest, user).ok());
     ByteVector bytes = encode(manifest);
     for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
       ByteVector bad = bytes;
       bad[bit / 8] ^= static_cast<std::uint8_t>(1 << bit % 8);
       auto decoded = decode<Manifest>(bad);
       CAPTURE(bit);
-      REQUIRE((!decoded.ok() || !validate(*decoded).ok() || !open_seal(*decoded, user).ok()));
+      REQUIRE((!decoded.ok() || !validate(*decoded).ok()));
     }
   }
   const Manifest manifest = build(any_extents(random, 200), nodes);
@@ -328,39 +322,6 @@ TEST_CASE("every flipped bit of a manifest's root and of a node is detected") {
     bad[bit / 8] ^= static_cast<std::uint8_t>(1 << bit % 8);
     REQUIRE(!decode_node(bad, 0, reference, 0, true).ok());
   }
-}
-
-TEST_CASE(
-    "the authentication code of a manifest covers its content, and key rotation changes neither content nor ETag") {
-  SeededRandom random(9);
-  MemoryNodes nodes;
-  Manifest manifest = build(any_extents(random, 20), nodes), other = build(any_extents(random, 20), nodes);
-  UserKey alice = *UserKey::from_key_file(random_bytes(random, 32)),
-          bob = *UserKey::from_key_file(random_bytes(random, 32));
-  SecretKey file_key = SecretKey::generate(random);
-  EXPECT(open_seal(manifest, alice).is(Code::damaged));
-  seal_manifest(manifest, file_key, wrap(file_key, alice, random));
-  auto opened = open_seal(manifest, alice);
-  REQUIRE(opened.ok());
-  EXPECT(equal(opened->bytes(), file_key.bytes()));
-  EXPECT(open_seal(manifest, bob).is(Code::permission_denied));
-
-  Manifest shorter = manifest;
-  shorter.size -= record_length(0, shorter.records.back());
-  shorter.records.pop_back();
-  shorter.update_etag();
-  REQUIRE(validate(shorter).ok());
-  EXPECT(open_seal(shorter, alice).is(Code::damaged));
-  other.seal = manifest.seal;
-  EXPECT(open_seal(other, alice).is(Code::damaged));
-
-  Manifest rotated = manifest;
-  EXPECT(rotate_seal(rotated, bob, alice, random).is(Code::permission_denied));
-  REQUIRE(rotate_seal(rotated, alice, bob, random).ok());
-  EXPECT(rotated.etag == manifest.etag);
-  EXPECT(rotated.records == manifest.records);
-  EXPECT(open_seal(rotated, bob).ok());
-  EXPECT(open_seal(rotated, alice).is(Code::permission_denied));
 }
 
 TEST_CASE("a manifest with valid checksums and invalid fields is refused") {

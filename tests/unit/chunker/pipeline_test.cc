@@ -61,11 +61,9 @@ Task<void> consume(Pipeline& pipeline, Flow& flow) {
   flow.ended = true;
 }
 
-Flow through(World& world, const Policy& policy, Sealer* sealer, ByteView bytes,
-             const std::vector<std::size_t>& pieces) {
+Flow through(World& world, const Policy& policy, ByteView bytes, const std::vector<std::size_t>& pieces) {
   Flow flow;
   Pipeline::Options options;
-  options.sealer = sealer;
   Pipeline pipeline(world.loop, world.pool, policy, options);
   TaskGroup group(world.loop);
   group.spawn(produce(pipeline, bytes, pieces, flow));
@@ -78,23 +76,6 @@ Flow through(World& world, const Policy& policy, Sealer* sealer, ByteView bytes,
   REQUIRE(flow.produced.ok());
   REQUIRE(flow.consumed.ok());
   return flow;
-}
-
-// Restores the stored form from k random shards.
-Buffer from_shards(Random& random, const ErasureCode& code, const ReadyChunk& ready) {
-  ShardSet available = (ShardSet(1) << code.policy().shards()) - 1;
-  for (int i = 0; i < code.policy().parity; ++i)
-    available &= ~(ShardSet(1) << random.below(static_cast<std::uint64_t>(code.policy().shards())));
-  std::size_t size = ready.chunk.stored.size();
-  auto read = ShardRead::plan(code.policy(), size, 0, size, available);
-  REQUIRE(read.ok());
-  std::vector<ByteView> pieces;
-  for (const ShardPiece& piece : read->pieces())
-    pieces.push_back(
-        ready.shards[static_cast<std::size_t>(piece.shard)].data.view().subspan(piece.offset, piece.length));
-  auto stored = read->assemble(code, pieces);
-  REQUIRE(stored.ok());
-  return *stored;
 }
 
 // Chunks as large as those of real files: several blocks, and large enough to be sampled before compression.
@@ -128,28 +109,19 @@ void round_trip(Random& random, World& world, bool large) {
   std::vector<std::size_t> pieces;
   for (std::uint64_t i = 0, count = 1 + random.below(5); i < count; ++i)
     pieces.push_back(1 + random.below(random.chance(0.3) ? 100 : 40000));
-  SecretKey key = SecretKey::generate(random);
-  Sealer sealer(key, random);
-  bool sealed = policy.sealing != Sealing::none;
-  Flow flow = through(world, policy, sealed ? &sealer : nullptr, bytes, pieces);
+  Flow flow = through(world, policy, bytes, pieces);
 
-  std::optional<ErasureCode> code;
-  if (policy.code.coded()) code.emplace(policy.code);
   ManifestBuilder builder;
   std::size_t at = 0;
   for (const ReadyChunk& ready : flow.chunks) {
     const StoredChunk& chunk = ready.chunk;
     REQUIRE_EQ(chunk.file_offset, at);
-    REQUIRE_EQ(chunk.header.sealed(), sealed);
-    REQUIRE(check_blocks(chunk.stored, 0, chunk.checksums).ok());
-    REQUIRE_EQ(ready.shards.size(), static_cast<std::size_t>(policy.code.shards()));
-    Buffer stored = code ? from_shards(random, *code, ready) : chunk.stored;
-    auto plain = unpack(placed(chunk), stored, sealed ? &key : nullptr, AlreadyVerified::nothing);
+    auto plain = unpack(placed(chunk), chunk.stored, AlreadyVerified::nothing);
     REQUIRE(plain.ok());
     REQUIRE_EQ(plain->size(), chunk.header.plain_size);
     REQUIRE(equal(*plain, ByteView(bytes).subspan(at, plain->size())));
     at += plain->size();
-    builder.add(Extent::of(chunk, policy.code));
+    builder.add(Extent::of(chunk));
   }
   REQUIRE_EQ(at, bytes.size());
   Manifest manifest = builder.finish();
@@ -160,7 +132,7 @@ void round_trip(Random& random, World& world, bool large) {
   const StoredChunk& chunk = flow.chunks[random.below(flow.chunks.size())].chunk;
   Buffer bad = Buffer::copy_of(chunk.stored);
   bad.writable()[random.below(bad.size())] ^= static_cast<std::uint8_t>(1 << random.below(8));
-  REQUIRE(!unpack(placed(chunk), bad, &key, AlreadyVerified::nothing).ok());
+  REQUIRE(!unpack(placed(chunk), bad, AlreadyVerified::nothing).ok());
   REQUIRE(!check_stored(chunk.id, chunk.header.form(), bad).ok());
 }
 
@@ -191,10 +163,10 @@ TEST_CASE("files of 0, 1, boundary - 1, boundary and boundary + 1 bytes have the
        {std::pair(std::size_t(0), 0u), std::pair(std::size_t(1), 1u), std::pair(kChunkSizeDefault - 1, 1u),
         std::pair(kChunkSizeDefault, 1u), std::pair(kChunkSizeDefault + 1, 2u)}) {
     ByteVector bytes = text_bytes(random, size), back;
-    Flow flow = through(world, policy, nullptr, bytes, {1000000});
+    Flow flow = through(world, policy, bytes, {1000000});
     EXPECT_EQ(flow.chunks.size(), chunks);
     for (const ReadyChunk& ready : flow.chunks) {
-      auto plain = unpack(placed(ready.chunk), ready.chunk.stored, nullptr, AlreadyVerified::nothing);
+      auto plain = unpack(placed(ready.chunk), ready.chunk.stored, AlreadyVerified::nothing);
       REQUIRE(plain.ok());
       const ByteView view = *plain;
       back.insert(back.end(), view.begin(), view.end());
@@ -339,7 +311,7 @@ TEST_CASE("delivered chunks count towards the window until they are released") {
   for (; !flow.ended; ++taken) {
     world.poll();
     std::size_t memory = 0;
-    for (const ReadyChunk& ready : held) memory += ready.memory;
+    for (const ReadyChunk& ready : held) memory += ready.chunk.memory;
     EXPECT_LE(memory, options.window);
     REQUIRE(!held.empty());
     if (taken == 0) EXPECT_EQ(held.size(), 4);
@@ -385,42 +357,13 @@ TEST_CASE("the memory occupied by a chunk is known and close to its size, whatev
   SeededRandom random(13);
   for (int round = 0; round < 30; ++round) {
     Policy policy = any_policy(random);
-    policy.sealing = Sealing::none;
-    policy.code = round % 2 == 0 ? CodePolicy() : CodePolicy{4, 2};
-    Flow flow = through(world, policy, nullptr, any_bytes(random, 200000), {70000});
+    Flow flow = through(world, policy, any_bytes(random, 200000), {70000});
     for (const ReadyChunk& ready : flow.chunks) {
-      std::size_t stored = ready.chunk.stored.size(), parity = 0;
-      for (std::size_t i = 4; i < ready.shards.size(); ++i) parity += ready.shards[i].data.size();
-      EXPECT_GE(ready.memory, stored + parity);
-      EXPECT_LE(ready.memory, 2 * stored + parity);
+      std::size_t stored = ready.chunk.stored.size();
+      EXPECT_GE(ready.chunk.memory, stored);
+      EXPECT_LE(ready.chunk.memory, 2 * stored);
     }
   }
-}
-
-TEST_CASE("an append encrypts its chunks for their offsets in the file") {
-  World world;
-  SeededRandom random(3);
-  SecretKey key = SecretKey::generate(random);
-  Sealer sealer(key, random);
-  Policy policy;
-  policy.sealing = Sealing::aes_256_gcm;
-  Pipeline::Options options;
-  options.sealer = &sealer;
-  options.file_offset = 12345;
-  Pipeline pipeline(world.loop, world.pool, policy, options);
-  Flow flow;
-  TaskGroup group(world.loop);
-  ByteVector bytes(10, 'x');
-  group.spawn(produce(pipeline, bytes, {3}, flow));
-  group.spawn(consume(pipeline, flow));
-  world.poll();
-  REQUIRE_EQ(flow.chunks.size(), 1);
-  const StoredChunk& chunk = flow.chunks[0].chunk;
-  EXPECT_EQ(chunk.file_offset, 12345);
-  FileExtent place = placed(chunk);
-  EXPECT(unpack(place, chunk.stored, &key, AlreadyVerified::nothing).ok());
-  place.offset = 0;
-  EXPECT(unpack(place, chunk.stored, &key, AlreadyVerified::nothing).is(Code::damaged));
 }
 
 TEST_CASE("several threads produce the same chunks as one") {
@@ -430,25 +373,19 @@ TEST_CASE("several threads produce the same chunks as one") {
   bytes.insert(bytes.end(), noise.begin(), noise.end());
   Policy policy;
   policy.cut = CutPolicy::content(64 * kKiB);
-  policy.code = CodePolicy{4, 2};
-  policy.sealing = Sealing::aes_256_gcm;
-  SecretKey key = SecretKey::generate(random);
   auto chunk_ids = [](const Flow& flow) {
     std::vector<ChunkId> ids;
     for (const ReadyChunk& ready : flow.chunks) ids.push_back(ready.chunk.id);
     return ids;
   };
   World world;
-  SeededRandom salt(5), same_salt(5);
-  Sealer sealer(key, salt), same_sealer(key, same_salt);
-  Flow expected = through(world, policy, &sealer, bytes, {100000});
+  Flow expected = through(world, policy, bytes, {100000});
 
   asio::io_context context;
   auto guard = asio::make_work_guard(context);
   Loop loop(context);
   ThreadPool pool(loop, 3);
   Pipeline::Options options;
-  options.sealer = &same_sealer;
   options.window = 4 * kMiB;
   Flow flow;
   Pipeline pipeline(loop, pool, policy, options);

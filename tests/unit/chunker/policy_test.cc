@@ -14,7 +14,7 @@ TEST_CASE("a policy can be encoded and described as text") {
     REQUIRE(back.ok());
     EXPECT(*back == policy);
   }
-  EXPECT_EQ(to_string(Policy()), "cut=fixed chunk=4MiB compression=lz4 sealing=none code=none");
+  EXPECT_EQ(to_string(Policy()), "cut=fixed chunk=4MiB compression=lz4 code=none");
   EXPECT_EQ(to_hex(encode(Policy())),
             "00000040000000400000004000"
             "0100"
@@ -36,9 +36,8 @@ TEST_CASE("policy settings are parsed from text") {
   EXPECT(policy.cut == CutPolicy::fixed(64 * kKiB));
   set("chunk", "100000");
   set("compression", "lz4-high");
-  set("sealing", "aes-256-gcm");
   set("code", "10+4");
-  EXPECT_EQ(to_string(policy), "cut=fixed chunk=100000 compression=lz4-high sealing=aes-256-gcm code=10+4");
+  EXPECT_EQ(to_string(policy), "cut=fixed chunk=100000 compression=lz4-high code=10+4");
   set("code", "none");
   EXPECT(!policy.code.coded());
 }
@@ -55,12 +54,11 @@ TEST_CASE("an explicit chunk size is kept when the kind of cut is set afterwards
 
 TEST_CASE("the limits of content-defined chunks can be set, and are shown if they are not the defaults") {
   Policy policy = *with_setting(*with_setting(Policy(), "cut", "content"), "chunk", "1MiB");
-  EXPECT_EQ(to_string(policy), "cut=content chunk=1MiB compression=lz4 sealing=none code=none");
+  EXPECT_EQ(to_string(policy), "cut=content chunk=1MiB compression=lz4 code=none");
   policy = *with_setting(*with_setting(policy, "chunk-min", "64KiB"), "chunk-max", "2MiB");
   EXPECT_EQ(policy.cut.minimum, 64 * kKiB);
   EXPECT_EQ(policy.cut.maximum, 2 * kMiB);
-  const std::string text =
-      "cut=content chunk=1MiB chunk-min=64KiB chunk-max=2MiB compression=lz4 sealing=none code=none";
+  const std::string text = "cut=content chunk=1MiB chunk-min=64KiB chunk-max=2MiB compression=lz4 code=none";
   EXPECT_EQ(to_string(policy), text);
   // The text can be parsed into the same policy.
   Policy again;
@@ -85,9 +83,9 @@ TEST_CASE("the limits of content-defined chunks can be set, and are shown if the
 TEST_CASE("an invalid setting is refused with its name and the valid values") {
   for (auto [name, value] :
        {std::pair("cut", "round"), std::pair("chunk", "1B"), std::pair("chunk", "9MiB"), std::pair("chunk", "4TiB"),
-        std::pair("chunk", "-1"), std::pair("chunk", ""), std::pair("compression", "zip"), std::pair("sealing", "wax"),
-        std::pair("code", "4"), std::pair("code", "0+2"), std::pair("code", "4+0"), std::pair("code", "33+1"),
-        std::pair("code", "4+17"), std::pair("code", "4+2x"), std::pair("code", "300+2"), std::pair("colour", "red")}) {
+        std::pair("chunk", "-1"), std::pair("chunk", ""), std::pair("compression", "zip"), std::pair("code", "4"),
+        std::pair("code", "0+2"), std::pair("code", "4+0"), std::pair("code", "16+1"), std::pair("code", "9+8"),
+        std::pair("code", "4+2x"), std::pair("code", "300+2"), std::pair("colour", "red")}) {
     CAPTURE(name);
     CAPTURE(value);
     auto changed = with_setting(Policy(), name, value);

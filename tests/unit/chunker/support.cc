@@ -83,7 +83,6 @@ Policy any_policy(Random& random) {
     policy.cut = CutPolicy::content(static_cast<std::uint32_t>(8 * kKiB << random.below(2)));
   }
   policy.compression = static_cast<Compression>(random.below(3));
-  policy.sealing = static_cast<Sealing>(random.below(2));
   if (random.chance(0.3))
     policy.code =
         CodePolicy{static_cast<std::uint8_t>(1 + random.below(10)), static_cast<std::uint8_t>(1 + random.below(4))};
@@ -94,7 +93,7 @@ Policy any_policy(Random& random) {
 FileExtent placed(const StoredChunk& chunk) {
   FileExtent extent;
   extent.offset = chunk.file_offset;
-  extent.extent = Extent::of(chunk, CodePolicy());
+  extent.extent = Extent::of(chunk);
   return extent;
 }
 
@@ -122,7 +121,6 @@ Extent any_extent(Random& random) {
   extent.chunk = random.id();
   extent.length = 1 + random.below(4 * kMiB);
   extent.stored_size = static_cast<std::uint32_t>(extent.length + kHeaderSize);
-  if (random.chance(0.3)) extent.code = CodePolicy{4, 2};
   return extent;
 }
 

@@ -79,7 +79,7 @@ class MemoryNodes final : public NodeSource {
   std::map<ChunkId, ByteVector> nodes;
 };
 
-// Sometimes a hole, never encrypted.
+// Sometimes a hole.
 Extent any_extent(Random& random);
 std::vector<Extent> any_extents(Random& random, std::size_t count);
 // The valid manifest of the list; its nodes are added to `nodes`.

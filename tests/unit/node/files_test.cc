@@ -171,14 +171,6 @@ TEST_CASE("a file above the maximum size is refused and leaves nothing behind") 
   EXPECT_EQ(rig.audit().chunks, 0);
 }
 
-TEST_CASE("with encryption enabled even small files are not stored as plaintext") {
-  FilePolicy policy = FileRig::small_chunks();
-  policy.chunks.sealing = chunker::Sealing::aes_256_gcm;
-  FileRig rig(4, policy);
-  EXPECT(rig.store("/f", as_bytes("a secret")).is(Code::unsupported));
-  EXPECT(rig.fetch("/f").is(Code::not_found));
-}
-
 TEST_CASE("a small file becomes a chunk if its policy requires more copies than its directory entry has") {
   FilePolicy policy = FileRig::small_chunks();
   for (bool more : {false, true}) {

@@ -60,10 +60,6 @@ TEST_CASE("vortex chunk shows chunks, sizes, ratio and duplicates") {
   EXPECT_EQ(json["extents"][2]["chunk"], json["extents"][0]["chunk"]);
   EXPECT_EQ(json["extents"][2]["duplicate"], true);
 
-  Chunked sealed = run({"--json", "--chunk", "64KiB", "--sealing", "aes-256-gcm", "--code", "4+2", file});
-  REQUIRE_EQ(sealed.status, 0);
-  EXPECT_EQ(sealed.json()["duplicates"]["chunks"], 0);
-
   Chunked text = run({file});
   REQUIRE_EQ(text.status, 0);
   EXPECT_NE(text.out.find("chunks      1 (1 compressed)"), std::string::npos);
