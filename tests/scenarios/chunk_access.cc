@@ -113,6 +113,8 @@ Task<Status> prepare(FullClient& root, const Attacks& attacks) {
   co_return co_await store(root, kLarge, attacks.large);
 }
 
+constexpr std::array<node::ValueForm, 3> kForeignForms = {node::kFormCompressed, 0x0240, 0xffff};
+
 // A client that may read /open asks for the chunk of a hidden file.
 Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manifest hidden, Attacks& attacks) {
   const ChunkId chunk = chunker::decode_extent(hidden.records.front())->chunk;
@@ -147,6 +149,10 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
     }
     const Refusal allowed = co_await reader.read(holder, node, own);
     attacks.expect(!allowed, "a valid token was refused");
+    for (const node::ValueForm form : kForeignForms) {
+      auto shard = co_await reader.end.holders.get_shard(holder, node, form, 0, kChunkStoredMax, kAccessTimeout);
+      attacks.expect(shard.is(Code::not_found), "a token opened a value that is no shard of its chunk");
+    }
   }
   co_return Status();
 }

@@ -19,7 +19,7 @@ constexpr std::uint64_t kLargestEvery = 1000;
 // Heartbeats would take most of the processor time of clusters with more disks.
 constexpr std::size_t kAllToAllDisksMax = 10, kFastHeartbeatDisksMax = 50;
 constexpr std::size_t kFilesAroundChange = 4, kFilesAfterLoss = 16;
-constexpr Duration kClientEndsWithin = seconds(240), kGossipTime = seconds(2), kReconnectTime = seconds(1);
+constexpr Duration kClientEndsWithin = seconds(240), kGossipTime = seconds(2);
 
 struct MachineShape {
   std::size_t zone = 0, disks = 1;
@@ -204,9 +204,7 @@ class Story {
       if (node->host->name() == shared_.gateway) fast = node->machine;
     for (FleetNode* node : fleet().all())
       if (node->machine != fast) world_.network().clog(*load_host_, *node->host);
-    const Duration delay = 2 * node::SendOptions().slow_after + dice_.between(seconds(1), seconds(2));
-    shared_.cut_off_until = world_.now() + delay + kReconnectTime;
-    world_.run_for(delay);
+    world_.run_for(2 * node::SendOptions().slow_after + dice_.between(seconds(1), seconds(2)));
     for (FleetNode* node : fleet().all()) world_.network().release(*load_host_, *node->host);
     return true;
   }

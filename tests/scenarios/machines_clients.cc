@@ -20,10 +20,6 @@ Task<Status> fetch_file(remote::Remote& at, Shared& shared, std::size_t number) 
   node::FetchOptions options;
   const std::string path = "/" + std::to_string(number) + "/file";
   auto fetched = co_await fetcher.fetch(path, sink, options);
-  while (fetched.is(Code::unreachable) && shared.fleet.world().now() < shared.cut_off_until) {
-    CO_RETURN_IF_ERROR(co_await sleep_for(at.env, kLoadPause));
-    fetched = co_await fetcher.fetch(path, sink, options);
-  }
   if (!fetched.ok()) co_return std::move(fetched).error().with_context("fetch " + path);
   if (sink.take() != shared.files[number]) co_return Error(Code::damaged, path + " has the wrong content");
   co_return Status();

@@ -19,7 +19,6 @@ struct Shared {
   std::vector<ByteVector> files;  // acknowledged
   std::size_t stores_begun = 0;
   bool under_load = false;
-  Duration cut_off_until{};           // the load may reach no holder of a chunk
   std::string gateway;                // the host to which the load sends its requests
   std::size_t machines_required = 1;  // that have a file when it is acknowledged
   const FleetNode* full = nullptr;    // its disk has refused chunks

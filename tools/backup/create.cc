@@ -456,7 +456,7 @@ Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::List
   slot.entry.inode = portable(std::move(slot.entry.inode));
   slot.saved.set(Status());
   if (type != node::FileType::directory) co_return Status();
-  replicas = slot.entry.inode.policy.value_or(node::FilePolicy()).replicas;
+  replicas = slot.entry.inode.policy.value_or(node::FilePolicy()).copies();
   co_return co_await add_entries(std::move(address), id, depth + 1, replicas);
 }
 

@@ -24,8 +24,9 @@ class DiscardingSink final : public node::ByteSink {
   Task<Status> hole(std::uint64_t, std::uint64_t) override { co_return Status(); }
 };
 
-Task<Result<node::Inode>> read_file(Remote& from, std::string path, node::ByteSink& sink, Range range) {
+Task<Result<node::Inode>> read_file(Remote& from, std::string path, node::ByteSink& sink, Range range, bool verify) {
   node::FetchOptions options;
+  options.read.verify_shards = verify;
   options.record_timeout = from.timeout;
   options.offset = range.offset;
   options.length = range.length;
@@ -51,7 +52,7 @@ Task<Error> explain_fetch(Remote& from, std::string path, Error error) {
 Task<Result<node::Inode>> fetch_to(Remote& from, std::string path, node::ByteSink& to, Range range,
                                    Progress* progress) {
   CountedSink sink(to, progress);
-  auto fetched = co_await read_file(from, path, sink, range);
+  auto fetched = co_await read_file(from, path, sink, range, false);
   if (fetched.ok()) co_return fetched;
   if (!sink.status().ok()) co_return sink.status().error();
   co_return co_await explain_fetch(from, path, fetched.error());
@@ -167,7 +168,7 @@ Task<Status> fetch_file(Remote& from, std::string path, std::string target, Fetc
 Task<Result<node::Inode>> read_and_discard(Remote& from, std::string path, Progress* progress) {
   DiscardingSink discarded;
   CountedSink sink(discarded, progress);
-  co_return co_await read_file(from, path, sink, Range());
+  co_return co_await read_file(from, path, sink, Range(), true);
 }
 
 }  // namespace vnetfs::remote

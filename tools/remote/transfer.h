@@ -64,7 +64,7 @@ struct FetchParameters {
 Task<Status> store_file(Remote& to, std::string source, std::string path, StoreParameters parameters, Transfer& done);
 // "-" is standard output. A local file gets its name only when it is complete.
 Task<Status> fetch_file(Remote& from, std::string path, std::string target, FetchParameters parameters, Transfer& done);
-// Reads the file and discards the data.
+// Reads the file, verifies all shards of its coded chunks, and discards the data.
 Task<Result<node::Inode>> read_and_discard(Remote& from, std::string path, Progress* progress);
 
 }  // namespace vnetfs::remote

@@ -269,8 +269,11 @@ std::vector<cli::Command> transfer_commands() {
       "Stores the files of DIR, and of all directories below, that PATH does not have with the same size and time.\n"
       "'vortex fetch -r --resume' does the same in the other direction."));
   all.push_back(cli::declare("Files", "cat", "PATH...", "print the contents of files", remote::with_files(cat)));
-  all.push_back(cli::declare("Files", "verify", "PATH...", "read files or directory trees and verify every byte",
-                             remote::with_files(verify)));
+  all.push_back(cli::declare(
+      "Files", "verify", "PATH...", "read files or directory trees and verify every byte", remote::with_files(verify),
+      {},
+      "Of erasure-coded data, every available shard is read, including parity. A file counts as damaged if a shard\n"
+      "does not match its content. Missing copies and shards are not reported while the file can be read."));
   return all;
 }
 

@@ -53,7 +53,12 @@ Task<Result<std::vector<Receipt>>> RemoteHolders::sync(NodeId node, std::vector<
 
 Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                                            Duration timeout) {
-  net::ReadChunkRequest request{.id = chunk, .offset = offset, .length = length};
+  return get_shard(node, chunk, 0, offset, length, timeout);
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
+                                                 std::uint64_t length, Duration timeout) {
+  net::ReadChunkRequest request{.id = chunk, .offset = offset, .length = length, .shard = shard};
   if (tokens()) request.token = tokens()->find(chunk);
   return get(node, request, timeout);
 }

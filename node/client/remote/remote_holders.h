@@ -20,6 +20,7 @@ class ClusterView {
   virtual Task<void> discover(NodeId, Instant) { co_return; }
   // Nodes that are considered dead are tried last.
   virtual bool dead(const NodeId& node) = 0;
+  virtual bool declared_dead(const NodeId& node) { return dead(node); }
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
   // Of a client with an access key.
   virtual TokenCache* tokens() { return nullptr; }
@@ -33,6 +34,7 @@ class RemoteHolders final : public ChunkHolders {
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   bool dead(const NodeId& node) override { return view_.dead(node); }
+  bool declared_dead(const NodeId& node) override { return view_.declared_dead(node); }
   net::FailureDomains domains(const NodeId& node) override { return view_.domains(node); }
   bool has_zones() override { return view_.ring().zones() > 1; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
@@ -40,6 +42,8 @@ class RemoteHolders final : public ChunkHolders {
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
   Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                               Duration timeout) override;
+  Task<Result<HeldBytes>> get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
+                                    std::uint64_t length, Duration timeout) override;
   TokenCache* tokens() override { return view_.tokens(); }
   Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
                                    Duration timeout) override;

@@ -318,9 +318,11 @@ Task<Result<net::StatusReport>> Session::report(std::uint32_t sections, Duration
   return ask<net::ReportStatus>(net::ReportStatusRequest(sections), timeout);
 }
 
-bool Session::dead(const NodeId& node) {
+bool Session::dead(const NodeId& node) { return declared_dead(node) || failed_recently(member(node)->address); }
+
+bool Session::declared_dead(const NodeId& node) {
   const net::Member* known = member(node);
-  return !known || known->health == net::Health::dead || failed_recently(known->address);
+  return !known || known->health == net::Health::dead;
 }
 
 net::FailureDomains Session::domains(const NodeId& node) {

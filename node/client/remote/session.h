@@ -62,6 +62,7 @@ class Session final : public NodeSelector, public ClusterView {
   net::Target target(const NodeId& node) override;
   Task<void> discover(NodeId node, Instant deadline) override;
   bool dead(const NodeId& node) override;
+  bool declared_dead(const NodeId& node) override;
   net::FailureDomains domains(const NodeId& node) override;
   TokenCache* tokens() override { return &tokens_; }
   void refused_token(const ChunkId& chunk, const net::Target& node) override;

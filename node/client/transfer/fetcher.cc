@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <utility>
 
 #include "base/decrease.h"
 #include "base/pending_result.h"
@@ -27,13 +28,21 @@ struct FetchSlot {
   explicit FetchSlot(Loop& loop) : filled(loop) {}
   chunker::FileExtent placed;
   std::uint64_t from = 0, count = 0;  // of the extent
-  PendingResult<Buffer> filled;
+  PendingResult<Buffers> filled;
 };
 
 Task<void> fill_slot(Env& env, ChunkReader& reader, FetchSlot& slot) {
-  auto bytes = co_await reader.read(slot.placed.extent, slot.placed.offset, slot.from, slot.count);
+  auto bytes = co_await reader.read_buffers(slot.placed.extent, slot.placed.offset, slot.from, slot.count);
   kill_point(env, kill_points::kClientRead);
   slot.filled.set(std::move(bytes));
+}
+
+Task<Status> write_buffers(ByteSink& sink, std::uint64_t offset, Buffers buffers) {
+  for (Buffer& buffer : buffers) {
+    const std::uint64_t at = std::exchange(offset, offset + buffer.size());
+    CO_RETURN_IF_ERROR(co_await sink.write(at, std::move(buffer)));
+  }
+  co_return Status();
 }
 
 constexpr std::uint64_t kPatchedPart = 4 * kMiB;
@@ -78,6 +87,7 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       auto found = co_await manifest.find(found_to, end - found_to, kExtentsAtOnce);
       if (!found.ok()) status = found.error();
       if (!status.ok()) break;
+      co_await reader.prefetch(found->extents);
       extents.assign(found->extents.begin(), found->extents.end());
       found_to = found->covered_to;
     }
@@ -91,7 +101,7 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       slot->count = std::min(end, extent_end) - asked;
       asked += slot->count;
       if (slot->placed.extent.is_hole()) {
-        slot->filled.set(Buffer());
+        slot->filled.set(Buffers());
       } else {
         in_flight += slot->count;
         group.spawn(fill_slot(env_, reader, *slot));
@@ -112,7 +122,7 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       status = co_await sink.hole(at, front.count);
     } else {
       decrease(in_flight, front.count);
-      status = co_await sink.write(at, std::move(*bytes));
+      status = co_await write_buffers(sink, at, std::move(*bytes));
     }
     if (status.ok()) slots.pop_front();
   }

@@ -127,10 +127,12 @@ Error only_part_readable() {
   return Error(Code::permission_denied, "permission denied: only a part of the chunk belongs to the file");
 }
 
-Status check_plain_size(const ChunkGrant& grant, ByteView stored) {
-  const auto header = chunker::decode_header(stored);
-  if (!header.ok()) return header.error();
-  return header->plain_size == grant.plain_size ? Status() : Status(only_part_readable());
+Status check_plain_size(const ChunkGrant& grant, ValueForm form, ByteView value) {
+  auto check = [&grant](const auto& header) -> Status {
+    if (!header.ok()) return header.error();
+    return header->plain_size == grant.plain_size ? Status() : Status(only_part_readable());
+  };
+  return is_shard(form) ? check(chunker::decode_shard_header(value)) : check(chunker::decode_header(value));
 }
 
 bool needs_tokens(const net::PeerInfo& peer) {

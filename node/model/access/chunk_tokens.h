@@ -83,8 +83,8 @@ class ChunkTokenSealer {
 
 // The error for a chunk that its token does not open.
 Error only_part_readable();
-// Compares the size in the grant with the header at the beginning of a copy.
-Status check_plain_size(const ChunkGrant& grant, ByteView stored);
+// Compares the size in the grant with the header at the beginning of a copy or shard.
+Status check_plain_size(const ChunkGrant& grant, ValueForm form, ByteView value);
 
 // Members and administrators read chunks and their records without tokens: they have access to all metadata.
 bool needs_tokens(const net::PeerInfo& peer);

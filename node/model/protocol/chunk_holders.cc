@@ -2,6 +2,11 @@
 
 namespace vnetfs::node {
 
+Task<Result<HeldBytes>> ChunkHolders::get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
+                                                std::uint64_t length, Duration timeout) {
+  return get(node, value_id(chunk, shard), offset, length, timeout);
+}
+
 Task<Result<HeldBytes>> ChunkHolders::get_part(NodeId, ByteVector, std::uint64_t, std::uint64_t, Duration) {
   co_return Code::unsupported;
 }

@@ -7,6 +7,7 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "net/messages/location.h"
+#include "node/model/protocol/stripe_cache.h"
 #include "node/model/protocol/token_cache.h"
 #include "node/model/schema/receipt.h"
 
@@ -26,6 +27,8 @@ class ChunkHolders {
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
   // As far as the caller knows; it may have returned.
   virtual bool dead(const NodeId&) { return false; }
+  // By the cluster, rather than by the caller's own failed requests.
+  virtual bool declared_dead(const NodeId& node) { return dead(node); }
   // An unknown node is a machine of its own.
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
   // Whether there are several.
@@ -42,6 +45,9 @@ class ChunkHolders {
   // Reads a range of the stored form, truncated at its end.
   virtual Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                                       Duration timeout) = 0;
+  // The same for a shard, including its header, with the token of its chunk.
+  virtual Task<Result<HeldBytes>> get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
+                                            std::uint64_t length, Duration timeout);
   // The tokens that get() needs; null on members, which need none. Without a valid one, get() fails with `expired` or
   // `permission_denied`.
   virtual TokenCache* tokens() { return nullptr; }
@@ -50,6 +56,11 @@ class ChunkHolders {
                                            Duration timeout);
   // Reads the whole copy for replication, with lower priority than the node's clients.
   virtual Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) = 0;
+
+  StripeCache& stripes() { return stripes_; }
+
+ private:
+  StripeCache stripes_;
 };
 
 // Has the holder verify its copy against the chunk id and make it durable.

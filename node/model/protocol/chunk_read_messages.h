@@ -37,10 +37,11 @@ struct ReadChunkRequest {
   std::uint64_t length = 0;
   std::optional<ChunkToken> token;  // members and administrators need none
   bool background = false;          // from a member: the whole chunk, for a further copy, at low priority
-  VORTEX_FIELDS(id, offset, length, token, background)
+  node::ValueForm shard = 0;        // reads the shard of this form, including its header, instead of a copy
+  VORTEX_FIELDS(id, offset, length, token, background, shard)
 };
 struct ReadChunkResponse {
-  std::uint32_t length = 0;  // size of the whole stored form
+  std::uint32_t length = 0;  // size of the whole stored form, or shard
   std::uint16_t form = 0;
   node::CopyNumber number;  // of the copy that was read
   ChunkTokens tokens;       // for what a manifest node names

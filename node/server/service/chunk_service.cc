@@ -79,12 +79,13 @@ Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& 
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
   if (needs_tokens(*context.peer))
     co_return Error(Code::permission_denied, "permission denied: the file of this chunk must be opened first");
+  const Id value = value_id(request.id, request.shard);
   Chunk chunk;
   // Only members replicate chunks; the flag is ignored for clients.
   if (request.background && context.peer->role == net::Role::member) {
-    CO_ASSIGN_OR_RETURN(chunk, co_await service.get_to_copy(request.id));
+    CO_ASSIGN_OR_RETURN(chunk, co_await service.get_to_copy(value));
   } else {
-    CO_ASSIGN_OR_RETURN(chunk, co_await store.get(request.id, request.offset, request.length));
+    CO_ASSIGN_OR_RETURN(chunk, co_await store.get(value, request.offset, request.length));
   }
   kill_point(service.env(), kill_points::kChunkRead);
   timed.sent(chunk.bytes.size());
@@ -106,6 +107,17 @@ Result<std::vector<chunker::Record>> records_of(const ChunkId& node, std::uint8_
   return chunker::decode_node(plain.view(), level);
 }
 
+static_assert(chunker::kHeaderSize + chunker::kNodeSizeMax < kCodedBytesMin, "only copies of nodes provide tokens");
+
+// A value belongs to the chunk only if it has the form from which its id was derived. Others seem not to exist.
+Task<Result<Chunk>> read_value(ChunkStore& store, const net::ReadChunkRequest& request) {
+  auto value = co_await store.get(value_id(request.id, request.shard), request.offset, request.length);
+  const bool other =
+      value.ok() ? shard_of(value->form) != request.shard : request.shard != 0 && value.is(Code::invalid_argument);
+  if (other || value.is(Code::not_found)) co_return Code::not_found;
+  co_return value;
+}
+
 Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore& store, ResponseMemory& memory,
                                               net::RequestContext context, net::ReadChunkRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
@@ -118,11 +130,11 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   if (ChunkGrant::withhold_data(token) || (grant.plain_size != 0 && !has_header)) co_return only_part_readable();
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, bytes_max));
-  CO_ASSIGN_OR_RETURN(Chunk chunk, co_await store.get(request.id, request.offset, request.length));
+  CO_ASSIGN_OR_RETURN(Chunk chunk, co_await read_value(store, request));
   kill_point(service.env(), kill_points::kChunkRead);
-  if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.bytes));
+  if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.form, chunk.bytes));
   net::ChunkTokens tokens;
-  if (token.level > 0 && chunk.bytes.size() == chunk.length) {
+  if (token.level > 0 && request.shard == 0 && chunk.bytes.size() == chunk.length) {
     const auto level = static_cast<std::uint8_t>(token.level - 1);
     CO_ASSIGN_OR_RETURN(const std::vector<chunker::Record> records, records_of(request.id, level, chunk));
     tokens = service.access().tokens->extend(token, records, key);

@@ -1,4 +1,6 @@
 // Chunks of which only a part belongs to a file. Clients that may not read everything get that part from a member.
+#include <algorithm>
+
 #include "base/lru_cache.h"
 #include "chunker/form.h"
 #include "node/client/transfer/file_extents.h"
@@ -11,6 +13,8 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kHeaderTimeout = seconds(2);
+// A chunk may be converted after its record was read.
+constexpr unsigned kHolderLookupsMax = 3;
 
 // The layouts of the files with write logs that were read last. Each costs loading the index of its log.
 class LoggedLayouts {
@@ -61,7 +65,9 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
     co_return Error(Code::expired, "the permission to read the file is not valid any more; open it again");
   if (!service.holders()) co_return Error(Code::unsupported, "this member cannot read chunks");
   RecordLocator locator(service.chunks());
-  ChunkReader reader(service.env(), locator, *service.holders());
+  ReadOptions options;
+  options.reconnect_timeout = Duration(0);  // the client repeats its request
+  ChunkReader reader(service.env(), locator, *service.holders(), options);
   CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, key, reader));
   FileRange range{.offset = request.offset, .length = request.length};
   CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout->manifest, range));
@@ -88,16 +94,26 @@ void serve_file_parts(net::Dispatcher& dispatcher, FileService& service) {
       });
 }
 
-Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token) {
+Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token, Duration timeout) {
   const ChunkGrant grant = ChunkGrant::of(token);
   if (ChunkGrant::withhold_data(token)) co_return only_part_readable();
   if (grant.plain_size == 0) co_return Status();
-  std::vector<NodeId> owners;
-  if (service.holders()) owners = service.holders()->owners(chunk, ReadOptions().copies);
-  for (const NodeId& owner : owners) {
-    auto header = co_await service.holders()->get(owner, chunk, 0, chunker::kHeaderSize, kHeaderTimeout);
-    if (header.is(Code::cancelled)) co_return Code::cancelled;
-    if (header.ok()) co_return check_plain_size(grant, header->bytes);
+  ChunkHolders* holders = service.holders();
+  if (!holders) co_return only_part_readable();
+  for (unsigned reads = 0; reads < kHolderLookupsMax; ++reads) {
+    CO_ASSIGN_OR_RETURN(const std::optional<ChunkRecord> record, co_await service.chunks().get(chunk, timeout));
+    std::vector<Holder> sources;
+    if (record) sources = record->all_holders();
+    std::ranges::stable_partition(sources, [holders](const Holder& holder) { return !holders->dead(holder.node); });
+    bool moved = false;
+    for (const Holder& source : sources) {
+      auto header =
+          co_await holders->get(source.node, value_id(chunk, source.shard), 0, chunker::kHeaderSize, kHeaderTimeout);
+      if (header.is(Code::cancelled)) co_return Code::cancelled;
+      if (header.ok()) co_return check_plain_size(grant, header->form, header->bytes);
+      moved = moved || header.is(Code::not_found);
+    }
+    if (!moved) break;
   }
   co_return only_part_readable();
 }

@@ -16,7 +16,7 @@ void serve_uploads(net::Dispatcher& dispatcher, FileService& service);
 void serve_file_parts(net::Dispatcher& dispatcher, FileService& service);
 
 // `permission_denied` unless the valid token is known to open the whole chunk.
-Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token);
+Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken token, Duration timeout);
 
 // The leader of the partition with this key, if one is known.
 using LeaderOfKey = std::function<std::optional<NodeId>(const Id& partition_key)>;

@@ -49,6 +49,9 @@ Status check_tokens(const FileService& service, const net::PeerInfo& client, con
 ChunkRecord holders_only(const ChunkRecord& record) {
   ChunkRecord shown;
   for (const Holder& holder : record.holders) shown.holders.emplace_back().node = holder.node;
+  shown.stripe = record.stripe;
+  if (shown.stripe)
+    for (Holder& holder : shown.stripe->shards) holder.copy = CopyNumber();
   return shown;
 }
 
@@ -72,7 +75,8 @@ Task<Status> serve_refer_to_chunks(FileService& service, net::RequestContext con
   // The new file may use any part of these chunks.
   if (needs_tokens(*context.peer))
     for (std::size_t i = 0; i < request.chunks.size(); ++i)
-      CO_RETURN_IF_ERROR(co_await check_whole(service, request.chunks[i], request.tokens[i]));
+      CO_RETURN_IF_ERROR(
+          co_await check_whole(service, request.chunks[i], request.tokens[i], time_left(service.env(), context)));
   const Duration timeout = time_left(service.env(), context);
   co_return co_await service.copies().refer(request.upload, std::move(request.chunks), timeout);
 }

@@ -1,0 +1,199 @@
+#include "node/client/transfer/chunk_sources.h"
+
+#include <algorithm>
+
+#include "base/decrease.h"
+#include "base/event.h"
+#include "base/pool.h"
+#include "base/task_group.h"
+#include "chunker/unpack.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// How often a read follows a chunk whose holders have changed again.
+constexpr unsigned kMovesFollowedMax = 16;
+constexpr Duration kReconnectPause = milliseconds(200);
+
+}  // namespace
+
+// One attempt with every source.
+struct ChunkSources::Race {
+  Race(Loop& loop, const WantedBytes& what) : wanted(what), changed(loop) {}
+
+  const WantedBytes& wanted;
+  std::vector<std::optional<NodeId>> sources;  // the one without a node is the chunk record
+  std::size_t running = 0;
+  bool needs_whole = false;  // the chunk is stored in a form that does not have the range
+  std::optional<StoredBytes> won;
+  std::optional<ChunkRecord> record;  // read during this race
+  Status record_status, shards_status;
+  HolderErrors errors;
+  Event changed;
+
+  bool decided() const { return won || errors.denied || needs_whole; }
+
+  Error error() const {
+    const Error& reported = errors.reported;
+    if (errors.denied || reported.is(Code::expired)) return reported;
+    // The chunk is only known to be missing if it has no record either. And its token may have to be renewed.
+    if (!record_status.ok() && (reported.is(Code::not_found) || record_status.is(Code::expired)))
+      return record_status.error();
+    if (!record || reported.is(Code::busy)) return reported;
+    if (record->holders.empty() && !shards_status.ok()) return shards_status.error();
+    if (!reported.is(Code::not_found)) return reported;
+    return Error(Code::unreachable, "no holder of chunk " + wanted.range.chunk.short_hex() + " can provide it now");
+  }
+};
+
+Task<Result<HeldBytes>> ChunkSources::request(const WantedBytes& wanted, const NodeId& node) {
+  const StoredRange& range = wanted.range;
+  if (!wanted.part_of) return holders_.get(node, range.chunk, range.offset, range.length, options_.get_timeout);
+  return holders_.get_part(node, to_vector(wanted.layout), range.offset, range.length, options_.get_timeout);
+}
+
+Task<void> ChunkSources::read_copy(Race& race, NodeId node) {
+  const StoredRange& range = race.wanted.range;
+  const Instant begun = env_.now();
+  auto held = co_await request(race.wanted, node);
+  const bool compressed = held.ok() && (held->form & kFormCompressed) != 0;
+  if (held.ok() && range.whole) {
+    // Treat a damaged copy like a missing one.
+    const chunker::StoredForm form{.size = held->length, .compressed = compressed};
+    auto check = [&] { return chunker::check_stored(range.chunk, form, held->bytes); };
+    const Status verified = co_await env_.pool().run(check);
+    if (!verified.ok()) held = verified.error();
+  }
+  if (held.ok()) {
+    times_.note(node, env_.now() - begun);
+    if (race.wanted.large) holders_.stripes().expects_shards = false;
+    StoredBytes bytes{.buffers = Buffers(1, held->bytes), .compressed = compressed};
+    if (!race.won) race.won = std::move(bytes);
+  } else if (held.is(Code::invalid_argument) && !range.whole && !race.wanted.part_of) {
+    race.needs_whole = true;
+  } else if (!held.is(Code::cancelled)) {
+    race.errors.add(holders_, node, held.error());
+    if (!race.errors.denied) times_.note(node, std::max<Duration>(env_.now() - begun, options_.hedge_max));
+  }
+}
+
+Task<void> ChunkSources::read_shards(Race& race, Stripe stripe) {
+  holders_.stripes().expects_shards = true;
+  auto bytes = co_await shards_.read(std::move(stripe), race.wanted.range, race.errors);
+  if (bytes.is(Code::invalid_argument) && !race.wanted.range.whole) race.needs_whole = true;
+  if (!bytes.ok()) race.shards_status = bytes.error();
+  if (bytes.ok() && !race.won) race.won = std::move(*bytes);
+}
+
+void ChunkSources::remember(const ChunkId& chunk, const std::optional<ChunkRecord>& record) {
+  holders_.stripes().remove(chunk);
+  if (record && record->stripe && record->holders.empty()) holders_.stripes().put(chunk, *record->stripe, env_.now());
+}
+
+Task<void> ChunkSources::follow_record(Race& race) {
+  const ChunkId chunk = race.wanted.range.chunk;
+  std::optional<Stripe> tried;
+  if (const Stripe* cached = holders_.stripes().find(chunk, env_.now())) tried = *cached;
+  if (tried) co_await read_shards(race, *tried);
+  if (race.decided() || race.shards_status.is(Code::cancelled)) co_return;
+  std::vector<ChunkId> chunks(1, chunk);
+  auto records = co_await files_.find_chunks(std::move(chunks), options_.record_timeout);
+  if (!records.ok()) {
+    race.record_status = records.error();
+    co_return;
+  }
+  race.record = std::move(records->at(0));
+  remember(chunk, race.record);
+  if (!race.record) co_return;
+  for (const Holder& holder : race.record->holders)
+    if (std::count(race.sources.begin(), race.sources.end(), holder.node) == 0) race.sources.emplace_back(holder.node);
+  if (!race.record->stripe || race.record->stripe == tried) co_return;
+  // During a conversion, the copies do not wait for the shards.
+  if (!race.record->holders.empty()) race.changed.notify_all();
+  co_await read_shards(race, *race.record->stripe);
+}
+
+Task<void> ChunkSources::ask(Race& race, std::optional<NodeId> source) {
+  if (source) {
+    co_await read_copy(race, *source);
+  } else {
+    co_await follow_record(race);
+  }
+  decrease(race.running);
+  race.changed.notify_all();
+}
+
+void ChunkSources::choose_sources(Race& race) {
+  const WantedBytes& wanted = race.wanted;
+  // Any member can read a part, and finds the holders itself. An owner probably has the chunk.
+  const std::size_t count = wanted.part_of ? 2 * options_.copies : options_.copies;
+  std::vector<NodeId> owners = holders_.owners(wanted.part_of.value_or(wanted.range.chunk), count);
+  // Fastest node first; nodes without measurements in the ring's order.
+  auto quicker = [this](const NodeId& a, const NodeId& b) { return times_.hedge_delay(a) < times_.hedge_delay(b); };
+  std::stable_sort(owners.data(), owners.data() + std::min(owners.size(), options_.copies), quicker);
+  race.sources.assign(owners.begin(), owners.end());
+  if (wanted.part_of) return;
+  auto alive = [this](const std::optional<NodeId>& node) { return !holders_.dead(*node); };
+  const auto first_dead = std::stable_partition(race.sources.begin(), race.sources.end(), alive);
+  const StripeCache& known = holders_.stripes();
+  const bool coded = (wanted.large && known.expects_shards) || known.find(wanted.range.chunk, env_.now());
+  race.sources.insert(coded ? race.sources.begin() : first_dead, std::nullopt);
+}
+
+Task<Status> ChunkSources::run(Race& race) {
+  choose_sources(race);
+  TaskGroup group(env_.loop());
+  std::size_t next = 0;
+  Status status;
+  while (!race.decided() && status.ok() && (race.running > 0 || next < race.sources.size())) {
+    TimerId timer = kNoTimer;
+    if (next < race.sources.size()) {
+      const std::optional<NodeId> source = race.sources[next++];
+      const std::size_t running = ++race.running;
+      group.spawn(ask(race, source));
+      if (race.running < running) continue;
+      const Duration delay = source ? times_.hedge_delay(*source) : options_.hedge_max;
+      auto wake = [&race] { race.changed.notify_all(); };
+      if (next < race.sources.size()) timer = env_.clock().call_at(env_.now() + delay, UniqueFunction<void()>(wake));
+    }
+    if (!race.decided()) status = co_await race.changed.notified();
+    env_.clock().cancel(timer);
+  }
+  co_await group.stop();
+  co_return status;
+}
+
+Task<Result<StoredBytes>> ChunkSources::read(WantedBytes wanted) {
+  const Instant deadline = env_.now() + options_.reconnect_timeout;
+  std::optional<std::vector<Holder>> named;  // by the record that was read last
+  std::optional<Error> damage;               // a holder reports it once, and then removes its copy
+  for (unsigned moves = 0;;) {
+    Race race(env_.loop(), wanted);
+    const Status ran = co_await run(race);
+    if (race.won) co_return std::move(*race.won);
+    if (!ran.ok()) co_return ran.error();
+    if (race.needs_whole) co_return Code::invalid_argument;
+    const Error error = race.error();
+    if (race.errors.denied || error.is(Code::expired) || error.is(Code::busy)) co_return error;
+    if (error.is(Code::damaged)) damage = error;
+    // A value is only known to be missing if the record names the same holders before and after they were asked.
+    if (race.record && race.errors.missing && named != race.record->all_holders() && ++moves <= kMovesFollowedMax) {
+      named = race.record->all_holders();
+      continue;
+    }
+    if (!race.errors.reconnecting || env_.now() + kReconnectPause >= deadline) co_return damage.value_or(error);
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kReconnectPause));
+  }
+}
+
+Task<void> ChunkSources::prefetch(std::vector<ChunkId> chunks) {
+  const StripeCache& known = holders_.stripes();
+  if (!known.expects_shards) co_return;
+  std::erase_if(chunks, [&](const ChunkId& chunk) { return known.find(chunk, env_.now()) != nullptr; });
+  if (chunks.size() < 2) co_return;
+  const auto records = co_await files_.find_chunks(chunks, options_.hedge_max);
+  for (std::size_t i = 0; records.ok() && i < chunks.size(); ++i) remember(chunks[i], records->at(i));
+}
+
+}  // namespace vnetfs::node
