@@ -111,7 +111,7 @@ Task<Status> check_spread(FullClient& admin) {
     if (!referenced || records[i].key != node::chunk_key(next.partition_key)) continue;
     CO_ASSIGN_OR_RETURN(const auto chunk, node::decode_record<node::ChunkRecord>(records[i].value));
     std::vector<NodeId> holders;
-    for (const node::Holder& holder : chunk.holders) holders.push_back(holder.node);
+    for (const node::Holder& holder : chunk.all_holders()) holders.push_back(holder.node);
     CO_RETURN_IF_ERROR(check_domains(admin, "a chunk", holders));
   }
   co_return Status();

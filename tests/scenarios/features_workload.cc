@@ -57,10 +57,16 @@ Task<Status> Workload::create_tree() {
   node::AttributeChange change;
   change.policy.emplace().inline_max = kInlineContentMax;
   change.policy->chunks.cut = chunker::CutPolicy::fixed(64 * kKiB);
+  if (coded_)
+    change.policy->chunks = {.cut = chunker::CutPolicy::fixed(node::kCodedBytesMin),
+                             .compression = chunker::Compression::none};
   std::vector<std::string> directories(kBuckets.begin(), kBuckets.end());
   directories.insert(directories.end(), model().subdirectories.begin(), model().subdirectories.end());
   for (const std::string& directory : directories) {
     CO_RETURN_IF_ERROR(co_await client.names.make_directory(directory, false, node::Attributes(), kActorTimeout));
+    // Copies and renames between buckets make chunks change their form.
+    if (coded_)
+      change.policy->chunks.code = directory == kPrivateBucket ? chunker::CodePolicy() : chunker::CodePolicy{2, 1};
     CO_RETURN_IF_ERROR(co_await client.names.set(directory, false, change, kActorTimeout));
   }
   CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));
@@ -123,7 +129,8 @@ std::string Workload::pick_source() {
 
 std::string Workload::new_content() {
   const std::string word = "content-" + std::to_string(next_number_++) + " ";
-  const std::size_t size = dice_.between(20, dice_.one_in(2) ? kInlineContentMax / 2 : 3 * kInlineContentMax);
+  std::size_t size = dice_.between(20, dice_.one_in(2) ? kInlineContentMax / 2 : 3 * kInlineContentMax);
+  if (coded_ && dice_.one_in(8)) size += node::kCodedBytesMin;
   std::string content;
   while (content.size() < size) content += word;
   return content;

@@ -61,6 +61,8 @@ class Workload {
   Dice dice_;
   // Not in every run, because the usage of the quota is not known exactly afterwards.
   const bool directories_change_buckets_ = dice_.one_in(2);
+  // Not in every run, because large contents slow the model down.
+  const bool coded_ = run_.seed() % 5 < 2;
   LibraryActor admin_;
   std::list<LibraryActor> limited_;
   std::list<MountActor> mounts_;

@@ -5,8 +5,8 @@
 
 #include <set>
 
-#include "base/log.h"
 #include "tests/scenarios/full_node.h"
+#include "tests/scenarios/kill_point_env.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
@@ -18,49 +18,6 @@ constexpr Duration kVictimTimeout = seconds(20);
 constexpr std::size_t kShares = 4;
 // The time to reclaim an abandoned upload, the chunk that it protected, and copies that no record mentions.
 constexpr Duration kReclaimedWithin = std::chrono::hours(3);
-
-// Lives outside the world. The first process that logs the armed kill point ends there.
-struct ArmedPoint {
-  std::string armed;
-  bool reached = false;
-};
-
-// An Env that watches the log for kill points.
-class KillPointEnv final : public Env {
- public:
-  KillPointEnv(Env& env, std::shared_ptr<ArmedPoint> armed_point)
-      : env_(env), sink_(env, std::move(armed_point)), log_(env.clock(), sink_, LogLevel::debug) {}
-  Loop& loop() override { return env_.loop(); }
-  Clock& clock() override { return env_.clock(); }
-  Network& network() override { return env_.network(); }
-  Disk& disk() override { return env_.disk(); }
-  Random& random() override { return env_.random(); }
-  Pool& pool() override { return env_.pool(); }
-  Log& log() override { return log_; }
-  Metrics& metrics() override { return env_.metrics(); }
-  bool buggify(const char* site) override { return env_.buggify(site); }
-  void fail_stop(std::string_view reason) override { env_.fail_stop(reason); }
-
- private:
-  class KillPointSink final : public LogSink {
-   public:
-    KillPointSink(Env& env, std::shared_ptr<ArmedPoint> armed_point)
-        : env_(env), armed_point_(std::move(armed_point)) {}
-    void write(const LogRecord& record) override {
-      if (record.area != "kill-point" || record.message != armed_point_->armed) return;
-      armed_point_->armed.clear();
-      armed_point_->reached = true;
-      env_.fail_stop(record.message);
-    }
-
-   private:
-    Env& env_;
-    const std::shared_ptr<ArmedPoint> armed_point_;
-  };
-  Env& env_;
-  KillPointSink sink_;
-  Log log_;
-};
 
 // The operations of one client and their results.
 struct Attempt {

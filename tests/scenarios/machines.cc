@@ -4,8 +4,12 @@
 #include <algorithm>
 #include <array>
 
+#include "base/hash.h"
+#include "node/model/protocol/kill_points.h"
+#include "tests/scenarios/kill_point_env.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/machines_clients.h"
+#include "tests/scenarios/machines_shards.h"
 #include "tests/sim/fabric.h"
 #include "tests/sim/scenario.h"
 
@@ -66,12 +70,12 @@ node::NodeOptions common_options(const Shape& shape, std::uint64_t seed) {
 // A function that returns false has reported a violation.
 class Story {
  public:
-  Story(Run& run, Shape shape)
+  Story(Run& run, Shape shape, EnvWrap wrap = nullptr)
       : run_(run),
         world_(run.make_world(WorldOptions())),
         dice_(world_.dice("story")),
         shape_(std::move(shape)),
-        shared_{Fleet(world_, common_options(shape_, run.seed()))},
+        shared_{Fleet(world_, common_options(shape_, run.seed()), std::move(wrap))},
         killed_(world_) {}
 
   void play_machines() {
@@ -98,7 +102,7 @@ class Story {
     if (start_load() && lose(fleet().around(any_node(), kZone))) perform(await_true_tolerance);
   }
 
- private:
+ protected:
   bool build() {
     Nodes nodes;
     for (const MachineShape& machine : shape_.machines)
@@ -112,11 +116,14 @@ class Story {
     return join(nodes) && start_load() && stop_load(kFilesAroundChange) && settle();
   }
 
-  bool change(bool (Story::*make)()) {
-    return start_load() && (this->*make)() && stop_load(kFilesAroundChange) && settle();
+  template <class Self>
+  bool change(bool (Self::*make)()) {
+    return start_load() && (static_cast<Self*>(this)->*make)() && stop_load(kFilesAroundChange) && settle();
   }
 
   bool settle() {
+    // Files that were being stored during a change of the policy may still have the old one.
+    if (shared_.codable_files && !(perform(change_policy) && perform(await_conversion))) return false;
     if (!perform(check_when_healthy)) return false;
     if (machines_ > 1 && std::exchange(shared_.machines_required, 2) == 1) world_.run_for(kGossipTime);
     return true;
@@ -281,6 +288,139 @@ class Story {
   KilledAtEnd killed_;
 };
 
+// The same with erasure codes, which change while the other things happen.
+class CodingStory : Story {
+  friend class Story;
+
+ public:
+  CodingStory(Run& run, Shape shape, std::shared_ptr<ArmedPoint> point)
+      : Story(run, std::move(shape), [point](Env& env) { return std::make_unique<KillPointEnv>(env, point); }),
+        point_(point) {
+    shared_.codable_files = true;
+  }
+
+  void play() {
+    if (!build() || (dice_.one_in(3) && !damage_new_shards()) || !convert_through_power_cut()) return;
+    const std::array<bool (CodingStory::*)(), 6> kinds = {
+        &CodingStory::move_data,  &CodingStory::replace_disk,          &CodingStory::cut_power,
+        &CodingStory::evict_disk, &CodingStory::convert_through_crash, &CodingStory::convert_and_move};
+    for (std::size_t done = 0; done < kChanges; ++done)
+      if (!change(kinds[dice_.below(kinds.size())])) return;
+    if (shared_.first_stripe && can_hold(fleet(), shared_.code) && dice_.one_in(2)) {
+      if (!damage_stripe()) return;
+      if (shared_.code.parity > 1) return rebuild_beside_wrong_shard();
+    }
+    destroy_machine();
+  }
+
+ private:
+  bool change_code() {
+    std::vector<chunker::CodePolicy> codes = {{}, {2, 1}, {3, 1}, {2, 2}, {3, 2}, {4, 2}, {6, 2}};
+    std::erase_if(codes, [this](chunker::CodePolicy code) { return code == shared_.code || !can_hold(fleet(), code); });
+    shared_.code = codes[dice_.below(codes.size())];
+    run_.measure("policies", 1);
+    return perform(change_policy);
+  }
+
+  void arm_any_step() {
+    std::vector<std::string_view> steps(node::kill_points::kConversion.begin(), node::kill_points::kConversion.end());
+    std::ranges::copy(node::kill_points::kOfEncoder, std::back_inserter(steps));
+    *point_ = {.armed = std::string(steps[dice_.below(steps.size())])};
+  }
+  // Not every conversion has every step.
+  bool await_step() {
+    world_.run_until([this] { return point_->reached; }, kConversionBeginsWithin);
+    run_.measure("interrupted", point_->reached ? 1 : 0);
+    return std::exchange(*point_, {}).reached;
+  }
+
+  bool convert_through_crash() {
+    arm_any_step();
+    if (!change_code()) return false;
+    await_step();
+    return true;
+  }
+
+  bool convert_and_move() { return change_code() && (dice_.one_in(2) ? move_data() : cut_power()); }
+
+  // Of all machines at once.
+  bool convert_through_power_cut() {
+    arm_any_step();
+    point_->instead = [this] {
+      world_.after(Duration(0), [this] { fleet().switch_off(fleet().all()); });
+      world_.after(seconds(1), [this] { fleet().switch_on(fleet().all()); });
+    };
+    if (!change_code()) return false;
+    if (await_step()) world_.run_for(seconds(2));
+    return settle();
+  }
+
+  // The disks garble all shards of a chunk while its copies are still there.
+  bool damage_new_shards() {
+    shared_.policy_path = "/0";
+    point_->armed = node::kill_points::kConversionStaged;
+    std::size_t damaged = 0;
+    point_->instead = [&] {
+      for (FleetNode* node : fleet().all()) damaged += damage_shards(*node, first_chunk());
+    };
+    if (!change_code() || !perform(await_conversion)) return false;
+    *point_ = {};
+    shared_.policy_path = "/";
+    run_.measure("damaged_shards", damaged);
+    const int shards = std::exchange(shared_.code, {}).shards();
+    return run_.expect(std::cmp_equal(damaged, shards), FailureKind::safety, "the new shards were not found");
+  }
+
+  // As many shards as the code tolerates.
+  bool damage_stripe() {
+    const auto first = static_cast<int>(dice_.below(shared_.code.data + 1u));
+    for (int index = first; index < first + shared_.code.parity; ++index)
+      run_.measure("damaged_shards", damage_shards(holder_of_shard(index), first_chunk()));
+    return perform(fetch_all_files) && settle();
+  }
+
+  // The first parity shard is wrong, so a lost data shard must be made from the second one.
+  void rebuild_beside_wrong_shard() {
+    const int parity = shared_.code.data;
+    const Status planted =
+        falsify_shard(holder_of_shard(parity), first_chunk(), node::shard_form(shared_.first_stripe->layout, parity));
+    if (!run_.expect(planted.ok(), FailureKind::liveness, "cannot falsify a shard") || !perform(check_when_healthy))
+      return;
+    run_.measure("wrong_shards", 1);
+    const Nodes lost = fleet().around(holder_of_shard(0), kDisk);
+    fleet().switch_off(lost);
+    if (join(lost) && perform(check_when_healthy) && perform(await_conversion)) perform(fetch_all_files);
+  }
+
+  // It is emptied the moment that the cluster has let it go.
+  bool evict_disk() {
+    const FleetNode& node = any_node();
+    if (!join(add_disk(node.zone, node.machine)) || !drain(node, kDisk) || !perform(evict_nodes)) return false;
+    run_.measure("evictions", 1);
+    fleet().switch_off(shared_.to_drain);
+    return join(shared_.to_drain);
+  }
+
+  ChunkId first_chunk() const { return sha256(shared_.files.front()); }
+  FleetNode& holder_of_shard(int index) {
+    const node::Stripe& stripe = *shared_.first_stripe;
+    const auto holder = std::ranges::find(stripe.shards, node::shard_form(stripe.layout, index), &node::Holder::shard);
+    return *fleet().running({holder->node}).at(0);
+  }
+
+  static constexpr Duration kConversionBeginsWithin = seconds(5);
+
+  const std::shared_ptr<ArmedPoint> point_;
+};
+
+void coding_scenario(Run& run) {
+  Dice dice(run.seed(), "shape");
+  Shape shape{.divided_disks = dice.one_in(4)};
+  for (std::size_t left = dice.between(3, dice.one_in(4) ? 6 : 3); left > 0; --left)
+    shape.machines.push_back({0, dice.one_in(2) ? 2 : dice.between(1, 2)});
+  CodingStory(run, shape, std::make_shared<ArmedPoint>()).play();
+}
+
 void machines_scenario(Run& run) { Story(run, draw_shape(run.seed())).play_machines(); }
 
 void growth_scenario(Run& run) {
@@ -299,6 +439,9 @@ void zones_scenario(Run& run) {
 const Registration machines_registration("machines",
                                          "3 to 30 machines of 1 to 12 disks change, and survive the loss of one",
                                          machines_scenario);
+const Registration coding_registration("coding",
+                                       "erasure codes change through crashes, damage, evictions and power cuts",
+                                       coding_scenario);
 const Registration growth_registration("machines-growing", "one machine becomes three, which survive the loss of one",
                                        growth_scenario);
 const Registration zones_registration("zones", "metadata and chunks are spread over zones, and survive the loss of one",

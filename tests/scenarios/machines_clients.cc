@@ -6,23 +6,39 @@
 #include "node/model/access/access_registry.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
+#include "tests/scenarios/machines_shards.h"
 #include "tools/remote/cluster_state.h"
 
 namespace vnetfs::sim::failure_domains {
 
 namespace {
 
-constexpr Duration kRequestTimeout = seconds(30), kLoadPause = milliseconds(200), kPollPause = milliseconds(700);
+constexpr Duration kLoadPause = milliseconds(200), kPollPause = milliseconds(700);
 
 Task<Status> fetch_file(remote::Remote& at, Shared& shared, std::size_t number) {
   node::Fetcher fetcher(at.env, at.files, at.holders);
   node::MemorySink sink;
   node::FetchOptions options;
+  if (const std::size_t size = shared.files[number].size(); shared.under_load && size >= node::kCodedBytesMin) {
+    options.offset = at.env.random().below(size);
+    options.length = 1 + at.env.random().below(size);
+  }
   const std::string path = "/" + std::to_string(number) + "/file";
   auto fetched = co_await fetcher.fetch(path, sink, options);
   if (!fetched.ok()) co_return std::move(fetched).error().with_context("fetch " + path);
-  if (sink.take() != shared.files[number]) co_return Error(Code::damaged, path + " has the wrong content");
+  if (as_text(sink.take()) != as_text(shared.files[number]).substr(options.offset, options.length))
+    co_return Error(Code::damaged, path + " has the wrong content");
   co_return Status();
+}
+
+ByteVector next_content(Random& random, const Shared& shared) {
+  const std::size_t number = shared.files.size();
+  if (shared.codable_files && number % 4 == 0) return codable_content(random, number > 0 && random.chance(0.3));
+  // A chunk that exists, perhaps with another code or in the middle of a conversion.
+  if (shared.codable_files && number % 8 == 5) return shared.files[4 + 4 * random.below(number / 4)];
+  ByteVector content(number % 2 == 0 ? 2 * kSmallFileMax : 100);
+  random.fill(content);
+  return content;
 }
 
 Task<Status> store_file(remote::Remote& at, Shared& shared) {
@@ -31,18 +47,18 @@ Task<Status> store_file(remote::Remote& at, Shared& shared) {
   attributes.mode = 0755;
   auto made = co_await at.names.make_directory(directory, false, attributes, kRequestTimeout);
   if (!made.ok()) co_return std::move(made).error().with_context("mkdir " + directory);
-  ByteVector content(shared.files.size() % 2 == 0 ? 2 * kSmallFileMax : 100);
-  at.env.random().fill(content);
+  const ByteVector content = next_content(at.env.random(), shared);
   node::Storer storer(at.env, at.files, at.holders);
   node::MemorySource source(content);
   node::StoreOptions options;
   const Duration begun = shared.fleet.world().now();
   auto stored = co_await storer.store(path, source, options);
   if (!stored.ok()) co_return std::move(stored).error().with_context("store " + path);
+  shared.files.push_back(content);
+  if (shared.codable_files) co_return Status();
   const std::size_t machines = per_domain(shared.fleet.holding(content, begun), kMachine).size();
   if (machines < shared.machines_required)
     co_return Error(Code::damaged, path + " is acknowledged, but on " + std::to_string(machines) + " machines");
-  shared.files.push_back(content);
   co_return Status();
 }
 
@@ -51,7 +67,8 @@ struct Copies {
   std::string of;
   bool is_chunk = false;
   Nodes running;
-  std::size_t needed = 1;  // to stay available
+  std::size_t needed = 1;    // to stay available
+  chunker::CodePolicy code;  // if they are shards
 
   std::string describe() const {
     std::string text = of + " is on";
@@ -73,8 +90,11 @@ Task<Status> survey_chunks(remote::Remote& at, Fleet& fleet, net::PartitionRepor
       const auto chunk = node::decode_record<node::ChunkRecord>(record.value);
       if (!node::name_in(record.name, node::RecordKind::header) || !chunk.ok()) continue;
       std::vector<NodeId> holders;
-      for (const node::Holder& holder : chunk->holders) holders.push_back(holder.node);
-      survey.push_back({"chunk " + record.partition_key.short_hex(), true, fleet.running(holders), 1});
+      const bool coded = chunk->stripe && chunk->holders.empty();
+      const chunker::CodePolicy code = coded ? chunk->stripe->layout.code : chunker::CodePolicy();
+      for (const node::Holder& holder : coded ? chunk->stripe->shards : chunk->holders) holders.push_back(holder.node);
+      survey.push_back(
+          {"chunk " + record.partition_key.short_hex(), true, fleet.running(holders), coded ? code.data : 1u, code});
     }
     if (!reply.response.more) co_return Status();
     request.partition_key = reply.response.next_partition_key;
@@ -108,6 +128,9 @@ bool is_in_place(const Copies& copies, Shared& shared) {
   const Nodes active = shared.fleet.active();
   if (!is_spread(copies, active, kDisk) || !is_spread(copies, active, kMachine)) return false;
   if (active_of(copies.running) != copies.running) return false;
+  if (copies.code.coded())
+    return std::ssize(per_domain(copies.running, kDisk)) == copies.code.shards() &&
+           per_domain(copies.running, kMachine).front() <= copies.code.parity;
   // The substitute for a full disk may be in any zone, and its copy may be moving back at any time.
   if (copies.is_chunk && shared.full) return copies.running.size() <= kCopies + 1;
   return copies.running.size() <= kCopies && per_domain(copies.running, kDisk).front() == 1 &&
@@ -182,9 +205,10 @@ Task<Status> try_token(remote::Remote& at, Shared& shared) {
   co_return Status();
 }
 
-Task<Status> try_drain(remote::Remote& at, Shared& shared) {
+template <net::MembershipState kState>
+Task<Status> try_state(remote::Remote& at, Shared& shared) {
   net::SetMembershipStateRequest request;
-  request.state = net::MembershipState::draining;
+  request.state = kState;
   for (const FleetNode* node : shared.to_drain) request.ids.push_back(node->id);
   CO_RETURN_IF_ERROR(co_await at.session.ask<net::SetMembershipState>(request, kRequestTimeout));
   for (FleetNode* node : shared.to_drain) node->drained = true;
@@ -230,7 +254,14 @@ Task<Status> fetch_all_files(remote::Remote& at, Shared& shared) {
 }
 
 Task<Status> create_token(remote::Remote& at, Shared& shared) { return keep_trying(try_token, at, shared); }
-Task<Status> drain_nodes(remote::Remote& at, Shared& shared) { return keep_trying(try_drain, at, shared); }
+Task<Status> drain_nodes(remote::Remote& at, Shared& shared) {
+  return keep_trying(try_state<net::MembershipState::draining>, at, shared);
+}
+Task<Status> evict_nodes(remote::Remote& at, Shared& shared) {
+  return keep_trying(try_state<net::MembershipState::evicted>, at, shared);
+}
+Task<Status> change_policy(remote::Remote& at, Shared& shared) { return keep_trying(try_policy, at, shared); }
+Task<Status> await_conversion(remote::Remote& at, Shared& shared) { return keep_trying(try_converted, at, shared); }
 Task<Status> check_when_healthy(remote::Remote& at, Shared& shared) { return keep_trying(try_healthy, at, shared); }
 Task<Status> await_repair(remote::Remote& at, Shared& shared) { return keep_trying(try_repaired, at, shared); }
 Task<Status> await_true_tolerance(remote::Remote& at, Shared& shared) {

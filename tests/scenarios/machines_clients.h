@@ -1,6 +1,7 @@
 // The clients of the scenarios in machines.cc: the load, the administrator, and the checks of where the copies are.
 #pragma once
 
+#include "node/model/schema/chunk_record.h"
 #include "tests/scenarios/machines_fleet.h"
 #include "tools/remote/remote.h"
 
@@ -9,6 +10,7 @@ namespace vnetfs::sim::failure_domains {
 // Low, so that files with chunks are cheap.
 inline constexpr std::size_t kSmallFileMax = 1024;
 inline constexpr std::size_t kCopies = 3;
+inline constexpr Duration kRequestTimeout = seconds(30);
 
 // What the scenario and its clients share. It lives outside the world.
 struct Shared {
@@ -23,6 +25,11 @@ struct Shared {
   std::size_t machines_required = 1;  // that have a file when it is acknowledged
   const FleetNode* full = nullptr;    // its disk has refused chunks
   std::string waits_for;              // why the administrator has not finished
+
+  bool codable_files = false;  // the first file, and some of the others
+  chunker::CodePolicy code;
+  std::string policy_path = "/";
+  std::optional<node::Stripe> first_stripe;  // of the first file, at the last check
 };
 
 // Runs a client that is connected. An error is a broken guarantee.
@@ -35,6 +42,11 @@ Task<Status> fetch_all_files(remote::Remote& at, Shared& shared);
 
 Task<Status> create_token(remote::Remote& at, Shared& shared);
 Task<Status> drain_nodes(remote::Remote& at, Shared& shared);
+// The same nodes, as soon as the cluster permits it.
+Task<Status> evict_nodes(remote::Remote& at, Shared& shared);
+// See machines_shards.h.
+Task<Status> change_policy(remote::Remote& at, Shared& shared);
+Task<Status> await_conversion(remote::Remote& at, Shared& shared);
 
 // Waits until the cluster says that it is healthy. Everything must be spread then, and the tolerance must be true.
 Task<Status> check_when_healthy(remote::Remote& at, Shared& shared);

@@ -67,7 +67,8 @@ bool Fleet::start_empty(FleetNode& node, const std::string& token) {
   }
   node.options.create = token.empty();
   node.options.join = token;
-  node.host->start([options = node.options](Env& env) { return std::make_unique<FullNode>(env, options, nullptr); });
+  node.host->start(
+      [options = node.options, wrap = wrap_](Env& env) { return std::make_unique<FullNode>(env, options, wrap); });
   if (!world_.run_until([&] { return is_ready(world_, node.host->number()); }, kJoinsWithin)) return false;
   node.id = node.host->as<FullNode>().node()->id();
   node.drained = node.off = false;

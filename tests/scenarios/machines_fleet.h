@@ -31,7 +31,8 @@ Nodes active_of(Nodes nodes);
 class Fleet {
  public:
   // `common`: the settings of all nodes.
-  Fleet(World& world, node::NodeOptions common) : world_(world), common_(std::move(common)) {}
+  Fleet(World& world, node::NodeOptions common, EnvWrap wrap)
+      : world_(world), common_(std::move(common)), wrap_(std::move(wrap)) {}
 
   // Adds a disk that is divided among `parts` nodes, and does not start them.
   Nodes add_disk(std::size_t zone, std::size_t machine, std::uint64_t capacity, std::size_t parts);
@@ -54,6 +55,7 @@ class Fleet {
  private:
   World& world_;
   const node::NodeOptions common_;
+  const EnvWrap wrap_;
   std::deque<FleetNode> nodes_;
   std::size_t disks_ = 0;
 };
