@@ -15,7 +15,7 @@ constexpr std::uint32_t kCheckpointMagic = 0x504B4356;  // "VCKP"
 constexpr std::uint16_t kCheckpointVersion = 1;
 constexpr std::size_t kBlockHeader = 48;
 constexpr std::size_t kPayloadMaxOfBlock = kCheckpointBlock - kBlockHeader;
-constexpr std::uint16_t kFlagLast = 1;
+constexpr std::uint16_t kFlagLast = 1, kFlagEncrypted = 2;
 constexpr std::string_view kUnfinished = ".ck.new";
 
 // Each block identifies its file and its position in it.
@@ -27,10 +27,11 @@ struct BlockHeader {
   std::uint32_t length = 0;
 };
 
-void encode(const BlockHeader& header, MutableBytes block) {
+void encode(const BlockHeader& header, MutableBytes block, const Cipher* cipher) {
   std::uint8_t* to = block.data();
   store_fields(to, kCheckpointMagic, kCheckpointVersion, header.flags, header.file_id, header.number, header.label,
                header.length, std::uint32_t(0));
+  seal_block(block.first(40), block.subspan(kBlockHeader, header.length), cipher);
   std::memset(to + kBlockHeader + header.length, 0, block.size() - kBlockHeader - header.length);
   std::uint64_t payload = xxh3(block.subspan(kBlockHeader));
   store_le(to + 40, xxh3(block.first(40)) ^ payload);
@@ -42,8 +43,15 @@ bool decode(ByteView block, BlockHeader& header) {
   if (load_le<std::uint32_t>(from) != kCheckpointMagic) return false;
   if (load_le<std::uint64_t>(from + 40) != (xxh3(block.first(40)) ^ xxh3(block.subspan(kBlockHeader)))) return false;
   load_fields(from + 6, header.flags, header.file_id, header.number, header.label, header.length);
-  return header.length <= kPayloadMaxOfBlock && (header.flags & ~kFlagLast) == 0 &&
+  return header.length <= kPayloadMaxOfBlock && (header.flags & ~(kFlagLast | kFlagEncrypted)) == 0 &&
          load_le<std::uint32_t>(from + 36) == 0;
+}
+
+// Decrypts a block that decode() has accepted.
+Result<ByteView> content_of(const BlockHeader& header, MutableBytes block, const Cipher* cipher,
+                            std::string_view path) {
+  const bool encrypted = (header.flags & kFlagEncrypted) != 0;
+  return open_block(block.first(40), block.subspan(kBlockHeader, header.length), encrypted, cipher, path);
 }
 
 std::string unfinished_path(const std::string& directory, const std::string& name) {
@@ -51,24 +59,30 @@ std::string unfinished_path(const std::string& directory, const std::string& nam
 }
 }  // namespace
 
-std::optional<CheckpointBlock> decode_checkpoint_block(ByteView bytes, std::uint64_t number) {
+std::optional<CheckpointBlock> decode_checkpoint_block(ByteView bytes, std::uint64_t number, const Cipher* cipher) {
   BlockHeader header;
   if (bytes.size() != kCheckpointBlock || !decode(bytes, header) || header.number != number) return std::nullopt;
   if (load_le<std::uint16_t>(bytes.data() + 4) > kCheckpointVersion) return std::nullopt;
-  return CheckpointBlock{bytes.subspan(kBlockHeader, header.length), header.label, (header.flags & kFlagLast) != 0};
+  Buffer memory = Buffer::copy_of(bytes);
+  const auto content = content_of(header, memory.writable(), cipher, "the checkpoint");
+  if (!content.ok()) return std::nullopt;
+  return CheckpointBlock{*content, header.label, (header.flags & kFlagLast) != 0, std::move(memory)};
 }
 
-CheckpointWriter::CheckpointWriter(Env& env, std::string directory, std::string name, std::uint64_t label)
+CheckpointWriter::CheckpointWriter(Env& env, std::string directory, std::string name, std::uint64_t label,
+                                   const Cipher* cipher)
     : env_(env),
       directory_(std::move(directory)),
       name_(std::move(name)),
       label_(label),
+      cipher_(cipher),
       file_id_(env.random().next()),
       buffer_(Buffer::allocate(kCheckpointWrite)) {}
 
 Task<Result<std::unique_ptr<CheckpointWriter>>> CheckpointWriter::create(Env& env, std::string directory,
-                                                                         std::string name, std::uint64_t label) {
-  std::unique_ptr<CheckpointWriter> writer(new CheckpointWriter(env, directory, name, label));
+                                                                         std::string name, std::uint64_t label,
+                                                                         const Cipher* cipher) {
+  std::unique_ptr<CheckpointWriter> writer(new CheckpointWriter(env, directory, name, label, cipher));
   OpenOptions how;
   how.create = true;
   how.truncate = true;
@@ -80,7 +94,7 @@ Task<Result<std::unique_ptr<CheckpointWriter>>> CheckpointWriter::create(Env& en
 
 void CheckpointWriter::begin_block() {
   block_at_ = filled_;
-  filled_ += kBlockHeader;
+  filled_ += kBlockHeader + block_seal_bytes(cipher_);
 }
 
 void CheckpointWriter::end_block(bool last) {
@@ -89,7 +103,8 @@ void CheckpointWriter::end_block(bool last) {
                      .number = blocks_++,
                      .label = label_,
                      .length = static_cast<std::uint32_t>(filled_ - block_at_ - kBlockHeader)};
-  encode(header, buffer_.writable().subspan(block_at_, kCheckpointBlock));
+  if (cipher_) header.flags |= kFlagEncrypted;
+  encode(header, buffer_.writable().subspan(block_at_, kCheckpointBlock), cipher_);
   filled_ = block_at_ + kCheckpointBlock;
 }
 
@@ -144,17 +159,23 @@ Task<Status> CheckpointWriter::finish() {
   co_return check_sync(env_, done, directory_);
 }
 
-CheckpointReader::CheckpointReader(std::string path, std::unique_ptr<File> file, std::uint64_t size)
-    : path_(std::move(path)), file_(std::move(file)), size_(size), buffer_(Buffer::allocate(kCheckpointWrite)) {}
+CheckpointReader::CheckpointReader(std::string path, std::unique_ptr<File> file, std::uint64_t size,
+                                   const Cipher* cipher)
+    : path_(std::move(path)),
+      file_(std::move(file)),
+      size_(size),
+      cipher_(cipher),
+      buffer_(Buffer::allocate(kCheckpointWrite)) {}
 
 Error CheckpointReader::damaged(std::uint64_t offset, const char* what) const {
   return Error(Code::damaged, path_ + " at " + std::to_string(offset) + ": " + what);
 }
 
-Task<Result<std::unique_ptr<CheckpointReader>>> CheckpointReader::open(Env& env, std::string path) {
+Task<Result<std::unique_ptr<CheckpointReader>>> CheckpointReader::open(Env& env, std::string path,
+                                                                       const Cipher* cipher) {
   CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(env.disk(), path));
   CO_ASSIGN_OR_RETURN(std::uint64_t size, co_await file->size());
-  std::unique_ptr<CheckpointReader> reader(new CheckpointReader(path, std::move(file), size));
+  std::unique_ptr<CheckpointReader> reader(new CheckpointReader(path, std::move(file), size, cipher));
   CO_RETURN_IF_ERROR(co_await reader->fill());
   if (reader->have_ < kCheckpointBlock) co_return reader->damaged(0, "the file is too short");
   ByteView block = reader->buffer_.view().first(kCheckpointBlock);
@@ -164,6 +185,8 @@ Task<Result<std::unique_ptr<CheckpointReader>>> CheckpointReader::open(Env& env,
     co_return Error(Code::unsupported_version, path + " was written by a newer version of this program");
   BlockHeader header;
   if (!decode(block, header) || header.number != 0) co_return reader->damaged(0, "not the first block of a checkpoint");
+  const bool encrypted = (header.flags & kFlagEncrypted) != 0;
+  CO_RETURN_IF_ERROR(check_key_id(encrypted ? load_le<std::uint64_t>(block.data() + kBlockHeader) : 0, cipher, path));
   reader->file_id_ = header.file_id;
   reader->label_ = header.label;
   co_return reader;
@@ -181,7 +204,7 @@ Task<Status> CheckpointReader::fill() {
 
 Result<ByteView> CheckpointReader::take_block() {
   std::uint64_t offset = at_ + taken_;
-  ByteView block = buffer_.view().subspan(taken_, kCheckpointBlock);
+  MutableBytes block = buffer_.writable().subspan(taken_, kCheckpointBlock);
   BlockHeader header;
   if (!decode(block, header)) return damaged(offset, "a block is damaged");
   if (header.file_id != file_id_ || header.number != blocks_ || header.label != label_)
@@ -192,7 +215,7 @@ Result<ByteView> CheckpointReader::take_block() {
   ++blocks_;
   ended_ = (header.flags & kFlagLast) != 0;
   if (ended_ && at_ + taken_ != size_) return damaged(offset, "there is data after the last block");
-  return block.subspan(kBlockHeader, header.length);
+  return content_of(header, block, cipher_, path_);
 }
 
 Task<Result<ByteView>> CheckpointReader::next() {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "base/cipher.h"
 #include "base/env.h"
 #include "base/limits.h"
 
@@ -22,7 +23,7 @@ class CheckpointWriter {
  public:
   // `directory` must exist. `label` is stored for the caller, for example a format version.
   static Task<Result<std::unique_ptr<CheckpointWriter>>> create(Env& env, std::string directory, std::string name,
-                                                                std::uint64_t label);
+                                                                std::uint64_t label, const Cipher* cipher = nullptr);
   // Without a successful finish() the previous checkpoint stays. abandon() or remove_unfinished_checkpoints() remove
   // the temporary file.
   ~CheckpointWriter() = default;
@@ -36,7 +37,7 @@ class CheckpointWriter {
   std::uint64_t bytes() const { return bytes_; }
 
  private:
-  CheckpointWriter(Env& env, std::string directory, std::string name, std::uint64_t label);
+  CheckpointWriter(Env& env, std::string directory, std::string name, std::uint64_t label, const Cipher* cipher);
   Task<Status> flush();
   void begin_block();
   void end_block(bool last);
@@ -44,6 +45,7 @@ class CheckpointWriter {
   Env& env_;
   const std::string directory_, name_;
   const std::uint64_t label_;
+  const Cipher* const cipher_;
   std::uint64_t file_id_ = 0;
   std::unique_ptr<File> file_;
   Buffer buffer_;
@@ -57,15 +59,16 @@ class CheckpointWriter {
 
 class CheckpointReader {
  public:
-  // Errors: `not_found`, `damaged`, `unsupported_version`.
-  static Task<Result<std::unique_ptr<CheckpointReader>>> open(Env& env, std::string path);
+  // Errors: `not_found`, `damaged`, `unsupported_version`, `bad_config` for the wrong cipher.
+  static Task<Result<std::unique_ptr<CheckpointReader>>> open(Env& env, std::string path,
+                                                              const Cipher* cipher = nullptr);
   std::uint64_t label() const { return label_; }
   // Returns the next bytes, valid until the next call; empty at the end. Returns `damaged`, with file and offset, if a
   // block does not match its checksum or the file has the wrong length.
   Task<Result<ByteView>> next();
 
  private:
-  CheckpointReader(std::string path, std::unique_ptr<File> file, std::uint64_t size);
+  CheckpointReader(std::string path, std::unique_ptr<File> file, std::uint64_t size, const Cipher* cipher);
   Error damaged(std::uint64_t offset, const char* what) const;
   Task<Status> fill();
   Result<ByteView> take_block();
@@ -73,6 +76,7 @@ class CheckpointReader {
   const std::string path_;
   std::unique_ptr<File> file_;
   const std::uint64_t size_;
+  const Cipher* const cipher_;
   Buffer buffer_;
   std::size_t have_ = 0, taken_ = 0;
   std::uint64_t at_ = 0;  // file offset of the buffer
@@ -87,10 +91,12 @@ struct CheckpointBlock {
   ByteView payload;
   std::uint64_t label = 0;
   bool last = false;
+  Buffer memory;  // holds the payload
 };
 
-// Nothing unless `bytes` are the intact block with this number, counted from 0.
-std::optional<CheckpointBlock> decode_checkpoint_block(ByteView bytes, std::uint64_t number);
+// Nothing unless `bytes` are the intact block with this number, counted from 0, and the cipher is the right one.
+std::optional<CheckpointBlock> decode_checkpoint_block(ByteView bytes, std::uint64_t number,
+                                                       const Cipher* cipher = nullptr);
 
 // Removes the temporary files that a crash left behind.
 Task<Status> remove_unfinished_checkpoints(Env& env, std::string directory);

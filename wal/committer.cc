@@ -46,7 +46,7 @@ Committer::Committer(Env& env, Segments& segments, Owners& owners, const Options
       segments_(segments),
       owners_(owners),
       options_(options),
-      buffers_{PendingGroup(options.group_bytes), PendingGroup(options.group_bytes)},
+      buffers_{PendingGroup(options), PendingGroup(options)},
       idle_(env.loop()),
       groups_total_(env.metrics().counter("vortex_wal_group_commits_total",
                                           "Group commits: writes that made one or more batches durable")),
@@ -130,7 +130,7 @@ Status Committer::check_batch(std::span<const Record> batch) const {
     if (payload > kWalRecordMax)
       return Error(Code::too_large,
                    "a record of " + std::to_string(payload) + " bytes; the limit is " + std::to_string(kWalRecordMax));
-    bytes += record_bytes(payload);
+    bytes += record_bytes(seal_bytes(options_.cipher) + payload);
   }
   if (bytes > options_.batch_bytes_max())
     return Error(Code::too_large, "a batch of " + std::to_string(bytes) + " bytes; the limit is " +
@@ -160,7 +160,8 @@ Lsn Committer::add(const Record& record, bool last) {
 Status Committer::stage_batch(const Request& request, BatchPosition& appended) {
   const std::span<const Record> batch = request.batch;
   std::size_t bytes = 0;
-  for (const Record& record : batch) bytes += record_bytes(record.prefix.size() + record.payload.size());
+  for (const Record& record : batch)
+    bytes += record_bytes(seal_bytes(options_.cipher) + record.prefix.size() + record.payload.size());
   RETURN_IF_ERROR(ensure_space(bytes, batch.size(), request.from_reserve ? Use::from_reserve : Use::data));
   if (owners_.size() + batch.size() > options_.owners_max() && too_many_owners(batch))
     return Error(Code::too_large, "the log has reached its maximum number of owners");

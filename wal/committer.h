@@ -125,7 +125,7 @@ class Committer {
     Lsn at;  // the last data record, the truncation point, or the drop record
   };
   struct PendingGroup {
-    explicit PendingGroup(std::size_t capacity) : group(capacity) {}
+    explicit PendingGroup(const Options& options) : group(options.group_bytes, options.cipher) {}
     Group group;
     std::vector<Effect> effects;
     CompletionList waiting;

@@ -1,10 +1,12 @@
-// Opening and syncing files, and the fixed layouts of their headers.
+// Opening and syncing files, the fixed layouts of their headers, and encrypted blocks.
 #pragma once
 
+#include <array>
 #include <string>
 #include <utility>
 
 #include <cstring>
+#include "base/cipher.h"
 #include "base/disk.h"
 #include "base/endian.h"
 #include "base/env.h"
@@ -20,6 +22,23 @@ template <class... Fields>
 void load_fields(const std::uint8_t* from, Fields&... fields) {
   ((std::memcpy(&fields, from, sizeof fields), from += sizeof fields), ...);
 }
+template <class... Fields>
+auto packed_fields(const Fields&... fields) {
+  std::array<std::uint8_t, (sizeof(Fields) + ...)> bytes;
+  store_fields(bytes.data(), fields...);
+  return bytes;
+}
+
+// The payload of an encrypted block of a checkpoint begins with the key id and a seal.
+constexpr std::size_t block_seal_bytes(const Cipher* cipher) {
+  return cipher ? sizeof(std::uint64_t) + Cipher::kSealBytes : 0;
+}
+// Encrypts a payload that begins with block_seal_bytes() of room. Does nothing without a cipher.
+void seal_block(ByteView header, MutableBytes payload, const Cipher* cipher);
+// Decrypts in place, and returns the content. Verify the checksum first, or damage could be taken for a wrong key.
+// Errors name `path`: `bad_config` for the wrong cipher, `damaged`.
+Result<ByteView> open_block(ByteView header, MutableBytes payload, bool encrypted, const Cipher* cipher,
+                            std::string_view path);
 
 Task<Result<std::unique_ptr<File>>> open_read_only(Disk& disk, std::string path);
 

@@ -17,6 +17,10 @@ std::uint32_t record_checksum(ByteView header, std::uint64_t log_id, Lsn lsn) {
   store_fields(bound + kRecordChecksumAt, log_id, lsn.value);
   return static_cast<std::uint32_t>(xxh3(ByteView(bound)));
 }
+
+auto payload_context(const RecordHeader& header) {
+  return packed_fields(kMagic, header.owner, header.sequence, header.kind);
+}
 }  // namespace
 
 void encode_group_header(GroupHeader& header, MutableBytes out) {
@@ -24,7 +28,8 @@ void encode_group_header(GroupHeader& header, MutableBytes out) {
   std::uint8_t* to = out.data();
   std::memset(to, 0, kGroupHeaderBytes);
   store_fields(to, kMagic, kFormatVersion, header.flags, header.log_id, header.sequence, header.previous, header.synced,
-               header.digest, header.offset, header.segment, header.oldest, header.body_bytes, header.records);
+               header.digest, header.offset, header.segment, header.oldest, header.body_bytes, header.records,
+               header.key_id);
   header.checksum = xxh3(ByteView(to, kGroupChecksumAt));
   store_le(to + kGroupChecksumAt, header.checksum);
 }
@@ -38,11 +43,11 @@ HeaderState decode_group_header(ByteView in, GroupHeader& header) {
   auto version = load_le<std::uint16_t>(from + 4);
   if (version < kFormatVersionOldest || version > kFormatVersion) return HeaderState::unsupported_version;
   load_fields(from + 6, header.flags, header.log_id, header.sequence, header.previous, header.synced, header.digest,
-              header.offset, header.segment, header.oldest, header.body_bytes, header.records);
+              header.offset, header.segment, header.oldest, header.body_bytes, header.records, header.key_id);
   bool possible = header.body_bytes <= kGroupBytesMax && (header.flags & ~kFlagsKnown) == 0 && header.segment > 0 &&
                   header.segment <= kSegmentNumberMax && header.oldest > 0 && header.oldest <= header.segment &&
                   header.offset % kBlock == 0 && header.offset < kSegmentBytesMax && header.synced < header.sequence &&
-                  all_zero(in.subspan(72, kGroupChecksumAt - 72));
+                  all_zero(in.subspan(80, kGroupChecksumAt - 80));
   return possible ? HeaderState::valid : HeaderState::absent;
 }
 
@@ -65,6 +70,18 @@ std::optional<RecordHeader> decode_record_header(ByteView in, std::uint64_t log_
   load_fields(from, header.length, header.kind, header.type, header.flags, header.owner, header.sequence,
               header.payload_checksum);
   return header;
+}
+
+void seal_payload(const RecordHeader& header, MutableBytes payload, const Cipher& cipher) {
+  cipher.seal_in_place(payload_context(header), payload);
+}
+
+Result<ByteView> open_payload(const RecordHeader& header, ByteView payload, ByteVector& buffer, const Cipher* cipher) {
+  if (!cipher) return payload;
+  buffer.assign(payload.begin(), payload.end());
+  if (cipher->open_in_place(payload_context(header), buffer)) return ByteView(buffer).subspan(Cipher::kSealBytes);
+  return Error(Code::damaged, "wal: record " + std::to_string(header.sequence) + " of owner " +
+                                  std::to_string(header.owner) + " was modified: it does not match its tag");
 }
 
 bool all_zero(ByteView bytes) {

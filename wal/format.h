@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/cipher.h"
 #include "base/result.h"
 #include "wal/limits.h"
 #include "wal/lsn.h"
@@ -36,6 +37,7 @@ struct GroupHeader {
   std::uint32_t body_bytes = 0;  // length of the records, without the final padding
   std::uint32_t records = 0;
   std::uint64_t digest = 0;    // over the headers of all records, see digest_step
+  std::uint64_t key_id = 0;    // 0: the log is not encrypted
   std::uint64_t checksum = 0;  // set by encode and decode
 
   bool opens_segment() const { return (flags & kFlagOpensSegment) != 0; }
@@ -71,6 +73,14 @@ struct RecordHeader {
 constexpr std::size_t record_bytes(std::size_t payload) {
   return (kRecordHeaderBytes + payload + kRecordAlignment - 1) / kRecordAlignment * kRecordAlignment;
 }
+
+// Bytes that precede the owner's in the payload of a data record.
+constexpr std::size_t seal_bytes(const Cipher* cipher) { return cipher ? Cipher::kSealBytes : 0; }
+// Encrypts the payload of a data record, which begins with seal_bytes() of room. Other records are not encrypted.
+void seal_payload(const RecordHeader& header, MutableBytes payload, const Cipher& cipher);
+// Returns what the owner of a data record has appended: `payload` itself without a cipher, otherwise bytes in
+// `buffer`. Uses owner, sequence and kind of the header. Errors: `damaged`.
+Result<ByteView> open_payload(const RecordHeader& header, ByteView payload, ByteVector& buffer, const Cipher* cipher);
 
 // The checksum covers the log id and the position, so that a stale record is never accepted at another position.
 void encode_record_header(const RecordHeader& header, std::uint64_t log_id, Lsn lsn, MutableBytes out);

@@ -12,12 +12,14 @@ void Group::start(std::uint64_t log_id, Lsn position, bool opens_segment) {
 }
 
 Lsn Group::add(RecordHeader header, ByteView prefix, ByteView payload) {
-  std::size_t payload_bytes = prefix.size() + payload.size();
+  const std::size_t seal = header.type == RecordType::data ? seal_bytes(cipher_) : 0;
+  std::size_t payload_bytes = seal + prefix.size() + payload.size();
   CHECK(used_ + record_bytes(payload_bytes) <= capacity());
   Lsn lsn = next_lsn();
   std::uint8_t* to = memory_.writable().data() + used_ + kRecordHeaderBytes;
-  if (!prefix.empty()) std::memcpy(to, prefix.data(), prefix.size());
-  if (!payload.empty()) std::memcpy(to + prefix.size(), payload.data(), payload.size());
+  if (!prefix.empty()) std::memcpy(to + seal, prefix.data(), prefix.size());
+  if (!payload.empty()) std::memcpy(to + seal + prefix.size(), payload.data(), payload.size());
+  if (seal != 0) seal_payload(header, MutableBytes(to, payload_bytes), *cipher_);
   finish_record(header, payload_bytes);
   return lsn;
 }
@@ -50,6 +52,7 @@ ByteView Group::finish(GroupHeader& header) {
   header.body_bytes = static_cast<std::uint32_t>(used_ - kGroupHeaderBytes);
   header.records = records_;
   header.digest = digest_;
+  header.key_id = key_id_of(cipher_);
   encode_group_header(header, memory_.writable());
   MutableBytes whole = memory_.writable().first(header.bytes());
   std::memset(whole.data() + used_, 0, whole.size() - used_);

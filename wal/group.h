@@ -8,7 +8,8 @@ namespace vnetfs::wal {
 
 class Group {
  public:
-  explicit Group(std::size_t capacity) : memory_(Buffer::allocate(capacity)) {}
+  explicit Group(std::size_t capacity, const Cipher* cipher = nullptr)
+      : memory_(Buffer::allocate(capacity)), cipher_(cipher) {}
 
   // Clears the group and sets its position.
   void start(std::uint64_t log_id, Lsn position, bool opens_segment);
@@ -31,6 +32,7 @@ class Group {
   void finish_record(RecordHeader header, std::size_t payload_bytes);
 
   Buffer memory_;
+  const Cipher* cipher_;
   std::uint64_t log_id_ = 0;
   Lsn position_;
   bool opens_segment_ = false;

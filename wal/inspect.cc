@@ -33,8 +33,8 @@ void add_line(std::string& text, const char* format, ...) {
   text += '\n';
 }
 
-Task<Result<RecoveryReport>> inspect(Env& env, std::string directory) {
-  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, false, true));
+Task<Result<RecoveryReport>> inspect(Env& env, std::string directory, const Cipher* cipher) {
+  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, false, true, cipher));
   co_return std::move(recovered.report);
 }
 

@@ -24,7 +24,7 @@ Log::~Log() { CHECK(writer_.size() == 0 && helpers_.size() == 0); }
 Task<Result<std::unique_ptr<Log>>> Log::open(Env& env, std::string directory, Options options) {
   CO_RETURN_IF_ERROR(options.check());
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories(directory));
-  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, options.direct, false));
+  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, options.direct, false, options.cipher));
   std::unique_ptr<Log> log(new Log(env, directory, options));
   CO_RETURN_IF_ERROR(co_await log->start(std::move(recovered)));
   co_return log;
@@ -142,7 +142,7 @@ Task<Status> Log::begin_log(std::vector<Recovered::Spare>& spares) {
   }
   std::uint64_t log_id = 0;
   while (log_id == 0) log_id = env_.random().next();
-  Group group(options_.group_bytes);
+  Group group(options_.group_bytes, options_.cipher);
   group.start(log_id, Lsn(1, 0), true);
   group.add_owner_table(std::vector<OwnerState>());
   GroupHeader header{.sequence = 1, .oldest = 1};
@@ -275,13 +275,15 @@ Task<Status> Log::replay_segment(SegmentReplay& what, ReplayHandler& to) {
 }
 
 Status Log::replay_pieces(const SegmentReplay& what, const Body& body, ReplayHandler& to) const {
+  ByteVector buffer;
   for (const Piece& piece : body.pieces) {
     if (piece.kind != Piece::Kind::record || piece.header.type != RecordType::data || piece.lsn < what.from) continue;
     if (what.only && *what.only != piece.header.owner) continue;
     const Owner* owner = owners_.find(piece.header.owner);
     if (owner == nullptr || piece.lsn < owner->truncated) continue;
     const bool last = (piece.header.flags & kFlagLastOfBatch) != 0;
-    RETURN_IF_ERROR(to.record(StoredRecord{piece.header.owner, piece.header.kind, piece.lsn, last, piece.payload}));
+    ASSIGN_OR_RETURN(const ByteView payload, open_payload(piece.header, piece.payload, buffer, options_.cipher));
+    RETURN_IF_ERROR(to.record(StoredRecord{piece.header.owner, piece.header.kind, piece.lsn, last, payload}));
   }
   return Status();
 }

@@ -38,7 +38,8 @@ class ReplayHandler {
 class Log {
  public:
   // Opens the log in the directory, or creates it. A damaged log opens, too: recovery() lists the owners that have lost
-  // records, for which replay() is incomplete.
+  // records, for which replay() is incomplete. Returns `bad_config`, and changes nothing, if the cipher is not
+  // that of the log.
   static Task<Result<std::unique_ptr<Log>>> open(Env& env, std::string directory, Options options);
   // close() or stop() must have returned.
   ~Log();

@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "base/bytes.h"
+#include "base/cipher.h"
 #include "base/result.h"
 #include "wal/limits.h"
 #include "wal/lsn.h"
@@ -25,11 +26,13 @@ struct Options {
   // Returns the free space that creating a segment must leave on the disk, for checkpoints and for deleting data. May
   // be empty.
   std::function<std::uint64_t()> disk_reserve;
+  // Encrypts the payloads of records, and must outlive the log. A log keeps the key that it was created with, or none.
+  const Cipher* cipher = nullptr;
 
   Options() {}
   // Returns `bad_config` naming the setting.
   Status check() const;
-  // Maximum size of a batch, with record headers.
+  // Maximum size of a batch, with record headers and seals.
   std::size_t batch_bytes_max() const { return group_bytes / 4 * 3; }
   // Maximum number of owners: their table must leave space for a batch.
   std::size_t owners_max() const;

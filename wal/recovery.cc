@@ -20,6 +20,7 @@ struct Candidate {
   bool discard = false;     // unreadable, and all needed segments are in other files
   bool foreign = false;     // its blocks name different logs
   std::uint64_t log_id = 0;
+  std::uint64_t key_id = 0;
 };
 
 // More than the number of groups in the missing segments.
@@ -66,6 +67,7 @@ Task<Status> identify_segment(Candidate& file, std::uint64_t log_id) {
     if (at == 0) {
       file.segment = header.segment;
       file.log_id = header.log_id;
+      file.key_id = header.key_id;
       break;
     }
     if (log_id != 0 && header.log_id != log_id) continue;
@@ -73,6 +75,7 @@ Task<Status> identify_segment(Candidate& file, std::uint64_t log_id) {
     if (header.segment < file.segment) continue;
     file.segment = header.segment;
     file.log_id = header.log_id;
+    file.key_id = header.key_id;
   }
   co_return Status();
 }
@@ -85,8 +88,8 @@ struct LogBounds {
 
 class Recovery {
  public:
-  Recovery(Env& env, std::string directory, bool direct, bool read_only)
-      : env_(env), directory_(std::move(directory)), direct_(direct), read_only_(read_only) {}
+  Recovery(Env& env, std::string directory, bool direct, bool read_only, const Cipher* cipher)
+      : env_(env), directory_(std::move(directory)), direct_(direct), read_only_(read_only), cipher_(cipher) {}
 
   Task<Result<Recovered>> run() {
     CO_RETURN_IF_ERROR(co_await list());
@@ -135,6 +138,7 @@ class Recovery {
   const std::string directory_;
   const bool direct_;
   const bool read_only_;
+  const Cipher* const cipher_;
   std::vector<Candidate> files_;
   std::map<SegmentId, std::size_t> by_segment_;
   LogBounds bounds_;
@@ -182,6 +186,7 @@ Status Recovery::index_segments() {
     if (file.log_id != log_id_ || file.foreign)
       return Error(Code::damaged,
                    "wal: " + directory_ + " holds segments of different logs, one of them in " + file.slot.name);
+    RETURN_IF_ERROR(check_key_id(file.key_id, cipher_, directory_));
     if (auto [at, added] = by_segment_.emplace(file.segment, i); !added)
       return Error(Code::damaged, "wal: " + file.slot.name + " and " + files_[at->second].slot.name +
                                       " both claim to be segment " + std::to_string(file.segment));
@@ -432,8 +437,8 @@ Result<Recovered> Recovery::finish() {
 
 }  // namespace
 
-Task<Result<Recovered>> recover(Env& env, std::string directory, bool direct, bool read_only) {
-  Recovery recovery(env, std::move(directory), direct, read_only);
+Task<Result<Recovered>> recover(Env& env, std::string directory, bool direct, bool read_only, const Cipher* cipher) {
+  Recovery recovery(env, std::move(directory), direct, read_only, cipher);
   co_return co_await recovery.run();
 }
 

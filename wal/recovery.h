@@ -43,7 +43,9 @@ struct Recovered {
   RecoveryReport report;
 };
 
-// Only reads. Damage within the log is part of the report. Returns `damaged` if the files do not form one log.
-Task<Result<Recovered>> recover(Env& env, std::string directory, bool direct, bool read_only);
+// Only reads. Damage within the log is part of the report. Returns `damaged` if the files do not form one log,
+// and `bad_config` for the wrong cipher.
+Task<Result<Recovered>> recover(Env& env, std::string directory, bool direct, bool read_only,
+                                const Cipher* cipher = nullptr);
 
 }  // namespace vnetfs::wal

@@ -67,7 +67,7 @@ struct Piece {
   RecordHeader header;  // valid for records and damaged records
   Lsn lsn;
   Lsn end;
-  ByteView payload;  // of a record
+  ByteView payload;  // of a record, as it is stored: see open_payload()
 };
 
 struct Body {

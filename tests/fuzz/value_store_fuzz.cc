@@ -7,6 +7,8 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "tests/sim/world.h"
+#include "tests/support/test_cipher.h"
+#include "wal/files.h"
 #include "wal/value_store/checkpoint.h"
 #include "wal/value_store/inspect.h"
 #include "wal/value_store/store.h"
@@ -54,11 +56,12 @@ Id id_of(std::uint8_t n) {
 }
 
 // Records with valid checksums and any fields, and sometimes other bytes.
-ByteVector segment_from(Input& in, std::uint32_t number) {
+ByteVector segment_from(Input& in, std::uint32_t number, const Cipher* cipher) {
   SegmentHeader head;
   head.number = number;
   head.store = kStore;
   head.epoch = in.byte();
+  head.key_id = key_id_of(cipher);
   ByteVector bytes = encode_segment_header(head);
   if (in.byte() % 16 == 0) bytes[in.byte() % bytes.size()] ^= 1;
   for (int i = in.byte() % 24; i > 0 && !in.empty(); --i) {
@@ -70,13 +73,15 @@ ByteVector segment_from(Input& in, std::uint32_t number) {
     record.old_segment = in.byte() % 8;
     record.old_offset = in.number() % 64;
     record.length = in.byte() % 8;
-    ByteView value = record.kind == RecordKind::value ? in.some() : ByteView();
+    record.encrypted = cipher && record.kind == RecordKind::value;
+    ByteVector value = to_vector(record.kind == RecordKind::value ? in.some() : ByteView());
     if (record.kind == RecordKind::value) record.length = static_cast<std::uint32_t>(value.size());
     std::size_t at = bytes.size();
     bytes.resize(at + record.record_bytes());
-    std::vector<std::uint64_t> sums = value_checksums(value);
+    std::vector<std::uint64_t> sums =
+        record.encrypted ? seal_value(record, value, value, *cipher) : value_checksums(value);
     encode_record(record, sums, segment_checksum_seed(kStore, number),
-                  MutableBytes(bytes).subspan(at, record.prefix_bytes()));
+                  MutableBytes(bytes).subspan(at, record.prefix_bytes()), cipher);
     std::copy(value.begin(), value.end(), bytes.begin() + static_cast<std::ptrdiff_t>(at + record.prefix_bytes()));
     std::uint8_t harm = in.byte();
     if (harm % 8 == 1) bytes[at + in.number() % (bytes.size() - at)] ^= static_cast<std::uint8_t>(1 << in.byte() % 8);
@@ -89,19 +94,24 @@ ByteVector segment_from(Input& in, std::uint32_t number) {
   return bytes;
 }
 
-void add_block(ByteVector& out, std::uint32_t kind, std::uint32_t count, ByteView payload, std::uint32_t index) {
+void add_block(ByteVector& out, std::uint32_t kind, std::uint32_t count, ByteView items, std::uint32_t index,
+               const Cipher* cipher) {
+  ByteVector payload(wal::block_seal_bytes(cipher));
+  payload.insert(payload.end(), items.begin(), items.end());
   ByteVector header(kBlockHeaderBytes);
   std::memcpy(header.data() + 8, "VXBI", 4);
   store_le(header.data() + 12, kind);
   store_le(header.data() + 16, count);
   store_le(header.data() + 20, static_cast<std::uint32_t>(payload.size()));
   store_le(header.data() + 24, index);
+  header[28] = cipher != nullptr;
+  wal::seal_block(ByteView(header).subspan(8), payload, cipher);
   store_le(header.data(), xxh3(payload, xxh3(ByteView(header).subspan(8))));
   out.insert(out.end(), header.begin(), header.end());
   out.insert(out.end(), payload.begin(), payload.end());
 }
 
-ByteVector index_from(Input& in) {
+ByteVector index_from(Input& in, const Cipher* cipher) {
   ByteVector out;
   CheckpointHead head;
   head.number = 1;
@@ -109,13 +119,13 @@ ByteVector index_from(Input& in) {
   head.epoch = in.byte();
   head.next_segment = in.number() % 1'000'000;  // a store that has used up its segment numbers correctly refuses puts
   std::uint32_t index = 0;
-  add_block(out, 1, 1, encode(head), index++);
+  add_block(out, 1, 1, encode(head), index++, cipher);
   CheckpointEnd end;
   for (int i = in.byte() % 12; i > 0; --i) {
     const std::uint8_t kind = in.byte() % 4;
     if (kind == 0) {
       ByteView raw = in.some();
-      add_block(out, 2 + in.byte() % 4, 1 + in.byte() % 3, raw, index++);
+      add_block(out, 2 + in.byte() % 4, 1 + in.byte() % 3, raw, index++, cipher);
     } else if (kind == 1) {
       CheckpointSegment segment;
       segment.number = 1 + in.byte() % 8;
@@ -125,14 +135,14 @@ ByteVector index_from(Input& in) {
       if (in.byte() % 2 == 1) segment.copied_from.push_back(in.byte() % 8);
       if (in.byte() % 2 == 1) segment.torn.emplace_back().length = in.number();
       if (in.byte() % 2 == 1) segment.tombstones.emplace_back().first_holder = in.byte() % 8;
-      add_block(out, 2, 1, encode(segment), index++);
+      add_block(out, 2, 1, encode(segment), index++, cipher);
       ++end.segments;
     } else if (kind == 2) {
       ByteVector payload;
       Encoder encoder(payload);
       std::uint64_t bits = std::uint64_t(in.byte() % 8) << 42 | std::uint64_t(in.number()) << 13 | in.number() % 8192;
       encoder(id_of(in.byte() % 8), bits);
-      add_block(out, 3, 1, payload, index++);
+      add_block(out, 3, 1, payload, index++, cipher);
       ++end.entries;
     } else {
       CheckpointTouch touch;
@@ -140,21 +150,22 @@ ByteVector index_from(Input& in) {
       touch.number = in.number();
       touch.ordinal = in.byte() % 8;
       touch.location = std::uint64_t(in.byte() % 8) << 42 | std::uint64_t(in.number() % 64) << 13;
-      add_block(out, 4, 1, encode(touch), index++);
+      add_block(out, 4, 1, encode(touch), index++, cipher);
       ++end.touches;
     }
   }
-  add_block(out, 5, 1, encode(end), index++);
+  add_block(out, 5, 1, encode(end), index++, cipher);
   if (in.byte() % 8 == 0) out[in.number() % out.size()] ^= 1;
   return out;
 }
 
 using Files = std::map<std::string, ByteVector>;
 
-Files files_from(Input& in) {
+Files files_from(Input& in, const Cipher* cipher) {
   Files files;
   StoreFile store;
   store.store = kStore;
+  store.key_id = key_id_of(cipher);
   store.epoch = 4 + in.byte();  // not below those of the records
   files["STORE"] = encode_store_file(store);
   const std::uint8_t what = in.byte();
@@ -162,9 +173,9 @@ Files files_from(Input& in) {
   const int segments = in.byte() % 4;
   for (int i = 0; i < segments; ++i) {
     std::uint32_t number = 1 + in.byte() % 8;
-    files[segment_name(number)] = in.byte() % 16 == 0 ? to_vector(in.some()) : segment_from(in, number);
+    files[segment_name(number)] = in.byte() % 16 == 0 ? to_vector(in.some()) : segment_from(in, number, cipher);
   }
-  if (what % 2 == 1) files[index_name(1)] = what % 32 == 1 ? to_vector(in.some()) : index_from(in);
+  if (what % 2 == 1) files[index_name(1)] = what % 32 == 1 ? to_vector(in.some()) : index_from(in, cipher);
   return files;
 }
 
@@ -174,13 +185,14 @@ Task<Status> write_all(Env& env, const Files& files) {
   co_return Status();
 }
 
-Task<Status> use(Env& env) {
+Task<Status> use(Env& env, const Cipher* cipher) {
   ValueStoreOptions options;
+  options.cipher = cipher;
   options.background = false;
   options.segment_bytes = 4096;
   options.reclaim_bytes_per_second = 0;
   options.reclaim_dead_share = 0.01;
-  auto looked = co_await inspect(env, "s");
+  auto looked = co_await inspect(env, "s", cipher);
   if (looked.ok()) CHECK(!to_text(*looked).empty());
   auto opened = co_await ValueStore::open(env, "s", options);
   if (!opened.ok()) co_return Status();  // refused with an explanation
@@ -219,15 +231,18 @@ Task<Status> use(Env& env) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  sim::Dice salts(1);
+  const auto owned_cipher = numbered_cipher(size % 2, salts);
+  const Cipher* cipher = owned_cipher.get();
   Input in(ByteView(data, size));
   sim::WorldOptions options;
   options.log_level = static_cast<LogLevel>(static_cast<int>(LogLevel::error) + 1);
   sim::World world(1, options);
   sim::Machine& machine = world.add_machine();
-  const Files files = files_from(in);
+  const Files files = files_from(in, cipher);
   Status written = world.run(machine, [&files](Env& env) { return write_all(env, files); });
   CHECK(written.ok());
-  Status used = world.run(machine, [](Env& env) { return use(env); });
+  Status used = world.run(machine, [cipher](Env& env) { return use(env, cipher); });
   CHECK(used.ok());
   return 0;
 }

@@ -3,7 +3,9 @@
 
 #include "base/check.h"
 #include "tests/sim/world.h"
+#include "tests/support/test_cipher.h"
 #include "wal/checkpoint.h"
+#include "wal/files.h"
 #include "wal/format.h"
 #include "wal/inspect.h"
 #include "wal/log.h"
@@ -39,7 +41,7 @@ class Count final : public ReplayHandler {
 
 // A fuzzer cannot guess a 64-bit checksum: wherever a block begins with the magic number, sets valid checksums for the
 // header and the record after it.
-void make_plausible(MutableBytes bytes) {
+void make_plausible(MutableBytes bytes, const Cipher* cipher) {
   std::uint64_t previous = 0;
   for (std::size_t at = 0; at + kBlock <= bytes.size(); at += kBlock) {
     MutableBytes block = bytes.subspan(at, kBlock);
@@ -47,6 +49,7 @@ void make_plausible(MutableBytes bytes) {
     GroupHeader header;
     header.flags = block[2] & 1;
     header.log_id = 7;
+    header.key_id = key_id_of(cipher);
     header.segment = 1 + block[3] % 3;
     header.oldest = 1 + block[4] % header.segment;
     header.offset = at;
@@ -59,6 +62,10 @@ void make_plausible(MutableBytes bytes) {
     record.type = static_cast<RecordType>(1 + block[10] % 4);
     record.owner = block[11] % 4;
     record.sequence = block[12];
+    if (cipher && record.type == RecordType::data) {
+      record.length += std::uint32_t(Cipher::kSealBytes);
+      seal_payload(record, block.subspan(kGroupHeaderBytes + kRecordHeaderBytes, record.length), *cipher);
+    }
     record.payload_checksum = payload_checksum(block.subspan(kGroupHeaderBytes + kRecordHeaderBytes, record.length));
     if (block[13] % 2 == 0) {
       Lsn lsn(header.segment, at + kGroupHeaderBytes);
@@ -73,23 +80,24 @@ void make_plausible(MutableBytes bytes) {
   }
 }
 
-Task<Status> try_log(Env& env, ByteVector input) {
+Task<Status> try_log(Env& env, ByteVector input, const Cipher* cipher) {
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories("wal"));
   ByteVector files(kFiles * kSegmentBytesMin);
   for (std::size_t at = 0, to = 0; at < input.size() && to < files.size(); at += kInputPerBlock, to += kBlock)
     std::memcpy(files.data() + to, input.data() + at, std::min(kInputPerBlock, input.size() - at));
-  make_plausible(files);
+  make_plausible(files, cipher);
   for (std::size_t i = 0; i < kFiles; ++i) {
     std::string path = "wal/" + slot_name(i);
     auto part = ByteView(files).subspan(i * kSegmentBytesMin, kSegmentBytesMin);
     ByteVector bytes = to_vector(part);
     CO_RETURN_IF_ERROR(co_await write_file(env, path, std::move(bytes)));
   }
-  auto report = co_await inspect(env, "wal");
+  auto report = co_await inspect(env, "wal", cipher);
   if (report.ok()) CHECK(!to_text(*report).empty());
   Options options;
   options.segment_bytes = kSegmentBytesMin;
   options.group_bytes = kGroupBytesMin;
+  options.cipher = cipher;
   for (std::size_t start = 1; start <= 2; ++start) {
     auto opened = co_await wal::Log::open(env, "wal", options);
     if (!opened.ok()) co_return Status();
@@ -108,9 +116,9 @@ Task<Status> try_log(Env& env, ByteVector input) {
   co_return Status();
 }
 
-Task<Status> try_checkpoint(Env& env, ByteVector input) {
+Task<Status> try_checkpoint(Env& env, ByteVector input, const Cipher* cipher) {
   CO_RETURN_IF_ERROR(co_await write_file(env, "checkpoint", std::move(input)));
-  auto reader = co_await CheckpointReader::open(env, "checkpoint");
+  auto reader = co_await CheckpointReader::open(env, "checkpoint", cipher);
   while (reader.ok()) {
     auto part = co_await (*reader)->next();
     if (!part.ok() || part->empty()) break;
@@ -120,15 +128,21 @@ Task<Status> try_checkpoint(Env& env, ByteVector input) {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  sim::Dice salts(1);
+  const auto owned_cipher = numbered_cipher(size % 2, salts);
+  const Cipher* cipher = owned_cipher.get();
   sim::WorldOptions options;
   options.log_level = static_cast<LogLevel>(static_cast<int>(LogLevel::error) + 1);
   sim::World world(1, options);
   sim::Machine& machine = world.add_machine();
   ByteVector input(data, data + size);
-  auto body = [input](Env& env) { return try_log(env, input); };
+  ByteVector block = input;
+  if (size >= 8) store_le(block.data(), key_id_of(cipher));
+  CHECK(!open_block(ByteView(), block, true, cipher, "input").ok());
+  auto body = [input, cipher](Env& env) { return try_log(env, input, cipher); };
   auto tried = world.run(machine, body);
   static_cast<void>(tried);
-  auto checkpoint = [input](Env& env) { return try_checkpoint(env, input); };
+  auto checkpoint = [input, cipher](Env& env) { return try_checkpoint(env, input, cipher); };
   tried = world.run(machine, checkpoint);
   static_cast<void>(tried);
   return 0;

@@ -1,4 +1,4 @@
-// Write-ahead logs under all faults except damage at rest.
+// Write-ahead logs under all faults except damage at rest. Even seeds encrypt them.
 #include "tests/scenarios/wal_workload.h"
 #include "tests/sim/scenario.h"
 
@@ -31,10 +31,14 @@ void wal_crashes(Run& run) {
     setup.records_max = dice.between(1, 8);
     setup.bytes_max = dice.one_in(3) ? 200 : 10'000 / setup.records_max;
     setup.faulty = true;
+    setup.encrypted = run.seed() % 2 == 0;
     auto workload = std::make_shared<Workload>(world, setup);
     workloads.push_back(workload);
     Machine& machine = world.add_machine();
-    machine.on_exit([workload] { workload->crashed(); });
+    machine.on_exit([workload, &machine] {
+      workload->crashed();
+      workload->check_nonces(machine);
+    });
     machine.keep_running(milliseconds(3));
     machine.start([workload](Env& env) { return workload->program()(env); });
     fault_options.machines.push_back(machine.name());

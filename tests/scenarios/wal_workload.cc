@@ -1,6 +1,9 @@
 #include "tests/scenarios/wal_workload.h"
 
+#include "tests/sim/drive.h"
+#include "tests/support/test_cipher.h"
 #include "wal/inspect.h"
+#include "wal/scan.h"
 
 namespace vnetfs::wal::test {
 
@@ -19,6 +22,35 @@ void Workload::complain(std::string text) {
   if (complaint_.empty()) complaint_ = "start " + std::to_string(opens_) + ": " + text;
 }
 
+void Workload::check_nonces(sim::Machine& machine) {
+  const auto files = machine.drive().files().list("wal");
+  if (!options_.encrypted || !files.ok()) return;
+  Body body;
+  for (const DirectoryEntry& file : *files) {
+    const auto bytes = machine.drive().peek("wal/" + file.name);
+    for (std::size_t at = 0; bytes.ok() && at < bytes->size(); at += kBlock) {
+      const ByteView rest = ByteView(*bytes).subspan(at);
+      GroupHeader header;
+      if (decode_group_header(rest, header) != HeaderState::valid || header.bytes() > rest.size()) continue;
+      read_group(header, rest.first(header.bytes()), body);
+      for (const Piece& piece : body.pieces) {
+        if (piece.kind != Piece::Kind::record || piece.header.type != RecordType::data) continue;
+        const std::string nonce = to_hex(piece.payload.first(sizeof(SaltedNonce)));
+        const std::uint64_t checksum = piece.header.payload_checksum;
+        if (checksum_by_nonce_.emplace(nonce, checksum).first->second != checksum)
+          complain("two records have the nonce " + nonce);
+      }
+    }
+  }
+}
+
+Task<Result<std::unique_ptr<Log>>> Workload::open(Env& env, std::unique_ptr<Cipher>& cipher) const {
+  cipher = numbered_cipher(options_.encrypted, env.random());
+  Options options = options_.log;
+  options.cipher = cipher.get();
+  return Log::open(env, "wal", options);
+}
+
 Task<Status> Workload::recover(Log& log) {
   const RecoveryReport& report = log.recovery();
   if (report.torn_tail) ++torn_;
@@ -33,7 +65,8 @@ Task<Status> Workload::recover(Log& log) {
 }
 
 Task<void> Workload::live(Env& env) {
-  auto opened = co_await Log::open(env, "wal", options_.log);
+  std::unique_ptr<Cipher> cipher;
+  auto opened = co_await open(env, cipher);
   if (!opened.ok()) {
     if (!opened.is(Code::cancelled) && !options_.faulty) complain("open: " + opened.error().to_string());
     co_return;
@@ -171,7 +204,8 @@ std::string Workload::check(sim::Machine& machine) {
   model_.crashed();
   if (machine.running()) machine.kill();
   auto body = [](Env& env, Workload& self) -> Task<Status> {
-    CO_ASSIGN_OR_RETURN(auto log, co_await Log::open(env, "wal", self.options_.log));
+    std::unique_ptr<Cipher> cipher;
+    CO_ASSIGN_OR_RETURN(auto log, co_await self.open(env, cipher));
     ++self.opens_;
     auto recovered = co_await self.recover(*log);
     auto closed = co_await log->close();
@@ -180,6 +214,7 @@ std::string Workload::check(sim::Machine& machine) {
   };
   Status checked = world_.run(machine, body, *this);
   if (!checked.ok()) complain("the last start: " + checked.error().to_string());
+  check_nonces(machine);
   return complaint_;
 }
 

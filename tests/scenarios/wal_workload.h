@@ -1,6 +1,7 @@
 // A program that uses all operations of a log and checks the content after every start.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "tests/scenarios/wal_model.h"
@@ -18,6 +19,7 @@ struct WorkloadOptions {
   std::uint64_t operations = 0;
   // Disk errors and damage are expected.
   bool faulty = false;
+  bool encrypted = false;
 
   WorkloadOptions();
 };
@@ -31,6 +33,8 @@ class Workload {
   void crashed() { model_.crashed(); }
   // Starts once without faults and checks that everything is restored. Returns the first problem, or an empty string.
   std::string check(sim::Machine& machine);
+  // Complains if a record on the disk has the nonce of another one that this or an earlier call has seen.
+  void check_nonces(sim::Machine& machine);
 
   const std::string& complaint() const { return complaint_; }
   const Model& model() const { return model_; }
@@ -41,6 +45,8 @@ class Workload {
 
  private:
   Task<void> live(Env& env);
+  // `cipher` receives that of this start, and must outlive the log.
+  Task<Result<std::unique_ptr<Log>>> open(Env& env, std::unique_ptr<Cipher>& cipher) const;
   Task<Status> recover(Log& log);
   Task<void> write_and_tell(Task<void> writer, WaitPoint& all_done);
   Task<void> write(Env& env, Log& log, std::uint64_t seed);
@@ -55,6 +61,7 @@ class Workload {
   const WorkloadOptions options_;
   Model model_;
   std::string complaint_;
+  std::map<std::string, std::uint64_t> checksum_by_nonce_;
   std::size_t writing_ = 0;
   std::uint64_t opens_ = 0, segments_opened_ = 0, refused_for_space_ = 0, torn_ = 0;
 };

@@ -17,12 +17,13 @@ constexpr std::size_t kPiecesMax = 1000;
 // are.
 class BatchLayout {
  public:
-  BatchLayout(std::span<PendingRecord* const> batch, const Segment& segment, ByteVector segment_header) {
+  BatchLayout(std::span<PendingRecord* const> batch, const Segment& segment, ByteVector segment_header,
+              const Cipher* cipher) {
     std::size_t gathered = segment_header.size();
     for (const PendingRecord* record : batch) gathered += gathered_bytes(*record);
     block_.reserve(gathered);  // the pieces point into it, so it must not be reallocated
     add_gathered(segment_header);
-    for (const PendingRecord* record : batch) add(*record, segment);
+    for (const PendingRecord* record : batch) add(*record, segment, cipher);
     CHECK(block_.size() == gathered);
   }
   std::span<const ByteView> pieces() const { return pieces_; }
@@ -34,10 +35,11 @@ class BatchLayout {
     std::size_t padding = static_cast<std::size_t>(record.header.record_bytes()) - prefix - record.value.size();
     return prefix + padding + (record.value.size() <= kCopyBytes ? record.value.size() : 0);
   }
-  void add(const PendingRecord& record, const Segment& segment) {
+  void add(const PendingRecord& record, const Segment& segment, const Cipher* cipher) {
     std::size_t at = block_.size(), prefix = record.header.prefix_bytes();
     block_.resize(at + prefix);
-    encode_record(record.header, record.checksums, segment.checksum_seed, MutableBytes(block_).subspan(at, prefix));
+    encode_record(record.header, record.checksums, segment.checksum_seed, MutableBytes(block_).subspan(at, prefix),
+                  cipher);
     extend(at, prefix);
     if (record.value.size() <= kCopyBytes) {
       add_gathered(record.value);
@@ -130,12 +132,15 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
   const bool first = segment->end == 0;
   ByteVector segment_header;
   if (first)
-    segment_header = encode_segment_header({.number = segment->number, .store = core_.store, .epoch = segment->epoch});
+    segment_header = encode_segment_header({.number = segment->number,
+                                            .store = core_.store,
+                                            .epoch = segment->epoch,
+                                            .key_id = key_id_of(core_.options.cipher)});
   const auto durable_to = static_cast<std::uint32_t>(segment->durable / kRecordAlignment);
   for (PendingRecord* record : batch) record->header.durable_to = durable_to;
   const std::uint64_t begin = segment->end;
   std::uint64_t at = begin + segment_header.size();
-  BatchLayout layout(batch, *segment, std::move(segment_header));
+  BatchLayout layout(batch, *segment, std::move(segment_header), core_.options.cipher);
   CHECK(layout.pieces().size() <= kPiecesMax && begin + layout.bytes() <= kSegmentBytesMax);
   auto file = segment->file;
   Status written = co_await file->write_at(begin, layout.pieces());

@@ -67,13 +67,13 @@ void Catalog::set_location(const Id& id, Location location) {
   if (was) {
     Segment& old = of(was);
     --old.values;
-    old.live_bytes -= was.record_bytes();
-    live_bytes_ -= was.record_bytes();
+    old.live_bytes -= record_bytes(was);
+    live_bytes_ -= record_bytes(was);
   }
   Segment& segment = of(location);
   ++segment.values;
-  segment.live_bytes += location.record_bytes();
-  live_bytes_ += location.record_bytes();
+  segment.live_bytes += record_bytes(location);
+  live_bytes_ += record_bytes(location);
 }
 
 void Catalog::forget(const Id& id) {
@@ -81,8 +81,8 @@ void Catalog::forget(const Id& id) {
   if (!was) return;
   Segment& segment = of(was);
   --segment.values;
-  segment.live_bytes -= was.record_bytes();
-  live_bytes_ -= was.record_bytes();
+  segment.live_bytes -= record_bytes(was);
+  live_bytes_ -= record_bytes(was);
   if (was.touched()) drop_touch(id);
 }
 

@@ -21,8 +21,10 @@ struct Touch {
 
 class Catalog {
  public:
-  explicit Catalog(std::uint64_t seed) : seed_(seed), index_(seed) { segments_.emplace_back(); }
-  void clear() { *this = Catalog(seed_); }
+  explicit Catalog(std::uint64_t seed, bool encrypted = false) : seed_(seed), encrypted_(encrypted), index_(seed) {
+    segments_.emplace_back();
+  }
+  void clear() { *this = Catalog(seed_, encrypted_); }
 
   // --- segments ---
   std::shared_ptr<Segment> add_segment(std::uint32_t number);
@@ -40,6 +42,8 @@ class Catalog {
 
   // --- values ---
   Location find(const Id& id) const { return index_.find(id); }
+  // Size of the record for space accounting. Always computed from the hint, so that additions and subtractions match.
+  std::uint64_t record_bytes(Location location) const { return value_record_bytes(location.length_hint(), encrypted_); }
   // 0 if it was never touched.
   std::uint64_t touch_number(const Id& id) const;
   const std::unordered_map<Id, Touch>& touches() const { return touches_; }
@@ -69,6 +73,7 @@ class Catalog {
   Segment& of(Location location) { return *segments_[location.ordinal()]; }
 
   std::uint64_t seed_;
+  bool encrypted_;
   ValueIndex index_;
   std::unordered_map<Id, Touch> touches_;
   std::vector<std::shared_ptr<Segment>> segments_;  // by ordinal; [0] stays empty

@@ -19,9 +19,9 @@ constexpr std::size_t kBlockBytesWanted = kMiB;
 constexpr std::size_t kListMax = 128 * 1024;
 static_assert(kBlockBytesWanted + kListMax * (4 + 16 + 12) + 64 <= kBlockBytesMax);
 
-// checksum 8 | magic 4 | kind 4 | count 4 | bytes 4 | index 4 | zero 4 | payload
+// checksum 8 | magic 4 | kind 4 | count 4 | bytes 4 | index 4 | encrypted 4 | payload
 struct BlockHeader {
-  std::uint32_t kind = 0, count = 0, bytes = 0, index = 0;
+  std::uint32_t kind = 0, count = 0, bytes = 0, index = 0, encrypted = 0;
 };
 
 std::uint64_t block_sum(ByteView header, ByteView payload) {
@@ -30,7 +30,7 @@ std::uint64_t block_sum(ByteView header, ByteView payload) {
 
 class BlockWriter {
  public:
-  explicit BlockWriter(File& file) : file_(file) {}
+  BlockWriter(File& file, const Cipher* cipher) : file_(file), cipher_(cipher), payload_(block_seal_bytes(cipher)) {}
 
   // A block holds items of one kind.
   template <class Item>
@@ -53,18 +53,21 @@ class BlockWriter {
   Task<Status> flush() {
     if (count_ == 0) co_return Status();
     ByteVector header(kBlockHeaderBytes);
-    store_fields(header.data() + 8, kBlockMagic, kind_, count_, static_cast<std::uint32_t>(payload_.size()), index_++);
+    store_fields(header.data() + 8, kBlockMagic, kind_, count_, static_cast<std::uint32_t>(payload_.size()), index_++,
+                 std::uint32_t(cipher_ != nullptr));
+    seal_block(ByteView(header).subspan(8), payload_, cipher_);
     store_le(header.data(), block_sum(header, payload_));
     const ByteView pieces[] = {ByteView(header), ByteView(payload_)};
     CO_RETURN_IF_ERROR(co_await file_.write_at(offset_, pieces));
     offset_ += header.size() + payload_.size();
-    payload_.clear();
+    payload_.resize(block_seal_bytes(cipher_));
     count_ = 0;
     co_return Status();
   }
 
  private:
   File& file_;
+  const Cipher* const cipher_;
   ByteVector payload_;
   std::uint32_t kind_ = 0, count_ = 0, index_ = 0;
   std::uint64_t offset_ = 0;
@@ -83,10 +86,10 @@ CheckpointSegment describe(const Segment& from) {
   return to;
 }
 Result<BlockHeader> decode_block_header(ByteView header) {
-  if (load_le<std::uint32_t>(header.data() + 8) != kBlockMagic || load_le<std::uint32_t>(header.data() + 28) != 0)
+  if (load_le<std::uint32_t>(header.data() + 8) != kBlockMagic || load_le<std::uint32_t>(header.data() + 28) > 1)
     return Error(Code::damaged, "index checkpoint: missing block");
   BlockHeader block;
-  load_fields(header.data() + 12, block.kind, block.count, block.bytes, block.index);
+  load_fields(header.data() + 12, block.kind, block.count, block.bytes, block.index, block.encrypted);
   if (block.kind < kHead || block.kind > kEnd || block.bytes > kBlockBytesMax || block.count == 0)
     return Error(Code::damaged, "index checkpoint: invalid block header");
   return block;
@@ -135,7 +138,7 @@ Status visit_items(const BlockHeader& header, ByteView payload, CheckpointVisito
 
 }  // namespace
 
-Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Catalog& catalog) {
+Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Catalog& catalog, const Cipher* cipher) {
   // The ends are recorded first, without a wait; everything that follows is at least as new.
   std::vector<CheckpointSegment> segments;
   std::set<std::uint32_t> described_numbers;
@@ -147,7 +150,7 @@ Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Cata
     described_numbers.insert(described.number);
     segments.push_back(std::move(described));
   }
-  BlockWriter out(file);
+  BlockWriter out(file, cipher);
   CO_RETURN_IF_ERROR(co_await out.write(kHead, std::span(&head, 1)));
   CO_RETURN_IF_ERROR(co_await out.write(kSegments, std::span(segments)));
 
@@ -179,7 +182,7 @@ Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Cata
   co_return co_await out.write(kEnd, std::span(&end, 1));
 }
 
-Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor) {
+Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor, const Cipher* cipher) {
   CheckpointEnd seen;
   ByteVector block;
   for (std::uint64_t offset = 0, index = 0;; ++index) {
@@ -196,7 +199,10 @@ Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor) {
       co_return Error(Code::damaged, "index checkpoint: wrong checksum in block " + std::to_string(index));
     if (header.index != index || (index == 0) != (header.kind == kHead))
       co_return Error(Code::damaged, "index checkpoint: a block is missing");
-    CO_RETURN_IF_ERROR(visit_items(header, payload, visitor, seen));
+    const ByteView fields = ByteView(block).first(kBlockHeaderBytes).subspan(8);
+    CO_ASSIGN_OR_RETURN(const ByteView items,
+                        open_block(fields, payload, header.encrypted != 0, cipher, "the index checkpoint"));
+    CO_RETURN_IF_ERROR(visit_items(header, items, visitor, seen));
     if (header.kind == kEnd) co_return Status();
     offset += kBlockHeaderBytes + header.bytes;
   }

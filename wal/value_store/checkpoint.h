@@ -57,7 +57,8 @@ struct CheckpointEnd {
 // Writes the catalog to `file` while it may change; the caller must hold its ordinals. The checkpoint records the end
 // of each segment first, so that later records are found by reading on from there. All records must be synced before
 // the file gets its final name.
-Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Catalog& catalog);
+Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Catalog& catalog,
+                              const Cipher* cipher = nullptr);
 
 class CheckpointVisitor {
  public:
@@ -68,8 +69,9 @@ class CheckpointVisitor {
   virtual Status entries(std::span<const ValueIndex::Entry>) { return Status(); }
   virtual Status touch(const CheckpointTouch&) { return Status(); }
 };
-// Reads a complete checkpoint. Returns `damaged`, with details, if it is damaged or incomplete.
-Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor);
+// Reads a complete checkpoint. Returns `damaged`, with details, if it is damaged or incomplete, and `bad_config`
+// for the wrong cipher.
+Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor, const Cipher* cipher = nullptr);
 
 inline constexpr std::size_t kBlockHeaderBytes = 32;
 inline constexpr std::size_t kBlockBytesMax = 8 * kMiB;

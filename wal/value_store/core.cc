@@ -16,7 +16,7 @@ StoreCore::StoreCore(Env& e, std::string directory_path, ValueStoreOptions o)
     : env(e),
       options(std::move(o)),
       directory(std::move(directory_path)),
-      catalog(e.random().next()),
+      catalog(e.random().next(), encrypted()),
       files(e, catalog, options.open_files_max),
       syncer(e, directory, [this](const Error& error) { fail(error); }),
       space(e, directory, options, catalog),
@@ -65,12 +65,13 @@ void StoreCore::report(const Damage& damage) {
     ++damage_count;
     metrics.counter("vortex_value_store_damaged_total", "Damaged values or segment regions found", labels()).add();
   }
-  const Field fields[] = {Field("value", damage.id ? damage.id->hex() : std::string("unknown")),
-                          Field("segment", damage.segment),
-                          Field("offset", damage.offset),
-                          Field("length", damage.length),
-                          Field("what", damage.what),
-                          Field("kept", damage.kept)};
+  const Field fields[] = {
+      Field("value", damage.id ? stored_id(*damage.id, options.cipher).hex() : std::string("unknown")),
+      Field("segment", damage.segment),
+      Field("offset", damage.offset),
+      Field("length", damage.length),
+      Field("what", damage.what),
+      Field("kept", damage.kept)};
   env.log().write(damage.torn ? LogLevel::warn : LogLevel::error, options.name, damage.torn ? "torn" : "damaged",
                   fields);
   if (options.on_damage) options.on_damage(damage);
@@ -88,7 +89,7 @@ Task<Status> publish(StoreCore& core, std::uint32_t number) {
   // Later records may be missing in the checkpoint; a restart reads them from the segments.
   const std::uint64_t records = core.tail_records, bytes = core.tail_bytes;
   core.catalog.hold_ordinals(true);
-  Status status = co_await write_checkpoint(*file, head, core.catalog);
+  Status status = co_await write_checkpoint(*file, head, core.catalog, core.options.cipher);
   core.catalog.hold_ordinals(false);
   // Everything the checkpoint refers to must be durable before it gets its name.
   if (status.ok()) status = co_await core.syncer.sync();
@@ -146,19 +147,20 @@ Task<Status> StoreCore::checkpoint() {
 namespace {
 // Ranges of longer records are read separately. Shorter records are read as a whole, which is as fast.
 constexpr std::uint32_t kWholeBytes = 128 * kKiB;
-// Larger values are verified on the pool.
-constexpr std::size_t kPoolBytes = 512 * kKiB;
 
 Error damage(const char* what) { return Error(Code::damaged, what); }
 
-Task<bool> verify(StoreCore& core, ByteView prefix, ByteView value) {
-  if (value.size() < kPoolBytes) co_return value_intact(prefix, value);
-  auto work = [prefix, value] { return value_intact(prefix, value); };
+// open_blocks(), on the pool if they are many.
+Task<bool> verify(StoreCore& core, const RecordHeader& header, ByteView prefix, std::uint32_t block,
+                  MutableBytes bytes) {
+  auto work = [&] { return open_blocks(header, prefix, block, bytes, core.options.cipher); };
+  if (!core.needs_pool(bytes.size())) co_return work();
   co_return co_await core.env.pool().run(work);
 }
 
-std::optional<RecordHeader> decode_value_of(const Segment& segment, const Id& id, ByteView prefix) {
-  std::optional<RecordHeader> header = decode_record(prefix, segment.checksum_seed);
+std::optional<RecordHeader> decode_value_of(const StoreCore& core, const Segment& segment, const Id& id,
+                                            ByteView prefix) {
+  std::optional<RecordHeader> header = decode_record(prefix, segment.checksum_seed, core.options.cipher);
   if (!header || header->kind != RecordKind::value || header->id != id) return std::nullopt;
   return header;
 }
@@ -171,25 +173,25 @@ Status clamp_range(std::uint64_t& offset, std::uint64_t& length, std::uint32_t s
 
 Task<Result<StoredValue>> read_whole(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
                                      Id id, Location location, std::uint64_t offset, std::uint64_t length) {
-  std::uint64_t most = std::min(value_record_bytes(location.length_hint()), segment->end - location.offset());
+  std::uint64_t most = std::min(core.catalog.record_bytes(location), segment->end - location.offset());
   Buffer buffer = Buffer::allocate(static_cast<std::size_t>(most));
   CO_ASSIGN_OR_RETURN(std::size_t got, co_await file->read_at(location.offset(), buffer.writable()));
   ByteView view = buffer.view().first(got);
-  std::optional<RecordHeader> header = decode_value_of(*segment, id, view);
+  std::optional<RecordHeader> header = decode_value_of(core, *segment, id, view);
   if (!header) co_return damage("the record header is damaged");
   if (header->prefix_bytes() + header->length > got) co_return damage("the record is truncated");
-  ByteView value = view.subspan(header->prefix_bytes(), header->length);
-  bool good = co_await verify(core, view, value);
+  MutableBytes value = buffer.writable().subspan(header->prefix_bytes(), header->length);
+  bool good = co_await verify(core, *header, view, 0, value);
   if (!good) co_return damage("the value does not match its checksum");
   CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
   co_return StoredValue{*header, buffer.slice(header->prefix_bytes() + offset, length)};
 }
 
-Task<Result<StoredValue>> read_range(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, Id id,
-                                     Location location, std::uint64_t offset, std::uint64_t length) {
-  ByteVector prefix(value_prefix_bytes(location.length_hint()));
+Task<Result<StoredValue>> read_range(StoreCore& core, std::shared_ptr<Segment> segment, std::shared_ptr<File> file,
+                                     Id id, Location location, std::uint64_t offset, std::uint64_t length) {
+  ByteVector prefix(value_prefix_bytes(location.length_hint(), core.encrypted()));
   CO_ASSIGN_OR_RETURN(std::size_t got, co_await file->read_at(location.offset(), MutableBytes(prefix)));
-  std::optional<RecordHeader> header = decode_value_of(*segment, id, ByteView(prefix).first(got));
+  std::optional<RecordHeader> header = decode_value_of(core, *segment, id, ByteView(prefix).first(got));
   if (!header) co_return damage("the record header is damaged");
   CO_RETURN_IF_ERROR(clamp_range(offset, length, header->length));
   const std::uint64_t first = offset / kChunkCheckBlock * kChunkCheckBlock;
@@ -201,12 +203,9 @@ Task<Result<StoredValue>> read_range(std::shared_ptr<Segment> segment, std::shar
     CO_ASSIGN_OR_RETURN(got, co_await file->read_at(at, buffer.writable()));
     if (got < buffer.size()) co_return damage("the record is truncated");
   }
-  ByteView rest = buffer.view();
-  for (auto block = static_cast<std::uint32_t>(first / kChunkCheckBlock); !rest.empty(); ++block) {
-    std::size_t size = std::min(rest.size(), kChunkCheckBlock);
-    if (!block_intact(prefix, block, rest.first(size))) co_return damage("the value does not match its checksum");
-    rest = rest.subspan(size);
-  }
+  const auto block = static_cast<std::uint32_t>(first / kChunkCheckBlock);
+  bool good = co_await verify(core, *header, prefix, block, buffer.writable());
+  if (!good) co_return damage("the value does not match its checksum");
   co_return StoredValue{*header, buffer.slice(offset - first, length)};
 }
 }  // namespace
@@ -216,13 +215,15 @@ std::optional<StoredValue> read_cached_value(StoreCore& core, Segment& segment, 
   if (location.length_hint() > kWholeBytes) return std::nullopt;
   std::shared_ptr<File> file = core.files.opened(segment);
   if (!file) return std::nullopt;
-  const std::uint64_t most = std::min(value_record_bytes(location.length_hint()), segment.end - location.offset());
+  const std::uint64_t most = std::min(core.catalog.record_bytes(location), segment.end - location.offset());
   Buffer buffer = Buffer::allocate(static_cast<std::size_t>(most));
   auto got = file->read_cached(location.offset(), buffer.writable());
   if (!got.ok()) return std::nullopt;
   ByteView view = buffer.view().first(*got);
-  std::optional<RecordHeader> header = decode_value_of(segment, id, view);
-  if (!header || !record_intact(*header, view)) return std::nullopt;
+  std::optional<RecordHeader> header = decode_value_of(core, segment, id, view);
+  if (!header || header->prefix_bytes() + header->length > *got) return std::nullopt;
+  MutableBytes value = buffer.writable().subspan(header->prefix_bytes(), header->length);
+  if (!open_blocks(*header, view, 0, value, core.options.cipher)) return std::nullopt;
   if (!clamp_range(offset, length, header->length).ok()) return std::nullopt;
   return StoredValue{*header, buffer.slice(header->prefix_bytes() + offset, length)};
 }
@@ -236,18 +237,18 @@ Task<Result<StoredValue>> read_value(StoreCore& core, std::shared_ptr<Segment> s
   const std::uint32_t hint = location.length_hint();
   if (hint <= kWholeBytes || (offset == 0 && length >= hint))
     co_return co_await read_whole(core, std::move(segment), std::move(file), id, location, offset, length);
-  co_return co_await read_range(std::move(segment), std::move(file), id, location, offset, length);
+  co_return co_await read_range(core, std::move(segment), std::move(file), id, location, offset, length);
 }
 
 Task<Result<RecordHeader>> read_header(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location) {
   CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core.files.open(segment));
-  ByteVector prefix(value_prefix_bytes(location.length_hint()));
+  ByteVector prefix(value_prefix_bytes(location.length_hint(), core.encrypted()));
   // Retry once, since the read error may be transient.
   for (int attempt = 0; attempt < 2; ++attempt) {
     auto got = co_await file->read_at(location.offset(), MutableBytes(prefix));
     if (got.is(Code::io_error) && attempt == 0) continue;
     if (!got.ok()) co_return std::move(got).error();
-    std::optional<RecordHeader> header = decode_value_of(*segment, id, ByteView(prefix).first(*got));
+    std::optional<RecordHeader> header = decode_value_of(core, *segment, id, ByteView(prefix).first(*got));
     if (header) co_return *header;
   }
   co_return damage("the record header is damaged");

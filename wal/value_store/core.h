@@ -37,6 +37,9 @@ struct StoreCore {
   // Counts and logs the damage, and calls options.on_damage.
   void report(const Damage& damage);
 
+  bool encrypted() const { return options.cipher != nullptr; }
+  // Whether checksumming or encrypting so many bytes takes longer than handing them to the pool.
+  bool needs_pool(std::size_t bytes) const { return bytes >= (encrypted() ? 192 : 512) * kKiB; }
   Labels labels() const { return Labels(1, std::pair<std::string, std::string>("store", options.name)); }
 
   // Writes a new index checkpoint. A call during a running one waits for it and writes another.

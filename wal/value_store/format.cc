@@ -38,6 +38,16 @@ std::optional<std::uint32_t> parse_numbered(std::string_view name, std::string_v
   if (error != std::errc() || end != name.data() + name.size() || number == 0) return std::nullopt;
   return number;
 }
+
+auto block_context(const RecordHeader& header, std::uint32_t block) {
+  return packed_fields(kRecordMagic, header.id.bytes, header.length, header.form, block);
+}
+
+bool prefix_intact(ByteView prefix, std::uint64_t checksum_seed) {
+  const std::optional<std::size_t> bytes = record_prefix_bytes(prefix);
+  return bytes && *bytes <= prefix.size() &&
+         load_le<std::uint64_t>(prefix.data()) == xxh3(prefix.first(*bytes).subspan(8), checksum_seed);
+}
 }  // namespace
 
 // --- store file ---
@@ -52,7 +62,7 @@ ByteVector encode_epoch_slot(std::uint64_t epoch, std::uint32_t next_segment) {
 ByteVector encode_store_file(const StoreFile& file) {
   ByteVector bytes(kStoreFileBytes);
   MutableBytes sector(bytes.data(), kStoreSectorBytes);
-  store_fields(sector.data() + 8, kStoreMagic, file.version, std::uint32_t(0), file.store);
+  store_fields(sector.data() + 8, kStoreMagic, file.version, std::uint32_t(0), file.store, file.key_id);
   set_checksum(sector);
   for (int slot = 0; slot < 2; ++slot) {
     ByteVector epoch = slot == file.slot ? encode_epoch_slot(file.epoch, file.next_segment) : encode_epoch_slot(0, 1);
@@ -68,7 +78,7 @@ Result<StoreFile> decode_store_file(ByteView bytes) {
     return Error(Code::damaged, "the STORE file is damaged");
   StoreFile file{.version = load_le<std::uint32_t>(sector.data() + 16)};
   RETURN_IF_ERROR(check_version(file.version));
-  std::memcpy(file.store.data(), sector.data() + 24, file.store.size());
+  load_fields(sector.data() + 24, file.store, file.key_id);
   for (int slot = 0; slot < 2; ++slot) {
     ByteView at = bytes.subspan(kStoreSectorBytes * static_cast<std::size_t>(1 + slot), kStoreSectorBytes);
     if (load_le<std::uint64_t>(at.data() + 8) != kSlotMagic || !checksum_matches(at)) {
@@ -86,7 +96,8 @@ Result<StoreFile> decode_store_file(ByteView bytes) {
 
 ByteVector encode_segment_header(const SegmentHeader& header) {
   ByteVector bytes(kSegmentHeaderBytes);
-  store_fields(bytes.data() + 8, kSegmentMagic, header.version, header.number, header.store, header.epoch);
+  store_fields(bytes.data() + 8, kSegmentMagic, header.version, header.number, header.store, header.epoch,
+               header.key_id);
   set_checksum(bytes);
   return bytes;
 }
@@ -97,7 +108,7 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
   if (load_le<std::uint64_t>(bytes.data() + 8) != kSegmentMagic || !checksum_matches(bytes))
     return Error(Code::damaged, "the segment header is damaged");
   SegmentHeader header;
-  load_fields(bytes.data() + 16, header.version, header.number, header.store, header.epoch);
+  load_fields(bytes.data() + 16, header.version, header.number, header.store, header.epoch, header.key_id);
   RETURN_IF_ERROR(check_version(header.version));
   return header;
 }
@@ -117,16 +128,53 @@ std::vector<std::uint64_t> value_checksums(ByteView value) {
   return checksums;
 }
 
+std::vector<std::uint64_t> seal_value(const RecordHeader& header, ByteView value, MutableBytes out,
+                                      const Cipher& cipher) {
+  CHECK(header.encrypted && value.size() == header.length && out.size() == header.length);
+  const std::uint32_t blocks = check_blocks(header.length);
+  std::vector<std::uint64_t> checksums((header.prefix_bytes() - kRecordHeaderBytes) / kChecksumBytes);
+  auto* seal = reinterpret_cast<std::uint8_t*>(checksums.data() + blocks);
+  const SaltedNonce nonce = cipher.reserve_nonces(blocks);
+  store_fields(seal, nonce);
+  for (std::uint32_t block = 0; block < blocks; ++block) {
+    const std::size_t at = block * kChunkCheckBlock, size = std::min(kChunkCheckBlock, value.size() - at);
+    const MutableBytes to = out.subspan(at, size), tag(seal + sizeof nonce + block * kTagSize, kTagSize);
+    cipher.encrypt(nonce.plus(block), block_context(header, block), value.subspan(at, size), to, tag);
+    checksums[block] = xxh3(to);
+  }
+  return checksums;
+}
+
+bool open_blocks(const RecordHeader& header, ByteView prefix, std::uint32_t block, MutableBytes bytes,
+                 const Cipher* cipher) {
+  CHECK(header.encrypted == (cipher != nullptr) && prefix.size() >= header.prefix_bytes());
+  CHECK(block * kChunkCheckBlock + bytes.size() <= header.length);
+  const ByteView seal = prefix.subspan(value_prefix_bytes(header.length));
+  SaltedNonce nonce;
+  if (cipher) load_fields(seal.data(), nonce);
+  for (; !bytes.empty(); ++block) {
+    const MutableBytes one = bytes.first(std::min(bytes.size(), kChunkCheckBlock));
+    const bool intact = cipher ? cipher->decrypt(nonce.plus(block), block_context(header, block), one,
+                                                 seal.subspan(sizeof nonce + block * kTagSize, kTagSize))
+                               : block_intact(prefix, block, one);
+    if (!intact) return false;
+    bytes = bytes.subspan(one.size());
+  }
+  return true;
+}
+
 std::uint64_t segment_checksum_seed(const StoreId& store, std::uint32_t segment) { return xxh3(store, segment); }
 
-// checksum 8 | magic 4 | kind 1 | zero 1 | form 2 | number 8 | id 32 | length 4 | durable_to 4 | old_segment 4 |
-// old_offset 4 | checksums of the value's blocks, 8 each
+// checksum 8 | magic 4 | kind 1 | encrypted 1 | form 2 | number 8 | id 32 | length 4 | durable_to 4 | old_segment 4 |
+// old_offset 4 | checksums of the value's blocks, 8 each | if encrypted: nonce 24, tags 16 each
 void encode_record(const RecordHeader& header, std::span<const std::uint64_t> checksums, std::uint64_t checksum_seed,
-                   MutableBytes out) {
+                   MutableBytes out, const Cipher* cipher) {
+  CHECK(header.encrypted == (cipher && header.kind == RecordKind::value));
   CHECK(out.size() == header.prefix_bytes() && out.size() == kRecordHeaderBytes + kChecksumBytes * checksums.size());
   std::uint8_t* at = out.data();
-  store_fields(at + 8, kRecordMagic, header.kind, std::uint8_t(0), header.form, header.number, header.id.bytes,
-               header.length, header.durable_to, header.old_segment, header.old_offset);
+  store_fields(at + 8, kRecordMagic, header.kind, header.encrypted, header.form, header.number,
+               stored_id(header.id, cipher).bytes, header.length, header.durable_to, header.old_segment,
+               header.old_offset);
   if (!checksums.empty()) std::memcpy(at + kRecordHeaderBytes, checksums.data(), checksums.size_bytes());
   store_le(at, xxh3(ByteView(out).subspan(8), checksum_seed));
 }
@@ -135,21 +183,21 @@ std::optional<std::size_t> record_prefix_bytes(ByteView header) {
   if (header.size() < kRecordHeaderBytes || load_le<std::uint32_t>(header.data() + 8) != kRecordMagic)
     return std::nullopt;
   auto kind = header[12];
-  if (kind < 1 || kind > 4 || header[13] != 0) return std::nullopt;
+  if (kind < 1 || kind > 4 || header[13] > 1) return std::nullopt;
   if (kind != static_cast<std::uint8_t>(RecordKind::value)) return kRecordHeaderBytes;
   auto length = load_le<std::uint32_t>(header.data() + 56);
   if (length > kValueBytesMax) return std::nullopt;
-  return value_prefix_bytes(length);
+  return value_prefix_bytes(length, header[13] != 0);
 }
 
-std::optional<RecordHeader> decode_record(ByteView prefix, std::uint64_t checksum_seed) {
-  std::optional<std::size_t> bytes = record_prefix_bytes(prefix);
-  if (!bytes || *bytes > prefix.size()) return std::nullopt;
+std::optional<RecordHeader> decode_record(ByteView prefix, std::uint64_t checksum_seed, const Cipher* cipher) {
+  if (!prefix_intact(prefix, checksum_seed)) return std::nullopt;
   const std::uint8_t* at = prefix.data();
-  if (load_le<std::uint64_t>(at) != xxh3(prefix.first(*bytes).subspan(8), checksum_seed)) return std::nullopt;
-  RecordHeader header{.kind = static_cast<RecordKind>(at[12])};
+  RecordHeader header{.kind = static_cast<RecordKind>(at[12]), .encrypted = at[13] != 0};
+  if (header.encrypted != (cipher && header.kind == RecordKind::value)) return std::nullopt;
   load_fields(at + 14, header.form, header.number, header.id.bytes, header.length, header.durable_to,
               header.old_segment, header.old_offset);
+  if (cipher) header.id = cipher->decipher(header.id);
   return header;
 }
 
@@ -179,7 +227,7 @@ std::optional<ByteVector> repair_record(ByteView bytes, std::uint64_t checksum_s
   auto valid_with = [&](std::size_t bit) {
     trial[bit / 8] = static_cast<std::uint8_t>(trial[bit / 8] ^ (1u << bit % 8));
     std::optional<std::size_t> size = record_prefix_bytes(trial);
-    bool valid = size && bit / 8 < *size && decode_record(trial, checksum_seed).has_value();
+    bool valid = size && bit / 8 < *size && prefix_intact(trial, checksum_seed);
     if (valid) {
       trial.resize(*size);
     } else {

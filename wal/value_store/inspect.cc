@@ -15,7 +15,9 @@ namespace vnetfs::wal::values {
 namespace {
 class Inspector final : private CheckpointVisitor {
  public:
-  Inspector(Env& env, std::string directory) : env_(env) { result_.directory = std::move(directory); }
+  Inspector(Env& env, std::string directory, const Cipher* cipher) : env_(env), cipher_(cipher) {
+    result_.directory = std::move(directory);
+  }
 
   Task<Result<StoreInspection>> run() {
     CO_ASSIGN_OR_RETURN(auto listing, co_await env_.disk().list(result_.directory));
@@ -24,6 +26,7 @@ class Inspector final : private CheckpointVisitor {
       co_return Error(Code::not_found, result_.directory + " is not a value store: there is no file STORE");
     if (!bytes.ok()) co_return std::move(bytes).error();
     CO_ASSIGN_OR_RETURN(auto file, decode_store_file(*bytes));
+    CO_RETURN_IF_ERROR(check_key_id(file.key_id, cipher_, result_.directory));
     store_ = file.store;
     result_.store = to_hex(file.store);
     result_.epoch = file.epoch;
@@ -65,7 +68,8 @@ class Inspector final : private CheckpointVisitor {
       finding(number, 0, std::min<std::uint64_t>(size, kSegmentHeaderBytes), std::nullopt,
               "the segment header is damaged");
     }
-    SegmentScanner scanner(*file, segment_checksum_seed(store_, number), kSegmentHeaderBytes, size);
+    SegmentScanner scanner(*file, segment_checksum_seed(store_, number), kSegmentHeaderBytes, size,
+                           SegmentScanner::kWindow, cipher_);
     ScanItem item;
     for (;;) {
       CO_ASSIGN_OR_RETURN(bool more, co_await scanner.next(item));
@@ -128,7 +132,7 @@ class Inspector final : private CheckpointVisitor {
       if (!best) continue;
       SegmentInspection& segment = *by_number[best->segment];
       ++segment.live_values;
-      segment.live_bytes += value_record_bytes(best->length);
+      segment.live_bytes += value_record_bytes(best->length, cipher_ != nullptr);
       result_.values.push_back(*best);
     }
     std::sort(result_.values.begin(), result_.values.end(), [](auto& a, auto& b) { return a.id < b.id; });
@@ -136,7 +140,7 @@ class Inspector final : private CheckpointVisitor {
 
   Task<Status> read_index() {
     CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(env_.disk(), path(index_name(result_.index_number))));
-    Status status = co_await read_checkpoint(*file, *this);
+    Status status = co_await read_checkpoint(*file, *this, cipher_);
     if (status.is(Code::damaged))
       finding(0, 0, 0, std::nullopt, index_name(result_.index_number) + ": " + std::string(status.error().message()));
     if (!status.ok() && !status.is(Code::damaged)) co_return status;
@@ -148,6 +152,7 @@ class Inspector final : private CheckpointVisitor {
   }
 
   Env& env_;
+  const Cipher* const cipher_;
   StoreId store_{};
   StoreInspection result_;
   std::unordered_map<Id, State> states_;
@@ -156,8 +161,8 @@ class Inspector final : private CheckpointVisitor {
 unsigned long long wide(std::uint64_t value) { return value; }
 }  // namespace
 
-Task<Result<StoreInspection>> inspect(Env& env, std::string directory) {
-  Inspector inspector(env, std::move(directory));
+Task<Result<StoreInspection>> inspect(Env& env, std::string directory, const Cipher* cipher) {
+  Inspector inspector(env, std::move(directory), cipher);
   co_return co_await inspector.run();
 }
 

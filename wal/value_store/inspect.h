@@ -42,8 +42,9 @@ struct StoreInspection {
   std::vector<Damage> findings;  // damaged records and unreadable regions
 };
 
-// Returns `not_found` if the directory is no value store. Damage is part of the result.
-Task<Result<StoreInspection>> inspect(Env& env, std::string directory);
+// Returns `not_found` if the directory is no value store, and `bad_config` for the wrong cipher.
+// Damage is part of the result.
+Task<Result<StoreInspection>> inspect(Env& env, std::string directory, const Cipher* cipher = nullptr);
 // Human-readable text: a table of segments, totals, and all damage.
 std::string to_text(const StoreInspection& inspection);
 

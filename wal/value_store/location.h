@@ -53,8 +53,6 @@ class Location {
   std::uint64_t offset() const { return (bits_ >> 13 & ((1u << 29) - 1)) * kRecordAlignment; }
   // At least the length of the value, and less than 1% above it.
   std::uint32_t length_hint() const { return SizeHint::decode(static_cast<std::uint32_t>(bits_ >> 1 & 0xFFF)); }
-  // Size of the record for space accounting. Always computed from the hint, so that additions and subtractions match.
-  std::uint64_t record_bytes() const { return value_record_bytes(length_hint()); }
   // The catalog has a touch with a newer copy number than the record's.
   bool touched() const { return (bits_ & 1) != 0; }
   Location with_touched(bool touched) const { return from_bits((bits_ & ~std::uint64_t(1)) | (touched ? 1 : 0)); }

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "base/cipher.h"
 #include "base/id.h"
 #include "base/limits.h"
 #include "wal/value_store/copy_number.h"
@@ -64,6 +65,8 @@ struct ValueStoreOptions {
   std::function<bool(const Id&, std::uint16_t form, ByteView value)> matches_id;
   // Called on the loop thread, once for every damage found.
   std::function<void(const Damage&)> on_damage;
+  // Encrypts values and ids, and must outlive the store. A store keeps the key that it was created with, or none.
+  const Cipher* cipher = nullptr;
 
   ValueStoreOptions() {}
 };

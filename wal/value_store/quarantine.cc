@@ -50,8 +50,8 @@ Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string w
   const bool reported = before != core.unrecorded.end() && before->second.location.same_record(location);
   bool kept = reported && before->second.kept;
   if (!kept) {
-    Status saved =
-        co_await save_to_quarantine(core, segment, location.offset(), location.record_bytes(), "-" + id.hex());
+    Status saved = co_await save_to_quarantine(core, segment, location.offset(), core.catalog.record_bytes(location),
+                                               "-" + stored_id(id, core.options.cipher).hex());
     kept = saved.ok();
   }
   // If the bytes could not be saved, their segment is kept.
@@ -68,12 +68,13 @@ Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string w
     core.unrecorded.erase(id);
     ++core.quarantined;
   } else {
-    core.env.log().warn(core.options.name, "cannot write a quarantine record", Field("value", id),
-                        Field("error", noted.error()));
+    core.env.log().warn(core.options.name, "cannot write a quarantine record",
+                        Field("value", stored_id(id, core.options.cipher)), Field("error", noted.error()));
     core.unrecorded[id] = StoreCore::Unrecorded{location, kept};
   }
   if (!reported)
-    core.report(Damage{id, segment->number, location.offset(), location.record_bytes(), std::move(what), kept});
+    core.report(
+        Damage{id, segment->number, location.offset(), core.catalog.record_bytes(location), std::move(what), kept});
   co_return noted;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/endian.h"
 #include "base/log.h"
 #include "base/metrics.h"
 
@@ -161,7 +162,8 @@ Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport
     co_return Error(Code::damaged, "cannot open a segment");
   }
   std::shared_ptr<File> file = std::move(opening).value();
-  SegmentScanner scanner(*file, segment->checksum_seed, kSegmentHeaderBytes, segment->end, kReadBytes);
+  SegmentScanner scanner(*file, segment->checksum_seed, kSegmentHeaderBytes, segment->end, kReadBytes,
+                         core_.options.cipher);
   Moves moves;
   std::size_t bytes = 0;
   std::uint64_t paid = 0;
@@ -187,8 +189,8 @@ Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport
       ByteView value = record.subspan(header.prefix_bytes(), header.length);
       move->value = to_vector(value);
       move->record.value = move->value;
-      for (std::uint32_t block = 0; block < check_blocks(header.length); ++block)
-        move->record.checksums.push_back(record_checksum(record, block));
+      for (std::size_t at = kRecordHeaderBytes; at < header.prefix_bytes(); at += kChecksumBytes)
+        move->record.checksums.push_back(load_le<std::uint64_t>(record.data() + at));
       header.number = std::max(header.number, core_.catalog.touch_number(header.id));
       header.refer_to(segment->number, item.offset);
     }

@@ -47,6 +47,11 @@ class Run {
 Task<Result<OpenReport>> Recovery::run() {
   CO_RETURN_IF_ERROR(co_await read_directory());
   CO_RETURN_IF_ERROR(co_await read_store_file());
+  // Nothing is changed before the key is known to be right.
+  for (const std::string& path : leftovers_) {
+    Status removed = co_await core_.env.disk().remove(path);
+    if (removed.is(Code::cancelled)) co_return Code::cancelled;
+  }
   CO_RETURN_IF_ERROR(co_await load_index());
   open_segments();
   std::uint64_t records = 0;
@@ -85,8 +90,7 @@ Task<Status> Recovery::read_directory() {
     } else if (entry.name == "STORE") {
       store_file_found_ = true;
     } else if (entry.name.ends_with(".tmp") || entry.name.ends_with(".new")) {
-      Status removed = co_await disk.remove(core_.path(entry.name));
-      if (removed.is(Code::cancelled)) co_return removed;
+      leftovers_.push_back(core_.path(entry.name));
     }
   }
   auto quarantined = co_await disk.list(core_.path("quarantine"));
@@ -112,7 +116,7 @@ Task<Status> Recovery::read_store_file() {
       epoch_doubtful_ = file->slot_damaged;
       core_.next_segment = std::max(core_.next_segment, file->next_segment);
       epoch_slot_ = 1 - file->slot;
-      co_return Status();
+      co_return check_key_id(file->key_id, core_.options.cipher, core_.directory);
     }
     if (!file.is(Code::damaged)) co_return std::move(file).error();
     core_.env.log().error(core_.options.name, "the STORE file is damaged and will be rewritten",
@@ -145,13 +149,13 @@ Task<Status> Recovery::find_store_id() {
     if (header.is(Code::unsupported_version)) co_return std::move(header).error();
     if (!header.ok()) continue;
     core_.store = header->store;
-    co_return Status();
+    co_return check_key_id(header->key_id, core_.options.cipher, core_.directory);
   }
   for (std::uint32_t number : index_numbers_) {
     CO_ASSIGN_OR_RETURN(auto file, co_await open_read_only(core_.env.disk(), core_.path(index_name(number))));
     HeadOnly visitor;
-    Status read = co_await read_checkpoint(*file, visitor);
-    if (read.is(Code::unsupported_version)) co_return read;
+    Status read = co_await read_checkpoint(*file, visitor, core_.options.cipher);
+    if (read.is(Code::unsupported_version) || read.is(Code::bad_config)) co_return read;
     if (!visitor.store) continue;
     core_.store = *visitor.store;
     co_return Status();
@@ -213,7 +217,8 @@ Status Recovery::entries(std::span<const ValueIndex::Entry> entries) {
     }
     location = Location(segment->ordinal, location.offset(), location.length_hint());
     if (location.offset() >= segment->end) {
-      unresolved_.push_back({entry.id, RecordPosition{segment->number, location.offset()}, location.record_bytes()});
+      unresolved_.push_back(
+          {entry.id, RecordPosition{segment->number, location.offset()}, core_.catalog.record_bytes(location)});
       std::uint64_t& durable = tails_[segment->number].durable;
       durable = std::max(durable, location.offset() + kRecordAlignment);  // in a checkpoint, so it was synced
     } else {
@@ -273,7 +278,7 @@ Task<Status> Recovery::load_index() {
     Status read;
     for (int attempt = 0; attempt < 2; ++attempt) {
       index_read_ = false;
-      read = co_await read_checkpoint(*file, *this);
+      read = co_await read_checkpoint(*file, *this, core_.options.cipher);
       if (read.ok()) read = apply_deferred_items();
       if (!maybe_damaged(read)) break;
       forget_index();
@@ -310,7 +315,10 @@ Task<Status> Recovery::raise_epoch() {
   if (!store_file_found_) {
     // The directory and its parents may be new.
     CO_RETURN_IF_ERROR(co_await sync_parents(core.env.disk(), core.directory));
-    StoreFile file{.store = core.store, .epoch = epoch, .next_segment = core.next_segment};
+    StoreFile file{.store = core.store,
+                   .epoch = epoch,
+                   .next_segment = core.next_segment,
+                   .key_id = key_id_of(core.options.cipher)};
     co_return co_await replace_file(core.env.disk(), path, encode_store_file(file));
   }
   // Written in place, so that it works on a full disk. The other slot keeps the previous epoch in case of a torn write.
@@ -348,7 +356,8 @@ Task<Status> Recovery::rewrite_tail(std::shared_ptr<Segment> segment, std::share
   if (range.begin <= kSegmentHeaderBytes && range.durable == 0)
     CO_RETURN_IF_ERROR(co_await rewrite_header(*segment, *file));
   if (range.undurable_from == 0) co_return Status();
-  SegmentScanner scanner(*file, segment->checksum_seed, range.undurable_from, segment->end);
+  SegmentScanner scanner(*file, segment->checksum_seed, range.undurable_from, segment->end, SegmentScanner::kWindow,
+                         core_.options.cipher);
   Run run;
   for (ScanItem item;;) {
     CO_ASSIGN_OR_RETURN(bool more, co_await scanner.next(item));
@@ -357,8 +366,8 @@ Task<Status> Recovery::rewrite_tail(std::shared_ptr<Segment> segment, std::share
     CO_RETURN_IF_ERROR(co_await run.make_space(*file, item));
     if (item.record->kind != RecordKind::value) {
       // With the single-bit error corrected.
-      encode_record(*item.record, std::span<const std::uint64_t>(), segment->checksum_seed,
-                    run.add(kRecordHeaderBytes));
+      encode_record(*item.record, std::span<const std::uint64_t>(), segment->checksum_seed, run.add(kRecordHeaderBytes),
+                    core_.options.cipher);
       continue;
     }
     if (item.repaired) continue;

@@ -100,6 +100,7 @@ class Recovery final : private CheckpointVisitor {
   OpenReport report_;
   std::vector<std::uint32_t> segment_numbers_, index_numbers_;
   std::unordered_map<std::uint32_t, std::uint64_t> sizes_;  // sizes of segment files, by number
+  std::vector<std::string> leftovers_;                      // unfinished files
   bool store_file_found_ = false;
   int epoch_slot_ = 0;
   std::uint64_t epoch_seen_ = 0;

@@ -37,7 +37,8 @@ void Recovery::open_segments() {
     auto size = sizes_.find(number);
     if (size != sizes_.end() && location.offset() + kRecordHeaderBytes <= size->second) return;
     const RecordPosition position{number, location.offset()};
-    unresolved_.push_back({.id = entry.id, .position = position, .length = location.record_bytes(), .file_gone = true});
+    unresolved_.push_back(
+        {.id = entry.id, .position = position, .length = core_.catalog.record_bytes(location), .file_gone = true});
     gone.push_back(entry.id);
   });
   for (const Id& id : gone) core_.catalog.forget(id);
@@ -83,7 +84,8 @@ void Recovery::relocate_missing_touches() {
 
 Task<Result<std::uint64_t>> Recovery::find_durable_end(std::shared_ptr<Segment> segment, std::shared_ptr<File> file) {
   TailRange& range = tails_[segment->number];
-  SegmentScanner scanner(*file, segment->checksum_seed, range.begin, sizes_[segment->number]);
+  SegmentScanner scanner(*file, segment->checksum_seed, range.begin, sizes_[segment->number], SegmentScanner::kWindow,
+                         core_.options.cipher);
   ScanItem item;
   std::uint64_t records = 0;
   for (;;) {
@@ -163,7 +165,8 @@ Task<Status> Recovery::read_tail(std::shared_ptr<Segment> segment) {
   if (segment->sealed) co_return Status();
   CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core_.files.open(segment));
   TailRange& range = tails_[segment->number];
-  SegmentScanner scanner(*file, segment->checksum_seed, range.begin, sizes_[segment->number]);
+  SegmentScanner scanner(*file, segment->checksum_seed, range.begin, sizes_[segment->number], SegmentScanner::kWindow,
+                         core_.options.cipher);
   std::uint64_t end = segment->end;
   for (ScanItem item;;) {
     CO_ASSIGN_OR_RETURN(bool more, co_await scanner.next(item));
@@ -344,7 +347,7 @@ Task<Status> Recovery::merge(Id id, TailState state) {
         co_return Status();
       }
       if (!written && number < best_number)
-        note(report_.damaged, position.segment, position.offset, indexed.record_bytes(), std::nullopt,
+        note(report_.damaged, position.segment, position.offset, core_.catalog.record_bytes(indexed), std::nullopt,
              "the record header is damaged; another copy exists");
       number = std::max(number, written.value_or(0));
     }

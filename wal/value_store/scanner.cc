@@ -62,12 +62,12 @@ Task<Result<bool>> SegmentScanner::record_at(std::uint64_t offset, bool may_repa
   if (prefix && *prefix > view.size()) {
     CO_ASSIGN_OR_RETURN(view, co_await reader_.at(offset, *prefix));
   }
-  std::optional<RecordHeader> header = decode_record(view, checksum_seed_);
+  std::optional<RecordHeader> header = decode_record(view, checksum_seed_, cipher_);
   item.repaired = false;
   if (!header && may_repair && view.size() >= kRecordHeaderBytes) {
     CO_ASSIGN_OR_RETURN(view, co_await reader_.at(offset, kRecordPrefixBytesMax));
     std::optional<ByteVector> repaired = repair_record(view, checksum_seed_);
-    if (repaired) header = decode_record(*repaired, checksum_seed_);
+    if (repaired) header = decode_record(*repaired, checksum_seed_, cipher_);
     item.repaired = header.has_value();
   }
   if (!header) co_return false;
@@ -125,7 +125,7 @@ Task<Result<ByteView>> SegmentScanner::bytes(const ScanItem& item) {
 Task<Result<std::optional<ByteView>>> SegmentScanner::intact_value(const ScanItem& item) {
   for (int attempt = 0; attempt < kReads; ++attempt) {
     CO_ASSIGN_OR_RETURN(ByteView all, co_await bytes(item));
-    if (decode_record(all, checksum_seed_) && record_intact(*item.record, all)) co_return all;
+    if (decode_record(all, checksum_seed_, cipher_) && record_intact(*item.record, all)) co_return all;
     reader_.discard();
   }
   co_return std::optional<ByteView>();

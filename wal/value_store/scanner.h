@@ -51,10 +51,11 @@ struct ScanItem {
 
 class SegmentScanner {
  public:
-  // Reads up to `end`, which may be before the end of the file.
+  // Reads up to `end`, which may be before the end of the file. The cipher must be that of the store. Ids are
+  // deciphered; values are returned as they are stored, see open_blocks().
   SegmentScanner(File& file, std::uint64_t checksum_seed, std::uint64_t begin, std::uint64_t end,
-                 std::size_t window = kWindow)
-      : reader_(file, end, window), checksum_seed_(checksum_seed), at_(begin), end_(end) {}
+                 std::size_t window = kWindow, const Cipher* cipher = nullptr)
+      : reader_(file, end, window), checksum_seed_(checksum_seed), cipher_(cipher), at_(begin), end_(end) {}
 
   // Returns false at the end. A region between two records is one item without a record. Damage is confirmed by reading
   // again.
@@ -75,6 +76,7 @@ class SegmentScanner {
 
   WindowReader reader_;
   std::uint64_t checksum_seed_;
+  const Cipher* cipher_;
   std::uint64_t at_;
   std::uint64_t end_;
 };

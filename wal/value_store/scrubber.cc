@@ -54,7 +54,7 @@ Task<Status> Scrub::read_segment(std::shared_ptr<Segment> segment, std::uint64_t
   // Reclaimed meanwhile.
   if (opening.is(Code::not_found)) co_return Status();
   CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, std::move(opening));
-  SegmentScanner scanner(*file, segment->checksum_seed, begin, segment->durable, kWindowBytes);
+  SegmentScanner scanner(*file, segment->checksum_seed, begin, segment->durable, kWindowBytes, core_.options.cipher);
   std::uint64_t paid = 0;
   ScanItem item;
   for (;;) {
@@ -89,8 +89,13 @@ Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScann
     co_return Status();
   }
   if (!options_.matches_id) co_return Status();
-  const ByteView value = bytes.subspan(header.prefix_bytes(), header.length);
-  auto work = [this, &header, value] { return options_.matches_id(header.id, header.form, value); };
+  auto work = [this, &header, bytes] {
+    const ByteView value = bytes.subspan(header.prefix_bytes(), header.length);
+    if (!header.encrypted) return options_.matches_id(header.id, header.form, value);
+    Buffer plain = Buffer::copy_of(value);
+    return open_blocks(header, bytes, 0, plain.writable(), core_.options.cipher) &&
+           options_.matches_id(header.id, header.form, plain);
+  };
   bool right = co_await core_.env.pool().run(work);
   if (right) co_return Status();
   CO_ASSIGN_OR_RETURN(KeyLock lock, co_await core_.locks.acquire(header.id));
@@ -103,7 +108,8 @@ Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScann
 
 Task<bool> Scrub::still_unreadable(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, ScanItem item) {
   if (segment->torn_at(item.offset)) co_return false;
-  SegmentScanner again(*file, segment->checksum_seed, item.offset, item.offset + item.length, kWindowBytes);
+  SegmentScanner again(*file, segment->checksum_seed, item.offset, item.offset + item.length, kWindowBytes,
+                       core_.options.cipher);
   ScanItem second;
   auto more = co_await again.next(second);
   co_return more.ok() && !second.record;

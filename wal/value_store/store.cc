@@ -13,8 +13,6 @@
 namespace vnetfs::wal::values {
 
 namespace {
-// Larger values are hashed on the pool.
-constexpr std::size_t kHashOnPoolBytes = 512 * kKiB;
 // More waiting puts are refused with `busy`.
 constexpr std::size_t kWaitingPutsMax = 16 * 1024;
 constexpr std::uint32_t kBusyRetryMs = 50;
@@ -156,21 +154,30 @@ Task<Result<PutResult>> ValueStore::put_locked(Id id, Buffer bytes, std::uint16_
     CO_ASSIGN_OR_RETURN(std::optional<PutResult> touched, co_await touch_locked(id, std::move(known)));
     if (touched) co_return *touched;
   }
-  const std::uint64_t size = value_record_bytes(static_cast<std::uint32_t>(bytes.size()));
+  const RecordHeader header{
+      .form = form, .id = id, .length = static_cast<std::uint32_t>(bytes.size()), .encrypted = core.encrypted()};
+  const std::uint64_t size = header.record_bytes();
   Space::Claim claim = core.space.try_claim(size);
   if (!claim) {
     CO_ASSIGN_OR_RETURN(claim, co_await admit(core, maintenance_, size));
   }
   PendingRecord record(core.env.loop());
-  record.value = bytes.view();
-  if (bytes.size() < kHashOnPoolBytes) {
-    record.checksums = value_checksums(record.value);
-  } else {
-    auto work = [value = record.value] { return value_checksums(value); };
+  record.header = header;
+  // The caller's bytes are shared, so they cannot be encrypted in place.
+  Buffer stored = header.encrypted ? Buffer::allocate(bytes.size()) : bytes;
+  record.value = stored.view();
+  auto work = [&] {
+    return header.encrypted ? seal_value(header, bytes, stored.writable(), *core.options.cipher)
+                            : value_checksums(bytes);
+  };
+  if (core.needs_pool(bytes.size())) {
     record.checksums = co_await core.env.pool().run(work);
+  } else {
+    record.checksums = work();
   }
-  PutResult result{.number = core.next_number(), .length = static_cast<std::uint32_t>(bytes.size()), .form = form};
-  record.header = RecordHeader{.form = form, .number = result.number.packed(), .id = id, .length = result.length};
+  bytes = Buffer();
+  PutResult result{.number = core.next_number(), .length = header.length, .form = form};
+  record.header.number = result.number.packed();
   core.verified.erase(id);
   CO_RETURN_IF_ERROR(co_await core.appender->append(record));
   if (matches) core.verified.put(id, true);

@@ -60,7 +60,8 @@ struct ValueStoreStats {
 class ValueStore {
  public:
   // Creates the store if the directory is new. Errors: `in_use` if another process has opened it,
-  // `unsupported_version`, `damaged` if the directory is no value store.
+  // `unsupported_version`, `damaged` if the directory is no value store, `bad_config` if the cipher is not that of the
+  // store; then nothing is changed.
   static Task<Result<std::unique_ptr<ValueStore>>> open(Env& env, std::string directory,
                                                         ValueStoreOptions options = ValueStoreOptions());
   ~ValueStore();

@@ -3,6 +3,7 @@
 
 #include "tests/sim/drive.h"
 #include "tests/unit/test.h"
+#include "tests/unit/wal/plain_or_encrypted.h"
 #include "tests/unit/wal/rig.h"
 #include "wal/format.h"
 
@@ -20,7 +21,8 @@ struct Written {
   Contents contents;
   RecoveryReport report;
 
-  explicit Written(std::uint64_t seed) : rig(seed) {
+  explicit Written(std::uint64_t seed, bool encrypted = false) : rig(seed) {
+    rig.use_key(encrypted);
     auto body = [](Env& env, wal::Log& log) -> Task<Result<Contents>> {
       for (std::size_t i = 0; i < kBatches; ++i) {
         TaskGroup group(env.loop());
@@ -59,7 +61,9 @@ struct Written {
   OwnerId owner_at(Lsn place) const {
     for (const auto& [owner, list] : contents)
       for (const Kept& kept : list)
-        if (place >= kept.lsn && place < Lsn(kept.lsn.value + record_bytes(kept.text.size()))) return owner;
+        if (place >= kept.lsn &&
+            place < Lsn(kept.lsn.value + record_bytes(seal_bytes(rig.cipher.get()) + kept.text.size())))
+          return owner;
     return 0;
   }
 };
@@ -106,7 +110,7 @@ std::vector<Lsn> places(const RecoveryReport& report, std::size_t step) {
 }  // namespace
 
 TEST_CASE("a flipped bit is reported with its position and owner, unless it is in the last group") {
-  Written log(3);
+  Written log(3, plain_or_encrypted());
   const Lsn last = log.last_group();
   std::size_t torn = 0, in_records = 0, elsewhere = 0;
   unsigned bit = 0;
@@ -166,10 +170,11 @@ TEST_CASE("after a clean close, damage to the last batch is detected too") {
 }
 
 TEST_CASE("a damaged log serves all other owners, continues, and reports the damage until the records are truncated") {
-  std::vector<Lsn> all = places(Written(4).report, 1501);
+  const bool encrypted = plain_or_encrypted();
+  std::vector<Lsn> all = places(Written(4, encrypted).report, 1501);
   std::size_t hurt_logs = 0;
   for (Lsn place : all) {
-    Written log(4);
+    Written log(4, encrypted);
     if (place >= log.last_group()) continue;
     log.flip(place, 5);
     INFO("place ", place.to_string());

@@ -25,6 +25,7 @@ std::string crash_many_times(std::uint64_t seed, std::size_t lives, Totals& tota
   workload_options.records_max = 1 + dice.below(8);
   workload_options.bytes_max = dice.one_in(3) ? 200 : 10'000 / workload_options.records_max;
   workload_options.log.spares_max = 1 + dice.below(3);
+  workload_options.encrypted = seed % 2 == 0;
   Workload workload(world, workload_options);
   sim::Machine& machine = world.add_machine();
   machine.start(workload.program());

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/sim/world.h"
+#include "tests/support/test_cipher.h"
 #include "wal/inspect.h"
 #include "wal/log.h"
 
@@ -43,17 +44,21 @@ class Rig {
       co_await log->stop();
       co_return result;
     };
+    options.cipher = cipher.get();
     return world.run(machine, task, std::move(body), std::move(options));
   }
   Result<RecoveryReport> inspect() {
-    auto task = [](Env& env) -> Task<Result<RecoveryReport>> { return wal::inspect(env, "wal"); };
+    auto task = [this](Env& env) { return wal::inspect(env, "wal", cipher.get()); };
     return world.run(machine, task);
   }
   Result<Contents> reopen() {
     auto body = [](Env&, Log& log) -> Task<Result<Contents>> { return contents(log); };
     return with_log<Contents>(body);
   }
+  // See numbered_cipher().
+  void use_key(std::uint8_t number) { cipher = numbered_cipher(number, salts_); }
 
+  std::unique_ptr<Cipher> cipher;
   sim::World world;
   sim::Machine& machine;
 
@@ -63,6 +68,7 @@ class Rig {
     options.log_level = static_cast<LogLevel>(static_cast<int>(LogLevel::error) + 1);
     return options;
   }
+  sim::Dice salts_{1};
 };
 
 }  // namespace vnetfs::wal::test

@@ -28,11 +28,14 @@ struct Trial {
   ValueModel model;
   sim::Dice dice;
   std::uint64_t device_bytes = 0;
+  bool encrypted = false;
   std::uint64_t opened = 0, torn = 0, replayed = 0, reclaimed = 0, checkpoints = 0;
 };
 
 Task<void> life(Env& env, Trial& trial) {
   ValueStoreOptions options = small_segments(trial.dice);
+  const auto cipher = numbered_cipher(trial.encrypted, env.random());
+  options.cipher = cipher.get();
   options.on_damage = [&trial](const wal::values::Damage& damage) {
     if (!damage.torn) trial.model.fault("damage without a flipped bit: " + damage.what);
   };
@@ -99,6 +102,7 @@ TEST_CASE("acknowledged values survive power cuts, erased ones do not return, an
   for (int done = 0; done < cuts; done += 30, ++seed) {
     Trial trial(seed, 40 + seed % 5 * 60);
     trial.device_bytes = device_bytes;
+    trial.encrypted = seed % 2 == 0;
     run_trial(seed, 30, trial);
     CAPTURE(seed);
     INFO(trial.model.first_fault());

@@ -10,7 +10,9 @@
 #include "tests/sim/process.h"
 #include "tests/sim/world.h"
 #include "tests/support/simulated_device.h"
+#include "tests/support/test_cipher.h"
 #include "tests/unit/test.h"
+#include "tests/unit/wal/plain_or_encrypted.h"
 #include "wal/value_store/reclaimer.h"
 #include "wal/value_store/store.h"
 
@@ -98,14 +100,18 @@ struct StoreRig {
   sim::Machine& machine;
   ValueStoreOptions options;
   std::uint64_t device_bytes = 0;  // see open_on_device()
+  std::uint8_t key = 0;            // see numbered_cipher()
   std::vector<Damage> damages;
   ValueStore* store = nullptr;  // set while the store is open
 
  private:
   // The store lives in a task of the process, so that it dies with it as on a real node.
   static Task<void> keep(Env& env, StoreRig& rig) {
+    const auto cipher = numbered_cipher(rig.key, env.random());
+    ValueStoreOptions keyed = rig.options;
+    keyed.cipher = cipher.get();
     std::unique_ptr<device::DeviceDisk> disk;
-    auto opening = co_await open_on_device(env, "values", rig.options, rig.device_bytes, disk);
+    auto opening = co_await open_on_device(env, "values", keyed, rig.device_bytes, disk);
     if (!opening.ok()) {
       rig.opened_ = Status(std::move(opening).error());
       co_return;

@@ -20,6 +20,7 @@ Id id_of(std::uint64_t n) { return model_id(n); }
 TEST_CASE("values of all sizes can be read completely and in ranges, before and after a restart") {
   StoreRig rig;
   rig.device_bytes = files_or_device(kGiB);
+  DOCTEST_SUBCASE("encrypted") { rig.key = 1; }
   REQUIRE(rig.open().ok());
   const std::size_t sizes[] = {0, 1, 300, 4096, 65535, 65536, 65537, 200'000, 1'000'003, 4 * kMiB, kValueBytesMax};
   std::uint64_t n = 0;
@@ -70,6 +71,7 @@ TEST_CASE("a small value of 300 bytes occupies at most 400 bytes on disk") {
 
 TEST_CASE("storing bytes again gives a newer copy number, and only the newest number erases") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   REQUIRE(rig.open().ok());
   ByteVector bytes = bytes_of(5000, 1);
   auto first = rig.put(id_of(1), bytes);
@@ -168,6 +170,7 @@ TEST_CASE("concurrent syncs are combined") {
 
 TEST_CASE("a damaged copy is never returned, is set aside and reported, and can be stored again") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   REQUIRE(rig.open().ok());
   const ByteVector bytes = bytes_of(100'000, 1);
   REQUIRE(rig.put(id_of(1), bytes).ok());
@@ -195,6 +198,7 @@ TEST_CASE("a damaged copy is never returned, is set aside and reported, and can 
 
 TEST_CASE("ranges without damage are returned, ranges with damage are not") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   rig.options.segment_bytes = kMiB;
   REQUIRE(rig.open().ok());
   const ByteVector bytes = bytes_of(300'000, 1);
@@ -207,6 +211,7 @@ TEST_CASE("ranges without damage are returned, ranges with damage are not") {
 
 TEST_CASE("a put verifies existing bytes before it acknowledges them") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   REQUIRE(rig.open().ok());
   const ByteVector bytes = bytes_of(3000, 1);
   REQUIRE(rig.put(id_of(1), bytes).ok());
@@ -220,6 +225,7 @@ TEST_CASE("a put verifies existing bytes before it acknowledges them") {
 
 TEST_CASE("a read that fails once is repeated") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 50; ++n) REQUIRE(rig.put(id_of(n), bytes_of(2000, n)).ok());
   rig.machine.drive().options().cached = 0;
@@ -316,6 +322,7 @@ TEST_CASE("a restart reads only what was written after the last index checkpoint
 
 TEST_CASE("without its index a store is restored from its segments, and erased values do not return") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   rig.options.reclaim_dead_share = 0.25;
   REQUIRE(rig.open().ok());
   std::vector<CopyNumber> numbers;
@@ -343,6 +350,7 @@ TEST_CASE("without its index a store is restored from its segments, and erased v
 TEST_CASE("compaction after erasing everything leaves almost nothing, including tombstones") {
   StoreRig rig;
   rig.device_bytes = files_or_device(kGiB);
+  DOCTEST_SUBCASE("encrypted") { rig.key = 1; }
   REQUIRE(rig.open().ok());
   for (int round = 0; round < 5; ++round) {
     std::vector<CopyNumber> numbers;
@@ -396,6 +404,7 @@ TEST_CASE("compaction starts nothing that the free space could not hold") {
 TEST_CASE("compaction terminates and then has nothing left to do") {
   StoreRig rig;
   rig.device_bytes = files_or_device(kGiB);
+  DOCTEST_SUBCASE("encrypted") { rig.key = 1; }
   rig.options.reclaim_dead_share = 0.05;
   REQUIRE(rig.open().ok());
   std::vector<CopyNumber> numbers;
@@ -413,6 +422,7 @@ TEST_CASE("compaction terminates and then has nothing left to do") {
 
 TEST_CASE("reads continue while their segment is compacted") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   rig.options.open_files_max = 2;
   rig.machine.drive().options().cached = 0;
   REQUIRE(rig.open().ok());
@@ -445,6 +455,7 @@ TEST_CASE("reads continue while their segment is compacted") {
 
 TEST_CASE("a scrub finds damaged values, and continues where an earlier one stopped") {
   StoreRig rig;
+  rig.key = wal::plain_or_encrypted();
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 400; ++n) REQUIRE(rig.put(id_of(n), bytes_of(1500, n)).ok());
   REQUIRE(rig.sync().ok());
@@ -491,6 +502,7 @@ TEST_CASE("a scrub goes on behind a segment that cannot be opened, and then fail
 TEST_CASE("a scrub compares the bytes with their id") {
   StoreRig rig;
   rig.device_bytes = files_or_device(kGiB);
+  DOCTEST_SUBCASE("encrypted") { rig.key = 1; }
   REQUIRE(rig.open().ok());
   const ByteVector good = bytes_of(1000, 1), wrong = bytes_of(1000, 2);
   REQUIRE(rig.put(sha256(good), good).ok());

@@ -69,6 +69,7 @@ TEST_CASE("reads that return wrong bytes once do no harm when a store is opened"
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     CAPTURE(seed);
     StoreRig rig(seed);
+    rig.key = seed % 2;
     rig.options.segment_bytes = 16 * kKiB;
     REQUIRE(rig.open().ok());
     Filled it = fill_two(rig);
