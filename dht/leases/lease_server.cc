@@ -22,12 +22,12 @@ constexpr Duration kTransferTime = seconds(2);
 
 constexpr std::string_view kMarkerPartitionKey = "vortex read leases";
 constexpr std::string_view kMarkerName = "leases";
-static_assert(kMarkerPartitionKey.size() + sizeof(std::uint32_t) <= Id::kSize);
+static_assert(kMarkerPartitionKey.size() + sizeof(std::uint32_t) <= kPartitionedBytes);
 
 Id marker_partition_key(std::uint32_t number) {
   Id key;
   std::copy(kMarkerPartitionKey.begin(), kMarkerPartitionKey.end(), key.bytes.begin());
-  store_le(key.bytes.data() + Id::kSize - sizeof(number), number);
+  store_le(key.bytes.data() + kPartitionedBytes - sizeof(number), number);
   return key;
 }
 

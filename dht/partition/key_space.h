@@ -1,6 +1,7 @@
 // Maps keys to partitions, and partitions to ids.
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 
@@ -21,9 +22,13 @@ constexpr bool valid_partition_count(std::uint32_t partitions) {
   return std::has_single_bit(partitions) && partitions <= kPartitionsMax;
 }
 
+// Partition keys that differ only behind so many bytes belong to the same partition.
+inline constexpr std::size_t kPartitionedBytes = 30;
+
 // Determined by the first bits of the partition key's hash.
-inline PartitionNumber partition_of(const Id& partition_key, std::uint32_t partitions) {
+inline PartitionNumber partition_of(Id partition_key, std::uint32_t partitions) {
   CHECK(valid_partition_count(partitions));
+  std::fill(partition_key.bytes.begin() + kPartitionedBytes, partition_key.bytes.end(), 0);
   return static_cast<PartitionNumber>(((xxh3(partition_key.bytes) >> 32) * partitions) >> 32);
 }
 

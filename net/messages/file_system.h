@@ -23,6 +23,7 @@
   X(34, SyncChunks, SyncChunksRequest, SyncChunksResponse, 64 * kKiB, 0,           0,           frame, true, client, normal) \
   X(35, EncodeChunk, EncodeChunkRequest, EncodedChunk, 8 * kKiB, kPayloadMax, 0, frame, true, client, bulk) \
   X(36, EraseChunk, EraseChunkRequest, Empty, 1 * kKiB,  0,           0,           frame, true, member, normal) \
+  X(37, FindShards, FindShardsRequest, FoundShards, 64 * kKiB, 0, 0, frame, true, member, normal) \
   X(192, CopyChunk,     CopyChunkRequest,     CopyResult,     8 * kKiB,      0, 0, frame, true, member, normal) \
   X(193, VerifyChunk,   VerifyChunkRequest,   VerifyChunkResponse,   64 * kKiB,     0, 0, frame, true, member, normal)
 

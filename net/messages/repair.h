@@ -13,11 +13,12 @@ namespace vnetfs::net {
 struct CopyId {
   ChunkId chunk;
   std::uint64_t epoch = 0, sequence = 0;
-  VORTEX_FIELDS(chunk, epoch, sequence)
+  std::uint16_t shard = 0;  // the form of a shard; zero for a copy
+  VORTEX_FIELDS(chunk, epoch, sequence, shard)
 };
 
 // Compares the chunks on the sender's disk with the chunk records, for these partitions and all ids from `from` to
-// `to`, both included.
+// `to`, both included. Except in CopyId, shards are named by the ids of their values.
 struct CompareInventoryRequest {
   std::vector<std::uint32_t> partitions;
   Id from, to;
@@ -28,7 +29,7 @@ struct CompareInventoryResponse {
   std::vector<std::uint32_t> compared;  // partitions that the responding node leads; others were not compared
   std::vector<CopyId> missing;          // copies that the records list and the sender does not have
   std::vector<ChunkId> unexpected;      // chunks that the sender has and no record lists
-  std::vector<ChunkId> needed;          // the same, but files use them, and no other copy is recorded
+  std::vector<ChunkId> needed;          // the same, but files use them, and too little is recorded to read them
   VORTEX_FIELDS(compared, missing, unexpected, needed)
 };
 // Corrects the chunk records after the sender has checked its disk again: copies up to these numbers that it does not

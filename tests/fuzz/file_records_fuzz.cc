@@ -39,7 +39,11 @@ void try_chunk(ByteView input) {
   stored.stored_by = record->stored_by;
   auto merged = with_copies(*record, stored, {.required = {0, 0}});
   CHECK(merged.ok());
-  while (!record->holders.empty() && begin_drop(*record, NodeId(record->holders.front().node))) {
+  CHECK(record->held() || (record->bytes_stored() == 0 && !record->readable()));
+  for (const Holder& holder : record->all_holders()) {
+    begin_drop(*record, holder.node, holder.shard);
+    (void)record->bytes_stored();
+    CHECK(record->consistent());
   }
 }
 

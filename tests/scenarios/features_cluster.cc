@@ -111,8 +111,15 @@ Task<Status> check_spread(FullClient& admin) {
     if (!referenced || records[i].key != node::chunk_key(next.partition_key)) continue;
     CO_ASSIGN_OR_RETURN(const auto chunk, node::decode_record<node::ChunkRecord>(records[i].value));
     std::vector<NodeId> holders;
-    for (const node::Holder& holder : chunk.all_holders()) holders.push_back(holder.node);
-    CO_RETURN_IF_ERROR(check_domains(admin, "a chunk", holders));
+    for (const node::Holder& holder : chunk.holders) holders.push_back(holder.node);
+    if (!chunk.readable()) co_return violation("a chunk has neither a copy nor enough shards");
+    if (!holders.empty()) {
+      CO_RETURN_IF_ERROR(check_domains(admin, "a chunk", holders));
+      continue;
+    }
+    if (chunk.stripe->distinct() != chunk.stripe->layout.code.shards()) co_return violation("a chunk lacks shards");
+    for (const node::Holder& holder : chunk.stripe->shards) holders.push_back(holder.node);
+    CO_RETURN_IF_ERROR(check_domains(admin, "a coded chunk", holders));
   }
   co_return Status();
 }

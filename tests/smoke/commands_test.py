@@ -395,6 +395,21 @@ def metrics(cluster):
     expect("vortex_node_info" in cluster.json("metrics")["text"], "metrics without --node, as JSON")
 
 
+def apply_policies(cluster):
+    content = os.urandom(300_000)
+    cluster.run("mkdir", "-p", "/applied/below")
+    for path in ("/applied/file", "/applied/below/same"):
+        cluster.run("store", "-", path, stdin=content)
+    before = cluster.json("stat", "/applied/file")
+    for code in ("2+1", "none"):
+        cluster.run("policy", "set", "/applied", f"code={code}")
+        applied = cluster.json("policy", "apply", "/applied", "--wait")
+        expect(applied["converted"] and (applied["directories"], applied["files"]) == (1, 2), f"{code}: {applied}")
+        expect(cluster.run("cat", "/applied/below/same") == content, f"the content with code={code}")
+    after = cluster.json("stat", "/applied/file")
+    expect(all(before[name] == after[name] for name in ("version", "etag", "mtime")), f"the file has changed: {after}")
+
+
 def keeping(cluster):
     cluster.run("mkdir", "/kept")
     expect(cluster.json("policy", "get", "/kept")["replicas"] == 3, "three copies by default")
@@ -410,6 +425,7 @@ def keeping(cluster):
     expect(len(extents) == 1 and len(extents[0]["holders"]) == 2, f"a chunk on two nodes: {extents}")
     for words in (["cat", "/kept/below/small"], ["fetch", "/kept/below/small", "-"]):
         expect(cluster.run("--json", *words) == b"small", f"--json adds nothing to the output of {words[0]}")
+    apply_policies(cluster)
     cluster.run("xattr", "set", "/kept/below/small", "user.note", "cold")
     expect(cluster.json("xattr", "list", "/kept/below/small")["xattrs"] == {"user.note": "cold"}, "an attribute")
     cluster.run("xattr", "remove", "/kept/below/small", "user.note")

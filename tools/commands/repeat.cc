@@ -1,12 +1,11 @@
 #include "tools/commands/repeat.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <iostream>
 
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/status_line.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/remote/file_text.h"
 
@@ -19,37 +18,6 @@ using remote::Remote;
 // A step may scan all records. The pause depends on its duration, so that scans take at most a fifth of the time.
 constexpr Duration kAskAgainMin = milliseconds(500), kAskAgainMax = seconds(10);
 constexpr int kRestShare = 4;
-
-// Shows on a terminal what a command waits for, in a line that is updated in place.
-class StatusLine {
- public:
-  StatusLine(Remote& at, bool wanted) : clock_(at.env.clock()), shown_(wanted && ::isatty(STDERR_FILENO) != 0) {}
-  ~StatusLine() {
-    if (drawn_) std::cerr << "\r\x1b[K" << std::flush;
-  }
-  StatusLine(const StatusLine&) = delete;
-  StatusLine& operator=(const StatusLine&) = delete;
-
-  // Notes what is left to do, without values that change all the time.
-  void note(const std::string& left) {
-    if (left != left_) changed_ = clock_.now();
-    left_ = left;
-  }
-  // The time since this last changed.
-  Duration unchanged() const { return clock_.now() - changed_; }
-  bool shown() const { return shown_; }
-  void show(const std::string& text) {
-    drawn_ = true;
-    std::cerr << "\r\x1b[K" << remote::printable(text) << std::flush;
-  }
-
- private:
-  Clock& clock_;
-  const bool shown_;
-  bool drawn_ = false;
-  std::string left_;
-  Instant changed_ = clock_.now();
-};
 
 // The speed of rebalancing and the reason for delays, as text. Empty if unknown.
 Task<std::string> pace_of_moves(Remote& at) {

@@ -20,6 +20,7 @@ std::vector<cli::Command> list_commands();
 cli::Command metrics_command();
 std::vector<cli::Command> mount_commands();
 cli::Command mounts_command();
+std::vector<cli::Command> policy_apply_commands();
 cli::Command recover_command();
 std::vector<cli::Command> snapshot_commands();
 cli::Command top_command();

@@ -27,6 +27,16 @@ Id next_id(Id id) {
   return id;
 }
 
+// The same for a chunk and its shards, and not above any of their ids.
+Id stem_of(Id value) {
+  std::fill(value.bytes.begin() + dht::kPartitionedBytes, value.bytes.end(), 0);
+  return value;
+}
+
+net::CopyId copy_id_of(const Id& value, const wal::values::ValueInfo& info) {
+  return {chunk_of(value, info.form), info.number.epoch, info.number.sequence, shard_of(info.form)};
+}
+
 }  // namespace
 
 Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
@@ -41,34 +51,39 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
   for (dht::PartitionNumber partition : piece.partitions) {
     const std::vector<ChunkId>& here = held[partition];
     std::vector<net::CopyId> expected;
-    std::set<ChunkId> known, needed;
+    std::set<Id> known;                // values
+    std::set<Id> undecodable, needed;  // stems
     auto take = [&](const dht::PackedRecord& record) {
       const dht::KeyView key = record.key();
-      if (key.partition_key > piece.to) return false;
+      if (stem_of(key.partition_key) > piece.to) return false;
       const auto decoded = chunk_record_in(record);
       // A record that cannot be read may list the copy.
-      if (!decoded.ok()) known.insert(key.partition_key);
+      if (!decoded.ok()) undecodable.insert(stem_of(key.partition_key));
       if (!decoded.ok() || !*decoded) return true;
       const std::optional<ChunkRecord>& chunk = *decoded;
       // Copies that are being erased are neither missing nor orphaned.
-      bool dropping = std::ranges::any_of(chunk->drops, [&](const Drop& drop) { return drop.node == holder; });
-      if (dropping) known.insert(key.partition_key);
-      if (chunk->holders.empty() && chunk->unreferenced_since == 0) needed.insert(key.partition_key);
-      const Holder* copy = holder_of(*chunk, holder);
-      if (!copy) return true;
-      known.insert(key.partition_key);
-      if (!std::ranges::binary_search(here, key.partition_key))
-        expected.push_back({key.partition_key, copy->copy.epoch, copy->copy.sequence});
+      for (const Drop& drop : chunk->drops)
+        if (drop.node == holder) known.insert(value_id(key.partition_key, drop.shard));
+      if (!chunk->readable() && chunk->unreferenced_since == 0) needed.insert(stem_of(key.partition_key));
+      for (const Holder& copy : chunk->all_holders()) {
+        const Id value = value_id(key.partition_key, copy.shard);
+        if (copy.node != holder || value < piece.from || value > piece.to) continue;
+        known.insert(value);
+        if (!std::ranges::binary_search(here, value))
+          expected.push_back({key.partition_key, copy.copy.epoch, copy.copy.sequence, copy.shard});
+      }
       return true;
     };
-    dht::Key first{.partition_key = piece.from};
+    dht::Key first{.partition_key = stem_of(piece.from)};
     Status walked = co_await walk_records(env, records, partition, std::move(first), take);
     if (walked.is(Code::not_leader)) continue;
     if (!walked.ok()) co_return std::move(walked).error();
     difference.compared.push_back(partition);
     std::ranges::move(expected, std::back_inserter(difference.missing));
-    for (const ChunkId& chunk : here)
-      if (!known.contains(chunk)) (needed.contains(chunk) ? difference.needed : difference.unexpected).push_back(chunk);
+    for (const Id& value : here) {
+      if (known.contains(value) || undecodable.contains(stem_of(value))) continue;
+      (needed.contains(stem_of(value)) ? difference.needed : difference.unexpected).push_back(value);
+    }
   }
   co_return difference;
 }
@@ -207,15 +222,15 @@ Task<Status> Inventory::report_partitions(Id from, Id to, const std::vector<Chun
 Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse difference) {
   std::vector<net::CopyId> gone, strays;
   for (const net::CopyId& copy : difference.missing)
-    if (!store_.has(copy.chunk)) gone.push_back(copy);
+    if (!store_.has(value_id(copy.chunk, copy.shard))) gone.push_back(copy);
   for (const ChunkId& chunk : difference.unexpected) {
     auto copy = co_await orphan_past_grace(chunk);
-    if (copy) strays.push_back({chunk, copy->epoch, copy->sequence});
+    if (copy) strays.push_back(*copy);
   }
   // The grace period protects a copy from being erased. These are recorded instead, and readers wait for that.
   for (const ChunkId& chunk : difference.needed) {
     const auto info = co_await store_.stat(chunk);
-    if (info.ok()) strays.push_back({chunk, info->number.epoch, info->number.sequence});
+    if (info.ok()) strays.push_back(copy_id_of(chunk, *info));
   }
   if (gone.empty() && strays.empty()) co_return Status();
   stats_.gone += gone.size();
@@ -223,7 +238,7 @@ Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse dif
   co_return co_await port_.report_copies(leader, std::move(gone), std::move(strays));
 }
 
-Task<std::optional<CopyNumber>> Inventory::orphan_past_grace(ChunkId chunk) {
+Task<std::optional<net::CopyId>> Inventory::orphan_past_grace(ChunkId chunk) {
   auto info = co_await store_.stat(chunk);
   if (!info.ok()) co_return std::nullopt;
   if (orphans_.size() >= kOrphansMax && !orphans_.contains(chunk)) co_return std::nullopt;
@@ -232,7 +247,7 @@ Task<std::optional<CopyNumber>> Inventory::orphan_past_grace(ChunkId chunk) {
   if (stray.copy != info->number) stray = {.copy = info->number, .since = env_.now()};
   stray.pass = stats_.passes;
   if (env_.now() - stray.since < orphan_grace()) co_return std::nullopt;
-  co_return stray.copy;
+  co_return copy_id_of(chunk, *info);
 }
 
 Task<void> Inventory::report_lost() {

@@ -69,7 +69,7 @@ class Inventory {
 
   // A copy of this chunk is about to be recorded: if it is not, it counts as orphaned from now on.
   void expected(const ChunkId& chunk) { orphans_.erase(chunk); }
-  // The copy of this chunk was damaged and has been removed: reports it soon.
+  // The copy or shard with this value id was damaged and has been removed: reports it soon.
   void lost(const ChunkId& chunk);
   // The records may have lost copies of this node: has an inventory begin as soon as after a start.
   void schedule() { scheduled_ = env_.now() + options_.first; }
@@ -100,7 +100,7 @@ class Inventory {
   Task<Status> report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
                                  std::set<dht::PartitionNumber>& open);
   Task<Status> recheck(NodeId leader, net::CompareInventoryResponse difference);
-  Task<std::optional<CopyNumber>> orphan_past_grace(ChunkId chunk);
+  Task<std::optional<net::CopyId>> orphan_past_grace(ChunkId chunk);
 
   Env& env_;
   ChunkStore& store_;

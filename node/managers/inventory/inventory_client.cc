@@ -58,37 +58,59 @@ Task<Result<net::CompareInventoryResponse>> InventoryServer::compare(NodeId hold
   return compare_inventory(env_, led_, leaders_.partitions(), holder, std::move(request));
 }
 
+bool InventoryServer::is_complete(const ChunkRecord& record) {
+  if (record.stripe && record.stripe->distinct() == record.stripe->layout.code.shards()) return true;
+  return !record.holders.empty() && record.holders.size() >= std::min<std::size_t>(record.replicas, placement_.size());
+}
+
+Task<Status> InventoryServer::restore_stripe(ChunkId chunk) {
+  if (!find_stripe) co_return Status();
+  CO_ASSIGN_OR_RETURN(std::vector<Receipt> shards, co_await find_stripe(chunk));
+  co_return co_await chunks_.add_holders(std::move(shards), kRecordTimeout);
+}
+
 Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
   CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
   if (known.record && known.record->unreferenced_since == 0) {
-    ReplicationAssessment need = assess_replication(copy.chunk, *known.record, placement_);
-    if (need.good.empty()) {
+    ChunkRecord good = *known.record;
+    for (const Holder& other : good.all_holders())
+      if (placement_.health(other.node) != HolderState::available) remove_copy(good, other);
+    if (!good.readable()) {
+      if (copy.shard != 0) co_return co_await restore_stripe(copy.chunk);
       // No other copy is available: record this one, wherever it is.
       std::vector<NodeId> no_sources;
       CO_ASSIGN_OR_RETURN(net::CopyResult made, co_await port_.copy(holder, copy.chunk, known.record->stored_size,
                                                                     std::move(no_sources), true));
-      co_return co_await chunks_.add_copy(std::move(made.receipt), kRecordTimeout);
+      std::vector<Receipt> receipts(1, std::move(made.receipt));
+      co_return co_await chunks_.add_holders(std::move(receipts), kRecordTimeout);
     }
     // Keep it while copies are missing. A copy on an owner is recorded by repair.
-    bool wanted = std::ranges::find(need.add, holder) != need.add.end();
-    if (wanted || need.under()) co_return Status();
+    const bool wanted = copy.shard == 0 && !good.wanted_code().coded() && !placement_.full(holder) &&
+                        std::ranges::count(placement_.owners(copy.chunk, good.replicas), holder) > 0;
+    if (wanted || !is_complete(good) || holder_of(good, holder, copy.shard)) co_return Status();
     // The recorded copies may be damaged: verify enough of them before this one is erased.
-    std::size_t proven = 0;
-    for (const Holder& other : known.record->holders) {
-      if (std::ranges::find(need.good, other.node) == need.good.end()) continue;
-      CO_ASSIGN_OR_RETURN(bool intact, co_await port_.prove(other.node, copy.chunk, other.copy, net::Fingerprint()));
-      if (intact) ++proven;
+    const std::vector<Holder> others = good.all_holders();
+    for (const Holder& other : others) {
+      const Id value = value_id(copy.chunk, other.shard);
+      CO_ASSIGN_OR_RETURN(bool intact, co_await port_.prove(other.node, value, other.copy, net::Fingerprint()));
+      if (!intact) remove_copy(good, other);
     }
-    if (proven < need.wanted) co_return Status();
+    if (!is_complete(good)) co_return Status();
   }
   if (keeps_orphans && keeps_orphans()) co_return Status();
-  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), holder, copy.number, kRecordTimeout);
+  const Holder orphan{holder, copy.number, copy.shard};
+  co_return co_await chunks_.drop_orphan(copy.chunk, std::move(known), orphan, kRecordTimeout);
 }
 
 Task<Status> InventoryServer::process_one(NodeId holder, ReportedCopy reported) {
   if (!reported.gone) co_return co_await process_orphan(holder, reported);
-  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(reported.chunk, holder, reported.number, kRecordTimeout));
+  const Holder gone{holder, reported.number, reported.shard};
+  CO_RETURN_IF_ERROR(co_await chunks_.remove_copy(reported.chunk, gone, kRecordTimeout));
   if (on_gone) on_gone(holder, reported.chunk);
+  // A recovery may have returned the record to a state before the chunk was coded. If the search fails, the next
+  // inventories report the shards.
+  const auto left = co_await chunks_.get(reported.chunk, kRecordTimeout);
+  if (left.ok() && *left && !(*left)->readable()) (void)(co_await restore_stripe(reported.chunk)).ok();
   co_return Status();
 }
 
@@ -98,7 +120,7 @@ Status InventoryServer::take(std::vector<ReportedCopy>& open, const std::vector<
     const net::CopyId& name = names[(first + i) % names.size()];
     const CopyNumber number(name.epoch, name.sequence);
     if (!number.valid()) return Error(Code::invalid_argument, "invalid copy number");
-    open.push_back({name.chunk, number, gone});
+    open.push_back({name.chunk, number, shard_of(name.shard), gone});
   }
   return Status();
 }

@@ -20,6 +20,8 @@ class InventoryServer {
   std::function<void(const NodeId&, const ChunkId&)> on_gone;
   // While this returns true, orphaned copies are not dropped. May be empty.
   std::function<bool()> keeps_orphans;
+  // Asks the members for the shards of a chunk that cannot be read. May be empty.
+  std::function<Task<Result<std::vector<Receipt>>>(ChunkId)> find_stripe;
 
   Task<Result<net::CompareInventoryResponse>> compare(NodeId holder, net::CompareInventoryRequest request);
   Task<Result<net::ReconcileCopiesResponse>> process(NodeId holder, net::ReconcileCopiesRequest request);
@@ -28,12 +30,16 @@ class InventoryServer {
   struct ReportedCopy {
     ChunkId chunk;
     CopyNumber number;
+    ValueForm shard = 0;
     bool gone = false;  // otherwise orphaned
   };
   // Appends the copies to `open`, starting at a random one.
   Status take(std::vector<ReportedCopy>& open, const std::vector<net::CopyId>& names, bool gone);
   Task<Status> process_one(NodeId holder, ReportedCopy reported);
   Task<Status> process_orphan(NodeId holder, ReportedCopy copy);
+  Task<Status> restore_stripe(ChunkId chunk);
+  // Whether the record names all copies that the chunk should have, or all shards.
+  bool is_complete(const ChunkRecord& record);
 
   Env& env_;
   const LedRecords& led_;

@@ -10,6 +10,7 @@
 #include "net/messages/repair.h"
 #include "net/messages/status.h"
 #include "net/typed_handlers.h"
+#include "node/managers/recovery/shard_finder.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/scan/tolerance.h"
@@ -189,6 +190,8 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   auto unchecked = [&metadata] { return metadata.host().recovery().known().unchecked(); };
   garbage_collector_.suspended = unchecked;
   inventory_server_.keeps_orphans = unchecked;
+  inventory_server_.find_stripe =
+      std::bind_front(&ShardFinder::find_stripe, ShardFinder(env, membership, placement_, files.chunk_service()));
   scanner_.on_scan([this](const std::vector<dht::PartitionNumber>& led) {
     repair_.keep_only(led);
     under_peak_ = std::max(under_peak_, scanner_.counts().under);

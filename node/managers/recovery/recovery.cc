@@ -11,7 +11,8 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       watch_(env, membership, groups_),
       surveyor_(env, membership, metadata.host()),
       coordinator_(env, membership, groups_, surveyor_, keys, note),
-      references_(env, membership, metadata.records(), files.reader(), placement, copies),
+      shards_(env, membership, placement, files.chunk_service()),
+      references_(env, membership, metadata.records(), files.reader(), placement, copies, shards_),
       check_(env, membership, metadata, references_, note) {
   // This node must not send requests to old leaders that do not know of the recovery yet.
   groups_.on_learned = [this, &table = metadata.table()](const net::Recovery& recovery) {
@@ -20,6 +21,7 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   };
   for (const auto& [partition, recovery] : groups_.known().all()) groups_.on_learned(recovery);
 
+  shards_.serve(dispatcher);
   dispatcher.on<net::ListRecoveries>([this](net::RequestContext&, net::ListRecoveriesRequest& request) {
     return Result<net::ListRecoveriesResponse>(watch_.list(request));
   });

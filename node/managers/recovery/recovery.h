@@ -28,6 +28,7 @@ class Recovery {
   RecoveryWatch watch_;
   Surveyor surveyor_;
   RecoveryCoordinator coordinator_;
+  ShardFinder shards_;
   ReferenceRestorer references_;
   RecoveryCheck check_;
 };

@@ -36,7 +36,7 @@ class ReadableNodes final : public chunker::NodeSource {
   bool has_available_holder(const dht::Record& stored) {
     const auto record = decode_record<ChunkRecord>(stored.value);
     auto available = [this](const Holder& holder) { return placement_.health(holder.node) == HolderState::available; };
-    return record.ok() && std::ranges::any_of(record->holders, available);
+    return record.ok() && std::ranges::any_of(record->all_holders(), available);
   }
 
   Env& env_;
@@ -111,6 +111,10 @@ Task<Status> ReferenceRestorer::find_copy(ChunkId chunk, ChunkRecord& record) {
     // A node without a copy would have to fetch one.
     if (!made.ok() && !made.is(Code::too_few_nodes) && !made.is(Code::no_space)) trouble = made.error();
   }
+  CO_ASSIGN_OR_RETURN(const std::vector<Receipt> shards, co_await shards_.find_stripe(chunk));
+  if (record.stripe && !shards.empty() && shards.front().layout != record.stripe->layout) record.stripe.reset();
+  for (const Receipt& shard : shards) add_copy(record, shard);
+  if (record.readable()) co_return Status();
   co_return trouble;
 }
 
@@ -148,17 +152,22 @@ Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::option
   const bool in_use = stored && record.unreferenced_since == 0;
   if (in_use && found && is_confirmed(*found) == wanted.confirmed) co_return Status();
 
+  // Without a copy the record is written all the same: then the copies of nodes that return are used, not erased.
+  if (!record.readable()) CO_RETURN_IF_ERROR(co_await find_copy(chunk, record));
+  // What a lost reference asked for is unknown, so the chunk stays as it is.
+  if (!in_use && record.stripe) record.code = record.stripe->layout.code;
+  FilePolicy assumed{.replicas = std::max(record.replicas, static_cast<std::uint8_t>(membership_.settings().replicas))};
+  assumed.chunks.code = record.code;
   Reference reference = wanted;
-  reference.replicas = std::max(record.replicas, static_cast<std::uint8_t>(membership_.settings().replicas));
+  reference.replicas = assumed.copies();
+  reference.code = record.code;
   if (found) {
     CO_ASSIGN_OR_RETURN(reference, decode_record<Reference>(found->value));
   }
   reference.confirmed = wanted.confirmed;
   reference.inode = wanted.inode;
-  record.replicas = std::max(record.replicas, reference.replicas);
+  record.protect(combine(record.protection(), reference.protection()));
   record.unreferenced_since = 0;
-  // Without a copy the record is written all the same: then the copies of nodes that return are used, not erased.
-  if (record.holders.empty()) CO_RETURN_IF_ERROR(co_await find_copy(chunk, record));
   const dht::Key key = reference_key(chunk, reference.upload.id);
   plan.require_version(chunk_key(chunk), stored ? stored->version : 0);
   plan.require_version(key, found ? found->version : 0);
@@ -168,7 +177,7 @@ Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::option
   if (!commit.done) co_return Code::stale;
   // The references of a file that was stored a moment ago are pending, too.
   if (!in_use || !found) ++counts->references;
-  if (!in_use && record.holders.empty()) ++counts->lost_chunks;
+  if (!in_use && !record.readable()) ++counts->lost_chunks;
   co_return Status();
 }
 

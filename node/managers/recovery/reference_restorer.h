@@ -2,6 +2,7 @@
 #pragma once
 
 #include "net/messages/recovery.h"
+#include "node/managers/recovery/shard_finder.h"
 #include "node/managers/replication/repair_manager.h"
 #include "node/server/references/chunk_records.h"
 
@@ -11,8 +12,14 @@ class ReferenceRestorer {
  public:
   // The arguments must outlive it.
   ReferenceRestorer(Env& env, dht::Membership& membership, dht::Records& records, chunker::NodeSource& nodes,
-                    Placement& placement, RepairPort& copies)
-      : env_(env), membership_(membership), records_(records), nodes_(nodes), placement_(placement), copies_(copies) {}
+                    Placement& placement, RepairPort& copies, ShardFinder& shards)
+      : env_(env),
+        membership_(membership),
+        records_(records),
+        nodes_(nodes),
+        placement_(placement),
+        copies_(copies),
+        shards_(shards) {}
 
   // `record` contains the inode. Adds what was restored to `counts`. `stale` if the record has changed.
   Task<Status> restore(const dht::Record& record, const Inode& inode, net::RestoredRecords& counts);
@@ -36,7 +43,7 @@ class ReferenceRestorer {
   Task<Status> restore_chunk(const dht::Record* file, const Inode* inode, ChunkId chunk, net::RestoredRecords* counts);
   // The reference of one of the inode's uploads, preferably a confirmed one.
   Task<Result<std::optional<dht::Record>>> find_reference(const Inode& inode, ChunkId chunk);
-  // Adds the first verified copy that a member has. Repair finds the others.
+  // Adds the first verified copy that a member has. Repair finds the others. Without a copy, adds the shards.
   Task<Status> find_copy(ChunkId chunk, ChunkRecord& record);
 
   Env& env_;
@@ -45,6 +52,7 @@ class ReferenceRestorer {
   chunker::NodeSource& nodes_;
   Placement& placement_;
   RepairPort& copies_;
+  ShardFinder& shards_;
 };
 
 }  // namespace vnetfs::node

@@ -107,13 +107,17 @@ struct AddEntries {
   FileTime modified = 0;          // of the directory; 0: it stays
   VORTEX_FIELDS(session, hold, entries, modified, kExtensions)
 };
+// Makes the references of a file ask for the code and the copies of its directory's policy. The inode does not change.
+struct ApplyPolicy {
+  VORTEX_FIELDS(kExtensions)
+};
 
 }  // namespace op
 
 // The index is sent, so a new operation goes to the end.
-using FileOperation =
-    std::variant<op::Store, CommitRequest, EditRequest, op::Copy, op::MakeDirectory, op::MakeSymlink, op::MakeSpecial,
-                 op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes, op::Restore, op::AddEntries>;
+using FileOperation = std::variant<op::Store, CommitRequest, EditRequest, op::Copy, op::MakeDirectory, op::MakeSymlink,
+                                   op::MakeSpecial, op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes,
+                                   op::Restore, op::AddEntries, op::ApplyPolicy>;
 
 struct FileChange {
   std::string path;
@@ -141,6 +145,16 @@ struct AddedEntries {
   VORTEX_FIELDS(entries, go_on)
 };
 
+// How far chunks are stored as a policy says.
+struct PolicyProgress {
+  std::uint64_t chunks = 0;
+  std::uint64_t converting = 0;  // left to the managers
+  std::uint64_t shared = 0;      // other references ask for copies, or for a stronger code
+  std::uint64_t lost = 0;
+  bool operator==(const PolicyProgress&) const = default;
+  VORTEX_FIELDS(chunks, converting, shared, lost, kExtensions)
+};
+
 struct ChangeResult {
   std::uint16_t code = 0;  // of the error; 0: none
   std::string message;
@@ -149,7 +163,8 @@ struct ChangeResult {
   std::uint64_t removed = 0;       // entries of a tree
   bool more = false;
   AddedEntries added;
-  VORTEX_FIELDS(code, message, inode, directory, removed, more, added, kExtensions)
+  std::optional<PolicyProgress> applied;
+  VORTEX_FIELDS(code, message, inode, directory, removed, more, added, kExtensions, applied)
 };
 
 }  // namespace vnetfs::node

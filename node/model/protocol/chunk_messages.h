@@ -107,6 +107,16 @@ struct VerifyChunkResponse {
   VORTEX_FIELDS(intact)
 };
 
+// Makes the receiver verify the shards that it has of a chunk, whatever their layout.
+struct FindShardsRequest {
+  ChunkId chunk;
+  VORTEX_FIELDS(chunk)
+};
+struct FoundShards {
+  std::vector<node::Receipt> receipts;  // durable
+  VORTEX_FIELDS(receipts)
+};
+
 VORTEX_CHUNK_MESSAGES(VORTEX_MESSAGE_TAG)
 
 }  // namespace vnetfs::net

@@ -41,6 +41,8 @@ struct Stripe {
   // By node and shard; never empty. While shards move, an index may be on two nodes, and a node may have two shards.
   std::vector<Holder> shards;
 
+  // The number of different shards.
+  int distinct() const;
   bool operator==(const Stripe&) const = default;
   VORTEX_FIELDS(layout, shards)
 };
@@ -62,12 +64,21 @@ struct ChunkRecord {
   chunker::CodePolicy wanted_code() const {
     return (stripe ? stripe->layout.stored_size : stored_size) >= kCodedBytesMin ? code : chunker::CodePolicy();
   }
+  Protection protection() const { return {replicas, code}; }
+  void protect(const Protection& wanted) {
+    replicas = wanted.replicas;
+    code = wanted.code;
+  }
+  // Whether it names any copy or shard.
+  bool held() const { return !holders.empty() || stripe; }
   // The holders of copies, then those of shards.
   std::vector<Holder> all_holders() const;
   // Whether it names a copy, or enough different shards.
   bool readable() const;
   // What all copies and shards occupy.
   std::uint64_t bytes_stored() const;
+  // Whether the code and the stripe are possible. Decoded records are.
+  bool consistent() const;
   VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops)
 };
 
@@ -78,13 +89,27 @@ struct Reference {
   bool confirmed = false;  // the upload is committed; otherwise the upload record decides
   Id inode;                // of the file, once confirmed
   std::uint8_t replicas = 3;
+  chunker::CodePolicy code;
   // The beginning of the hash of the access key that stored the chunk, or referred to it with the
   // permission to read it; 0 if a member did.
   std::uint64_t stored_by = 0;
-  VORTEX_FIELDS(upload, confirmed, inode, replicas, stored_by)
+
+  Protection protection() const { return {replicas, code}; }
+  VORTEX_FIELDS(upload, confirmed, inode, replicas, code, stored_by)
 };
 
-// The copies that a store has made of one chunk.
+// The code that the references of a chunk ask for together. Those of snapshots accept any.
+class CodeOfReferences {
+ public:
+  void add(const Reference& reference);
+  // Nothing while no reference has asked: then the chunk stays as it is.
+  const std::optional<chunker::CodePolicy>& code() const { return code_; }
+
+ private:
+  std::optional<chunker::CodePolicy> code_;
+};
+
+// The copies, or all shards, that a store has made of one chunk.
 struct StoredCopies {
   ChunkId chunk;
   std::uint32_t stored_size = 0;
@@ -108,7 +133,8 @@ struct CopyRequirement {
 
 // Adds these copies to the record; an unreferenced chunk becomes referenced again. Errors: `too_few_nodes` when fewer
 // than the required receipts count (a copy that a drop may erase does not count); `permission_denied` when the chunk
-// cannot be shared with this access key until every copy has been verified.
+// cannot be shared with this access key until every copy has been verified. Shards count only if they are a whole
+// stripe with the code of the store, on different disks, that survives as many failures as the required copies.
 Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredCopies& stored,
                                 const CopyRequirement& rule);
 // Adds a durable copy or shard. False when a drop under way may erase it, or the stripe has another layout.

@@ -4,6 +4,13 @@
 
 namespace vnetfs::node {
 
+Protection combine(const Protection& a, const Protection& b) {
+  Protection both{.replicas = std::max(a.replicas, b.replicas)};
+  auto strength = [](const chunker::CodePolicy& code) { return std::pair(code.parity, -code.data); };
+  if (a.code.coded() && b.code.coded()) both.code = std::ranges::max(a.code, b.code, {}, strength);
+  return both;
+}
+
 Status validate(const FilePolicy& policy) {
   RETURN_IF_ERROR(chunker::validate(policy.chunks));
   if (policy.replicas < 1 || policy.replicas > kReplicasMax)

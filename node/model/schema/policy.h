@@ -13,6 +13,17 @@ inline constexpr std::uint8_t kReplicasMax = 16;
 // Chunks whose stored form is smaller keep their copies: shards would cost more requests than they save space.
 inline constexpr std::size_t kCodedBytesMin = 256 * kKiB;
 
+// How a chunk should be stored.
+struct Protection {
+  std::uint8_t replicas = 3;  // while it is not coded
+  chunker::CodePolicy code;
+  bool operator==(const Protection&) const = default;
+  VORTEX_FIELDS(replicas, code)
+};
+// For a chunk that is shared: the most copies, and a code only if both have one. Then the highest m wins, and among
+// equals the lowest k, so the order of references does not matter.
+Protection combine(const Protection& a, const Protection& b);
+
 struct FilePolicy {
   chunker::Policy chunks;
   std::uint8_t replicas = 3;      // the number of copies that the managers maintain
@@ -21,6 +32,7 @@ struct FilePolicy {
 
   // Of chunks that are not coded, or not yet: they survive as many failures as the code.
   std::uint8_t copies() const { return std::max(replicas, static_cast<std::uint8_t>(chunks.code.parity + 1)); }
+  Protection protection() const { return {copies(), chunks.code}; }
 
   bool operator==(const FilePolicy&) const = default;
   VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max)

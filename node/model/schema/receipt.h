@@ -25,6 +25,9 @@ struct Receipt {
   bool checked = false;
   bool durable = false;  // otherwise staged: the receipt can be used to have the holder sync the copy
   std::array<std::uint8_t, 16> seal{};
+
+  // Only members make shards, from bytes that they have verified.
+  bool verified() const { return checked || is_shard(form); }
   VORTEX_FIELDS(node, chunk, copy, length, form, layout, checked, durable, seal)
 };
 

@@ -28,6 +28,8 @@ Result<T> decode_record(ByteView bytes) {
   decoder.get(record);
   if (const Status read = decoder.finish_extensible(); !read.ok())
     return Error(Code::damaged, std::string(read.error().message()));
+  if constexpr (requires { record.consistent(); })
+    if (!record.consistent()) return Error(Code::damaged, "the fields of a record contradict each other");
   return record;
 }
 

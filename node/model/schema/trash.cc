@@ -41,7 +41,7 @@ std::vector<Id> trash_bins(std::uint32_t partitions) {
   Id key;
   std::ranges::copy(kTrashBinText, key.bytes.begin());
   for (std::uint32_t number = 0, found = 0; found < partitions; ++number) {
-    store_le(key.bytes.data() + Id::kSize - sizeof(number), number);
+    store_le(key.bytes.data() + dht::kPartitionedBytes - sizeof(number), number);
     Id& bin = bins[dht::partition_of(key, partitions)];
     if (bin != Id()) continue;
     bin = key;

@@ -28,15 +28,15 @@ struct Upload {
   static constexpr std::uint8_t kFormat = 2;
   UploadState state = UploadState::open;
   FileTime opened = 0, renewed = 0;
-  std::uint8_t replicas = 3;  // copies wanted of its chunks
-  Redundancy required;        // before a chunk counts as stored
-  Id stored_by;               // hash of the access key, as in chunk records
+  Protection wanted;    // for its chunks
+  Redundancy required;  // before a chunk counts as stored
+  Id stored_by;         // hash of the access key, as in chunk records
   // Set by the commit, for confirming the references: the file and its new content.
   Id inode;
   std::optional<chunker::Manifest> manifest;
   // A part of the manifest is gone, so its references are confirmed when they are found.
   bool scattered = false;
-  VORTEX_FIELDS(state, opened, renewed, replicas, required, stored_by, inode, manifest, scattered)
+  VORTEX_FIELDS(state, opened, renewed, wanted, required, stored_by, inode, manifest, scattered)
 };
 
 // Written in the batch that replaces or removes content: the references of these uploads to the chunks of `manifest`

@@ -290,8 +290,11 @@ Task<Status> Audit::check_chunks() {
     if (walk.missing() > 0) report_.defect(which + " has missing manifest nodes");
     for (const ChunkId& chunk : chunks) {
       auto record = chunks_.find(chunk);
-      if (record == chunks_.end() || record->second.holders.empty())
+      if (record == chunks_.end() || !record->second.held()) {
         report_.defect(which + ": its chunk " + chunk.short_hex() + " has no recorded holder");
+      } else if (!record->second.readable()) {
+        report_.defect(which + ": its chunk " + chunk.short_hex() + " has too few recorded shards");
+      }
       bool referred = false;
       for (const Id& upload : file.inode.uploads) {
         const UploadRange range = uploads_of(upload);

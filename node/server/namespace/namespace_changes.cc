@@ -266,7 +266,7 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   if (attributes.xattrs_gone.size() > kXattrsBytesMax / kXattrOverhead)
     co_return Error(Code::too_large, "no file has that many extended attributes");
-  if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->replicas));
+  if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->copies()));
   const Path everything;
   const bool unrestricted = caller.may(Permission::read, everything) && caller.may(Permission::write, everything);
   if (!unrestricted && std::ranges::count(attributes.xattrs_gone, kLinkRightsAttribute) > 0)

@@ -89,7 +89,7 @@ Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload uploa
 
 Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload upload_record, Duration timeout) {
   Upload upload;
-  upload.replicas = upload_record.replicas;
+  upload.wanted = upload_record.wanted;
   upload.required = upload_record.required;
   upload.stored_by = upload_record.stored_by;
   upload.opened = upload.renewed = wall_now();
@@ -145,7 +145,7 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, Cop
   Versioned known;
   dht::Version referred = 0;
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending{.upload = upload, .replicas = stored.replicas};
+  Reference pending{.upload = upload, .replicas = stored.replicas, .code = stored.code};
   if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, rule));
@@ -166,18 +166,18 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, Cop
   co_return contended();
 }
 
-Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by,
+Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by,
                                          Duration timeout) {
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending{.upload = upload, .replicas = replicas, .stored_by = stored_by.prefix()};
+  Reference pending{
+      .upload = upload, .replicas = wanted.replicas, .code = wanted.code, .stored_by = stored_by.prefix()};
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     // An unreferenced chunk may lose its copies, so its bytes must be sent again.
-    if (!known.record || known.record->holders.empty() || known.record->unreferenced_since != 0)
-      co_return Code::not_found;
+    if (!known.record || !known.record->readable() || known.record->unreferenced_since != 0) co_return Code::not_found;
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference, timeout));
     if (found) co_return Status();
-    known.record->replicas = std::max(known.record->replicas, replicas);
+    known.record->protect(combine(known.record->protection(), wanted));
     BatchPlan plan;
     plan.adds_data();
     plan.require_version(key, known.version);

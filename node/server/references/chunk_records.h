@@ -27,7 +27,7 @@ class ChunkRecords {
   ChunkRecords(Env& env, dht::Records& records) : env_(env), records_(records) {}
 
   // -- stores --
-  // Takes the numbers of copies and the access key from `upload_record`.
+  // Takes the protection, the required copies and the access key from `upload_record`.
   Task<Result<UploadKey>> open_upload(Id partition_key, Upload upload_record, Duration timeout);
   // The same with a given key, whose id must be new.
   Task<Status> open_upload_as(UploadKey upload, Upload upload_record, Duration timeout);
@@ -41,7 +41,11 @@ class ChunkRecords {
   Task<Status> add_copies(StoredCopies stored, UploadKey upload, CopyRequirement rule, Duration timeout);
   // Adds a reference to a chunk that has one already. `not_found` when the chunk is gone or unreferenced. `stored_by`:
   // the hash of the access key whose client may read the chunk and refer to it in a manifest; zero if a member refers.
-  Task<Status> add_reference(ChunkId chunk, UploadKey upload, std::uint8_t replicas, Id stored_by, Duration timeout);
+  Task<Status> add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by, Duration timeout);
+  // Changes what the references ask for that these uploads of an inode have. Returns the record after that; nothing if
+  // there is no such reference.
+  Task<Result<std::optional<ChunkRecord>>> change_references(ChunkId chunk, std::vector<Id> uploads, Protection wanted,
+                                                             Duration timeout);
   // Completes a committed upload: its references name the inode from now on, and the upload record is removed.
   Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, Duration timeout) {
     return confirm(upload, nodes, false, timeout);
@@ -75,19 +79,20 @@ class ChunkRecords {
   // Takes the next step in deleting a chunk that has been unreferenced since `unreferenced_since` (0: only finish its
   // drops): turns holders into drops, or erases copies, or removes the record. Of a chunk that is still referenced it
   // only erases dropped copies. `keep_record`: does not remove the record, so that it rejects late receipts. Fails when
-  // no holder has erased its copies.
+  // no holder has erased its copies. `erase` gets the id of the value.
   using Erase = std::function<Task<Status>(NodeId, ChunkId, CopyNumber)>;
   Task<Result<DropProgress>> drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase, Duration timeout,
                                        bool keep_record = false);
   // Lowers the record's number of replicas to the highest that any reference asks for, unless a snapshot has references
-  // that were removed since.
+  // that were removed since. Sets its code to what the present references ask for, whatever snapshots there are.
   Task<Status> lower_replicas(ChunkId chunk, Duration timeout);
-  // Marks the chunk as verified. Holders that are not in `proven` are removed from the record.
+  // Marks the chunk as verified. Holders of copies that are not in `proven` are removed from the record.
   Task<Status> mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout);
 
   // -- replication and rebalancing of referenced chunks --
   // Adds durable, verified copies or shards of one chunk, all or none. `not_found` when the chunk is gone or
-  // unreferenced, `stale` when the copy is being erased.
+  // unreferenced, `stale` when the copy is being erased or the stripe has another layout. Enough shards replace a
+  // stripe that cannot be read.
   Task<Status> add_holders(std::vector<Receipt> receipts, Duration timeout);
   // Removes the node as a holder of copies up to this number.
   Task<Status> remove_copy(ChunkId chunk, Holder up_to, Duration timeout);

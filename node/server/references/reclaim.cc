@@ -156,14 +156,14 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
   CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
   if (!known.record) co_return DropProgress::nothing;
   ChunkRecord& record = *known.record;
-  const bool bare = record.unreferenced_since != 0 && record.holders.empty();
+  const bool bare = record.unreferenced_since != 0 && !record.held();
   bool dead = record.unreferenced_since != 0 && record.unreferenced_since == unreferenced_since;
   BatchPlan plan;
   plan.require_version(chunk_key(chunk), known.version);
   DropProgress progress = DropProgress::more;
-  if (dead && !record.holders.empty()) {
+  if (dead && record.held()) {
     require_unreferenced(plan, chunk);
-    while (!record.holders.empty()) begin_drop(record, NodeId(record.holders.front().node));
+    for (const Holder& holder : record.all_holders()) begin_drop(record, holder.node, holder.shard);
     plan.write(chunk_key(chunk), encode_record(record));
   } else if (bare ? to_erase(record) : !record.drops.empty()) {
     // The drops were recorded by an earlier step, so any newer copy has a higher number. An unreachable holder does not
@@ -172,16 +172,16 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
     bool erased = false;
     for (const Drop& drop : std::vector<Drop>(record.drops)) {
       Status done;
-      if (!drop.erased) done = co_await erase(drop.node, chunk, drop.up_to);
+      if (!drop.erased) done = co_await erase(drop.node, value_id(chunk, drop.shard), drop.up_to);
       // A store may be about to record a copy that was just erased: while the record stays, its drop rejects that
       // receipt.
-      if (done.ok()) erased = (bare ? note_erased(record, drop) : end_drop(record, drop.node, drop.up_to)) || erased;
+      if (done.ok()) erased = (bare ? note_erased(record, drop) : end_drop(record, drop)) || erased;
       if (!done.ok()) last = std::move(done);
     }
     if (!erased) co_return std::move(last).error();
     plan.write(chunk_key(chunk), encode_record(record));
   } else if (dead && !keep_record) {
-    CHECK_MSG(record.holders.empty(), "copies of a chunk without a record could not be found");
+    CHECK_MSG(!record.held(), "copies of a chunk without a record could not be found");
     require_unreferenced(plan, chunk);
     plan.erase(chunk_key(chunk));
     progress = DropProgress::gone;

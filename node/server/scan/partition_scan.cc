@@ -101,6 +101,7 @@ class PartitionScanner {
     version_ = record.version();
     references_ = 0;
     replicas_ = 0;
+    wanted_ = CodeOfReferences();
   }
 
   void temporary_snapshot(const dht::KeyView& key) {
@@ -117,6 +118,7 @@ class PartitionScanner {
     if (open_) {
       ++references_;
       replicas_ = std::max(replicas_, readable ? reference->replicas : record_.replicas);
+      if (readable) wanted_.add(*reference);
       found_.counts.unreadable += readable ? 0 : 1;
     }
     if (!readable || reference->confirmed) return;
@@ -165,7 +167,8 @@ class PartitionScanner {
       totals.bytes_condemned += record_.stored_size * record_.holders.size();
       return;
     }
-    if (replicas_ < record_.replicas && !kept) note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
+    if ((replicas_ < record_.replicas && !kept) || wanted_.code().value_or(record_.code) != record_.code)
+      note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
     ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
     ++totals.chunks;
     totals.bytes += record_.stored_size;
@@ -239,6 +242,7 @@ class PartitionScanner {
   dht::Version version_ = 0;
   std::size_t references_ = 0;
   std::uint8_t replicas_ = 0;
+  CodeOfReferences wanted_;
 };
 
 }  // namespace

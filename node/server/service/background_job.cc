@@ -10,7 +10,7 @@ Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::strin
   OpenedUpload opened;
   CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), directory, timeout));
   opened.required = options_.required_for(opened.policy.replicas_min);
-  Upload upload_record{.replicas = opened.policy.replicas, .required = opened.required};
+  Upload upload_record{.wanted = opened.policy.protection(), .required = opened.required};
   opened.upload.partition_key = names_.tree().upload_partition_key(directory, name);
   opened.upload.id = upload;
   CO_RETURN_IF_ERROR(co_await chunks_.open_upload_as(opened.upload, upload_record, timeout));

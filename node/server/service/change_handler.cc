@@ -38,6 +38,7 @@ class ChangeExecutor {
   Task<Status> operator()(op::Rename& rename);
   Task<Status> operator()(op::Remove& removal);
   Task<Status> operator()(op::RemoveTree&);
+  Task<Status> operator()(op::ApplyPolicy&);
   Task<Status> operator()(op::AddEntries& entries);
   Task<Status> operator()(op::Restore& restore) { return take(names_.restore(caller_, restore.item, path_, options_)); }
   Task<Status> operator()(op::SetAttributes& set);
@@ -136,7 +137,6 @@ Task<Status> ChangeExecutor::operator()(op::RemoveTree&) {
 }
 
 Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
-  // Refuse unsupported policies now, not when the first file is stored.
   const FollowSymlinks follow = set.follow ? FollowSymlinks::yes : FollowSymlinks::no;
   co_return co_await take(names_.set(caller_, path_, follow, std::move(set.attributes), options_));
 }
@@ -144,6 +144,11 @@ Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
 Task<Status> ChangeExecutor::operator()(op::AddEntries& entries) {
   if (!service_.add_entries) co_return Code::unsupported;
   CO_ASSIGN_OR_RETURN(result_.added, co_await service_.add_entries(caller_, path_, std::move(entries), options_));
+  co_return Status();
+}
+
+Task<Status> ChangeExecutor::operator()(op::ApplyPolicy&) {
+  CO_ASSIGN_OR_RETURN(result_.applied, co_await service_.apply_policy(caller_, path_, options_.timeout));
   co_return Status();
 }
 

@@ -14,7 +14,7 @@ namespace vnetfs::node {
 Task<Status> FileService::refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed,
                                           Duration timeout) {
   CO_RETURN_IF_ERROR(co_await chunks_.renew_if_due(upload.upload, renewed, timeout));
-  co_return co_await chunks_.add_reference(chunk, upload.upload, upload.policy.replicas, Id(), timeout);
+  co_return co_await chunks_.add_reference(chunk, upload.upload, upload.policy.protection(), Id(), timeout);
 }
 
 Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& caller, std::string path,

@@ -35,13 +35,14 @@ Task<Status> prove_all(Env& env, ChunkRecords& chunks, const FileServiceOptions&
   std::vector<NodeId> proven;
   std::vector<Receipt> receipts;
   for (Receipt& receipt : stored.receipts) {
-    if (!receipt.checked) {
+    if (!receipt.verified()) {
       auto compared = co_await prove_copy(env, options, receipt.node, stored.chunk, timeout);
       if (compared.is(Code::cancelled)) co_return Code::cancelled;
       if (!compared.ok()) continue;
       receipt = std::move(*compared);
     }
-    proven.push_back(receipt.node);
+    // A shard says nothing about a copy on the same node.
+    if (!is_shard(receipt.form)) proven.push_back(receipt.node);
     receipts.push_back(std::move(receipt));
   }
   stored.receipts = std::move(receipts);
@@ -64,9 +65,9 @@ Task<Status> add_checked(Env& env, ChunkRecords& chunks, const FileServiceOption
   co_return co_await chunks.add_copies(std::move(stored), upload, rule, timeout);
 }
 
-// Size and form are taken from a receipt, since the client's own statement is not trusted.
+// Size and form are taken from a receipt, since the client's own statement is not trusted. The layout of shards
+// replaces them in the record.
 Status take_facts(StoredCopies& stored) {
-  if (stored.code.coded()) return Error(Code::unsupported, "erasure-coded chunks are not supported yet");
   auto counts = [&stored](const Receipt& receipt) { return receipt.durable && receipt.chunk == stored.chunk; };
   auto first = std::ranges::find_if(stored.receipts, counts);
   if (first == stored.receipts.end())
@@ -127,7 +128,8 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (StoredCopies& stored : copies) {
     stored.stored_by = upload_record.stored_by;
-    stored.replicas = upload_record.replicas;
+    stored.replicas = upload_record.wanted.replicas;
+    stored.code = upload_record.wanted.code;
     co_await tasks.start(add_checked(env_, chunks_, options_, std::move(stored), upload, rule, timeout));
   }
   const Status status = co_await tasks.join();
@@ -139,8 +141,7 @@ Task<Status> CopyRecorder::refer(UploadKey upload, std::vector<ChunkId> chunks, 
   CO_ASSIGN_OR_RETURN(const Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (const ChunkId& chunk : chunks)
-    co_await tasks.start(
-        chunks_.add_reference(chunk, upload, upload_record.replicas, upload_record.stored_by, timeout));
+    co_await tasks.start(chunks_.add_reference(chunk, upload, upload_record.wanted, upload_record.stored_by, timeout));
   co_return co_await tasks.join();
 }
 

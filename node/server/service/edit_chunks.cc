@@ -176,7 +176,8 @@ Task<Result<UploadRun*>> FileService::Edit::uploading() {
     CO_ASSIGN_OR_RETURN(Upload upload_record, co_await service_.chunks_.open_upload_record(*request_.upload, left()));
     CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(service_.names().tree(), target_.directory.id, left()));
     opened.upload = *request_.upload;
-    opened.policy.replicas = upload_record.replicas;
+    opened.policy.replicas = upload_record.wanted.replicas;
+    opened.policy.chunks.code = upload_record.wanted.code;
     opened.required = upload_record.required;
   } else {
     CO_ASSIGN_OR_RETURN(opened, co_await service_.open_upload(caller_, path_, 0, left()));

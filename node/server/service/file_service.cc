@@ -162,6 +162,7 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
   if (replicas > 0) {
     CO_RETURN_IF_ERROR(caller.check_replicas(replicas));
     opened.policy.replicas = replicas;
+    opened.policy.chunks.code = chunker::CodePolicy();
     opened.policy.replicas_min = std::min(opened.policy.replicas_min, replicas);
     CO_RETURN_IF_ERROR(validate(opened.policy));
     if (replicas > nodes)
@@ -169,7 +170,8 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
                                                std::to_string(nodes) + " accept data");
   }
   opened.required = options_.required_for(opened.policy.replicas_min);
-  Upload upload_record{.replicas = opened.policy.replicas, .required = opened.required, .stored_by = stored_by(caller)};
+  Upload upload_record{
+      .wanted = opened.policy.protection(), .required = opened.required, .stored_by = stored_by(caller)};
   Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
   CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, upload_record, timeout));
   kill_point(env_, kill_points::kUploadOpened);

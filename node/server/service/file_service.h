@@ -74,6 +74,8 @@ class FileService {
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that
   // moment.
   Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change);
+  // See op::ApplyPolicy. Requires write permission.
+  Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout);
   // Set by the service that grants write leases.
   std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::AddEntries, Change)> add_entries;
 

@@ -127,7 +127,7 @@ TEST_CASE("bytes that are stored again while their record is being removed are a
   stored.receipts.push_back(receipt);
   ChunkRecord stray;
   stray.unreferenced_since = 1;
-  EXPECT(begin_orphan_drop(stray, receipt.node, CopyNumber(1, 5)));
+  EXPECT(begin_orphan_drop(stray, {receipt.node, CopyNumber(1, 5)}));
   auto taken = with_copies(stray, stored, {});
   REQUIRE(taken.ok());
   EXPECT_EQ(taken->stored_size, 77);
@@ -213,7 +213,8 @@ TEST_CASE("the number of copies decreases to the highest one that a remaining fi
   ChunkId chunk = *rig.chunks_of("/a").begin();
   auto refer = [](Env&, FileRig* of, ChunkId to) -> Task<Result<UploadKey>> {
     CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->service.open_upload(of->root, "/b", 0, seconds(1)));
-    CO_RETURN_IF_ERROR(co_await of->chunk_records.add_reference(to, opened.upload, 4, Id(), seconds(1)));
+    const Protection four{.replicas = 4};
+    CO_RETURN_IF_ERROR(co_await of->chunk_records.add_reference(to, opened.upload, four, Id(), seconds(1)));
     co_return opened.upload;
   };
   auto upload = rig.world.run(rig.machine, refer, &rig, chunk);
@@ -236,7 +237,7 @@ TEST_CASE("an unreferenced chunk can only be used again by storing it again") {
   REQUIRE(rig.record(chunk).unreferenced_since != 0);
   auto refer = [](Env&, FileRig* of, ChunkId to) -> Task<Status> {
     CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->service.open_upload(of->root, "/b", 0, seconds(1)));
-    co_return co_await of->chunk_records.add_reference(to, opened.upload, 3, Id(), seconds(1));
+    co_return co_await of->chunk_records.add_reference(to, opened.upload, Protection(), Id(), seconds(1));
   };
   EXPECT(rig.world.run(rig.machine, refer, &rig, chunk).is(Code::not_found));
   REQUIRE(rig.store("/b", content).ok());
@@ -250,7 +251,8 @@ TEST_CASE("a receipt for a copy that was just erased as orphaned is refused") {
   const NodeId node = MemoryHolders::id(1);
   auto drop = [](Env&, FileRig* of, ChunkId id, NodeId holder) -> Task<Status> {
     ChunkRecords::Versioned nothing;
-    co_return co_await of->chunk_records.drop_orphan(id, nothing, holder, CopyNumber(1, 5), seconds(1));
+    const Holder orphan{holder, CopyNumber(1, 5)};
+    co_return co_await of->chunk_records.drop_orphan(id, nothing, orphan, seconds(1));
   };
   REQUIRE(rig.world.run(rig.machine, drop, &rig, chunk, node).ok());
   rig.look(seconds(1), true);
@@ -280,7 +282,8 @@ TEST_CASE("the traces of an erased orphaned copy are removed after the grace per
   chunk.bytes[0] = 9;
   auto drop = [](Env&, FileRig* of, ChunkId id) -> Task<Status> {
     ChunkRecords::Versioned nothing;
-    co_return co_await of->chunk_records.drop_orphan(id, nothing, MemoryHolders::id(1), CopyNumber(1, 5), seconds(1));
+    const Holder orphan{MemoryHolders::id(1), CopyNumber(1, 5)};
+    co_return co_await of->chunk_records.drop_orphan(id, nothing, orphan, seconds(1));
   };
   REQUIRE(rig.world.run(rig.machine, drop, &rig, chunk).ok());
   rig.look(seconds(1), true);

@@ -11,6 +11,8 @@ namespace {
 
 const NodeId kHolder = MemoryHolders::id(1);
 
+Holder reported_holder(const net::CopyId& copy) { return {kHolder, CopyNumber(copy.epoch, copy.sequence), copy.shard}; }
+
 class MemoryInventoryPort final : public InventoryPort {
  public:
   explicit MemoryInventoryPort(FileRig& rig) : rig_(rig) {}
@@ -30,14 +32,13 @@ class MemoryInventoryPort final : public InventoryPort {
   Task<Status> report_copies(NodeId, std::vector<net::CopyId> lost, std::vector<net::CopyId> stray) override {
     for (const net::CopyId& copy : lost) {
       gone.push_back(copy.chunk);
-      CO_RETURN_IF_ERROR(co_await rig_.chunk_records.remove_copy(copy.chunk, kHolder,
-                                                                 CopyNumber(copy.epoch, copy.sequence), seconds(1)));
+      CO_RETURN_IF_ERROR(co_await rig_.chunk_records.remove_copy(copy.chunk, reported_holder(copy), seconds(1)));
     }
     for (const net::CopyId& copy : stray) {
       strays.push_back(copy.chunk);
       CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await rig_.chunk_records.read(copy.chunk, seconds(1)));
-      CO_RETURN_IF_ERROR(co_await rig_.chunk_records.drop_orphan(copy.chunk, std::move(known), kHolder,
-                                                                 CopyNumber(copy.epoch, copy.sequence), seconds(1)));
+      CO_RETURN_IF_ERROR(
+          co_await rig_.chunk_records.drop_orphan(copy.chunk, std::move(known), reported_holder(copy), seconds(1)));
     }
     co_return Status();
   }
@@ -177,7 +178,7 @@ TEST_CASE("a copy of a chunk that counts as lost is reported without a grace per
   all.put(2, false);
   all.say_held(1);
   auto forget = [&](Env&) {
-    return all.rig.chunk_records.remove_copy(all.chunk(1), kHolder, CopyNumber(1, 1), seconds(1));
+    return all.rig.chunk_records.remove_copy(all.chunk(1), {kHolder, CopyNumber(1, 1)}, seconds(1));
   };
   REQUIRE(all.rig.run(forget).ok());
   all.pass();
@@ -256,6 +257,32 @@ TEST_CASE("a node that does not know the number of partitions yet compares nothi
   auto compared = rig.run([&](Env& env) { return compare_inventory(env, rig.led, 0, kHolder, piece); });
   REQUIRE(compared.ok());
   EXPECT(compared->compared.empty());
+}
+
+TEST_CASE("an inventory finds missing and orphaned shards, wherever its pieces end") {
+  InventoryRig all;
+  const ChunkId chunk = all.chunk(1);
+  const chunker::StripeLayout layout{.code = {8, 2}, .stored_size = kCodedBytesMin};
+  all.put(1, true);
+  for (int index = 0; index < 10; ++index) {
+    const ValueForm form = shard_form(layout, index);
+    const Buffer bytes = Buffer::copy_of(random_bytes(100, 1));
+    const Receipt receipt{
+        .node = kHolder, .chunk = chunk, .copy = CopyNumber(1, 1), .form = form, .layout = layout, .durable = true};
+    if (index != 3) REQUIRE(all.rig.run([&](Env&) { return all.store->put(value_id(chunk, form), bytes, form); }).ok());
+    if (index != 7)
+      REQUIRE(all.rig.run([&](Env&) { return all.rig.chunk_records.add_holders({receipt}, seconds(1)); }).ok());
+  }
+  REQUIRE(all.rig.run([&](Env&) { return all.store->sync(); }).ok());
+  all.pass();
+  all.rig.world.run_for(seconds(101));
+  all.pass();
+  const ChunkRecord record = all.rig.record(chunk);
+  EXPECT_EQ(all.port.gone.size(), 1);
+  EXPECT_EQ(record.all_holders().size(), 9);
+  EXPECT(!holder_of(record, kHolder, shard_form(layout, 3)));
+  REQUIRE_EQ(record.drops.size(), 1);
+  EXPECT_EQ(record.drops[0].shard, shard_form(layout, 7));
 }
 
 }  // namespace vnetfs::node

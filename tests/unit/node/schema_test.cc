@@ -53,6 +53,12 @@ class RecordFiller {
   void fill(std::optional<T>& value) {
     fill(value.emplace());
   }
+  void fill(Stripe& stripe) {
+    stripe.visit_fields(*this);
+    stripe.layout.code = {4, 2};
+    stripe.layout.stored_size = kCodedBytesMin;
+    stripe.shards[0].shard = shard_form(stripe.layout, 3);
+  }
   void fill(const Extensions&) {}
   std::uint8_t next() { return static_cast<std::uint8_t>(++last_ % 120 + 1); }
   unsigned last_ = 0;

@@ -304,6 +304,26 @@ TEST_CASE("a directory with snapshots is not emptied by the removal of a tree") 
   EXPECT(remove_tree().ok());
 }
 
+TEST_CASE("a snapshot does not keep a chunk from being coded, and keeps its code when the files are gone") {
+  SnapshotRig rig;
+  const ByteVector content = random_bytes(4096, 1);
+  REQUIRE(rig.store("/copies", content).ok());
+  const auto coded = rig.store("/coded", content);
+  const ChunkId chunk = *rig.chunks_of("/coded").begin();
+  REQUIRE(rig.take("/.snapshots/s").ok());
+  const Protection wanted{2, {2, 1}};
+  REQUIRE(rig.run([&](Env&) { return rig.chunk_records.change_references(chunk, coded->uploads, wanted, seconds(1)); })
+              .ok());
+  EXPECT(!rig.record(chunk).code.coded());
+  for (const char* path : {"/copies", "/coded"}) {
+    REQUIRE(rig.unlink(path).ok());
+    rig.run_background_jobs();
+    rig.look(seconds(1), true);
+    EXPECT(rig.record(chunk).code == wanted.code);
+    EXPECT_EQ(rig.record(chunk).replicas, 3);
+  }
+}
+
 TEST_CASE("a chunk keeps the number of copies that a snapshot needs") {
   SnapshotRig rig;
   const ByteVector content = random_bytes(4096, 1);

@@ -331,8 +331,8 @@ TEST_CASE("a receipt for a copy that may be erased is refused") {
   auto again = with_copies(*record, stored, {});
   REQUIRE(again.ok());
   EXPECT_EQ(again->drops.size(), 1);
-  EXPECT(!end_drop(*again, receipt.node, CopyNumber(1, 4)));
-  EXPECT(end_drop(*again, receipt.node, CopyNumber(1, 5)));
+  EXPECT(!end_drop(*again, {receipt.node, CopyNumber(1, 4)}));
+  EXPECT(end_drop(*again, {receipt.node, CopyNumber(1, 5)}));
   EXPECT_EQ(again->holders.size(), 1);
 }
 

@@ -1,0 +1,65 @@
+// Gives the chunks of a file the policy of its directory. The references change in place, so writers are not disturbed.
+#include <algorithm>
+
+#include "node/server/service/file_service.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// How often a file is visited whose manifest is replaced meanwhile.
+constexpr int kPolicyWalksMax = 8;
+
+bool is_converted(const ChunkRecord& record, const FileServiceOptions& options) {
+  auto due = [&options](const Drop& drop) { return !options.holders || !options.holders->dead(drop.node); };
+  if (std::ranges::any_of(record.drops, due)) return false;
+  const chunker::CodePolicy code = record.wanted_code();
+  if (code.coded()) return record.holders.empty() && record.stripe && record.stripe->layout.code == code;
+  return !record.stripe && record.holders.size() >= options.required_for(record.replicas).disks;
+}
+
+Task<Status> apply_to_chunk(ChunkRecords& chunks, const FileServiceOptions& options, ChunkId chunk, const Inode& file,
+                            Protection wanted, PolicyProgress& progress, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const auto record, co_await chunks.change_references(chunk, file.uploads, wanted, timeout));
+  // A change of the file has released it.
+  if (!record) co_return Status();
+  ++progress.chunks;
+  if (!record->readable()) {
+    ++progress.lost;
+  } else if (record->code != wanted.code && record->stored_size >= kCodedBytesMin) {
+    ++progress.shared;
+  } else if (!is_converted(*record, options)) {
+    ++progress.converting;
+  }
+  co_return Status();
+}
+
+}  // namespace
+
+Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Resolved at,
+                      co_await names_.resolve_file(std::move(caller), std::move(path), FollowSymlinks::no, timeout));
+  Tree& tree = names_.tree();
+  CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(tree, at.directory.id, timeout));
+  PolicyProgress progress;
+  Inode file;
+  bool complete = false;
+  for (int walks = 0; walks < kPolicyWalksMax; ++walks) {
+    CO_ASSIGN_OR_RETURN(Inode now, co_await tree.lookup(at.directory.id, at.name, timeout, std::nullopt, at.file));
+    if (at.file && now.id != *at.file) co_return Error(Code::not_found, "the file was moved, removed or replaced");
+    if (!now.manifest) co_return PolicyProgress();
+    // An upload that was committed during the first walk may be older than the policy. Later ones hardly are.
+    if (now.uploads == file.uploads || (complete && walks > 1)) co_return progress;
+    file = std::move(now);
+    progress = PolicyProgress();
+    ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) {
+      return apply_to_chunk(chunks_, options_, chunk, file, policy.protection(), progress, timeout);
+    });
+    CO_RETURN_IF_ERROR(co_await walk.run(*file.manifest));
+    progress.lost += walk.missing();
+    complete = walk.missing() == 0;
+  }
+  co_return Error(Code::busy, "the file is being changed all the time");
+}
+
+}  // namespace vnetfs::node
