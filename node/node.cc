@@ -525,6 +525,10 @@ Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::s
   for (Listed& listed : listing.entries) found.push_back(std::move(listed.name));
   co_return found;
 }
+Task<Result<net::EncodedChunk>> Node::encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
+  parts_->files->chunk_service().throttle().clients().received.add(stored.size());
+  return parts_->files->holders().own_encoder(std::move(request), std::move(stored), timeout);
+}
 const std::string& Node::waits_for() const { return parts_->membership->start_check().reason(); }
 
 }  // namespace vnetfs::node

@@ -9,6 +9,11 @@
 #include "net/credentials.h"
 #include "node/options.h"
 
+namespace vnetfs::net {
+struct EncodeChunkRequest;
+struct EncodedChunk;
+}  // namespace vnetfs::net
+
 namespace vnetfs::node {
 
 struct Inode;
@@ -46,6 +51,8 @@ class Node {
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.
   Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
+  // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
+  Task<Result<net::EncodedChunk>> encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout);
 
  private:
   struct Parts;

@@ -61,7 +61,10 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   auto find_file = [this](std::string path) {
     return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
   };
-  KeyClients keys(env, find, std::move(cluster));
+  auto encoder = [this](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
+    return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(request, stored, timeout); });
+  };
+  KeyClients keys(env, find, std::move(cluster), encoder);
   BucketCache buckets(env, find_file);
   auto list_root = [this](std::string after) {
     return ask_node<std::vector<std::string>>(

@@ -158,7 +158,7 @@ Task<Status> read_by_id(FullClient& root, LimitedClient& reader, chunker::Manife
 }
 
 struct Answers {
-  Refusal touched, put, garbage;
+  Refusal touched, put, garbage, found, encoded, shard;
   bool existed = false, checked = false;
   std::uint32_t length = 0;
   bool operator==(const Answers&) const = default;
@@ -166,12 +166,16 @@ struct Answers {
 
 Task<Answers> probe(LimitedClient& writer, NodeId holder, const chunker::StoredChunk& chunk, Buffer garbage) {
   Answers answers;
-  net::TouchChunkRequest touch;
-  touch.id = chunk.id;
-  auto touched = co_await writer.ask<net::TouchChunk>(holder, touch, Buffer());
-  answers.touched = refusal_in(touched);
-  net::PutChunkRequest put;
-  put.id = chunk.id;
+  const net::TouchChunkRequest touch{.id = chunk.id};
+  answers.touched = refusal_in(co_await writer.ask<net::TouchChunk>(holder, touch, Buffer()));
+  net::EncodeChunkRequest encoding{chunk.id, {2, 1}, writer.end.holders.owners(chunk.id, 3)};
+  answers.encoded = refusal_in(co_await writer.ask<net::EncodeChunk>(holder, encoding, chunk.stored));
+  encoding.existing = true;
+  answers.found = refusal_in(co_await writer.ask<net::EncodeChunk>(holder, encoding, Buffer()));
+  const net::PutChunkRequest put_shard{chunk.id, node::shard_form(chunker::layout_of(encoding.code, chunk.stored), 0)};
+  const Buffer first = chunker::make_shards(encoding.code, chunk.id, chunk.stored).front();
+  answers.shard = refusal_in(co_await writer.ask<net::PutChunk>(holder, put_shard, first));
+  const net::PutChunkRequest put{.id = chunk.id};
   auto wrong = co_await writer.ask<net::PutChunk>(holder, put, std::move(garbage));
   answers.garbage = refusal_in(wrong);
   auto sent = co_await writer.ask<net::PutChunk>(holder, put, chunk.stored);
@@ -216,6 +220,7 @@ Task<Status> probe_for_content(LimitedClient& writer, Attacks& attacks) {
     const Answers unknown = co_await probe(writer, holder, absent, garbage);
     attacks.expect(known == unknown, "a write-only key found out which content exists");
     attacks.expect(!known.put && known.touched == Code::not_found, "a write-only key cannot store");
+    attacks.expect(known.shard == Code::permission_denied && known.encoded == known.shard, "a limited key made shards");
     attacks.expect(known.garbage == Code::invalid_argument, "bytes that do not match their id were accepted");
   }
   const ByteVector before = co_await totals(writer);

@@ -129,7 +129,7 @@ void end_at(Run& run, World& world, Dice& dice, const ClusterPlan& plan, const n
   // Shared, since killed clients may refer to them until the world ends.
   auto attempt = std::make_shared<Attempt>();
   attempt->name = "/" + std::to_string(world.now().count());
-  attempt->large = some_bytes(dice, 200'000);
+  attempt->large = some_bytes(dice, node::kCodedBytesMin);
   attempt->small = some_bytes(dice, 500);
   armed_point->reached = false;
   armed_point->armed = std::string(point);
@@ -147,6 +147,19 @@ void end_at(Run& run, World& world, Dice& dice, const ClusterPlan& plan, const n
   run.expect(seen->has_value(), FailureKind::liveness, "reading hung after  " + std::string(point));
   if (*seen && !(*seen)->ok())
     run.expect(false, FailureKind::safety, std::string(point) + ": " + (*seen)->error().to_string());
+}
+
+Task<Status> code_root(Env& env, ClusterPlan plan, node::AccessKeyText key) {
+  FullClient client(env, plan, key);
+  node::AttributeChange change;
+  change.policy.emplace().chunks.code = {2, 1};
+  Status status = co_await client.session.connect(kVictimTimeout);
+  if (status.ok()) {
+    auto changed = co_await client.names.set("/", true, std::move(change), kVictimTimeout);
+    if (!changed.ok()) status = changed.error();
+  }
+  co_await client.session.stop();
+  co_return status;
 }
 
 Task<Status> remove_all(Env& env, ClusterPlan plan, node::AccessKeyText key) {
@@ -217,7 +230,13 @@ void kill_points_scenario(Run& run) {
     end_at(run, world, dice, plan, key, armed_point, node::kill_points::kAll[i]);
     ++visited;
   }
-  run.measure("points visited", visited);
+  const Status coded = world.run(world.add_machine("owner"), code_root, plan, key);
+  if (!run.expect(coded.ok(), FailureKind::liveness, "the code cannot be set")) return;
+  // Chunks are coded only while all nodes are alive.
+  world.run_for(seconds(30));
+  static_assert(node::kill_points::kOfEncoder.size() == kShares);
+  end_at(run, world, dice, plan, key, armed_point, node::kill_points::kOfEncoder[run.seed() % kShares]);
+  run.measure("points visited", visited + 1);
   check_reclaimed(run, world, plan, key);
 }
 

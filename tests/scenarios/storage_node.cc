@@ -66,6 +66,8 @@ Task<Status> StorageNode::open() {
   NodeId self = end_.facts.id(number_);
   chunk_service_ = std::make_unique<node::ChunkService>(env_, self, *store_, sealer_);
   holders_.all = std::make_unique<node::MemberHolders>(self, *store_, *chunk_service_, end_.holders);
+  holders_.own_encoder = holders_.all->own_encoder;
+  holders_.all->encoder().serve(end_.dispatcher);
   chunk_service_->serve(end_.dispatcher);
   file_service_.serve(end_.dispatcher);
   add_services();

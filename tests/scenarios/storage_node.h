@@ -72,6 +72,10 @@ struct HoldersOfMember final : node::ChunkHolders {
   Task<Result<node::HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) override {
     return all->get_to_copy(node, chunk, timeout);
   }
+  Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
+                                         Duration timeout) override {
+    return all->encode(node, std::move(request), std::move(stored), timeout);
+  }
   std::unique_ptr<node::MemberHolders> all;
 };
 

@@ -90,10 +90,13 @@ class Points:
 
     def visit(self, number, point):
         folder = f"/{number:02}"
-        large, small = os.urandom(LARGE), os.urandom(SMALL)
+        if "shard" in point:
+            self.cluster.run("policy", "set", folder, "code=2+1")
         self.arm(point)
 
         def reached():
+            # New each time: content that was stored as copies, while a node seemed dead, is not sent again.
+            large, small = os.urandom(LARGE), os.urandom(SMALL)
             self.store(f"{folder}/large", large)
             self.store(f"{folder}/small", small)
             self.store(f"{folder}/again", large)

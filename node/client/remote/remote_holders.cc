@@ -14,6 +14,10 @@ std::vector<NodeId> RemoteHolders::owners(const ChunkId& chunk, std::size_t coun
   return owners;
 }
 
+bool RemoteHolders::takes_data(const NodeId& node) {
+  return std::ranges::binary_search(view_.ring().nodes(), node, {}, &dht::RingNode::id);
+}
+
 template <class Method>
 Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Method::Request request,
                                                      net::CallOptions options) {
@@ -40,9 +44,21 @@ Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16
 }
 
 Task<Result<Receipt>> RemoteHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
-  net::TouchChunkRequest request{.id = chunk};
+  return touch_shard(node, chunk, chunker::CodePolicy(), timeout);
+}
+
+Task<Result<Receipt>> RemoteHolders::touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code,
+                                                 Duration timeout) {
+  net::TouchChunkRequest request{.id = chunk, .code = code};
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::TouchChunk>(node, request, net::CallOptions(timeout)));
   co_return reply.response.receipt;
+}
+
+Task<Result<net::EncodedChunk>> RemoteHolders::encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
+                                                      Duration timeout) {
+  net::CallOptions options(timeout, std::move(stored));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::EncodeChunk>(node, std::move(request), std::move(options)));
+  co_return std::move(reply.response);
 }
 
 Task<Result<std::vector<Receipt>>> RemoteHolders::sync(NodeId node, std::vector<Receipt> staged, Duration timeout) {

@@ -36,9 +36,13 @@ class RemoteHolders final : public ChunkHolders {
   bool dead(const NodeId& node) override { return view_.dead(node); }
   bool declared_dead(const NodeId& node) override { return view_.declared_dead(node); }
   net::FailureDomains domains(const NodeId& node) override { return view_.domains(node); }
+  bool takes_data(const NodeId& node) override;
   bool has_zones() override { return view_.ring().zones() > 1; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
+  Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout) override;
+  Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
+                                         Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
   Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                               Duration timeout) override;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/bounded_tasks.h"
 #include "base/decrease.h"
 #include "base/event.h"
 #include "base/join_or_cancel.h"
@@ -104,6 +105,13 @@ bool ChunkSender::is_elsewhere(const PendingChunk& pending, const NodeId& node, 
 }
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
+  CO_ASSIGN_OR_RETURN(pending.staged, co_await stripes_.stage(pending.chunk, pending.stored));
+  pending.coded = !pending.staged.empty();
+  if (pending.coded) co_return Status();
+  co_return co_await stage_copies(pending);
+}
+
+Task<Status> ChunkSender::stage_copies(PendingChunk& pending) {
   const Instant begun = env_.now(), retry_until = begun + options_.retry_for;
   while (true) {
     Race race(env_.loop());
@@ -238,25 +246,43 @@ Task<void> ChunkSender::sync_round(std::vector<std::unique_ptr<PendingChunk>>& p
     }
 }
 
+Task<Result<bool>> ChunkSender::replace_incomplete(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
+  bool any = false;
+  BoundedTasks tasks(env_.loop(), pending_chunks.size());
+  for (auto& pending : pending_chunks) {
+    if (!pending->coded || pending->durable.size() == options_.shards()) continue;
+    any = true;
+    stripes_.pause();
+    pending->coded = false;
+    pending->durable.clear();
+    co_await tasks.start(stage_copies(*pending));
+  }
+  CO_RETURN_IF_ERROR(co_await tasks.join());
+  co_return any;
+}
+
+Task<Status> ChunkSender::replace_stripes(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
+  for (auto& pending : pending_chunks)
+    if (pending->coded) pending->durable.clear();
+  return make_durable(pending_chunks);
+}
+
 Task<Status> ChunkSender::make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks) {
   const Instant retry_until = env_.now() + options_.retry_for;
   for (unsigned round = 0; round < kSyncRounds || env_.now() < retry_until; ++round) {
     if (round >= kSyncRounds) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskOwnersAgain));
     co_await sync_round(pending_chunks);
+    CO_ASSIGN_OR_RETURN(bool lacking, co_await replace_incomplete(pending_chunks));
     // The loss of a zone must neither fail the store, nor delay it for each chunk of the batch.
     const Instant spread_until = env_.now() + 2 * options_.slow_after;
-    bool lacking = false;
     for (auto& pending : pending_chunks) {
       const bool lost_zone =
           round == 0 && env_.now() < spread_until && !pending->staged_in_one_zone && too_narrow(*pending);
-      if (enough(*pending) && !lost_zone) continue;
+      if (pending->coded || (enough(*pending) && !lost_zone)) continue;
       lacking = true;
-      CO_RETURN_IF_ERROR(co_await stage(*pending));
+      CO_RETURN_IF_ERROR(co_await stage_copies(*pending));
     }
-    if (!lacking) {
-      for (auto& pending : pending_chunks) pending->stored = Buffer();
-      co_return Status();
-    }
+    if (!lacking) co_return Status();
   }
   co_return Error(Code::too_few_nodes, "nodes restart repeatedly before copies become durable; try again");
 }

@@ -9,6 +9,7 @@
 #include "base/task_group.h"
 #include "chunker/pack.h"
 #include "dht/ring/spread.h"
+#include "node/client/transfer/stripe_sender.h"
 #include "node/model/protocol/chunk_holders.h"
 #include "node/model/protocol/metadata_client.h"
 #include "node/model/schema/redundancy.h"
@@ -17,6 +18,7 @@ namespace vnetfs::node {
 
 struct SendOptions {
   std::size_t copies = 3;
+  chunker::CodePolicy code;  // for large chunks, while all their owners respond
   Redundancy required{2, 1};
   Duration put_timeout = seconds(20);
   // When an owner takes longer, a substitute is tried as well.
@@ -31,20 +33,23 @@ struct SendOptions {
   std::size_t probe_from = 64 * kKiB;
 
   SendOptions() {}
+  std::size_t shards() const { return std::size_t(code.data) + code.parity; }
 };
 
-// A chunk being sent. Keeps the bytes until enough copies are durable.
+// A chunk being sent. Keeps the bytes until it is recorded.
 struct PendingChunk {
   ChunkId chunk;
   std::uint16_t form = 0;
   Buffer stored;
   std::vector<Receipt> staged;
   std::vector<Receipt> durable;
+  bool coded = false;               // the receipts are those of shards
   bool staged_in_one_zone = false;  // no other zone took a copy
 
   std::size_t copies() const { return staged.size() + durable.size(); }
 };
 
+// A shard counts as a copy.
 struct SendStats {
   std::uint64_t bytes_sent = 0, copies_sent = 0, copies_found = 0, substituted = 0;
 };
@@ -53,15 +58,22 @@ class ChunkSender {
  public:
   ChunkSender(Env& env, ChunkHolders& holders, SendOptions options) : env_(env), holders_(holders), options_(options) {}
 
-  // Stages the chunk on `copies` nodes, or at least as `required`. `too_few_nodes` when that fails until `retry_for`
-  // is over. All copies are in one zone only if no candidate in another zone takes one within twice `slow_after`.
+  // Stages the chunk as shards, or else on `copies` nodes, or at least as `required`. `too_few_nodes` when that fails
+  // until `retry_for` is over. All copies are in one zone only if no candidate in another zone takes one within twice
+  // `slow_after`.
   Task<Status> stage(PendingChunk& pending);
   // Makes all copies durable, with one sync per node. Copies that were lost by a restart are staged and synced again.
+  // A chunk that has lost a shard gets copies instead.
   Task<Status> make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
+  // Gives up all shards, and makes copies of their chunks durable.
+  Task<Status> replace_stripes(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
   const SendStats& stats() const { return stats_; }
 
  private:
   struct Race;
+  Task<Status> stage_copies(PendingChunk& pending);
+  // Stages copies of the coded chunks that lack a durable shard. Returns whether there were any.
+  Task<Result<bool>> replace_incomplete(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
   dht::Spread spread(const PendingChunk& pending);
   bool enough(const PendingChunk& pending);
   // If the number of copies suffices, but not their spread: whether another machine, disk or zone needs one; else null.
@@ -78,6 +90,7 @@ class ChunkSender {
   ChunkHolders& holders_;
   const SendOptions options_;
   SendStats stats_;
+  StripeSender stripes_{env_, holders_, options_, stats_};
 };
 
 }  // namespace vnetfs::node

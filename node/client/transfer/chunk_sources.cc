@@ -67,7 +67,7 @@ Task<void> ChunkSources::read_copy(Race& race, NodeId node) {
   }
   if (held.ok()) {
     times_.note(node, env_.now() - begun);
-    if (race.wanted.large) holders_.stripes().expects_shards = false;
+    if (race.wanted.large) holders_.stripes.expects_shards = false;
     StoredBytes bytes{.buffers = Buffers(1, held->bytes), .compressed = compressed};
     if (!race.won) race.won = std::move(bytes);
   } else if (held.is(Code::invalid_argument) && !range.whole && !race.wanted.part_of) {
@@ -79,7 +79,7 @@ Task<void> ChunkSources::read_copy(Race& race, NodeId node) {
 }
 
 Task<void> ChunkSources::read_shards(Race& race, Stripe stripe) {
-  holders_.stripes().expects_shards = true;
+  holders_.stripes.expects_shards = true;
   auto bytes = co_await shards_.read(std::move(stripe), race.wanted.range, race.errors);
   if (bytes.is(Code::invalid_argument) && !race.wanted.range.whole) race.needs_whole = true;
   if (!bytes.ok()) race.shards_status = bytes.error();
@@ -87,14 +87,14 @@ Task<void> ChunkSources::read_shards(Race& race, Stripe stripe) {
 }
 
 void ChunkSources::remember(const ChunkId& chunk, const std::optional<ChunkRecord>& record) {
-  holders_.stripes().remove(chunk);
-  if (record && record->stripe && record->holders.empty()) holders_.stripes().put(chunk, *record->stripe, env_.now());
+  holders_.stripes.remove(chunk);
+  if (record && record->stripe && record->holders.empty()) holders_.stripes.put(chunk, *record->stripe, env_.now());
 }
 
 Task<void> ChunkSources::follow_record(Race& race) {
   const ChunkId chunk = race.wanted.range.chunk;
   std::optional<Stripe> tried;
-  if (const Stripe* cached = holders_.stripes().find(chunk, env_.now())) tried = *cached;
+  if (const Stripe* cached = holders_.stripes.find(chunk, env_.now())) tried = *cached;
   if (tried) co_await read_shards(race, *tried);
   if (race.decided() || race.shards_status.is(Code::cancelled)) co_return;
   std::vector<ChunkId> chunks(1, chunk);
@@ -136,7 +136,7 @@ void ChunkSources::choose_sources(Race& race) {
   if (wanted.part_of) return;
   auto alive = [this](const std::optional<NodeId>& node) { return !holders_.dead(*node); };
   const auto first_dead = std::stable_partition(race.sources.begin(), race.sources.end(), alive);
-  const StripeCache& known = holders_.stripes();
+  const StripeCache& known = holders_.stripes;
   const bool coded = (wanted.large && known.expects_shards) || known.find(wanted.range.chunk, env_.now());
   race.sources.insert(coded ? race.sources.begin() : first_dead, std::nullopt);
 }
@@ -188,7 +188,7 @@ Task<Result<StoredBytes>> ChunkSources::read(WantedBytes wanted) {
 }
 
 Task<void> ChunkSources::prefetch(std::vector<ChunkId> chunks) {
-  const StripeCache& known = holders_.stripes();
+  const StripeCache& known = holders_.stripes;
   if (!known.expects_shards) co_return;
   std::erase_if(chunks, [&](const ChunkId& chunk) { return known.find(chunk, env_.now()) != nullptr; });
   if (chunks.size() < 2) co_return;

@@ -38,7 +38,7 @@ struct StoreOptions {
   // A batch is closed after this time even if it is small, so that a slow source's chunks are recorded. Checked on each
   // renewal.
   Duration batch_lasts = seconds(40);
-  SendOptions send;  // the numbers of copies are set from the policy
+  SendOptions send;  // the code and the numbers of copies are set from the policy
 
   StoreOptions() {}
 };
@@ -129,6 +129,8 @@ class UploadRun {
   Task<void> stage(PendingChunk& pending);
   Status close_batch();
   Task<void> record_batch(std::unique_ptr<Batch> batch);
+  Task<Status> sync_and_record(Batch& batch);
+  Task<Status> record(const Batch& batch);
   Task<void> renew();
   Task<Status> feed(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole);
   Task<void> produce(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole,

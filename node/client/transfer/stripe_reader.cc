@@ -97,7 +97,7 @@ StripeReader::Requests::Requests(StripeReader& reader, const Stripe& stripe, con
       tasks_(env_.loop()) {
   for (const Holder& holder : stripe.shards) {
     Source source{.node = holder.node, .shard = shard_index(holder.shard)};
-    if (reader.holders_.stripes().avoided(holder.node, env_.now())) source.rank = SourceRank::avoided;
+    if (reader.holders_.stripes.avoided(holder.node, env_.now())) source.rank = SourceRank::avoided;
     if (reader.holders_.dead(holder.node)) source.rank = SourceRank::dead;
     if (source.shard < layout.code.shards()) sources_.push_back(source);
   }
@@ -186,7 +186,7 @@ Task<void> StripeReader::Requests::ask(Request& request) {
   } else {
     source.rank = SourceRank::failed;
     errors_.add(holders, source.node, held.error());
-    if (held.is(Code::not_found)) holders.stripes().remove(wanted.chunk);
+    if (held.is(Code::not_found)) holders.stripes.remove(wanted.chunk);
   }
   request.running = false;
   ended_ = true;
@@ -249,7 +249,7 @@ Task<void> StripeReader::Requests::stop() {
   const Instant now = env_.now();
   for (const Request& request : requests_) {
     const Duration time = std::min<Duration>((now - request.begun) * kAvoidanceFactor, kAvoidanceMax);
-    if (request.running && request.late_at <= now) reader_.holders_.stripes().avoid(request.source.node, now + time);
+    if (request.running && request.late_at <= now) reader_.holders_.stripes.avoid(request.source.node, now + time);
   }
   return tasks_.stop();
 }

@@ -12,7 +12,8 @@ namespace {
 constexpr std::size_t kCopiesPerRequest = 64;
 
 SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
-  options.copies = upload.policy.replicas;
+  options.copies = upload.policy.copies();
+  options.code = upload.policy.chunks.code;
   options.required = upload.required;
   return options;
 }
@@ -99,27 +100,37 @@ Status UploadRun::close_batch() {
   return status_;
 }
 
+Task<Status> UploadRun::record(const Batch& batch) {
+  for (std::size_t at = 0; at < batch.pending_chunks.size(); at += kCopiesPerRequest) {
+    std::vector<StoredCopies> copies;
+    for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch.pending_chunks.size()); ++i) {
+      const PendingChunk& pending = *batch.pending_chunks[i];
+      CHECK_MSG(pending.durable.size() >= upload_.required.disks,
+                "only chunks with enough durable copies are recorded");
+      // The member takes all else from the receipts and the upload.
+      copies.push_back({.chunk = pending.chunk, .receipts = pending.durable});
+    }
+    CO_RETURN_IF_ERROR(co_await files_.add_copies(upload_.upload, std::move(copies), options_.record_timeout));
+    kill_point(env_, kill_points::kClientRecorded);
+  }
+  co_return Status();
+}
+
+Task<Status> UploadRun::sync_and_record(Batch& batch) {
+  CO_RETURN_IF_ERROR(co_await sender_.make_durable(batch.pending_chunks));
+  kill_point(env_, kill_points::kClientSynced);
+  Status recorded = co_await record(batch);
+  // A stripe is refused if the chunk has another one, or if one of its nodes has left.
+  if (!recorded.is(Code::too_few_nodes) || std::ranges::none_of(batch.pending_chunks, &PendingChunk::coded))
+    co_return recorded;
+  CO_RETURN_IF_ERROR(co_await sender_.replace_stripes(batch.pending_chunks));
+  co_return co_await record(batch);
+}
+
 Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   co_await join_or_cancel(batch->staging);
   Status recorded = status_;
-  if (recorded.ok()) recorded = co_await sender_.make_durable(batch->pending_chunks);
-  kill_point(env_, kill_points::kClientSynced);
-  for (std::size_t at = 0; recorded.ok() && at < batch->pending_chunks.size(); at += kCopiesPerRequest) {
-    std::vector<StoredCopies> copies;
-    for (std::size_t i = at; i < std::min(at + kCopiesPerRequest, batch->pending_chunks.size()); ++i) {
-      PendingChunk& pending = *batch->pending_chunks[i];
-      CHECK_MSG(pending.durable.size() >= upload_.required.disks,
-                "only chunks with enough durable copies are recorded");
-      StoredCopies stored{.chunk = pending.chunk,
-                          .stored_size = pending.durable.front().length,
-                          .form = pending.durable.front().form,
-                          .replicas = upload_.policy.replicas,
-                          .receipts = std::move(pending.durable)};
-      copies.push_back(std::move(stored));
-    }
-    recorded = co_await files_.add_copies(upload_.upload, std::move(copies), options_.record_timeout);
-    kill_point(env_, kill_points::kClientRecorded);
-  }
+  if (recorded.ok()) recorded = co_await sync_and_record(*batch);
   if (!recorded.ok()) fail(recorded.error());
   closed_batches_.erase(batch.get());
   changed_.notify_all();

@@ -11,6 +11,14 @@ Task<Result<HeldBytes>> ChunkHolders::get_part(NodeId, ByteVector, std::uint64_t
   co_return Code::unsupported;
 }
 
+Task<Result<Receipt>> ChunkHolders::touch_shard(NodeId, ChunkId, chunker::CodePolicy, Duration) {
+  co_return Code::unsupported;
+}
+
+Task<Result<net::EncodedChunk>> ChunkHolders::encode(NodeId, net::EncodeChunkRequest, Buffer, Duration) {
+  co_return Code::unsupported;
+}
+
 Task<Result<Receipt>> prove(ChunkHolders& holders, NodeId node, ChunkId chunk, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Receipt found, co_await holders.touch(node, chunk, timeout));
   if (!found.checked) co_return Error(Code::permission_denied, "the holder has not verified its copy");

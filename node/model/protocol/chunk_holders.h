@@ -1,6 +1,7 @@
 // Access to the nodes that hold chunks. Implemented over the network, and by tests.
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "base/bytes.h"
@@ -8,6 +9,7 @@
 #include "base/time.h"
 #include "net/messages/location.h"
 #include "node/model/protocol/stripe_cache.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/token_cache.h"
 #include "node/model/schema/receipt.h"
 
@@ -20,6 +22,9 @@ struct HeldBytes {
   CopyNumber number;
 };
 
+// Encodes a chunk on the node of this process. The caller has computed the id from the bytes; it is not verified again.
+using OwnEncoder = std::function<Task<Result<net::EncodedChunk>>(net::EncodeChunkRequest, Buffer, Duration timeout)>;
+
 class ChunkHolders {
  public:
   virtual ~ChunkHolders() = default;
@@ -29,6 +34,8 @@ class ChunkHolders {
   virtual bool dead(const NodeId&) { return false; }
   // By the cluster, rather than by the caller's own failed requests.
   virtual bool declared_dead(const NodeId& node) { return dead(node); }
+  // Whether the node is in the ring.
+  virtual bool takes_data(const NodeId&) { return true; }
   // An unknown node is a machine of its own.
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
   // Whether there are several.
@@ -39,6 +46,11 @@ class ChunkHolders {
   virtual Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                     Duration timeout) = 0;
   virtual Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) = 0;
+  // For members: touches whichever shard of this code the node has.
+  virtual Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout);
+  // Has the node stage all shards of a chunk. If `stored` is empty, it encodes its own copy.
+  virtual Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
+                                                 Duration timeout);
   // Makes staged copies durable and returns durable receipts. `forgotten` when the node has restarted since it issued
   // one of the receipts.
   virtual Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) = 0;
@@ -57,10 +69,9 @@ class ChunkHolders {
   // Reads the whole copy for replication, with lower priority than the node's clients.
   virtual Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) = 0;
 
-  StripeCache& stripes() { return stripes_; }
-
- private:
-  StripeCache stripes_;
+  StripeCache stripes;
+  OwnEncoder own_encoder;  // of members and gateways
+  Instant copies_until;    // after a failure, uploads do not code their chunks before this time
 };
 
 // Has the holder verify its copy against the chunk id and make it durable.

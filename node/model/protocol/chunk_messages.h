@@ -8,7 +8,8 @@
 namespace vnetfs::net {
 
 // Stores a chunk; the payload is its stored form. The response is a sealed receipt for a
-// copy that becomes durable with SyncChunks.
+// copy that becomes durable with SyncChunks. Members also store shards, with the id of the chunk; `exists` if the
+// node has one of this form with other bytes.
 struct PutChunkRequest {
   ChunkId id;
   std::uint16_t form = 0;
@@ -22,10 +23,11 @@ struct PutChunkResponse {
 };
 
 // Returns a receipt with a new copy number for a chunk that is stored already, without sending it. `not_found` if it is
-// not.
+// not. Only members find shards: by their value id, or by the chunk id and `code`.
 struct TouchChunkRequest {
   ChunkId id;
-  VORTEX_FIELDS(id)
+  chunker::CodePolicy code;
+  VORTEX_FIELDS(id, code)
 };
 
 struct TouchChunkResponse {
@@ -63,12 +65,16 @@ struct Fingerprint {
 
 // Makes the receiver verify a chunk, encode it, and put shard i on `targets[i]`. The payload is the stored form. A
 // member may leave it out: then the receiver encodes its own copy, and returns fingerprints. Fails unless all shards
-// are stored.
+// are stored. Clients need a key that may read everything, except for `existing` chunks of their own.
 struct EncodeChunkRequest {
   ChunkId chunk;
   chunker::CodePolicy code;
   std::vector<NodeId> targets;
-  VORTEX_FIELDS(chunk, code, targets)
+  bool urgent = false;  // the receiver's own copy is encoded without waiting for clients
+  // Encodes nothing, but touches the shards that the targets have, in any order. The receiver is one of them. If shards
+  // are missing, the result is `exists` if the receiver has a copy, and else `not_found`.
+  bool existing = false;
+  VORTEX_FIELDS(chunk, code, targets, urgent, existing)
 };
 struct EncodedChunk {
   std::vector<node::Receipt> receipts;    // by index; staged, or durable already

@@ -27,6 +27,12 @@ inline constexpr std::string_view kCommitted = "member: committed";
 inline constexpr std::string_view kConfirming = "member: about to confirm references";
 inline constexpr std::string_view kFileOpened = "member: file opened";
 inline constexpr std::string_view kChunkRead = "member: chunk read";
+// On members, for coded chunks.
+inline constexpr std::string_view kEncoding = "member: about to make shards";
+inline constexpr std::string_view kDistributing = "member: about to stage shards";
+inline constexpr std::string_view kShardStaged = "member: shard staged";
+inline constexpr std::string_view kDistributed = "member: all shards staged";
+inline constexpr std::array kOfEncoder = {kEncoding, kDistributing, kShardStaged, kDistributed};
 // In clients.
 inline constexpr std::string_view kClientBegins = "client: upload opened";
 inline constexpr std::string_view kClientStaged = "client: chunk staged";

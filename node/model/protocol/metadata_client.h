@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/task.h"
 #include "node/model/protocol/change.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/protocol/edit_request.h"

@@ -10,9 +10,11 @@
 #include "base/codec.h"
 #include "base/id.h"
 #include "node/model/schema/value_form.h"
-#include "node/server/disks/chunk_store.h"
+#include "wal/value_store/copy_number.h"
 
 namespace vnetfs::node {
+
+using wal::values::CopyNumber;
 
 struct Receipt {
   NodeId node;

@@ -1,4 +1,4 @@
-// The node's chunk store: a value store whose ids are chunk ids.
+// The node's chunk store: a value store with copies and shards of chunks.
 #pragma once
 
 #include "wal/value_store/store.h"
@@ -12,7 +12,8 @@ using wal::values::CopyNumber;
 using wal::values::kValueBytesMax;
 using wal::values::PutResult;
 
-// True when `stored` is a valid stored form of the chunk `id`. Computes SHA-256; may be called on any thread.
+// True when `stored` is a valid stored form of the chunk `id`, which takes a SHA-256; or, by `form`, an intact shard
+// with this value id. May be called on any thread.
 bool is_chunk(const ChunkId& id, std::uint16_t form, ByteView stored);
 
 }  // namespace vnetfs::node

@@ -27,6 +27,8 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   CO_RETURN_IF_ERROR(check_may_write(context));
   if (service.drains && service.drains()) co_return Error(Code::busy, "this node is being drained");
   if (context.payload.empty()) co_return Error(Code::invalid_argument, "the chunk is empty");
+  if (is_shard(request.form) && context.peer->role != net::Role::member)
+    co_return Error(Code::permission_denied, "permission denied: only members store shards");
   timed.received(context.payload.size());
   net::PutChunkResponse response;
   Receipt& receipt = response.receipt;
@@ -39,25 +41,43 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   co_return response;
 }
 
-// If that cannot be found out, the client sends the chunk.
-Task<bool> is_own(ChunkService& service, const net::RequestContext& context, ChunkId chunk) {
-  if (!service.access().used_by) co_return false;
-  const Duration timeout = std::min<Duration>(kAskOwnMax, context.deadline - service.env().now());
-  auto own = co_await service.access().used_by(chunk, context.peer->credential, timeout);
-  co_return own.ok() && *own;
+Task<bool> holds_shard(ChunkStore& store, Id value) {
+  if (!store.has(value)) co_return false;
+  auto there = co_await store.stat(value);
+  co_return there.ok() && is_shard(there->form);
+}
+
+// Nothing for a copy.
+Task<Result<std::optional<chunker::StripeLayout>>> stored_layout(ChunkStore& store, Id value) {
+  CO_ASSIGN_OR_RETURN(const Chunk held, co_await store.get(value, 0, chunker::kHeaderSize));
+  if (!is_shard(held.form)) co_return std::optional<chunker::StripeLayout>();
+  CO_ASSIGN_OR_RETURN(const chunker::ShardHeader header, chunker::decode_shard_header(held.bytes));
+  co_return std::optional(header.layout);
+}
+
+// `exists` if the store has a valid shard with other bytes. That must stay, since it may be part of a recorded stripe.
+Task<Status> check_same_shard(ChunkStore& store, Id value, ByteView shard) {
+  CO_ASSIGN_OR_RETURN(const Chunk held, co_await store.get(value));
+  if (equal(held.bytes, shard)) co_return Status();
+  if (!is_shard(held.form) || !is_chunk(value, held.form, held.bytes)) co_return Code::damaged;
+  co_return Error(Code::exists, "the node has this shard with other bytes");
 }
 
 Task<Result<net::TouchChunkResponse>> touch(ChunkService& service, net::RequestContext context,
                                             net::TouchChunkRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::put_chunk, context);
   CO_RETURN_IF_ERROR(check_may_write(context));
-  if (!reads_everything(*context.peer)) {
-    // Asked even if the chunk is not here, since the time of the response would tell.
-    const bool own = co_await is_own(service, context, request.id);
-    if (!own) co_return Code::not_found;
-  }
+  // Asked even if the chunk is not here, since the time of the response would tell.
+  const bool permitted = co_await service.may_find(context, request.id);
+  if (!permitted) co_return Code::not_found;
   net::TouchChunkResponse response;
-  CO_ASSIGN_OR_RETURN(response.receipt, co_await service.touch(request.id));
+  if (context.peer->role != net::Role::member) {
+    CO_ASSIGN_OR_RETURN(response.receipt, co_await service.touch_copy(request.id));
+  } else if (request.code.coded()) {
+    CO_ASSIGN_OR_RETURN(response.receipt, co_await service.touch_shard(request.id, request.code));
+  } else {
+    CO_ASSIGN_OR_RETURN(response.receipt, co_await service.touch(request.id));
+  }
   co_return response;
 }
 
@@ -151,26 +171,59 @@ Task<Status> erase(ChunkStore& store, net::EraseChunkRequest request) {
 
 }  // namespace
 
-Receipt ChunkService::receipt(const ChunkId& chunk, const PutResult& result) const {
+// If that cannot be found out, the client sends the chunk.
+Task<bool> ChunkService::may_find(const net::RequestContext& context, ChunkId chunk) {
+  if (reads_everything(*context.peer)) co_return true;
+  if (!access_.used_by) co_return false;
+  const Duration timeout = std::min<Duration>(kAskOwnMax, context.deadline - env_.now());
+  auto own = co_await access_.used_by(chunk, context.peer->credential, timeout);
+  co_return own.ok() && *own;
+}
+
+// Shards are always checked: a member has made them of a verified chunk.
+Receipt ChunkService::receipt(const Id& value, const PutResult& result,
+                              std::optional<chunker::StripeLayout> layout) const {
   Receipt receipt{.node = self_,
-                  .chunk = chunk,
+                  .chunk = chunk_of(value, result.form),
                   .copy = result.number,
                   .length = result.length,
                   .form = result.form,
-                  .checked = result.existed};
+                  .layout = layout,
+                  .checked = result.existed || layout.has_value()};
   sealer_.seal(receipt);
   return receipt;
 }
 
 Task<Result<Receipt>> ChunkService::put(ChunkId chunk, Buffer stored, std::uint16_t form, bool& existed, bool matches) {
+  if (is_shard(form)) co_return co_await put_shard(value_id(chunk, form), std::move(stored), form, existed);
   // Readers rely on the recorded form, so it must match the bytes.
   CO_ASSIGN_OR_RETURN(chunker::ChunkHeader header, chunker::decode_header(stored));
   bool fits = header.stored_size() == stored.size() && form_of(header) == form;
   if (!fits) co_return Error(Code::invalid_argument, "the chunk's header does not match its size or form");
-  CO_ASSIGN_OR_RETURN(PutResult result, co_await store_.put(chunk, std::move(stored), form, matches));
+  PutResult result;
+  const bool taken = co_await holds_shard(store_, chunk);
+  if (!taken) {
+    CO_ASSIGN_OR_RETURN(result, co_await store_.put(chunk, std::move(stored), form, matches));
+  }
+  if (taken || is_shard(result.form))
+    co_return Error(Code::invalid_argument, "the bytes of the chunk do not match its id");
   existed = result.existed;
   kill_point(env_, kill_points::kChunkStaged);
-  co_return receipt(chunk, result);
+  co_return receipt(chunk, result, std::nullopt);
+}
+
+Task<Result<Receipt>> ChunkService::put_shard(Id value, Buffer shard, ValueForm form, bool& existed) {
+  if (!is_chunk(value, form, shard))
+    co_return Error(Code::invalid_argument, "the shard is damaged, or does not match its id and form");
+  CO_ASSIGN_OR_RETURN(const chunker::ShardHeader header, chunker::decode_shard_header(shard));
+  // A put would give the other shard a new copy number, which keeps it from being erased.
+  const Status before = co_await check_same_shard(store_, value, shard);
+  if (before.is(Code::exists)) co_return before.error();
+  CO_ASSIGN_OR_RETURN(const PutResult result, co_await store_.put(value, shard, form, true));
+  if (result.existed) CO_RETURN_IF_ERROR(co_await check_same_shard(store_, value, shard));
+  existed = result.existed;
+  kill_point(env_, kill_points::kShardStaged);
+  co_return receipt(value, result, header.layout);
 }
 
 Task<Result<Receipt>> ChunkService::put_checked(ChunkId chunk, Buffer stored, std::uint16_t form) {
@@ -188,10 +241,56 @@ Task<Result<Receipt>> ChunkService::put_checked(ChunkId chunk, Buffer stored, st
   co_return receipt;
 }
 
-Task<Result<Receipt>> ChunkService::touch(ChunkId chunk) {
-  CO_ASSIGN_OR_RETURN(PutResult result, co_await store_.touch(chunk));
+Task<Result<Receipt>> ChunkService::touch(Id value) {
+  CO_ASSIGN_OR_RETURN(PutResult result, co_await store_.touch(value));
+  std::optional<chunker::StripeLayout> layout;
+  if (is_shard(result.form)) {
+    CO_ASSIGN_OR_RETURN(layout, co_await stored_layout(store_, value));
+    if (!layout) co_return Code::not_found;
+  }
   kill_point(env_, kill_points::kChunkTouched);
-  co_return receipt(chunk, result);
+  co_return receipt(value, result, layout);
+}
+
+Task<Result<Receipt>> ChunkService::touch_copy(ChunkId chunk) {
+  const bool taken = co_await holds_shard(store_, chunk);
+  if (taken) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(Receipt touched, co_await touch(chunk));
+  if (touched.layout) co_return Code::not_found;
+  co_return touched;
+}
+
+std::optional<Id> ChunkService::find_shard(const ChunkId& chunk, chunker::CodePolicy code) const {
+  for (int index = 0; index < code.data + code.parity; ++index)
+    for (const bool compressed : {false, true}) {
+      const Id value = value_id(chunk, shard_form({.code = code, .compressed = compressed}, index));
+      if (store_.has(value)) return value;
+    }
+  return std::nullopt;
+}
+
+Task<Result<Receipt>> ChunkService::touch_shard(ChunkId chunk, chunker::CodePolicy code) {
+  const std::optional<Id> value = find_shard(chunk, code);
+  if (!value) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(Receipt touched, co_await touch(*value));
+  // An invented chunk id can lead to a value of another chunk.
+  if (touched.chunk != chunk) co_return Code::not_found;
+  co_return touched;
+}
+
+Task<Status> ChunkService::check_successor(const Receipt& receipt) {
+  const Error replaced(Code::forgotten,
+                       "a staged copy was replaced by a damaged or different one; send the chunk again");
+  const Id value = value_id(receipt.chunk, receipt.form);
+  if (!store_.recently_verified(value)) {
+    auto touched = co_await store_.touch(value);
+    if (touched.is(Code::not_found)) co_return replaced;
+    if (!touched.ok()) co_return touched.error();
+  }
+  auto layout = co_await stored_layout(store_, value);
+  if (!layout.ok() && !layout.is(Code::not_found)) co_return layout.error();
+  if (!layout.ok() || *layout != receipt.layout) co_return replaced;
+  co_return Status();
 }
 
 Task<Result<Chunk>> ChunkService::get_to_copy(ChunkId chunk) {
@@ -220,17 +319,13 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
   // be verified and made durable, too.
   bool others = false;
   for (const Receipt& receipt : staged) {
-    auto there = co_await store_.stat(receipt.chunk);
+    auto there = co_await store_.stat(value_id(receipt.chunk, receipt.form));
     if (!there.ok() && !there.is(Code::not_found)) co_return there.error();
     if (!there.ok() || there->number < receipt.copy)
       co_return Error(Code::forgotten, "a staged copy was erased; send the chunk again");
     if (there->number == receipt.copy) continue;
     others = true;
-    if (store_.recently_verified(receipt.chunk)) continue;
-    auto touched = co_await store_.touch(receipt.chunk);
-    if (touched.is(Code::not_found))
-      co_return Error(Code::forgotten, "a staged copy was replaced by a damaged one; send the chunk again");
-    if (!touched.ok()) co_return touched.error();
+    CO_RETURN_IF_ERROR(co_await check_successor(receipt));
   }
   if (others) CO_RETURN_IF_ERROR(co_await store_.sync());
   for (Receipt& receipt : staged) {
@@ -238,7 +333,7 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
     receipt.checked = receipt.checked || (receipt.form & kFormVerified) != 0;
     receipt.form &= static_cast<std::uint16_t>(~kFormVerified);
     sealer_.seal(receipt);
-    if (on_durable) on_durable(receipt.chunk);
+    if (on_durable) on_durable(value_id(receipt.chunk, receipt.form));
   }
   co_return staged;
 }

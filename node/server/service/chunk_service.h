@@ -34,9 +34,17 @@ class ChunkService {
                ChunkAccess access = ChunkAccess())
       : env_(env), self_(self), store_(store), sealer_(sealer), access_(std::move(access)), throttle_(env) {}
 
-  // `matches`: the bytes have been verified against the chunk id.
+  // `matches`: the bytes have been verified against the chunk id. For a shard, `exists` if one of this form with other
+  // bytes is here.
   Task<Result<Receipt>> put(ChunkId chunk, Buffer stored, std::uint16_t form, bool& existed, bool matches = false);
-  Task<Result<Receipt>> touch(ChunkId chunk);
+  Task<Result<Receipt>> touch(Id value);
+  // `not_found` if the id is that of a shard.
+  Task<Result<Receipt>> touch_copy(ChunkId chunk);
+  Task<Result<Receipt>> touch_shard(ChunkId chunk, chunker::CodePolicy code);
+  // The value id of a shard of this code that is here.
+  std::optional<Id> find_shard(const ChunkId& chunk, chunker::CodePolicy code) const;
+  // Whether the sender of the request may learn that the chunk exists.
+  Task<bool> may_find(const net::RequestContext& context, ChunkId chunk);
   // Like put(), but verifies the bytes against the chunk id, and the receipt does not tell whether the chunk existed.
   Task<Result<Receipt>> put_checked(ChunkId chunk, Buffer stored, std::uint16_t form);
   Task<Result<std::vector<Receipt>>> sync(std::vector<Receipt> staged);
@@ -48,7 +56,7 @@ class ChunkService {
   // While it returns true, new chunks of clients are refused with `busy` and go to other nodes.
   std::function<bool()> drains;
 
-  // Called for each durable receipt: the copy is about to be recorded.
+  // Called with the value id of each durable receipt: the value is about to be recorded.
   std::function<void(const ChunkId&)> on_durable;
 
   const ChunkAccess& access() const { return access_; }
@@ -60,7 +68,10 @@ class ChunkService {
   void serve(net::Dispatcher& dispatcher);
 
  private:
-  Receipt receipt(const ChunkId& chunk, const PutResult& result) const;
+  Receipt receipt(const Id& value, const PutResult& result, std::optional<chunker::StripeLayout> layout) const;
+  Task<Result<Receipt>> put_shard(Id value, Buffer shard, ValueForm form, bool& existed);
+  // `forgotten` unless the value that is here now is intact, and is what the receipt describes.
+  Task<Status> check_successor(const Receipt& receipt);
 
   Env& env_;
   const NodeId self_;

@@ -35,6 +35,7 @@ FilesStack::FilesStack(Env& env, net::Dispatcher& dispatcher, dht::Membership& m
       reader_(env, locator_, holders_),
       service_(env, names_, chunk_records_, reader_, sealer_, service_options(std::move(durable_at))) {
   chunk_service_.serve(dispatcher);
+  holders_.encoder().serve(dispatcher);
   service_.serve(dispatcher);
 }
 

@@ -1,6 +1,15 @@
 #include "node/server/service/member_holders.h"
 
+#include "base/deadline.h"
+
 namespace vnetfs::node {
+
+MemberHolders::MemberHolders(NodeId self, ChunkStore& store, ChunkService& service, RemoteHolders& others)
+    : self_(self), store_(store), service_(service), others_(others), encoder_(store, service, *this) {
+  own_encoder = [this](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
+    return with_timeout(service_.env(), timeout, encoder_.encode(std::move(request), std::move(stored), true));
+  };
+}
 
 Task<Result<Receipt>> MemberHolders::put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                          Duration timeout) {
@@ -12,6 +21,18 @@ Task<Result<Receipt>> MemberHolders::put(NodeId node, ChunkId chunk, std::uint16
 Task<Result<Receipt>> MemberHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
   if (node != self_) co_return co_await others_.touch(node, chunk, timeout);
   co_return co_await service_.touch(chunk);
+}
+
+Task<Result<Receipt>> MemberHolders::touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code,
+                                                 Duration timeout) {
+  if (node != self_) return others_.touch_shard(node, chunk, code, timeout);
+  return service_.touch_shard(chunk, code);
+}
+
+Task<Result<net::EncodedChunk>> MemberHolders::encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
+                                                      Duration timeout) {
+  if (node != self_) return others_.encode(node, std::move(request), std::move(stored), timeout);
+  return with_timeout(service_.env(), timeout, encoder_.encode(std::move(request), std::move(stored)));
 }
 
 Task<Result<std::vector<Receipt>>> MemberHolders::sync(NodeId node, std::vector<Receipt> staged, Duration timeout) {

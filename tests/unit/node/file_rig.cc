@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mac.h"
 #include "dht/ring/ring.h"
 #include "tests/sim/dice.h"
 
@@ -40,7 +41,8 @@ Receipt MemoryHolders::receipt(const NodeId& node, const ChunkId& chunk, const C
   Receipt receipt;
   receipt.checked = checked;
   receipt.node = node;
-  receipt.chunk = chunk;
+  receipt.chunk = chunk_of(chunk, copy.form);
+  if (is_shard(copy.form)) receipt.layout = chunker::decode_shard_header(copy.stored)->layout;
   receipt.copy = copy.number;
   receipt.length = static_cast<std::uint32_t>(copy.stored.size());
   receipt.form = copy.form;
@@ -61,6 +63,7 @@ Task<Result<Receipt>> MemoryHolders::put(NodeId id, ChunkId chunk, std::uint16_t
                                          Duration timeout) {
   CO_ASSIGN_OR_RETURN(Node * node, co_await reach(id, timeout));
   ++puts;
+  chunk = value_id(chunk, form);
   const bool existed = found(*node, chunk);
   Copy& copy = node->copies[chunk];
   if (!existed) {
@@ -80,12 +83,32 @@ Task<Result<Receipt>> MemoryHolders::touch(NodeId id, ChunkId chunk, Duration ti
   co_return receipt(id, chunk, copy, true);
 }
 
+// Does not look for existing shards.
+Task<Result<net::EncodedChunk>> MemoryHolders::encode(NodeId id, net::EncodeChunkRequest request, Buffer stored,
+                                                      Duration timeout) {
+  CO_ASSIGN_OR_RETURN(Node * node, co_await reach(id, timeout));
+  if (stored.empty() && !found(*node, request.chunk)) co_return Code::not_found;
+  if (request.existing) co_return Code::exists;
+  if (stored.empty()) stored = node->copies.at(request.chunk).stored;
+  const std::vector<Buffer> shards = chunker::make_shards(request.code, request.chunk, stored);
+  net::EncodedChunk encoded;
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    const ValueForm form = shard_form(chunker::layout_of(request.code, stored), static_cast<int>(i));
+    CO_ASSIGN_OR_RETURN(Receipt staged, co_await put(request.targets.at(i), request.chunk, form, shards[i], timeout));
+    net::Fingerprint made{.length = staged.length, .form = form};
+    made.mac = gmac(made.key, shards[i]);
+    encoded.fingerprints.push_back(made);
+    encoded.receipts.push_back(std::move(staged));
+  }
+  co_return encoded;
+}
+
 Task<Result<std::vector<Receipt>>> MemoryHolders::sync(NodeId id, std::vector<Receipt> staged, Duration timeout) {
   if (before_sync) std::exchange(before_sync, {})();
   CO_ASSIGN_OR_RETURN(Node * node, co_await reach(id, timeout));
   for (Receipt& receipt : staged) {
     if (receipt.copy.epoch != node->epoch) co_return Code::forgotten;
-    auto copy = node->copies.find(receipt.chunk);
+    auto copy = node->copies.find(value_id(receipt.chunk, receipt.form));
     if (copy != node->copies.end()) copy->second.durable = true;
     receipt.durable = true;
     sealer_.seal(receipt);

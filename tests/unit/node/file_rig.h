@@ -9,6 +9,7 @@
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/storer.h"
 #include "node/managers/maintenance/garbage_collector.h"
+#include "node/server/disks/chunk_store.h"
 #include "node/server/namespace/audit.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/service/file_service.h"
@@ -34,8 +35,8 @@ class MemoryHolders final : public ChunkHolders {
     bool dead = false;
     bool seems_dead = false;
     Duration delay{0};
-    std::size_t busy = 0;  // refuses this many copy requests as busy
-    std::map<ChunkId, Copy> copies;
+    std::size_t busy = 0;            // refuses this many copy requests as busy
+    std::map<ChunkId, Copy> copies;  // by value id
   };
 
   MemoryHolders(Env& env, const ReceiptSealer& sealer, std::size_t nodes) : env_(env), sealer_(sealer) {
@@ -60,6 +61,8 @@ class MemoryHolders final : public ChunkHolders {
   bool dead(const NodeId& node) override { return nodes_.at(node).seems_dead; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
+  Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
+                                         Duration timeout) override;
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
   Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                               Duration timeout) override;

@@ -1,0 +1,95 @@
+#include "node/client/transfer/stripe_sender.h"
+
+#include <algorithm>
+
+#include "base/backoff.h"
+#include "base/deadline.h"
+#include "base/pending_result.h"
+#include "node/client/transfer/chunk_sender.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Longer than a client takes to learn that a node is dead.
+constexpr Duration kCodingPause = seconds(20);
+constexpr Duration kBusyEncoderAwaited = seconds(1), kBusyEncoderPause = milliseconds(50);
+
+Task<void> deliver_stripe(Task<Result<net::EncodedChunk>> work, PendingResult<net::EncodedChunk>& into) {
+  auto encoded = co_await std::move(work);
+  into.set(std::move(encoded));
+}
+
+}  // namespace
+
+void StripeSender::pause() { holders_.copies_until = env_.now() + kCodingPause; }
+
+std::vector<NodeId> StripeSender::targets(const ChunkId& chunk) {
+  const std::size_t shards = options_.shards(), fatal = options_.code.parity + 1u;
+  std::vector<NodeId> owners = holders_.owners(chunk, shards);
+  const dht::Spread spread = dht::spread_of(owners, holders_);
+  const bool usable = spread.distinct(dht::Spread::kDisk) == shards &&
+                      std::ranges::none_of(owners, std::bind_front(&ChunkHolders::dead, &holders_)) &&
+                      Redundancy::of(fatal, spread.fewest_with(fatal, dht::Spread::kMachine)).meets(options_.required);
+  if (!usable) owners.clear();
+  return owners;
+}
+
+Task<Result<std::vector<Receipt>>> StripeSender::stage(ChunkId chunk, Buffer stored) {
+  net::EncodeChunkRequest request{.chunk = chunk, .code = options_.code};
+  if (options_.code.coded() && stored.size() >= kCodedBytesMin && env_.now() >= holders_.copies_until)
+    request.targets = targets(chunk);
+  if (request.targets.empty()) co_return std::vector<Receipt>();
+  auto encoded = co_await unless_stalled(find_or_send(std::move(request), std::move(stored)));
+  if (encoded.ok()) {
+    progress_ = env_.now();
+    co_return std::move(encoded->receipts);
+  }
+  if (encoded.is(Code::cancelled)) co_return Code::cancelled;
+  // These errors concern this chunk alone.
+  if (!encoded.is(Code::exists) && !encoded.is(Code::permission_denied)) pause();
+  co_return std::vector<Receipt>();
+}
+
+Task<Result<net::EncodedChunk>> StripeSender::find_or_send(net::EncodeChunkRequest request, Buffer stored) {
+  auto found = co_await ask(request, Buffer());
+  if (found.ok()) stats_.copies_found += found->receipts.size();
+  // A gateway also codes for limited keys, since its clients do not see how a chunk was stored.
+  const bool sends = found.is(Code::not_found) || (found.is(Code::permission_denied) && holders_.own_encoder);
+  if (!sends) co_return found;
+  CO_ASSIGN_OR_RETURN(net::EncodedChunk encoded, co_await ask(std::move(request), stored));
+  stats_.copies_sent += encoded.receipts.size();
+  stats_.bytes_sent += stored.size();
+  co_return encoded;
+}
+
+// Without bytes, asks for existing shards.
+Task<Result<net::EncodedChunk>> StripeSender::ask(net::EncodeChunkRequest request, Buffer stored) {
+  request.existing = stored.empty();
+  Backoff backoff(env_, env_.now() + kBusyEncoderAwaited, kBusyEncoderPause, 4 * kBusyEncoderPause);
+  while (true) {
+    Result<net::EncodedChunk> encoded = Code::busy;
+    if (holders_.own_encoder && !request.existing) {
+      encoded = co_await holders_.own_encoder(request, stored, options_.put_timeout);
+    } else {
+      encoded = co_await holders_.encode(request.targets.front(), request, stored, options_.put_timeout);
+    }
+    if (!encoded.is(Code::busy) || backoff.expired()) co_return encoded;
+    CO_RETURN_IF_ERROR(co_await backoff.pause(encoded.error().retry_after_ms()));
+  }
+}
+
+// While other chunks arrive, this one may only be waiting for the client's link, on which copies would take longer.
+Task<Result<net::EncodedChunk>> StripeSender::unless_stalled(Task<Result<net::EncodedChunk>> work) {
+  const Duration stalled_after = 2 * options_.slow_after;  // for two hops
+  PendingResult<net::EncodedChunk> pending(env_.loop());
+  TaskGroup group(env_.loop());
+  group.spawn(deliver_stripe(std::move(work), pending));
+  auto encoded = co_await with_timeout(env_, stalled_after, pending.wait());
+  while (encoded.is(Code::timed_out) && !pending.is_set() && env_.now() < progress_ + stalled_after)
+    encoded = co_await with_deadline(env_, progress_ + stalled_after, pending.wait());
+  co_await group.stop();
+  co_return encoded;
+}
+
+}  // namespace vnetfs::node
