@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/cipher.h"
 #include "base/codec.h"
 #include "base/endian.h"
 #include "base/hash.h"
@@ -17,9 +18,16 @@ constexpr std::size_t kFrameHead = 6, kFrameLength = 4, kFrameSum = 8;
 std::size_t head_of(const FileFrame& frame) {
   return frame.layout == FileFrame::Layout::sized ? kFrameHead + kFrameLength : kFrameHead;
 }
+
+FileFrame encrypted_frame(FileFrame frame) {
+  frame.magic ^= 'v' ^ 'V';
+  frame.layout = FileFrame::Layout::sized;
+  return frame;
+}
 }  // namespace
 
-ByteVector add_frame(const FileFrame& frame, ByteView body) {
+ByteVector add_frame(const FileFrame& frame, ByteView body, const Cipher* cipher) {
+  if (cipher) return add_frame(encrypted_frame(frame), cipher->seal(as_bytes(frame.name), body));
   const bool sized = frame.layout == FileFrame::Layout::sized, padded = frame.size != 0;
   ByteVector file;
   Encoder encoder(file);
@@ -51,6 +59,19 @@ Result<ByteView> remove_frame(const FileFrame& frame, ByteView file) {
   if (format == 0 || format > frame.format)
     return Error(Code::unsupported_version, name + ": format " + std::to_string(format));
   return file.subspan(head, covered - head);
+}
+
+Result<ByteVector> open_frame(const FileFrame& frame, ByteView file, const Cipher* cipher) {
+  const FileFrame sealed = encrypted_frame(frame);
+  const bool encrypted = file.size() >= kFrameHead && load_le<std::uint32_t>(file.data()) == sealed.magic;
+  ASSIGN_OR_RETURN(const ByteView body, remove_frame(encrypted ? sealed : frame, file));
+  auto mismatch = [&frame](const char* how) { return Error(Code::bad_config, std::string(frame.name) + how); };
+  if (!encrypted && !cipher) return to_vector(body);
+  if (!encrypted) return mismatch(" is not encrypted, unlike the other files of the node");
+  if (!cipher) return mismatch(" is encrypted, but the file data-key is missing");
+  auto plain = cipher->open(as_bytes(frame.name), body);
+  if (!plain.ok()) return mismatch(" was encrypted with the data key of another node");
+  return plain;
 }
 
 Task<Status> overwrite_blocks(Disk& disk, std::string path, ByteVector block, BlockChoice which) {

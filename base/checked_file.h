@@ -11,6 +11,8 @@
 
 namespace vnetfs {
 
+class Cipher;
+
 struct FileFrame {
   enum class Layout : std::uint8_t {
     sized,   // magic (4), format (2), length of the body (4), body, checksum (8), padding
@@ -23,10 +25,13 @@ struct FileFrame {
   std::size_t size;  // the result is padded with zeros to this size, which must suffice; 0: no padding
 };
 
-// The checksum is the XXH3-64 of everything before it.
-ByteVector add_frame(const FileFrame& frame, ByteView body);
+// The checksum is the XXH3-64 of everything before it. With a cipher, the body is encrypted, the layout is `sized`,
+// and the magic begins with a lowercase letter.
+ByteVector add_frame(const FileFrame& frame, ByteView body, const Cipher* cipher = nullptr);
 // Returns the body; with the layout `to_end`, its padding follows. `damaged`, `unsupported_version`.
 Result<ByteView> remove_frame(const FileFrame& frame, ByteView file);
+// The same for a file that may be encrypted. `bad_config` if it is intact, but `cipher` is not the one that wrote it.
+Result<ByteVector> open_frame(const FileFrame& frame, ByteView file, const Cipher* cipher);
 
 enum class BlockChoice : std::uint8_t { first, second, both };
 // Writes one or both blocks of a file that consists of two blocks of this size. They are overwritten in place, one

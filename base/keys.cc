@@ -82,10 +82,10 @@ Result<UserKey> UserKey::from_key_file(ByteView content) {
   return UserKey(take_key(bytes), KeyOrigin());
 }
 
-WrappedKey wrap(const SecretKey& file_key, const UserKey& user_key, Random& random) {
+WrappedKey wrap(const SecretKey& data_key, const UserKey& user_key, Random& random) {
   WrappedKey wrapped{.origin = user_key.origin()};
   random.fill(wrapped.salt);
-  aead_seal(user_key.key().derive(kWrapLabel, wrapped.salt), Nonce(), associated_data_of(wrapped), file_key.bytes(),
+  aead_seal(user_key.key().derive(kWrapLabel, wrapped.salt), Nonce(), associated_data_of(wrapped), data_key.bytes(),
             wrapped.key, wrapped.tag);
   return wrapped;
 }
@@ -101,8 +101,8 @@ Result<SecretKey> unwrap(const WrappedKey& wrapped, const UserKey& user_key) {
 }
 
 Result<WrappedKey> rewrap(const WrappedKey& wrapped, const UserKey& from, const UserKey& to, Random& random) {
-  ASSIGN_OR_RETURN(SecretKey file_key, unwrap(wrapped, from));
-  return wrap(file_key, to, random);
+  ASSIGN_OR_RETURN(SecretKey data_key, unwrap(wrapped, from));
+  return wrap(data_key, to, random);
 }
 
 }  // namespace vnetfs

@@ -1,4 +1,5 @@
-// Encryption keys. Each file has its own key, which is stored wrapped (encrypted) with a key that only the user has.
+// Encryption keys. A node or a directory of backups has a random data key, which is stored wrapped (encrypted) with a
+// key that only the user has.
 #pragma once
 
 #include <array>
@@ -66,7 +67,7 @@ class UserKey {
   KeyOrigin origin_;
 };
 
-// The key of a file, encrypted with a user's key. Stored in the file's manifest; not secret.
+// A data key, encrypted with a user's key; not secret. Part of the format of backups.
 struct WrappedKey {
   static constexpr std::uint8_t kVersion = 1;
   std::uint8_t version = kVersion;
@@ -79,10 +80,10 @@ struct WrappedKey {
   VORTEX_FIELDS(version, origin, salt, key, tag)
 };
 
-WrappedKey wrap(const SecretKey& file_key, const UserKey& user_key, Random& random);
+WrappedKey wrap(const SecretKey& data_key, const UserKey& user_key, Random& random);
 // Returns `permission_denied` if the user's key is wrong or the wrapped key was modified.
 Result<SecretKey> unwrap(const WrappedKey& wrapped, const UserKey& user_key);
-// Rotates the user's key: wraps the same file key with another user key. No chunk changes.
+// Rotates the user's key: wraps the same data key with another user key. No data changes.
 Result<WrappedKey> rewrap(const WrappedKey& wrapped, const UserKey& from, const UserKey& to, Random& random);
 
 }  // namespace vnetfs

@@ -90,6 +90,7 @@ struct Node::Parts {
   Task<Status> provide_recovery_key();
   Task<Result<net::JoinToken>> token();
   std::uint64_t capacity() const;
+  Task<Status> open_directory();
   Task<Status> open_device();
   DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
   Task<Status> open_membership();
@@ -102,7 +103,9 @@ struct Node::Parts {
   bool has_space() const;
   void serve_status();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
-  Task<Status> write_file(std::string name, std::string text);
+  std::string credential_path(const std::string& name) const { return path(name) + (cipher ? kSealedSuffix : ""); }
+  Task<Status> write_credential(std::string name, std::string text);
+  Task<Result<std::string>> read_credential(std::string name);
   Task<Result<bool>> is_there(std::string name);
   Task<void> stop();
 
@@ -110,6 +113,7 @@ struct Node::Parts {
   const NodeOptions options;
   bool founding = false;  // this start writes the first records of the cluster
   std::unique_ptr<FileLock> lock, meta_lock;
+  std::unique_ptr<Cipher> cipher;                   // null unless the node is encrypted
   std::unique_ptr<wal::device::DeviceDisk> device;  // only with a raw device, like device_disk
   std::unique_ptr<DiskMonitor> data_disk, device_disk;
   std::unique_ptr<DiskMonitor> meta_disk;  // only with a metadata directory elsewhere, which may be on another disk
@@ -138,12 +142,19 @@ struct Node::Parts {
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
 };
 
-// Opens everything on disk. The node does not contact others yet.
-Task<Status> Node::Parts::open() {
+Task<Status> Node::Parts::open_directory() {
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories(options.data));
   CO_ASSIGN_OR_RETURN(lock, co_await env.disk().lock(path(kLock)));
+  CO_ASSIGN_OR_RETURN(cipher,
+                      co_await open_node_cipher(env, options.data, options.metadata_path(), options.encryption));
+  env.metrics().gauge("vortex_node_encrypted", "1 if this node encrypts its disk").set(cipher ? 1 : 0);
   data_disk = std::make_unique<DiskMonitor>(env, options.data, "chunks/STORE");
-  CO_RETURN_IF_ERROR(co_await data_disk->open());
+  co_return co_await data_disk->open();
+}
+
+// Opens everything on disk. The node does not contact others yet.
+Task<Status> Node::Parts::open() {
+  CO_RETURN_IF_ERROR(co_await open_directory());
   CO_RETURN_IF_ERROR(co_await open_device());
   net::serve_basics(dispatcher);
   CO_RETURN_IF_ERROR(co_await open_membership());
@@ -171,7 +182,7 @@ Task<Status> Node::Parts::open() {
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
   serve_sessions();
-  ManagersOptions manager_options{.directory = options.data};
+  ManagersOptions manager_options{.directory = options.data, .cipher = cipher.get()};
   manager_options.disks.data = &chunk_disk();
   manager_options.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
   manager_options.disks.capacity = options.capacity;
@@ -212,6 +223,8 @@ Task<Status> Node::Parts::open_membership() {
                                         .advertise = options.advertise,
                                         .transport = options.transport,
                                         .location = options.location};
+  member_options.cipher = cipher.get();
+  member_options.location.encrypted = cipher != nullptr;
   member_options.capacity = capacity();
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
@@ -233,6 +246,7 @@ Task<Status> Node::Parts::open_device() {
 Task<Status> Node::Parts::open_chunks() {
   ChunkStoreOptions chunk_options;
   chunk_options.name = "chunks";
+  chunk_options.cipher = cipher.get();
   chunk_options.epoch = membership->boot_epoch();
   chunk_options.capacity_bytes = options.capacity;
   chunk_options.reserve_bytes = chunk_disk().margins().chunks;
@@ -260,8 +274,8 @@ Task<Status> Node::Parts::open_metadata() {
     CO_RETURN_IF_ERROR(co_await meta_disk->open());
   }
   DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
-  CO_ASSIGN_OR_RETURN(metadata,
-                      co_await Metadata::open(env, dispatcher, *membership, meta, disk, options.metadata_memory));
+  CO_ASSIGN_OR_RETURN(metadata, co_await Metadata::open(env, dispatcher, *membership, meta, disk,
+                                                        options.metadata_memory, cipher.get()));
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   co_return Status();
 }
@@ -333,7 +347,7 @@ Task<Status> Node::Parts::begin() {
   Status created = co_await create_root_key();
   if (!created.ok())
     co_return std::move(created).error().with_context("cannot create a new root key (are the other nodes running?)");
-  env.log().info("node", "created a new access key with all rights", Field("file", path(kRootKey)));
+  env.log().info("node", "created a new access key with all rights", Field("file", credential_path(kRootKey)));
   co_return Status();
 }
 
@@ -350,7 +364,7 @@ Task<Status> Node::Parts::create() {
                                           " contains file data of another cluster: create a new cluster in an "
                                           "empty directory");
   CO_RETURN_IF_ERROR(co_await metadata->create(options.partitions));
-  CO_RETURN_IF_ERROR(co_await write_file(kFounding, std::string()));
+  CO_RETURN_IF_ERROR(co_await replace_file(env.disk(), path(kFounding), ByteVector()));
   net::ClusterSettings settings{.topology = options.topology,
                                 .heartbeat_ms = static_cast<std::uint32_t>(to_ms(options.heartbeat)),
                                 .metadata_replicas = options.replicas,
@@ -374,7 +388,7 @@ Task<Status> Node::Parts::found() {
   limits.uses = kFirstTokenUses;
   limits.lifetime = kFirstTokenLife;
   CO_ASSIGN_OR_RETURN(net::JoinToken first, co_await membership->create_token(limits, kFoundingTimeout));
-  CO_RETURN_IF_ERROR(co_await write_file(kFirstToken, first.to_text() + "\n"));
+  CO_RETURN_IF_ERROR(co_await write_credential(kFirstToken, first.to_text() + "\n"));
   CO_RETURN_IF_ERROR(co_await env.disk().remove(path(kFounding)));
   co_return co_await env.disk().sync_directory(options.data);
 }
@@ -384,17 +398,17 @@ Task<Status> Node::Parts::create_root_key() {
   AccessKeyText root{.cluster = membership->cluster()};
   CO_ASSIGN_OR_RETURN(root.secret,
                       co_await registry->access().create_key(Rights::everything().rules(), "root", kFoundingTimeout));
-  co_return co_await write_file(kRootKey, root.to_text() + "\n");
+  co_return co_await write_credential(kRootKey, root.to_text() + "\n");
 }
 
 // An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.
 Task<Status> Node::Parts::provide_recovery_key() {
-  auto text = co_await read_file(env.disk(), path(kRecoveryKey), kTokenFileMax);
+  auto text = co_await read_credential(kRecoveryKey);
   Result<AccessKeyText> key = Code::not_found;
-  if (text.ok()) key = AccessKeyText::parse(as_text(*text));
+  if (text.ok()) key = AccessKeyText::parse(*text);
   if (!key.ok() || key->cluster != membership->cluster()) {
     AccessKeyText fresh{.cluster = membership->cluster(), .secret = net::Secret::random(env.random())};
-    CO_RETURN_IF_ERROR(co_await write_file(kRecoveryKey, fresh.to_text() + "\n"));
+    CO_RETURN_IF_ERROR(co_await write_credential(kRecoveryKey, fresh.to_text() + "\n"));
     key = fresh;
   }
   registry->set_recovery_key(key->secret);
@@ -431,8 +445,17 @@ Task<Result<net::JoinToken>> Node::Parts::token() {
   co_return net::JoinToken::parse(as_text(*text));
 }
 
-Task<Status> Node::Parts::write_file(std::string name, std::string text) {
-  co_return co_await replace_file(env.disk(), path(name), to_vector(as_bytes(text)));
+Task<Status> Node::Parts::write_credential(std::string name, std::string text) {
+  ByteVector bytes = to_vector(as_bytes(text));
+  if (cipher) bytes = add_frame(kCredentialFrame, bytes, cipher.get());
+  co_return co_await replace_file(env.disk(), credential_path(name), std::move(bytes));
+}
+
+Task<Result<std::string>> Node::Parts::read_credential(std::string name) {
+  auto bytes = co_await read_file(env.disk(), credential_path(name), kTokenFileMax);
+  if (bytes.ok() && cipher) bytes = open_frame(kCredentialFrame, *bytes, cipher.get());
+  if (!bytes.ok()) co_return std::move(bytes).error();
+  co_return std::string(as_text(*bytes));
 }
 
 Task<Result<bool>> Node::Parts::is_there(std::string name) {
@@ -499,6 +522,8 @@ Task<void> Node::stop() { return parts_->stop(); }
 NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 bool Node::has_created_cluster() const { return parts_->founding; }
+bool Node::is_encrypted() const { return parts_->cipher != nullptr; }
+Task<Result<std::string>> Node::read_credential(std::string name) { return parts_->read_credential(std::move(name)); }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<std::string>> Node::create_join_token() {
   return create_machine_token(*parts_->membership, parts_->registry->access(), 10 * kJoinTimeout);

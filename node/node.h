@@ -35,6 +35,9 @@ class Node {
   ClusterId cluster() const;
   // During this start, which may have completed an earlier attempt.
   bool has_created_cluster() const;
+  bool is_encrypted() const;
+  // The text of "root.key" or "join.token" in the data directory, decrypted if necessary.
+  Task<Result<std::string>> read_credential(std::string name);
   // The address for other nodes, with the actual port.
   Address address() const;
   // Why the node does not take part in its cluster yet, for administrators; empty if it does.

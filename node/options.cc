@@ -81,6 +81,8 @@ void declare(Settings& settings, NodeOptions& options) {
                 "write a new access key with all rights to root.key in the data directory");
   settings.flag("accept-old-data", options.accept_old_data,
                 "if the disks of most nodes were restored to earlier states, continue with what they contain");
+  settings.flag("allow-unencrypted", options.encryption.allow_unencrypted,
+                "despite an encryption key, run nodes that were created without one; new disks are encrypted");
   settings.address("listen", options.listen, "address to listen on");
   settings.address("advertise", options.advertise, "address for other nodes, if it differs from --listen");
   settings.choice("topology", options.topology,

@@ -14,6 +14,7 @@
 #include "net/connection_limits.h"
 #include "net/secure_handshaker.h"
 #include "node/model/schema/policy.h"
+#include "node/server/disks/node_cipher.h"
 
 namespace vnetfs::node {
 
@@ -23,6 +24,8 @@ struct NodeOptions {
   std::string data;      // data directory, created if it does not exist
   std::string meta_dir;  // empty: in `data`
   std::string device;    // a formatted block device for the chunks; empty: they are in `data`
+
+  EncryptionOptions encryption;  // the program obtains the keys
 
   // For the first start, at most one of the two. `join` is a token or the name of a file that contains one.
   bool create = false;

@@ -118,7 +118,26 @@ bool machine_in_maintenance(const ClusterDecisions& all, const std::string& mach
   return found;
 }
 
+bool is_unencrypted_member(const MembershipDecision& decision) {
+  return is_member(decision.state) && !decision.location.encrypted;
+}
+
+Status check_all_encrypted(const ClusterDecisions& all) {
+  for (const auto& [id, decision] : all.members)
+    if (is_unencrypted_member(decision))
+      return Error(Code::precondition_failed,
+                   "cannot require encryption: " + net::node_name(id, decision.location) +
+                       " is not encrypted. Replace all such nodes first; 'vortex nodes' lists them");
+  return Status();
+}
+
 }  // namespace
+
+Status check_unencrypted_allowed(const net::ClusterSettings& settings) {
+  if (!settings.require_encryption) return Status();
+  return Error(Code::bad_config,
+               "the cluster requires encryption: start the node with --encryption-key and an empty data directory");
+}
 
 MembershipDecision StateChange::applied_to(MembershipDecision decision) const {
   decision.state = state.value_or(decision.state);
@@ -182,14 +201,16 @@ Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<
   for (int i = 0; i < kDecideTries && env_.now() < deadline; ++i) {
     std::vector<MembershipDecision> decided;
     Batch batch;
-    bool evicts = false;
+    bool evicts = false, admits_unencrypted = false;
     for (const NodeId& id : ids) {
       CO_ASSIGN_OR_RETURN(auto known, co_await read<MembershipDecision>(member_name(id), deadline - env_.now()));
       std::optional<MembershipDecision>& decision = known.second;
+      const bool was_unencrypted = decision && is_unencrypted_member(*decision);
       CO_ASSIGN_OR_RETURN(bool changes, change(decision));
       expect_version(batch, member_name(id), known.first);
       if (changes) {
         ++decision->decision_version;
+        admits_unencrypted = admits_unencrypted || (!was_unencrypted && is_unencrypted_member(*decision));
         put_decision(batch, member_name(id), *decision);
         evicts = evicts || decision->state == MembershipState::evicted;
       }
@@ -198,6 +219,11 @@ Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<
     if (batch.writes.empty()) co_return decided;
     if (as_of && i > 0) co_return decided_meanwhile();
     if (as_of) expect_version(batch, latest_name(), *as_of);
+    if (admits_unencrypted) {
+      CO_ASSIGN_OR_RETURN(auto settings, co_await read<net::ClusterSettings>(settings_name(), deadline - env_.now()));
+      if (settings.second) CO_RETURN_IF_ERROR(check_unencrypted_allowed(*settings.second));
+      expect_version(batch, settings_name(), settings.first);
+    }
     if (evicts) CO_RETURN_IF_ERROR(co_await add_secret_request(batch, deadline - env_.now()));
     CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));
     if (done) co_return decided;
@@ -276,11 +302,18 @@ Task<Result<net::ClusterSettings>> DecisionStore::change_settings(net::ChangeSet
     settings.topology = request.topology.value_or(settings.topology);
     settings.heartbeat_ms = request.heartbeat_ms.value_or(settings.heartbeat_ms);
     settings.metadata_replicas = request.metadata_replicas.value_or(settings.metadata_replicas);
+    settings.require_encryption = request.require_encryption.value_or(settings.require_encryption);
     if (settings == *known.second) co_return settings;
     if (as_of && i > 0) co_return decided_meanwhile();
     ++settings.version;
     Batch batch;
     if (as_of) expect_version(batch, latest_name(), *as_of);
+    if (settings.require_encryption && !known.second->require_encryption) {
+      // Of this change and the admission of an unencrypted node, the later one fails its condition.
+      CO_ASSIGN_OR_RETURN(const ClusterDecisions checked, co_await all(deadline - env_.now()));
+      CO_RETURN_IF_ERROR(check_all_encrypted(checked));
+      if (!as_of) expect_version(batch, latest_name(), checked.as_of);
+    }
     expect_version(batch, settings_name(), known.first);
     put_decision(batch, settings_name(), settings);
     CO_ASSIGN_OR_RETURN(bool done, co_await try_decision(records_, std::move(batch), deadline - env_.now()));

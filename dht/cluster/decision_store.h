@@ -37,6 +37,8 @@ struct StateChange {
 
 // `invalid_argument`, naming the setting and its valid values. `as_of` as above.
 Status check_settings(const net::ChangeSettingsRequest& request);
+// Whether the cluster admits a node that is not encrypted.
+Status check_unencrypted_allowed(const net::ClusterSettings& settings);
 
 struct ClusterDecisions {
   std::vector<std::pair<NodeId, MembershipDecision>> members;

@@ -24,7 +24,7 @@ net::LocalEndpoint end_of(const NodeState& state, const MembershipOptions& optio
 
 Task<Result<std::unique_ptr<Membership>>> Membership::open(Env& env, net::Dispatcher& dispatcher,
                                                            MembershipOptions options) {
-  NodeStore store(env, options.directory);
+  NodeStore store(env, options.directory, options.cipher);
   CO_ASSIGN_OR_RETURN(NodeState state, co_await store.open());
   co_return std::unique_ptr<Membership>(new Membership(env, dispatcher, std::move(options), std::move(state)));
 }
@@ -33,7 +33,7 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
     : env_(env),
       options_(std::move(options)),
       state_(std::move(state)),
-      store_(env, options_.directory),
+      store_(env, options_.directory, options_.cipher),
       credentials_(state_, directory_),
       handshaker_(env.random(), end_of(state_, options_), credentials_, net::PresentedCredential()),
       quiet_handshaker_(env.random(), {.identity = state_.identity, .transport = options_.transport}, credentials_,

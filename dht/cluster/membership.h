@@ -49,6 +49,7 @@ struct MembershipOptions {
   net::ConnectionLimits connections;
   // Continue with this disk although it was restored to an earlier state, if a majority has old disks.
   bool accept_old_data = false;
+  const Cipher* cipher = nullptr;
 };
 
 class Membership final : private StartingNode {

@@ -115,6 +115,8 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
   if (request.address.host.size() > kHostNameMax) co_return Error(Code::invalid_argument, "the host name is too long");
   if (directory_.size() >= kMembersMax && !directory_.knows(newcomer))
     co_return Error(Code::busy, "the member directory is full");
+  // admit() decides this, but a node that it will refuse should not retire another one.
+  if (!request.location.encrypted) CO_RETURN_IF_ERROR(check_unencrypted_allowed(state_.settings));
   CO_RETURN_IF_ERROR(co_await replace_at(request.address, newcomer));
   auto admitting = decisions_->admit(newcomer, request.location, request.capacity, kDecideWithin);
   CO_ASSIGN_OR_RETURN(MembershipDecision decision, co_await std::move(admitting));

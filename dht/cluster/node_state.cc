@@ -24,8 +24,8 @@ struct StateFields {
 };
 
 template <class Body>
-Result<Body> decode_framed(const FileFrame& frame, ByteView file) {
-  ASSIGN_OR_RETURN(ByteView bytes, remove_frame(frame, file));
+Result<Body> decode_framed(const FileFrame& frame, ByteView file, const Cipher* cipher) {
+  ASSIGN_OR_RETURN(ByteVector bytes, open_frame(frame, file, cipher));
   if (load_le<std::uint16_t>(file.data() + sizeof frame.magic) < frame.format)
     return Error(Code::unsupported_version,
                  "the data directory was written by an older version; save the files with 'vortex backup create' of "
@@ -34,29 +34,30 @@ Result<Body> decode_framed(const FileFrame& frame, ByteView file) {
   Body body{};
   decoder.get(body);
   if (frame.size != 0) decoder.take(decoder.left());  // padding
+  net::wipe(bytes);
   if (!decoder.finished()) return Error(Code::damaged, std::string(frame.name) + ": invalid fields");
   return body;
 }
 
-Result<StateFields> decode_copies(ByteView file) {
-  if (file.size() != kStateCopies * kStateCopyBytes) return decode_framed<StateFields>(kIdentity, file);
-  auto fields = decode_framed<StateFields>(kIdentity, file.first(kStateCopyBytes));
+Result<StateFields> decode_copies(ByteView file, const Cipher* cipher) {
+  if (file.size() != kStateCopies * kStateCopyBytes) return decode_framed<StateFields>(kIdentity, file, cipher);
+  auto fields = decode_framed<StateFields>(kIdentity, file.first(kStateCopyBytes), cipher);
   if (!fields.is(Code::damaged)) return fields;
-  return decode_framed<StateFields>(kIdentity, file.subspan(kStateCopyBytes));
+  return decode_framed<StateFields>(kIdentity, file.subspan(kStateCopyBytes), cipher);
 }
 }  // namespace
 
-ByteVector encode_state(const NodeState& state) {
+ByteVector encode_state(const NodeState& state, const Cipher* cipher) {
   StateFields fields{state.identity.to_pem(), state.boot_epoch, state.cluster, state.keys, state.settings, state.self};
   ByteVector body = encode(fields);
-  ByteVector copy = add_frame(kIdentity, body);
+  ByteVector copy = add_frame(kIdentity, body, cipher);
   net::wipe(body);
   net::wipe(MutableBytes(reinterpret_cast<std::uint8_t*>(fields.key.data()), fields.key.size()));
   return copy;
 }
 
-Result<NodeState> decode_state(ByteView file) {
-  ASSIGN_OR_RETURN(StateFields fields, decode_copies(file));
+Result<NodeState> decode_state(ByteView file, const Cipher* cipher) {
+  ASSIGN_OR_RETURN(StateFields fields, decode_copies(file, cipher));
   ASSIGN_OR_RETURN(net::Identity identity, net::Identity::from_pem(fields.key));
   NodeState state(std::move(identity));
   state.boot_epoch = fields.boot_epoch;
@@ -67,10 +68,12 @@ Result<NodeState> decode_state(ByteView file) {
   return state;
 }
 
-ByteVector encode_contacts(const std::vector<Member>& members) { return add_frame(kContacts, encode(members)); }
+ByteVector encode_contacts(const std::vector<Member>& members, const Cipher* cipher) {
+  return add_frame(kContacts, encode(members), cipher);
+}
 
-Result<std::vector<Member>> decode_contacts(ByteView file) {
-  return decode_framed<std::vector<Member>>(kContacts, file);
+Result<std::vector<Member>> decode_contacts(ByteView file, const Cipher* cipher) {
+  return decode_framed<std::vector<Member>>(kContacts, file, cipher);
 }
 
 Task<Result<NodeState>> NodeStore::open() {
@@ -84,7 +87,7 @@ Task<Result<NodeState>> NodeStore::open() {
     CO_RETURN_IF_ERROR(co_await wal::sync_parents(env_.disk(), directory_));
     co_return fresh;
   }
-  CO_ASSIGN_OR_RETURN(NodeState state, decode_state(*file));
+  CO_ASSIGN_OR_RETURN(NodeState state, decode_state(*file, cipher_));
   net::wipe(*file);
   ++state.boot_epoch;
   CO_RETURN_IF_ERROR(co_await save(state));
@@ -92,14 +95,14 @@ Task<Result<NodeState>> NodeStore::open() {
 }
 
 Task<Status> NodeStore::save(const NodeState& state) {
-  co_return co_await overwrite_blocks(env_.disk(), path("identity"), encode_state(state), BlockChoice::both);
+  co_return co_await overwrite_blocks(env_.disk(), path("identity"), encode_state(state, cipher_), BlockChoice::both);
 }
 
 Task<std::vector<Member>> NodeStore::load_contacts() {
   std::vector<Member> members;
   auto file = co_await read_file(env_.disk(), path("members"), kContactsBytesMax);
   if (!file.ok()) co_return members;
-  auto read = decode_contacts(*file);
+  auto read = decode_contacts(*file, cipher_);
   if (read.ok()) co_return std::move(*read);
   env_.log().warn("members", "cannot read the saved member list; it will be fetched from other members",
                   Field("error", read.error()));
@@ -107,7 +110,7 @@ Task<std::vector<Member>> NodeStore::load_contacts() {
 }
 
 Task<Status> NodeStore::save_contacts(const std::vector<Member>& members) {
-  co_return co_await replace_file(env_.disk(), path("members"), encode_contacts(members));
+  co_return co_await replace_file(env_.disk(), path("members"), encode_contacts(members, cipher_));
 }
 
 }  // namespace vnetfs::dht

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cipher.h"
 #include "base/env.h"
 #include "dht/members/member.h"
 #include "net/credentials.h"
@@ -27,16 +28,18 @@ struct NodeState {
 inline constexpr std::size_t kStateCopies = 2;
 inline constexpr std::size_t kStateCopyBytes = 4096;
 // Returns one copy.
-ByteVector encode_state(const NodeState& state);
-// Reads the file, or one copy. `damaged`, `unsupported_version`: the node must not start.
-Result<NodeState> decode_state(ByteView file);
+ByteVector encode_state(const NodeState& state, const Cipher* cipher = nullptr);
+// Reads the file, or one copy. `damaged`, `unsupported_version`, `bad_config` (another cipher): the node must not
+// start.
+Result<NodeState> decode_state(ByteView file, const Cipher* cipher = nullptr);
 // The file `members`.
-ByteVector encode_contacts(const std::vector<Member>& members);
-Result<std::vector<Member>> decode_contacts(ByteView file);
+ByteVector encode_contacts(const std::vector<Member>& members, const Cipher* cipher = nullptr);
+Result<std::vector<Member>> decode_contacts(ByteView file, const Cipher* cipher = nullptr);
 
 class NodeStore {
  public:
-  NodeStore(Env& env, std::string directory) : env_(env), directory_(std::move(directory)) {}
+  NodeStore(Env& env, std::string directory, const Cipher* cipher = nullptr)
+      : env_(env), directory_(std::move(directory)), cipher_(cipher) {}
 
   // Reads the state, or creates a new identity if there is none, and raises the boot epoch. Durable on return, so that
   // no two starts have the same boot epoch. An existing state is also opened on a full disk.
@@ -52,6 +55,7 @@ class NodeStore {
   std::string path(const char* name) const { return directory_ + "/" + name; }
   Env& env_;
   const std::string directory_;
+  const Cipher* const cipher_;
 };
 
 }  // namespace vnetfs::dht

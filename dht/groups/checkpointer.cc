@@ -77,8 +77,9 @@ Task<Status> Checkpointer::save(std::shared_ptr<Group> group, Base base, bool fi
 Task<Status> Checkpointer::save_state(std::shared_ptr<Instance> instance, std::uint64_t number) {
   std::unique_ptr<FrozenState> frozen = instance->machine->freeze();
   std::string name = "state-" + std::to_string(number);
-  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(context_.env, instance->directory, name,
-                                                                          instance->machine->format()));
+  CO_ASSIGN_OR_RETURN(auto writer,
+                      co_await wal::CheckpointWriter::create(context_.env, instance->directory, name,
+                                                             instance->machine->format(), context_.options.wal.cipher));
   Status saved = co_await frozen->save(*writer);
   if (saved.ok()) saved = co_await writer->finish();
   if (saved.is(Code::cancelled)) co_return saved;

@@ -70,7 +70,12 @@ struct Instance {
 class GroupContext {
  public:
   GroupContext(Env& e, const HostOptions& o, StateMachineFactory& m, const raft::NodeLiveness& h)
-      : env(e), options(o), machines(m), liveness(h), starts(e, o.directory), recoveries(e, o.directory) {}
+      : env(e),
+        options(o),
+        machines(m),
+        liveness(h),
+        starts(e, o.directory, o.wal.cipher),
+        recoveries(e, o.directory, o.wal.cipher) {}
   virtual ~GroupContext() = default;
 
   // The intact replica on this node, if there is one.

@@ -93,7 +93,7 @@ class Host::Impl final : public GroupContext {
   // Each part refers only to those above it, and to this context.
   RaftTransport transport;
   GroupScheduler scheduler{env};
-  Instances instances{env, machines, options.directory};
+  Instances instances{env, machines, options.directory, options.wal.cipher};
   SnapshotSender snapshot_sender{*this, transport};
   DamagedReplicas damaged{*this, instances};
   Replicas replicas{*this, scheduler, instances, snapshot_sender, damaged};

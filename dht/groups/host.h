@@ -26,7 +26,7 @@ struct HostOptions {
   Duration lease = milliseconds(900);  // promised by acknowledged heartbeats; below election_timeout
   // A group is checkpointed when its log has grown by this size, and by the size of its state.
   std::size_t checkpoint_bytes = 8 * kMiB;
-  wal::Options wal;
+  wal::Options wal;  // its cipher encrypts the other files in the directory too
   // Whether the disk is nearly full. If so, this node receives no leaderships, and counts as full in has_space(). May
   // be empty.
   std::function<bool()> disk_nearly_full;

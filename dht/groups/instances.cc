@@ -45,7 +45,7 @@ Task<Result<std::shared_ptr<Instance>>> Instances::load(GroupId id, const Base& 
     co_return instance;
   }
   std::string path = instance->directory + "/state-" + std::to_string(base.checkpoint);
-  auto reader = co_await wal::CheckpointReader::open(env_, path);
+  auto reader = co_await wal::CheckpointReader::open(env_, path, cipher_);
   Status loaded = reader.ok() ? Status() : Status(reader.error());
   if (loaded.ok()) loaded = co_await instance->machine->load(**reader);
   if (loaded.ok()) co_return instance;
@@ -66,7 +66,7 @@ Task<Result<std::shared_ptr<Instance>>> Instances::create(GroupId id) {
 Task<Status> Instances::save_first_checkpoint(Instance& instance) {
   const std::unique_ptr<FrozenState> frozen = instance.machine->freeze();
   CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env_, instance.directory, "state-1",
-                                                                          instance.machine->format()));
+                                                                          instance.machine->format(), cipher_));
   CO_RETURN_IF_ERROR(co_await frozen->save(*writer));
   co_return co_await writer->finish();
 }

@@ -17,8 +17,8 @@ namespace vnetfs::dht::groups {
 class Instances {
  public:
   // `directory`: that of the host.
-  Instances(Env& env, StateMachineFactory& machines, const std::string& directory)
-      : env_(env), machines_(machines), parent_(directory), root_(directory + "/ck") {}
+  Instances(Env& env, StateMachineFactory& machines, const std::string& directory, const Cipher* cipher = nullptr)
+      : env_(env), cipher_(cipher), machines_(machines), parent_(directory), root_(directory + "/ck") {}
 
   // Creates the parent directory, or finds the numbers that are in use.
   Task<Status> open();
@@ -50,6 +50,7 @@ class Instances {
 
  private:
   Env& env_;
+  const Cipher* const cipher_;
   StateMachineFactory& machines_;
   const std::string parent_, root_;
   std::uint64_t next_ = 1;

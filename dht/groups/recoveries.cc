@@ -23,12 +23,12 @@ std::uint64_t digest_of_recovery(const net::Recovery& recovery) {
 
 }  // namespace
 
-ByteVector encode_recoveries(const std::vector<net::Recovery>& recoveries) {
-  return add_frame(kRecoveriesFrame, encode(recoveries));
+ByteVector encode_recoveries(const std::vector<net::Recovery>& recoveries, const Cipher* cipher) {
+  return add_frame(kRecoveriesFrame, encode(recoveries), cipher);
 }
 
-Result<std::vector<net::Recovery>> decode_recoveries(ByteView file) {
-  ASSIGN_OR_RETURN(ByteView body, remove_frame(kRecoveriesFrame, file));
+Result<std::vector<net::Recovery>> decode_recoveries(ByteView file, const Cipher* cipher) {
+  ASSIGN_OR_RETURN(const ByteVector body, open_frame(kRecoveriesFrame, file, cipher));
   auto recoveries = decode<std::vector<net::Recovery>>(body);
   if (!recoveries.ok()) return Error(Code::damaged, "invalid fields");
   return recoveries;
@@ -38,7 +38,7 @@ Task<Status> Recoveries::load() {
   auto file = co_await read_file(env_.disk(), path_, kRecoveriesBytesMax);
   if (file.is(Code::not_found)) co_return Status();
   if (!file.ok()) co_return std::move(file).error();
-  auto read = decode_recoveries(*file);
+  auto read = decode_recoveries(*file, cipher_);
   if (read.is(Code::unsupported_version)) co_return std::move(read).error().with_context(path_);
   if (!read.ok()) {
     env_.log().warn("raft", "cannot read the list of recoveries", Field("error", read.error()));
@@ -69,7 +69,7 @@ Task<Status> Recoveries::save() {
   const std::uint64_t digest = digest_;
   std::vector<net::Recovery> list;
   for (const auto& [group, recovery] : known_) list.push_back(recovery);
-  CO_RETURN_IF_ERROR(co_await replace_file(env_.disk(), path_, encode_recoveries(list)));
+  CO_RETURN_IF_ERROR(co_await replace_file(env_.disk(), path_, encode_recoveries(list, cipher_)));
   saved_digest_ = digest;
   co_return Status();
 }

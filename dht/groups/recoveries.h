@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cipher.h"
 #include "base/env.h"
 #include "base/semaphore.h"
 #include "dht/raft/types.h"
@@ -24,13 +25,13 @@ constexpr std::uint32_t next_epoch(std::uint32_t epoch, std::uint16_t random) {
 // records and ids of sessions, transactions and epochs are never used twice.
 constexpr std::uint64_t start_of(std::uint32_t epoch) { return std::uint64_t(epoch) << 32; }
 
-ByteVector encode_recoveries(const std::vector<net::Recovery>& recoveries);
-Result<std::vector<net::Recovery>> decode_recoveries(ByteView file);
+ByteVector encode_recoveries(const std::vector<net::Recovery>& recoveries, const Cipher* cipher = nullptr);
+Result<std::vector<net::Recovery>> decode_recoveries(ByteView file, const Cipher* cipher = nullptr);
 
 class Recoveries {
  public:
-  Recoveries(Env& env, const std::string& directory)
-      : env_(env), path_(directory + "/recoveries"), saving_(env.loop(), 1) {}
+  Recoveries(Env& env, const std::string& directory, const Cipher* cipher = nullptr)
+      : env_(env), cipher_(cipher), path_(directory + "/recoveries"), saving_(env.loop(), 1) {}
 
   // A damaged file is ignored, since the other nodes have the same.
   Task<Status> load();
@@ -50,6 +51,7 @@ class Recoveries {
 
  private:
   Env& env_;
+  const Cipher* const cipher_;
   const std::string path_;
   std::map<raft::GroupId, net::Recovery> known_;
   std::uint64_t digest_ = 0, saved_digest_ = 0;

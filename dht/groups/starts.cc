@@ -11,29 +11,31 @@ namespace vnetfs::dht::groups {
 namespace {
 constexpr FileFrame kStartsFrame = {"starts", 0x54535856, 1, FileFrame::Layout::sized, kStartsBlockBytes};  // "VXST"
 constexpr FileFrame kMarksFrame = {"marks", 0x4b4d5856, 1, FileFrame::Layout::sized, 0};                    // "VXMK"
-constexpr std::size_t kStartBytes = 24, kStartsBlockHead = 64;
+constexpr std::size_t kStartBytes = 24, kStartsBlockHead = 128;
 static_assert(kStartsKept * kStartBytes + kStartsBlockHead <= kStartsBlockBytes);
 // Number of nodes with marks. Beyond it the mark with the lowest boot epoch is dropped.
 constexpr std::size_t kMarksKept = 1024;
 constexpr std::size_t kMarksBytesMax = 1 * kMiB;
 }  // namespace
 
-ByteVector encode_starts(const StartsBlock& block) { return add_frame(kStartsFrame, encode(block)); }
+ByteVector encode_starts(const StartsBlock& block, const Cipher* cipher) {
+  return add_frame(kStartsFrame, encode(block), cipher);
+}
 
-Result<StartsBlock> decode_starts(ByteView bytes) {
-  ASSIGN_OR_RETURN(ByteView body, remove_frame(kStartsFrame, bytes));
+Result<StartsBlock> decode_starts(ByteView bytes, const Cipher* cipher) {
+  ASSIGN_OR_RETURN(const ByteVector body, open_frame(kStartsFrame, bytes, cipher));
   ASSIGN_OR_RETURN(StartsBlock block, decode<StartsBlock>(body));
   if (block.starts.size() > kStartsKept) return Error(Code::damaged, "too many starts");
   return block;
 }
 
-ByteVector encode_marks(const Marks& marks) {
+ByteVector encode_marks(const Marks& marks, const Cipher* cipher) {
   std::vector<std::pair<NodeId, net::LogMark>> list(marks.begin(), marks.end());
-  return add_frame(kMarksFrame, encode(list));
+  return add_frame(kMarksFrame, encode(list), cipher);
 }
 
-Result<Marks> decode_marks(ByteView file) {
-  ASSIGN_OR_RETURN(ByteView body, remove_frame(kMarksFrame, file));
+Result<Marks> decode_marks(ByteView file, const Cipher* cipher) {
+  ASSIGN_OR_RETURN(const ByteVector body, open_frame(kMarksFrame, file, cipher));
   auto list = decode<std::vector<std::pair<NodeId, net::LogMark>>>(body);
   if (!list.ok()) return Error(Code::damaged, "invalid fields");
   return Marks(list->begin(), list->end());
@@ -43,7 +45,7 @@ Task<Status> Starts::begin(std::uint64_t boot_epoch, wal::Lsn log_end) {
   CO_RETURN_IF_ERROR(co_await read_blocks());
   auto marks = co_await read_file(env_.disk(), directory_ + "/marks", kMarksBytesMax);
   if (marks.ok()) {
-    auto read = decode_marks(*marks);
+    auto read = decode_marks(*marks, cipher_);
     if (read.ok()) marks_ = std::move(*read);
     if (!read.ok())
       env_.log().warn("raft", "cannot read the saved log positions of other nodes", Field("error", read.error()));
@@ -76,7 +78,7 @@ Task<Status> Starts::read_blocks() {
   if (bytes.is(Code::not_found)) co_return Status();
   if (!bytes.ok()) co_return std::move(bytes).error();
   for (std::size_t from = 0; from + kStartsBlockBytes <= bytes->size(); from += kStartsBlockBytes) {
-    auto block = decode_starts(ByteView(*bytes).subspan(from, kStartsBlockBytes));
+    auto block = decode_starts(ByteView(*bytes).subspan(from, kStartsBlockBytes), cipher_);
     if (block.is(Code::unsupported_version)) co_return Error(block.error()).with_context(path);
     if (block.ok() && block->turn > block_.turn) block_ = std::move(*block);
   }
@@ -86,7 +88,7 @@ Task<Status> Starts::read_blocks() {
 // The blocks are written alternately, so that one of them is always intact.
 Task<Status> Starts::write_block() {
   ++block_.turn;
-  ByteVector block = encode_starts(block_);
+  ByteVector block = encode_starts(block_, cipher_);
   const BlockChoice which = block_.turn % 2 == 0 ? BlockChoice::first : BlockChoice::second;
   co_return co_await overwrite_blocks(env_.disk(), directory_ + "/starts", std::move(block), which);
 }
@@ -138,7 +140,7 @@ net::LogMark Starts::mark_of(const NodeId& node) const {
 
 Task<Status> Starts::save_marks() {
   if (!std::exchange(marks_changed_, false)) co_return Status();
-  Status saved = co_await replace_file(env_.disk(), directory_ + "/marks", encode_marks(marks_));
+  Status saved = co_await replace_file(env_.disk(), directory_ + "/marks", encode_marks(marks_, cipher_));
   if (!saved.ok()) marks_changed_ = true;
   co_return saved;
 }

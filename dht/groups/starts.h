@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cipher.h"
 #include "base/env.h"
 #include "net/messages/members.h"
 #include "wal/lsn.h"
@@ -36,16 +37,17 @@ struct StartsBlock {
 inline constexpr std::size_t kStartsBlockBytes = 4096;
 inline constexpr std::size_t kStartsKept = 64;
 
-ByteVector encode_starts(const StartsBlock& block);
-Result<StartsBlock> decode_starts(ByteView bytes);
+ByteVector encode_starts(const StartsBlock& block, const Cipher* cipher = nullptr);
+Result<StartsBlock> decode_starts(ByteView bytes, const Cipher* cipher = nullptr);
 // The file `marks`.
 using Marks = std::map<NodeId, net::LogMark>;
-ByteVector encode_marks(const Marks& marks);
-Result<Marks> decode_marks(ByteView file);
+ByteVector encode_marks(const Marks& marks, const Cipher* cipher = nullptr);
+Result<Marks> decode_marks(ByteView file, const Cipher* cipher = nullptr);
 
 class Starts {
  public:
-  Starts(Env& env, std::string directory) : env_(env), directory_(std::move(directory)) {}
+  Starts(Env& env, std::string directory, const Cipher* cipher = nullptr)
+      : env_(env), cipher_(cipher), directory_(std::move(directory)) {}
 
   // Records this start and the current end of the log, in place of a previous start that was not announced. Durable on
   // return.
@@ -78,6 +80,7 @@ class Starts {
   Task<Status> write_block();
 
   Env& env_;
+  const Cipher* const cipher_;
   const std::string directory_;
   StartsBlock block_;
   wal::Lsn position_;

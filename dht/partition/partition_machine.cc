@@ -347,7 +347,7 @@ Task<Result<ByteVector>> PartitionMachine::value_at(ValueLocation location) {
 PartitionMachineFactory::PartitionMachineFactory(Env& env, Options options)
     : env_(env),
       options_(options),
-      open_(env, options.open_files_max),
+      open_(env, options.open_files_max, options.cipher),
       memory_gauge_(env.metrics().gauge("vortex_metadata_memory_bytes", "Memory used by metadata records")),
       retained_gauge_(env.metrics().gauge("vortex_metadata_retained_bytes",
                                           "Memory used by changed metadata records that snapshots need")) {

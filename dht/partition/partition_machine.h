@@ -84,6 +84,7 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
   struct Options {
     std::size_t memory_max = 4 * kGiB;
     std::size_t open_files_max = 128;
+    const Cipher* cipher = nullptr;
     Options() {}
   };
   explicit PartitionMachineFactory(Env& env, Options options = Options());

@@ -73,6 +73,11 @@ Task<Result<std::shared_ptr<ValueFiles::ValueFile>>> ValueFiles::writable() {
 
 Task<Result<std::vector<ValueLocation>>> ValueFiles::append(std::span<const ByteView> values) {
   CO_ASSIGN_OR_RETURN(std::shared_ptr<ValueFile> file, co_await writable());
+  std::vector<ByteVector> sealed;
+  if (open_.cipher())
+    for (ByteView value : values) sealed.push_back(open_.cipher()->seal(as_bytes(kValueContext), value));
+  const std::vector<ByteView> sealed_views(sealed.begin(), sealed.end());
+  if (open_.cipher()) values = sealed_views;
   std::vector<ValueLocation> written;
   std::uint64_t at = file->size;
   for (ByteView value : values) {
@@ -157,6 +162,7 @@ Task<Result<ByteVector>> ValueFiles::read(ValueLocation location) {
     if (size != value.size() || xxh3(value) != location.sum)
       co_return Error(Code::damaged, path(location.file) + " at " + std::to_string(location.offset));
   }
+  if (open_.cipher()) co_return open_.cipher()->open(as_bytes(kValueContext), value);
   co_return value;
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cipher.h"
 #include "base/env.h"
 #include "base/limits.h"
 #include "base/lru_cache.h"
@@ -20,6 +21,10 @@ inline constexpr std::size_t kValueInMemoryMax = 1 * kKiB;
 // A new file is started at this size.
 inline constexpr std::uint64_t kValueFileSize = 64 * kMiB;
 
+// For Cipher::seal().
+inline constexpr std::string_view kValueContext = "record value";
+
+// Size and checksum are those of the bytes in the file, which may be encrypted.
 struct ValueLocation {
   std::uint32_t size = 0;
   std::uint32_t file = 0;
@@ -31,12 +36,14 @@ struct ValueLocation {
 // A cache of open files, shared by all partitions of a node.
 class OpenFiles {
  public:
-  OpenFiles(Env& env, std::size_t limit) : env_(env), files_(limit) {}
+  OpenFiles(Env& env, std::size_t limit, const Cipher* cipher = nullptr) : env_(env), cipher_(cipher), files_(limit) {}
   Task<Result<std::shared_ptr<File>>> open(std::string path, bool create);
   void forget(const std::string& path) { files_.erase(path); }
+  const Cipher* cipher() const { return cipher_; }
 
  private:
   Env& env_;
+  const Cipher* const cipher_;
   LruCache<std::string, std::shared_ptr<File>> files_;  // by path
 };
 

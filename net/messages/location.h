@@ -20,11 +20,12 @@ struct NodeLocation {
   // Equal for the nodes of a machine that divide one disk; 0: the node has a disk of its own. Names cannot tell that,
   // since unrelated directories may have the same one.
   std::uint64_t shared_disk = 0;
+  bool encrypted = false;  // never changes for a node
 
   // Whether no name is longer than kNameMax.
   bool valid() const;
   auto operator<=>(const NodeLocation&) const = default;
-  VORTEX_FIELDS(zone, machine, disk, disk_class, shared_disk, kExtensions)
+  VORTEX_FIELDS(zone, machine, disk, disk_class, shared_disk, kExtensions, encrypted)
 };
 
 // "alpha/disk2", or the beginning of the id for a node without names.

@@ -211,8 +211,9 @@ struct ChangeSettingsRequest {
   std::optional<Topology> topology;
   std::optional<std::uint32_t> heartbeat_ms;
   std::optional<std::uint32_t> metadata_replicas;
+  std::optional<bool> require_encryption;
   bool force = false;  // even if the replicas cannot be spread, or small files lose copies
-  VORTEX_FIELDS(topology, heartbeat_ms, metadata_replicas, force)
+  VORTEX_FIELDS(topology, heartbeat_ms, metadata_replicas, require_encryption, force)
 };
 struct ChangeSettingsResponse {
   ClusterSettings settings;

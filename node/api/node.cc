@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/real/host.h"
+#include "base/real/key_sources.h"
 #include "base/real/loop_thread.h"
 #include "node/api/convert.h"
 
@@ -35,6 +36,8 @@ vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
   options.location.disk = node::default_disk_name(from.data);
   Settings settings;
   node::declare(settings, options);
+  vnetfs::KeySources keys;
+  keys.declare(settings);
   std::vector<std::string> arguments;
   auto say = [&arguments](const std::string& name, const std::string& value) {
     if (!value.empty()) arguments.push_back("--" + name + "=" + value);
@@ -51,6 +54,7 @@ vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
   if (everywhere && options.advertise.host.empty())
     return vnetfs::Error(vnetfs::Code::bad_config,
                          "setting \"advertise\": required when the node listens on all addresses");
+  ASSIGN_OR_RETURN(options.encryption.keys, keys.load());
   return options;
 }
 
@@ -65,7 +69,7 @@ struct Node::State {
   bool ending = false;
   WaitPoint asked;
 
-  std::string id, address;  // set before start() returns
+  std::string id, address, root_key, join_token;  // set before start() returns
   std::once_flag stopped;
 
   static Task<int> live(State& state, node::NodeOptions options, std::shared_ptr<std::promise<vnetfs::Status>> answer) {
@@ -77,6 +81,10 @@ struct Node::State {
     std::unique_ptr<node::Node> node = std::move(*started);
     state.id = node->id().hex();
     state.address = node->address().to_string();
+    const auto key = co_await node->read_credential("root.key");
+    if (key.ok()) state.root_key = key->substr(0, key->find('\n'));
+    const auto token = co_await node->read_credential("join.token");
+    if (token.ok()) state.join_token = token->substr(0, token->find('\n'));
     answer->set_value(vnetfs::Status());
     while (!state.ending) co_await state.asked.wait();
     co_await node->stop();
@@ -125,5 +133,7 @@ void Node::stop() {
 
 const std::string& Node::id() const { return state_->id; }
 const std::string& Node::address() const { return state_->address; }
+const std::string& Node::root_key() const { return state_->root_key; }
+const std::string& Node::join_token() const { return state_->join_token; }
 
 }  // namespace vortex

@@ -461,6 +461,9 @@ class Node {
   void stop();
   const std::string& id() const;
   const std::string& address() const;
+  // The contents of root.key and join.token, which the setting "encryption-key" encrypts; empty if the node has none.
+  const std::string& root_key() const;
+  const std::string& join_token() const;
 
  private:
   struct State;

@@ -1,5 +1,6 @@
 // The input as the files in which a node keeps its own state.
 #include "base/check.h"
+#include "base/data_key.h"
 #include "base/hash.h"
 #include "dht/cluster/node_state.h"
 #include "dht/members/member_directory.h"
@@ -11,6 +12,8 @@ namespace {
 
 void try_files(ByteView file) {
   if (auto state = decode_state(file); state.ok()) CHECK(decode_state(encode_state(*state)).ok());
+  const UserKeys keys = {*UserKey::from_key_file(ByteVector(SecretKey::kSize, 7))};
+  CHECK(!unwrap_data_key({to_vector(file)}, keys, "data").ok());
   auto members = decode_contacts(file);
   if (!members.ok()) return;
   // Unknown extensions are skipped, so the input may have more bytes.

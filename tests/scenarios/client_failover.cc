@@ -69,6 +69,7 @@ void client_failover(Run& run) {
   World& world = run.make_world(WorldOptions());
   Dice dice = world.dice("client-failover");
   ClusterPlan plan;
+  plan.encrypted = encrypts_nodes(world);
   plan.nodes = 3;
   plan.contacts = {1};
   plan.topology = dice.one_in(2) ? dht::Topology::ring : dht::Topology::all_to_all;

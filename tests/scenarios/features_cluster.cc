@@ -131,6 +131,7 @@ Task<void> stay_idle(Env& env) { (void)(co_await sleep_for(env, std::chrono::hou
 ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(world_.dice("cluster")) {
   plan_.nodes = dice_.between(4, 7);
   plan_.partitions = 8;
+  plan_.encrypted = encrypts_nodes(world_);
   plan_.raw_devices = {2, 4};
   plan_.reclaim_grace = seconds(20);
   plan_.trash = std::chrono::hours(24 * 30);  // clocks jump by up to days

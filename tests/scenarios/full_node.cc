@@ -10,10 +10,13 @@ namespace {
 constexpr std::size_t kSecretFileMax = 64 * kKiB;
 constexpr std::uint64_t kRawDeviceBytes = 10 * kGiB;
 
+UserKeys simulated_keys() { return {*UserKey::from_key_file(ByteVector(SecretKey::kSize, 7))}; }
+
 node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   node::NodeOptions options;
   options.data = "data";
   if (plan.raw_devices.contains(number)) options.device = "device";
+  if (plan.encrypted) options.encryption.keys = simulated_keys();
   options.listen.host = "0.0.0.0";
   options.listen.port = plan.port;
   options.advertise.host = "m" + std::to_string(number);
@@ -37,12 +40,19 @@ void start_node(Machine& machine, node::NodeOptions options, const EnvWrap& wrap
       [options, wrap](Env& env) -> std::unique_ptr<Program> { return std::make_unique<FullNode>(env, options, wrap); });
 }
 
-// The content of a file on the machine; empty if it does not exist.
-std::string text_of(World& world, Machine& machine, const std::string& path) {
-  auto read = [](Env& env, std::string from) -> Task<Result<ByteVector>> {
-    co_return co_await read_file(env.disk(), std::move(from), kSecretFileMax);
-  };
-  auto bytes = world.run(machine, read, path);
+Task<Result<ByteVector>> read_credential_file(Env& env, std::string path, bool encrypted) {
+  if (!encrypted) co_return co_await read_file(env.disk(), path, kSecretFileMax);
+  std::vector<ByteVector> wrapped(1);
+  CO_ASSIGN_OR_RETURN(wrapped[0], co_await read_file(env.disk(), "data/data-key", kSecretFileMax));
+  CO_ASSIGN_OR_RETURN(const SecretKey data_key, unwrap_data_key(wrapped, simulated_keys(), "data"));
+  CO_ASSIGN_OR_RETURN(const ByteVector sealed, co_await read_file(env.disk(), path + kSealedSuffix, kSecretFileMax));
+  const Cipher cipher(data_key, env.random());
+  co_return open_frame(kCredentialFrame, sealed, &cipher);
+}
+
+// A credential of the first node; empty if it does not exist.
+std::string text_of(World& world, const ClusterPlan& plan, const std::string& path) {
+  auto bytes = world.run(world.machine(1), read_credential_file, path, plan.encrypted);
   return bytes.ok() ? std::string(as_text(*bytes)) : std::string();
 }
 
@@ -70,6 +80,8 @@ Task<void> FullNode::stop() {
   ending_.wake();
   co_return;
 }
+
+bool encrypts_nodes(const World& world) { return world.seed() % 7 == 4 || world.seed() % 7 == 2; }
 
 bool is_ready(World& world, std::size_t number) {
   Machine& machine = world.machine(number);
@@ -122,13 +134,13 @@ node::AccessKeyText start_cluster(World& world, const ClusterPlan& plan) {
       options.create = true;
       start_node(world.add_machine(), options, plan.wrap);
     } else {
-      add_node(world, plan, text_of(world, world.machine(1), "data/join.token"));
+      add_node(world, plan, text_of(world, plan, "data/join.token"));
     }
     auto in = [&world, number] { return is_ready(world, number); };
     if (!world.run_until(in, seconds(60)))
       world.violation(FailureKind::liveness, "node " + std::to_string(number) + " did not become ready");
   }
-  auto parsed = node::AccessKeyText::parse(text_of(world, world.machine(1), "data/root.key"));
+  auto parsed = node::AccessKeyText::parse(text_of(world, plan, "data/root.key"));
   if (parsed.ok()) key = *parsed;
   return key;
 }

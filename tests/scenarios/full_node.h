@@ -53,6 +53,7 @@ struct ClusterPlan {
   std::set<std::size_t> contacts;
   std::set<std::size_t> raw_devices;  // numbers of the machines whose chunks are on a raw device
   EnvWrap wrap;
+  bool encrypted = false;
   std::uint16_t port = 7400;
   bool accept_old_data = false;
   Duration trash{0};  // unlike real nodes, none by default
@@ -60,6 +61,9 @@ struct ClusterPlan {
   std::vector<net::NodeLocation> locations;  // the same
   Duration rereplicate_after = node::NodeOptions().rereplicate_after;
 };
+
+// For ClusterPlan::encrypted: two seeds in seven. Draws no random number.
+bool encrypts_nodes(const World& world);
 
 // Starts a node on each of the machines m1, m2, …; the first one creates the cluster and the others join. Returns the
 // root key when all are members; reports a violation if that takes too long.

@@ -160,6 +160,7 @@ void mounts(Run& run) {
   MountedLogs logs;
   KilledAtEnd killed(world);
   ClusterPlan plan;
+  plan.encrypted = encrypts_nodes(world);
   node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;
   for (std::size_t number = 1; number <= kMounts; ++number)

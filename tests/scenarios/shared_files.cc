@@ -278,6 +278,7 @@ void shared_files(Run& run) {
   SharedFiles shared = draw_files(dice);
   KilledAtEnd killed(world);
   ClusterPlan plan;
+  plan.encrypted = encrypts_nodes(world);
   plan.nodes = dice.between(3, 5);
   const node::FilePolicy policy = draw_sharing_policy(dice);
   node::AccessKeyText key = start_cluster(world, plan);

@@ -111,6 +111,7 @@ void small_files(Run& run) {
   World& world = run.make_world(options);
   Dice dice = world.dice("small-files");
   ClusterPlan plan;
+  plan.encrypted = encrypts_nodes(world);
   plan.topology = run.seed() % 2 == 0 ? dht::Topology::ring : dht::Topology::all_to_all;
   node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;

@@ -94,6 +94,7 @@ void store_and_fetch(Run& run) {
   ExpectedFiles expected;
   KilledAtEnd killed(world);
   ClusterPlan plan;
+  plan.encrypted = encrypts_nodes(world);
   plan.topology = run.seed() % 2 == 0 ? dht::Topology::ring : dht::Topology::all_to_all;
   plan.nodes = dice.between(3, 5);
   plan.transport = dice.one_in(4) ? net::Transport::tls : net::Transport::plain;

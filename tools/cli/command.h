@@ -33,15 +33,16 @@ class Invocation {
   bool has(std::string_view flag) const { return flags_.contains(flag); }
   // The last value given.
   std::optional<std::string> text(std::string_view flag) const;
+  std::vector<std::string> texts(std::string_view flag) const;
   // Fails with an error that names the flag unless the value is a finite number of at least `least`.
   Result<double> number(std::string_view flag, double fallback, double least) const;
   // Empty if the flag was not given. Exact for all 64-bit numbers.
   Result<std::optional<std::uint64_t>> whole_number(std::string_view flag) const;
 
-  void set(const std::string& flag, std::string value) { flags_[flag] = std::move(value); }
+  void set(const std::string& flag, std::string value) { flags_[flag].push_back(std::move(value)); }
 
  private:
-  std::map<std::string, std::string, std::less<>> flags_;
+  std::map<std::string, std::vector<std::string>, std::less<>> flags_;
 };
 
 struct Command {

@@ -210,13 +210,18 @@ std::vector<std::string> similar(const std::string& typed, const std::vector<std
 std::optional<std::string> Invocation::text(std::string_view flag) const {
   auto found = flags_.find(flag);
   if (found == flags_.end()) return std::nullopt;
-  return found->second;
+  return found->second.back();
+}
+
+std::vector<std::string> Invocation::texts(std::string_view flag) const {
+  auto found = flags_.find(flag);
+  return found == flags_.end() ? std::vector<std::string>() : found->second;
 }
 
 Result<double> Invocation::number(std::string_view flag, double fallback, double least) const {
   auto found = flags_.find(flag);
   if (found == flags_.end()) return fallback;
-  const std::string& text = found->second;
+  const std::string& text = found->second.back();
   char* end = nullptr;
   double value = std::strtod(text.c_str(), &end);
   if (text.empty() || end != text.c_str() + text.size() || !std::isfinite(value) || value < least) {
@@ -230,8 +235,8 @@ Result<double> Invocation::number(std::string_view flag, double fallback, double
 Result<std::optional<std::uint64_t>> Invocation::whole_number(std::string_view flag) const {
   auto found = flags_.find(flag);
   if (found == flags_.end()) return std::optional<std::uint64_t>();
-  const auto value = number_in<std::uint64_t>(found->second);
-  if (!value) return invalid_value(flag, found->second, "a whole number");
+  const auto value = number_in<std::uint64_t>(found->second.back());
+  if (!value) return invalid_value(flag, found->second.back(), "a whole number");
   return value;
 }
 

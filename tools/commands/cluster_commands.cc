@@ -170,6 +170,11 @@ std::string tolerance_text(const ClusterState& state) {
   return text + "\n";
 }
 
+std::ptrdiff_t encrypted_nodes(const ClusterState& state) {
+  auto counts = [](const net::Member& node) { return dht::is_member(node.state) && node.location.encrypted; };
+  return std::ranges::count_if(state.members.members, counts);
+}
+
 Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   if (invocation.has("--reset-peaks")) {
     net::ControlManagersRequest request{.what = net::ManagerCommand::reset_peaks, .everywhere = true};
@@ -181,6 +186,9 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   out.text(machines_text(state));
   out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
            " alive\n");
+  if (const auto count = encrypted_nodes(state); count > 0)
+    out.text("encrypted   " + std::to_string(count) + " of " + counted(state.nodes_total, "node", "nodes") +
+             (state.members.settings.require_encryption ? ", required\n" : "\n"));
   out.text("partitions  " + std::to_string(state.partitions_total) + ": " + std::to_string(state.without_leader) +
            " without a leader, " + std::to_string(state.short_of_replicas) + " with too few replicas, " +
            std::to_string(state.partitions_misplaced) + " misplaced\n");
@@ -276,6 +284,8 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
 
 json status_json(const ClusterState& state) {
   json fields = status_with_totals(state);
+  fields["nodes_encrypted"] = encrypted_nodes(state);
+  fields["require_encryption"] = state.members.settings.require_encryption;
   if (state.totals_hidden)
     for (const char* total : kTotals) fields.erase(total);
   return fields;

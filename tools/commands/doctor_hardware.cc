@@ -60,6 +60,26 @@ void find_shared_names(const ClusterState& state, std::vector<Finding>& findings
   }
 }
 
+void find_unencrypted(const ClusterState& state, std::vector<Finding>& findings) {
+  std::vector<NodeId> plain;
+  bool some_encrypted = false;
+  for (const net::Member& node : state.members.members) {
+    if (!dht::is_member(node.state)) continue;
+    some_encrypted = some_encrypted || node.location.encrypted;
+    if (!node.location.encrypted) plain.push_back(node.id);
+  }
+  const bool required = state.members.settings.require_encryption;
+  if (!plain.empty() && (some_encrypted || required))
+    findings.push_back(
+        {required ? Severity::warning : Severity::note,
+         counted(plain.size(), "node is", "nodes are") + " not encrypted, so any file may be readable on a disk",
+         "replace one after the other: vortex evict " + state.names()(plain.front()) +
+             ", empty its disk, and start it with --encryption-key"});
+  if (plain.empty() && some_encrypted && !required)
+    findings.push_back({Severity::note, "all nodes are encrypted, but one without a key could join",
+                        "vortex cluster set require-encryption=on"});
+}
+
 // Nodes on one device count once, so they are never compared with each other.
 void find_slow_disks(const ClusterState& state, net::StorageReport net::DiskReport::*storage,
                      const std::string& content, std::vector<Finding>& findings) {
@@ -132,6 +152,7 @@ std::vector<Finding> diagnose_layout(const ClusterState& state) {
          "use three machines or more; until then, keep a backup elsewhere"});
   find_shared_devices(state, machines, findings);
   find_shared_names(state, findings);
+  find_unencrypted(state, findings);
   return findings;
 }
 

@@ -31,6 +31,7 @@ nlohmann::json node_json(const NodeView& node) {
           {"name", node.name},
           {"machine", remote::machine_name(node.id, node.location)},
           {"class", node.location.disk_class},
+          {"encrypted", node.location.encrypted},
           {"zone", node.location.zone},
           {"maintenance", node.maintenance},
           {"health", node.health},
@@ -42,6 +43,10 @@ nlohmann::json node_json(const NodeView& node) {
           {"version", node.version}};
 }
 
+std::ptrdiff_t count_encrypted(const std::vector<NodeView>& nodes) {
+  return std::ranges::count_if(nodes, [](const NodeView& node) { return node.location.encrypted; });
+}
+
 std::string count_line(const std::vector<NodeView>& nodes) {
   std::map<std::string, std::size_t> counts;
   for (const NodeView& node : nodes) ++counts[node.health];
@@ -50,6 +55,7 @@ std::string count_line(const std::vector<NodeView>& nodes) {
   std::string text =
       counted(machines.size(), "machine", "machines") + " with " + counted(nodes.size(), "node", "nodes");
   for (const auto& [health, count] : counts) text += ", " + std::to_string(count) + " " + health;
+  if (const auto count = count_encrypted(nodes); count > 0) text += ", " + std::to_string(count) + " encrypted";
   return text + "\n";
 }
 }  // namespace
@@ -57,12 +63,14 @@ std::string count_line(const std::vector<NodeView>& nodes) {
 std::string nodes_text(std::vector<NodeView> nodes) {
   std::ranges::stable_sort(nodes, remote::listed_before<NodeView>);
   auto cell = [](const std::string& text) { return text.empty() ? "-" : text; };
+  const bool some_encrypted = count_encrypted(nodes) > 0;
   TextTable table{"NODE",      "ADDRESS", "ZONE",   "CLASS", "HEALTH", "STATE",
                   ">CAPACITY", ">USED",   ">LEADS", ">UP",   "VERSION"};
   for (const NodeView& node : nodes) {
     bool up = node.health != "dead";
     std::string state = node.state;
     if (node.maintenance) state = state == "active" ? "maintenance" : state + ",maintenance";
+    if (some_encrypted && !node.location.encrypted) state += ",unencrypted";
     table.row({node.name, node.address, cell(node.location.zone), cell(node.location.disk_class), node.health, state,
                human_size(node.capacity), up ? used_text(node) : "-", up ? std::to_string(node.leads) : "-",
                up ? human_age(node.uptime_s) : "-", cell(node.version)});

@@ -33,10 +33,13 @@ Status parse_cluster_setting(const std::string& word, net::ChangeSettingsRequest
     const Result<Duration> interval = parse_duration(value);
     if (!interval.ok()) return wrong("expected a time, such as 300ms");
     request.heartbeat_ms = static_cast<std::uint32_t>(std::clamp<std::int64_t>(to_ms(*interval), 0, UINT32_MAX));
+  } else if (name == "require-encryption") {
+    if (value != "on" && value != "off") return wrong("expected on or off");
+    request.require_encryption = value == "on";
   } else if (name == "replicas") {
     return wrong("use metadata-replicas, or for the copies of files: vortex policy set PATH " + word);
   } else {
-    return wrong("only metadata-replicas, topology and heartbeat can be changed");
+    return wrong("only metadata-replicas, topology, heartbeat and require-encryption can be changed");
   }
   return dht::check_settings(request);
 }
@@ -46,10 +49,12 @@ void show_cluster_settings(const net::ClusterSettings& settings, cli::Output& ou
   out.text("metadata-replicas  " + std::to_string(settings.metadata_replicas) + "\n");
   out.text("topology           " + topology + "\n");
   out.text("heartbeat          " + std::to_string(settings.heartbeat_ms) + "ms\n");
+  out.text(settings.require_encryption ? "require-encryption on\n" : "require-encryption off\n");
   out.text("partitions         " + std::to_string(settings.partitions) + " (fixed)\n");
   out.put("metadata_replicas", settings.metadata_replicas);
   out.put("topology", topology);
   out.put("heartbeat_ms", settings.heartbeat_ms);
+  out.put("require_encryption", settings.require_encryption);
   out.put("partitions", settings.partitions);
 }
 
@@ -82,7 +87,8 @@ Task<Status> set_cluster_settings(Remote& at, const cli::Invocation& invocation,
   net::ClusterSettings settings;
   RepeatedStep send = [&] { return send_cluster_settings(at, request, settings); };
   Status changed = co_await repeat_until_done(at, std::move(send), out);
-  if (changed.is(Code::precondition_failed)) out.hint("nothing was changed; --force changes it anyway");
+  if (changed.is(Code::precondition_failed) && !request.require_encryption)
+    out.hint("nothing was changed; --force changes it anyway");
   if (!changed.ok()) co_return changed;
   show_cluster_settings(settings, out);
   if (!request.metadata_replicas || invocation.has("--no-wait")) co_return Status();
@@ -112,6 +118,7 @@ std::vector<cli::Command> settings_commands() {
                        "metadata-replicas=N   replicas of names and small files: 1, 3, 5 or 7\n"
                        "topology=NAME         which nodes exchange heartbeats: all-to-all or ring\n"
                        "heartbeat=TIME        the heartbeat interval, from 20ms to 10s\n"
+                       "require-encryption=on admit only nodes that encrypt their disks; or off\n"
                        "\n"
                        "Settings that are not named keep their values."),
           cli::declare("Administration", "topology", "[all-to-all|ring]", "show or change the heartbeat topology",

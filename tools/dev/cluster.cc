@@ -89,6 +89,11 @@ std::vector<DevDisk> Cluster::disks_of(const DevNode& node) const {
   return disks;
 }
 
+std::string Cluster::state_of(const DevNode& node) const {
+  auto names_key = [](const std::string& word) { return word.starts_with("--encryption-key"); };
+  return std::ranges::any_of(options_.more, names_key) ? node.data + ".state" : node.data;
+}
+
 std::string Cluster::zone_of(const DevNode& node) const {
   return options_.zones == 0 ? "" : "zone-" + std::to_string((node.index - 1) % options_.zones + 1);
 }
@@ -161,12 +166,12 @@ Status Cluster::save_client() const {
   json addresses = json::array();
   for (const DevNode& node : nodes_)
     for (const DevDisk& disk : disks_of(node)) addresses.push_back(disk.address);
-  json client = {{"connect", addresses}, {"key", nodes_.front().data + "/root.key"}, {"transport", options_.transport}};
+  json client = {{"connect", addresses}, {"key", root_key_file()}, {"transport", options_.transport}};
   return write_text(client_config(), client.dump(2));
 }
 
 Status Cluster::save_s3_environment() const {
-  ASSIGN_OR_RETURN(const std::string text, cli::read_text_file(nodes_.front().data + "/root.key"));
+  ASSIGN_OR_RETURN(const std::string text, cli::read_text_file(root_key_file()));
   ASSIGN_OR_RETURN(const node::AccessKeyText key, node::AccessKeyText::parse(text));
   return write_text(s3_environment(), "export AWS_ACCESS_KEY_ID=" + key.id() + "\nexport AWS_SECRET_ACCESS_KEY=" +
                                           node::s3_secret_of(key.secret) + "\nexport AWS_ENDPOINT_URL=http://" +
@@ -186,7 +191,7 @@ Status Cluster::launch(DevNode& node, const std::vector<std::string>& first_time
   if (options_.disks > 0) command.insert(command.end(), {"--nodes-per-disk", "1"});
   const std::pair<std::string, std::string> defaults[] = {
       {"--topology", options_.topology}, {"--transport", options_.transport}, {"--http", node.http()},
-      {"--machine", node.machine()},     {"--zone", zone_of(node)},           {"--state-dir", node.data}};
+      {"--machine", node.machine()},     {"--zone", zone_of(node)},           {"--state-dir", state_of(node)}};
   for (const auto& [name, value] : defaults)
     if (!value.empty() && std::ranges::count(options_.more, name) == 0) command.insert(command.end(), {name, value});
   command.insert(command.end(), options_.more.begin(), options_.more.end());
@@ -237,7 +242,7 @@ Status Cluster::kill_disk(std::size_t index) {
 }
 
 Result<std::string> Cluster::join_token_file() const {
-  const std::string first = nodes_.front().data + "/join.token", fresh = nodes_.front().data + "/dev.token";
+  const std::string first = state_of(nodes_.front()) + "/join.token", fresh = state_of(nodes_.front()) + "/dev.token";
   std::error_code error;
   const auto written = fs::last_write_time(first, error);
   const bool recent = !error && fs::file_time_type::clock::now() - written < kFirstTokenUsedFor;
@@ -281,6 +286,7 @@ Status Cluster::down() {
   std::error_code error;
   for (const DevNode& node : nodes_) {
     fs::remove_all(node.data, error);
+    fs::remove_all(state_of(node), error);
     fs::remove(node.data + ".log", error);
   }
   fs::remove(client_config(), error);

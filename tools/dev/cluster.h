@@ -52,6 +52,7 @@ class Cluster {
   std::vector<DevDisk> disks_of(const DevNode& node) const;
   std::string zone_of(const DevNode& node) const;
   bool has_several_disks() const { return options_.disks > 1; }
+  std::string root_key_file() const { return state_of(nodes_.front()) + "/root.key"; }
   std::string client_config() const { return directory_ + "/client.json"; }
   std::string s3_environment() const { return directory_ + "/s3.env"; }
 
@@ -68,6 +69,8 @@ class Cluster {
 
  private:
   explicit Cluster(std::string directory) : directory_(std::move(directory)) {}
+  // The state directory. Credentials are not kept with encrypted data.
+  std::string state_of(const DevNode& node) const;
   Result<DevNode*> find(std::size_t index);
   // Enters the node into cluster.json, which other processes may have changed.
   Status record(const DevNode& node);

@@ -27,11 +27,16 @@ Task<Result<std::vector<DirectoryEntry>>> list_store(Env& env, std::string direc
   co_return files;
 }
 
+struct StoreIds {
+  values::StoreId store;
+  std::uint64_t key_id;
+};
+
 // All checksums of a store depend on its id, which is in each of its files.
-Task<std::optional<values::StoreId>> store_id(Env& env, std::string directory, const std::vector<DirectoryEntry>& files,
-                                              bool on_device, DamageList& damage) {
+Task<std::optional<StoreIds>> store_id(Env& env, std::string directory, const std::vector<DirectoryEntry>& files,
+                                       bool on_device, DamageList& damage) {
   auto store = values::decode_store_file(read_range(directory + "/STORE", 0, values::kStoreFileBytes));
-  if (store.ok()) co_return store->store;
+  if (store.ok()) co_return StoreIds{store->store, store->key_id};
   if (!on_device) damage.add(directory + "/STORE", store.error());
   for (const DirectoryEntry& file : files) {
     if (!values::parse_segment_name(file.name)) continue;
@@ -40,7 +45,7 @@ Task<std::optional<values::StoreId>> store_id(Env& env, std::string directory, c
     ByteVector bytes(values::kSegmentHeaderBytes);
     const auto read = co_await (*opened)->read_at(0, bytes);
     auto header = values::decode_segment_header(bytes);
-    if (read.ok() && header.ok()) co_return header->store;
+    if (read.ok() && header.ok()) co_return StoreIds{header->store, header->key_id};
   }
   co_return std::nullopt;
 }
@@ -77,8 +82,9 @@ Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std:
     const std::size_t offset = block * kChunkCheckBlock, length = std::min(kChunkCheckBlock, size - offset);
     const MutableBytes into = stored.writable().subspan(offset, length);
     const auto intact = std::ranges::find_if(copies, [&](const ReadCopy& copy) {
+      // By its own checksum: that of the model is unknown if its block could not be decrypted.
       return copy.stored.size() == size &&
-             values::block_intact(model.checksums, block, copy.stored.view().subspan(offset, length));
+             values::block_intact(copy.checksums, block, copy.stored.view().subspan(offset, length));
     });
     if (intact != copies.end()) {
       std::ranges::copy(intact->stored.view().subspan(offset, length), into.begin());
@@ -97,6 +103,7 @@ Task<Status> ChunkCopies::load(Env& env, const Sources& sources, DamageList& dam
   using wal::device::DeviceDisk;
   std::vector<std::unique_ptr<DeviceDisk>> devices;
   std::set<Id> given;
+  ciphers_ = sources.ciphers;
   for (const std::string& path : sources.devices) {
     auto device = co_await DeviceDisk::attach(env, path, path, DeviceDisk::Access::read_only);
     if (device.is(Code::bad_config))
@@ -124,19 +131,25 @@ Task<void> ChunkCopies::load_store(Env& env, std::string directory, wal::device:
   auto files = co_await list_store(env, directory, device);
   if (!files.ok()) damage.add(directory, files.error());
   if (!files.ok()) co_return;
-  const std::optional<values::StoreId> store = co_await store_id(env, directory, *files, device != nullptr, damage);
+  const std::optional<StoreIds> store = co_await store_id(env, directory, *files, device != nullptr, damage);
   if (!store) co_return;
+  const Cipher* cipher = ciphers_.with_id(store->key_id);
+  if (key_id_of(cipher) != store->key_id) {
+    damage.add(Damage{directory, 0, "the chunks are encrypted; add the directory with their data-key to --from"});
+    co_return;
+  }
   Numbers numbers;
   for (const DirectoryEntry& file : *files) {
     const std::optional<std::uint32_t> segment = values::parse_segment_name(file.name);
     if (!segment) continue;
     const auto index = static_cast<std::uint32_t>(files_.size());
     files_.push_back(SegmentFile{directory + "/" + file.name, directory});
+    files_.back().cipher = cipher;
     if (device) {
       files_.back().layout = device->table().layout();
       files_.back().slots = device->table().segments().at(*segment)->slots;
     }
-    const std::uint64_t seed = values::segment_checksum_seed(*store, *segment);
+    const std::uint64_t seed = values::segment_checksum_seed(store->store, *segment);
     const Status read = co_await load_segment(env, index, file.size, seed, numbers, damage);
     if (!read.ok()) damage.add(files_[index].path, read.error());
     const Status slept = co_await sleep_for(env, Duration(0));
@@ -152,7 +165,7 @@ Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64
   OpenOptions read_only;
   read_only.read_only = true;
   CO_ASSIGN_OR_RETURN(const auto opened, co_await env.disk().open(files_[file].path, read_only));
-  values::SegmentScanner scanner(*opened, seed, values::kSegmentHeaderBytes, bytes, kHeaderWindow);
+  values::SegmentScanner scanner(*opened, seed, values::kSegmentHeaderBytes, bytes, kHeaderWindow, files_[file].cipher);
   values::ScanItem item;
   while (true) {
     CO_ASSIGN_OR_RETURN(const bool more, co_await scanner.next(item));
@@ -170,6 +183,29 @@ Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64
     if (record.kind == values::RecordKind::value && !record.id.is_zero())
       copies_[record.id].push_back(Copy{file, record.length, item.offset, record.form, false});
   }
+}
+
+Buffer ChunkCopies::SegmentFile::read_record(const ChunkId& chunk, const Copy& copy) const {
+  const std::size_t prefix = values::value_prefix_bytes(copy.length);
+  if (!cipher) return read(copy.offset, prefix + copy.length);
+  values::RecordHeader header;
+  header.kind = values::RecordKind::value;
+  header.id = node::value_id(chunk, copy.form);
+  header.length = copy.length;
+  header.form = copy.form;
+  header.encrypted = true;
+  const Buffer seals = read(copy.offset, header.prefix_bytes());
+  Buffer record = read(copy.offset + seals.size() - prefix, prefix + copy.length);
+  std::vector<std::uint64_t> checksums;
+  for (std::uint32_t block = 0; block < values::check_blocks(copy.length); ++block) {
+    const MutableBytes rest = record.writable().subspan(prefix + block * kChunkCheckBlock);
+    const MutableBytes bytes = rest.first(std::min(rest.size(), kChunkCheckBlock));
+    const bool intact = values::open_blocks(header, seals, block, bytes, cipher);
+    checksums.push_back(values::value_checksums(bytes).front() + (intact ? 0 : 1));
+  }
+  header.encrypted = false;
+  values::encode_record(header, checksums, 0, record.writable().first(prefix));
+  return record;
 }
 
 Buffer ChunkCopies::SegmentFile::read(std::uint64_t offset, std::size_t length) const {
@@ -202,7 +238,7 @@ ChunkContent ChunkCopies::read(const ChunkId& chunk) const {
     // The reads are spread over the disks.
     const Copy& copy = found->second[(chunk.bytes[0] + i) % found->second.size()];
     const std::size_t prefix = values::value_prefix_bytes(copy.length);
-    const Buffer record = files_[copy.file].read(copy.offset, prefix + copy.length);
+    const Buffer record = files_[copy.file].read_record(chunk, copy);
     ReadCopy read{record.slice(0, prefix), record.slice(prefix, copy.length), copy.form == 0};
     content.bytes = verified_content(chunk, read.stored, read.plain);
     if (!content.bytes.empty()) return content;

@@ -5,6 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "node/model/schema/value_form.h"
 #include "tools/salvage/sources.h"
 #include "wal/device/device_disk.h"
 
@@ -56,9 +57,13 @@ class ChunkCopies {
     std::string path, store;
     std::optional<wal::device::Layout> layout;  // if the store is a device
     std::vector<std::uint32_t> slots;
+    const Cipher* cipher = nullptr;
     // Like read_range().
     Buffer read(std::uint64_t offset, std::size_t length) const;
+    // The record of a copy, as it would be without encryption. Blocks that cannot be decrypted fail their checksums.
+    Buffer read_record(const ChunkId& chunk, const Copy& copy) const;
   };
+  Ciphers ciphers_;
   std::vector<SegmentFile> files_;
   std::unordered_map<ChunkId, std::vector<Copy>> copies_;
 };

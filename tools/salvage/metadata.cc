@@ -60,9 +60,10 @@ Index highest_version(const dht::Partition& state) {
 }  // namespace
 
 Task<Status> Metadata::load(Env& env, const Sources& sources) {
+  ciphers_ = sources.ciphers;
   Logs logs;
   for (const std::string& directory : sources.metadata)
-    CO_RETURN_IF_ERROR(co_await read_log(env, directory, logs, damage_));
+    CO_RETURN_IF_ERROR(co_await read_log(env, directory, logs, damage_, ciphers_.of(directory)));
   for (const std::string& directory : sources.metadata) find_checkpoints(directory, logs);
   for (const std::string& directory : sources.metadata) read_recoveries(directory + "/recoveries");
   log_files_ = std::move(logs.files);
@@ -85,7 +86,8 @@ void Metadata::read_recoveries(const std::string& path) {
   std::error_code unknown;
   const std::uint64_t size = std::filesystem::file_size(path, unknown);
   if (unknown) return;
-  auto listed = dht::groups::decode_recoveries(read_range(path, 0, std::min(size, kRecoveriesBytesMax)));
+  auto listed =
+      dht::groups::decode_recoveries(read_range(path, 0, std::min(size, kRecoveriesBytesMax)), ciphers_.of(path));
   if (!listed.ok()) return damage_.add(path, listed.error());
   for (const net::Recovery& recovery : *listed) {
     if (recovery.stage == net::RecoveryStage::fenced) continue;
@@ -185,7 +187,7 @@ Result<PartitionReplay> Metadata::replay(dht::PartitionNumber number, bool with_
 // The locations of large values get the number of the checkpoint, since they differ between replicas.
 Result<CheckpointRemains> Metadata::read(dht::PartitionNumber number, std::uint32_t checkpoint) {
   const std::string path = origins_.at(number).checkpoints[checkpoint].path();
-  ASSIGN_OR_RETURN(CheckpointRemains remains, read_checkpoint(path, number, damage_));
+  ASSIGN_OR_RETURN(CheckpointRemains remains, read_checkpoint(path, number, damage_, ciphers_.of(path)));
   const dht::RecordMap records = remains.state.records();
   records.visit(dht::Key(), [&](const dht::PackedRecord& record) {
     if (!record.in_file()) return true;
@@ -196,8 +198,8 @@ Result<CheckpointRemains> Metadata::read(dht::PartitionNumber number, std::uint3
 }
 
 Result<dht::Command> Metadata::command_of(const LoggedEntry& entry) const {
-  const Buffer bytes = read_range(log_files_[entry.file], entry.offset, entry.length);
-  if (static_cast<std::uint32_t>(xxh3(bytes)) != entry.checksum) return Code::damaged;
+  const std::string& path = log_files_[entry.file];
+  ASSIGN_OR_RETURN(const ByteVector bytes, read_command(path, entry, ciphers_.of(path)));
   ASSIGN_OR_RETURN(dht::Command command, dht::decode_command(bytes));
   RETURN_IF_ERROR(dht::validate(command));
   return command;
@@ -243,10 +245,14 @@ void Metadata::resolve_transactions() {
 }
 
 std::optional<ByteVector> Metadata::value_in(const Checkpoint& checkpoint, const dht::ValueLocation& location) {
-  if (location.size > kRecordValueMax) return std::nullopt;
+  if (location.size > kRecordValueMax + Cipher::kSealBytes) return std::nullopt;
   const std::string path = checkpoint.directory + "/values-" + std::to_string(location.file);
   const Buffer bytes = read_range(path, location.offset, location.size);
-  if (xxh3(bytes) == location.sum) return to_vector(bytes);
+  if (xxh3(bytes) == location.sum) {
+    const Cipher* cipher = ciphers_.of(path);
+    if (!cipher) return to_vector(bytes);
+    if (auto value = cipher->open(as_bytes(dht::kValueContext), bytes); value.ok()) return std::move(*value);
+  }
   damage_.add(Damage{path, location.offset, "a value is damaged or missing"});
   return std::nullopt;
 }

@@ -65,6 +65,7 @@ class Metadata {
   const dht::RecordMap& spare(dht::PartitionNumber number, std::uint32_t checkpoint);
 
   DamageList& damage_;
+  Ciphers ciphers_;
   std::vector<std::string> log_files_;
   std::map<dht::PartitionNumber, Origin> origins_;
   dht::RecordMap records_;

@@ -97,7 +97,8 @@ std::vector<KeyRange> intersection(const std::vector<KeyRange>& a, const std::ve
 
 }  // namespace
 
-Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage) {
+Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage,
+                                          const Cipher* cipher) {
   std::error_code unknown;
   std::uint64_t blocks = std::filesystem::file_size(path, unknown) / wal::kCheckpointBlock;
   if (unknown) blocks = 0;
@@ -106,7 +107,7 @@ Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::Partitio
   std::vector<Run> runs;  // behind the first damaged block
   for (std::uint64_t at = 0; at < blocks; ++at) {
     const Buffer bytes = read_range(path, at * wal::kCheckpointBlock, wal::kCheckpointBlock);
-    const std::optional<wal::CheckpointBlock> block = wal::decode_checkpoint_block(bytes, at);
+    const std::optional<wal::CheckpointBlock> block = wal::decode_checkpoint_block(bytes, at, cipher);
     if (block && block->label != dht::kStateFormat && block->label != dht::kStateFormatWithEpochs)
       return Error(Code::unsupported_version, path + " was written by a newer version of this program");
     if (!block || (runs.empty() && !reader.feed(block->payload, kRecordValueMax).ok())) {

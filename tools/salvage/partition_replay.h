@@ -26,7 +26,8 @@ struct CheckpointRemains {
 };
 
 // Reads what is intact of the checkpoint of a partition. Blocks. Fails only with `unsupported_version`.
-Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage);
+Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage,
+                                          const Cipher* cipher = nullptr);
 
 // While nothing is missing, the state is the one that a replica would have. Otherwise commands are executed unless what
 // is known speaks against them.

@@ -23,17 +23,22 @@ struct LogSegment {
 // Takes the records of one log in order, like dht::groups::ReplicaImageReader, but continues after missing ones.
 class LogReader {
  public:
-  LogReader(Env& env, std::string directory, Logs& logs, DamageList& damage)
-      : env_(env), directory_(std::move(directory)), wal_(directory_ + "/wal"), logs_(logs), damage_(damage) {}
+  LogReader(Env& env, std::string directory, Logs& logs, DamageList& damage, const Cipher* cipher)
+      : env_(env),
+        directory_(std::move(directory)),
+        wal_(directory_ + "/wal"),
+        logs_(logs),
+        damage_(damage),
+        cipher_(cipher) {}
 
   Task<Status> run() {
-    auto recovered = co_await wal::recover(env_, wal_, false, true);
+    auto recovered = co_await wal::recover(env_, wal_, false, true, cipher_);
     if (recovered.is(Code::cancelled) || recovered.is(Code::unsupported_version)) co_return recovered.error();
     if (recovered.ok()) {
       take_report(*recovered);
     } else {
       damage_.add(wal_, recovered.error());
-      co_await guess_segments();
+      if (!recovered.is(Code::bad_config)) co_await guess_segments();
     }
     for (LogSegment& segment : segments_) {
       logs_.files.push_back(wal_ + "/" + segment.slot.name);
@@ -116,23 +121,31 @@ class LogReader {
     if (owner == 0 || owner > dht::kPartitionsMax) return;
     if (piece.header.type == wal::RecordType::drop) replicas_.erase(owner);
     if (piece.header.type != wal::RecordType::data) return;
+    ByteVector buffer;
+    const auto payload = wal::open_payload(piece.header, piece.payload, buffer, cipher_);
+    if (!payload.ok()) {
+      lost_before_[owner] = std::max(lost_before_[owner], piece.end);
+      return damage_.add(Damage{logs_.files.back(), piece.lsn.offset(), "a record cannot be decrypted"});
+    }
     ReplicaLog& replica = replicas_[owner];
     const auto kind = static_cast<RecordKind>(piece.header.kind);
-    const std::uint8_t* bytes = piece.payload.data();
-    if (kind == RecordKind::entry && piece.payload.size() >= kEntryHeadBytes) {
+    const std::uint8_t* bytes = payload->data();
+    if (kind == RecordKind::entry && payload->size() >= kEntryHeadBytes) {
       LoggedEntry entry{.index = load_le<Index>(bytes + 8), .term = load_le<dht::raft::Term>(bytes)};
       entry.file = static_cast<std::uint32_t>(logs_.files.size() - 1);
-      entry.offset = static_cast<std::uint32_t>(piece.lsn.offset() + wal::kRecordHeaderBytes + kEntryHeadBytes);
+      entry.offset = static_cast<std::uint32_t>(piece.lsn.offset() + wal::kRecordHeaderBytes);
+      entry.owner = owner;
+      entry.sequence = piece.header.sequence;
       if (bytes[16] == static_cast<std::uint8_t>(dht::raft::EntryKind::command))
-        entry.length = static_cast<std::uint32_t>(piece.payload.size() - kEntryHeadBytes);
-      entry.checksum = static_cast<std::uint32_t>(xxh3(piece.payload.subspan(kEntryHeadBytes, entry.length)));
+        entry.length = static_cast<std::uint32_t>(piece.payload.size());
+      entry.checksum = static_cast<std::uint32_t>(xxh3(piece.payload));
       cut(replica, entry.index);
       replica.entries.push_back(entry);
       last_entry_[owner] = piece.lsn;
-    } else if (kind == RecordKind::cut && piece.payload.size() == sizeof(Index)) {
+    } else if (kind == RecordKind::cut && payload->size() == sizeof(Index)) {
       cut(replica, load_le<Index>(bytes));
     } else if (kind == RecordKind::base) {
-      auto base = decode<dht::groups::Base>(piece.payload);
+      auto base = decode<dht::groups::Base>(*payload);
       if (base.ok() && base->discard) replica.entries.clear();
       if (base.ok()) replica.base = std::move(*base);
     }
@@ -146,6 +159,7 @@ class LogReader {
   const std::string directory_, wal_;
   Logs& logs_;
   DamageList& damage_;
+  const Cipher* const cipher_;
   std::vector<LogSegment> segments_;
   std::map<wal::OwnerId, ReplicaLog> replicas_;
   std::map<wal::OwnerId, wal::Lsn> last_entry_, lost_before_;
@@ -176,9 +190,21 @@ const LoggedEntry* predecessor(const std::vector<ReplicaLog>& replicas, Index in
 
 }  // namespace
 
-Task<Status> read_log(Env& env, std::string directory, Logs& logs, DamageList& damage) {
-  LogReader reader(env, std::move(directory), logs, damage);
+Task<Status> read_log(Env& env, std::string directory, Logs& logs, DamageList& damage, const Cipher* cipher) {
+  LogReader reader(env, std::move(directory), logs, damage, cipher);
   co_return co_await reader.run();
+}
+
+Result<ByteVector> read_command(const std::string& path, const LoggedEntry& entry, const Cipher* cipher) {
+  const Buffer stored = read_range(path, entry.offset, entry.length);
+  if (entry.length == 0 || static_cast<std::uint32_t>(xxh3(stored)) != entry.checksum) return Code::damaged;
+  wal::RecordHeader header;
+  header.owner = entry.owner;
+  header.sequence = entry.sequence;
+  header.kind = static_cast<decltype(header.kind)>(dht::groups::RecordKind::entry);
+  ByteVector buffer;
+  ASSIGN_OR_RETURN(const ByteView payload, wal::open_payload(header, stored, buffer, cipher));
+  return to_vector(payload.subspan(kEntryHeadBytes));
 }
 
 void keep_latest_epoch(std::vector<ReplicaLog>& replicas) {

@@ -17,10 +17,12 @@ using dht::raft::Index;
 struct LoggedEntry {
   Index index = 0;
   dht::raft::Term term = 0;
-  std::uint32_t file = 0;  // in Logs::files
-  std::uint32_t offset = 0;
+  std::uint32_t file = 0;      // in Logs::files
+  std::uint32_t offset = 0;    // of the payload of its record
   std::uint32_t length = 0;    // 0: the entry has no command
-  std::uint32_t checksum = 0;  // of the command, since a failing disk may return other bytes the next time
+  std::uint32_t checksum = 0;  // of the payload, since a failing disk may return other bytes the next time
+  wal::OwnerId owner = 0;      // with the sequence number, needed to decrypt the payload
+  std::uint64_t sequence = 0;
 };
 
 // What the log of one node has of a group.
@@ -37,7 +39,9 @@ struct Logs {
 };
 
 // Adds what can be read of the log in this metadata directory. Fails if cancelled, or for a newer format.
-Task<Status> read_log(Env& env, std::string directory, Logs& logs, DamageList& damage);
+Task<Status> read_log(Env& env, std::string directory, Logs& logs, DamageList& damage, const Cipher* cipher = nullptr);
+// Blocks. Returns the encoded command of an entry in the log file `path`, or `damaged`.
+Result<ByteVector> read_command(const std::string& path, const LoggedEntry& entry, const Cipher* cipher);
 
 // Removes the replicas of earlier group epochs.
 void keep_latest_epoch(std::vector<ReplicaLog>& replicas);

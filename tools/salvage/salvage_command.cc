@@ -9,6 +9,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "base/real/key_sources.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
@@ -117,8 +118,9 @@ Status verdict(const Report& report, const Metadata& metadata, cli::Output& out)
 Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Output& out) {
   if (!invocation.has("--list") && !invocation.has("--to"))
     co_return Error(Code::invalid_argument, "say where to write the files with --to, or use --list");
+  CO_ASSIGN_OR_RETURN(const UserKeys keys, read_key_files(invocation.texts("--encryption-key")));
   DamageList damage;
-  CO_ASSIGN_OR_RETURN(const Sources sources, find_sources(invocation.arguments, damage));
+  CO_ASSIGN_OR_RETURN(const Sources sources, find_sources(invocation.arguments, damage, keys));
   Report report;
   std::string top;
   std::optional<OutputTree> output;
@@ -171,6 +173,7 @@ cli::Command salvage_command() {
   command.summary = "extract files from the disks of a dead cluster";
   command.flags = {{"--from", "", "precedes the data directories, raw devices, and directories given as --meta-dir"},
                    {"--to", "OUT", "write to this new or empty local directory"},
+                   {"--encryption-key", "FILE", "decrypt with this key; can be repeated"},
                    {"--list", "", "only list what the disks have, without verifying chunks"}};
   command.details =
       "Needs no running node and no access key, and never writes to the sources. Give as many disks as there are: "

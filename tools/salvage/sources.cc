@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "base/real/key_sources.h"
 #include "dht/cluster/node_state.h"
 #include "dht/partition/key_space.h"
 
@@ -63,7 +64,19 @@ Status add_directory(const std::string& directory, Sources& sources, DamageList&
 
 }  // namespace
 
-Result<Sources> find_sources(const std::vector<std::string>& directories, DamageList& damage) {
+const Cipher* Ciphers::of(const std::string& path) const {
+  for (std::filesystem::path at = path; at.has_relative_path(); at = at.parent_path())
+    if (const auto found = by_directory.find(at); found != by_directory.end()) return found->second.get();
+  return nullptr;
+}
+
+const Cipher* Ciphers::with_id(std::uint64_t key_id) const {
+  for (const auto& [directory, cipher] : by_directory)
+    if (key_id_of(cipher.get()) == key_id) return cipher.get();
+  return nullptr;
+}
+
+Result<Sources> find_sources(const std::vector<std::string>& directories, DamageList& damage, const UserKeys& keys) {
   Sources sources;
   std::optional<std::pair<ClusterId, std::string>> first;
   for (const std::string& given : with_parts(directories)) {
@@ -75,9 +88,14 @@ Result<Sources> find_sources(const std::vector<std::string>& directories, Damage
       continue;
     }
     RETURN_IF_ERROR(add_directory(directory, sources, damage));
+    const auto cipher = cipher_of_directory(directory, keys);
+    if (!cipher.ok() && !cipher.is(Code::damaged)) return cipher.error();
+    if (!cipher.ok()) damage.add(directory + kDataKeyFile, cipher.error());
+    sources.ciphers.by_directory[directory] = cipher.ok() ? *cipher : nullptr;
     const std::string identity = directory + "/identity";
     if (!is_there(identity)) continue;
-    auto state = dht::decode_state(read_range(identity, 0, dht::kStateCopies * dht::kStateCopyBytes));
+    auto state = dht::decode_state(read_range(identity, 0, dht::kStateCopies * dht::kStateCopyBytes),
+                                   sources.ciphers.of(identity));
     if (!state.ok()) damage.add(identity, state.error());
     if (!state.ok() || state->cluster.is_zero()) continue;
     if (first && first->first != state->cluster)

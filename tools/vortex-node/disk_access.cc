@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <set>
 
+#include "base/real/key_sources.h"
 #include "dht/cluster/node_state.h"
 #include "tools/cli/text.h"
 #include "tools/vortex-node/device.h"
@@ -76,10 +77,12 @@ Status inspect_file_system(DiskFacts& facts) {
 }
 
 // A node with an unreadable identity counts as a member, and reports the damage itself.
-bool inspect_member(const std::string& directory, std::string& cluster) {
+Result<bool> inspect_member(const std::string& directory, const UserKeys& keys, std::string& cluster) {
+  const auto cipher = cipher_of_directory(directory, keys);
+  if (cipher.is(Code::bad_config)) return cipher.error();
   const auto text = cli::read_text_file(directory + "/identity");
   if (!text.ok()) return !is_absent(directory + "/identity");
-  const auto state = dht::decode_state(as_bytes(*text));
+  const auto state = dht::decode_state(as_bytes(*text), cipher.ok() ? cipher->get() : nullptr);
   if (state.ok() && state->cluster.is_zero()) return false;
   if (state.ok()) cluster = state->cluster.hex();
   return true;
@@ -138,7 +141,7 @@ DiskList read_disk_list(const std::string& directory) {
   return text.ok() ? from_json_text<DiskList>(*text).value_or(DiskList()) : DiskList();
 }
 
-Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state_dir) {
+Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state_dir, const UserKeys& keys) {
   DiskFacts facts{.directory = disk.path};
   std::error_code error;
   if (fs::is_block_file(disk.path, error) || (is_within(disk.path, "/dev") && !is_within(disk.path, "/dev/shm"))) {
@@ -150,8 +153,10 @@ Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state
     RETURN_IF_ERROR(inspect_file_system(facts));
   }
   ASSIGN_OR_RETURN(facts.label, read_disk_label(facts.directory));
-  for (std::size_t part = 0; part < facts.label.nodes; ++part)
-    facts.members.push_back(inspect_member(facts.node_directory(part), facts.cluster));
+  for (std::size_t part = 0; part < facts.label.nodes; ++part) {
+    ASSIGN_OR_RETURN(const bool member, inspect_member(facts.node_directory(part), keys, facts.cluster));
+    facts.members.push_back(member);
+  }
   facts.list = read_disk_list(facts.directory);
   if (disk.check_mount && facts.is_new()) RETURN_IF_ERROR(check_fstab(facts.directory));
   if (disk.check_mount && !disk.meta_dir.empty()) RETURN_IF_ERROR(check_fstab(disk.meta_dir));

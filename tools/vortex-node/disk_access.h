@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "base/data_key.h"
 #include "tools/vortex-node/disk_list.h"
 
 namespace vnetfs {
@@ -32,8 +33,9 @@ struct DiskFacts {
   NLOHMANN_DEFINE_TYPE_INTRUSIVE(DiskFacts, directory, device, inode, mount_point, bytes, label, members, cluster, list)
 };
 
-// Changes nothing. Fails for a new disk whose file system is in /etc/fstab but is not mounted.
-Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state_dir);
+// Changes nothing. Fails for a new disk whose file system is in /etc/fstab but is not mounted, and for an
+// encrypted one that none of the keys opens.
+Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state_dir, const UserKeys& keys = {});
 // Creates the directories. Takes ownership of empty ones and of a raw device, if necessary and permitted.
 Status claim_disk(const DiskSetting& disk, const DiskFacts& facts);
 // Claims the disk, and writes its label and its copy of the list.

@@ -84,7 +84,7 @@ void MachineDisks::poll(MachineDisk& disk) {
     const bool due = outdated || (now >= disk.due && (!serves || list_.cluster.empty()));
     if (disk.removed || disk.step != DiskStep::idle || !due) return;
     return start_probe(disk, DiskStep::inspecting, [&](ProcessChannel channel) {
-      const auto facts = inspect_disk(disk.setting, settings_.state_dir_or_default());
+      const auto facts = inspect_disk(disk.setting, settings_.state_dir_or_default(), settings_.node.encryption.keys);
       if (facts.ok()) channel.send(ProcessChannel::Kind::result, to_json_text(*facts));
       return facts.ok() ? 0 : channel.fail(facts.error());
     });

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <ostream>
@@ -22,9 +23,9 @@
 #include "base/task_group.h"
 #include "node/gateway/gateway.h"
 #include "node/node.h"
-#include "tools/cli/text.h"
 #include "tools/cli/version.h"
 #include "tools/console/console.h"
+#include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
@@ -76,12 +77,9 @@ Task<void> provide_tokens(Env& env, node::Node& node, Signals& requests, Process
 }
 
 // Asks the cluster once per start, so that a revoked token is not replaced at once.
-Task<void> keep_spare_token(Env& env, node::Node& node, std::string file) {
-  auto read = [&file] {
-    const auto text = cli::read_text_file(file);
-    return text.ok() ? *text : std::string();
-  };
-  std::string saved = read();
+Task<void> keep_spare_token(Env& env, node::Node& node, std::string file, UserKeys keys) {
+  std::string saved = read_spare_token(file, keys);
+  bool has_current_key = keys.empty();
   Result<std::string> token = Code::not_found;
   Status slept;
   bool warned = false;
@@ -89,9 +87,10 @@ Task<void> keep_spare_token(Env& env, node::Node& node, std::string file) {
     if (!token.ok()) token = co_await node.provide_spare_token(saved);
     if (token.is(Code::cancelled)) co_return;
     if (token.ok()) token = node.with_current_addresses(*token);
-    if (token.ok() && *token != saved) {
-      if (read() != saved) co_return;  // another disk has become the first
-      const Status written = save_text_file(file, *token);
+    if (token.ok() && (*token != saved || !has_current_key)) {
+      if (read_spare_token(file, keys) != saved) co_return;  // another disk has become the first
+      const Status written = save_spare_token(file, *token, keys);
+      has_current_key = has_current_key || written.ok();
       if (written.ok()) saved = *token;
       if (!written.ok() && !std::exchange(warned, true))
         env.log().warn("machine", "cannot save the spare join token", Field("error", written.error()));
@@ -109,17 +108,21 @@ Task<void> publish_metrics(Env& env, const Supervision& supervision, std::string
 }
 
 // Copies new credentials to the state directory, where they are easy to find and outlive the disk.
-void export_credentials(Log& log, const NodeSettings& settings, bool created) {
+Task<void> export_credential(Log& log, const NodeSettings& settings, node::Node& node, std::string name) {
   const std::string& directory = settings.state_dir.empty() ? settings.node.data : settings.state_dir;
-  for (const std::string name : {"root.key", "join.token"}) {
-    const bool is_new = created || (settings.node.new_root_key && name == "root.key");
-    const std::string path = directory + "/" + name;
-    const auto text = cli::read_text_file(settings.node.data + "/" + name);
-    if (!is_new || !text.ok()) continue;
-    const Status saved = directory == settings.node.data ? Status() : save_text_file(path, *text);
-    if (saved.ok()) log.info("node", "credentials of the cluster", Field("file", path));
-    if (!saved.ok()) log.warn("node", name + " is only in " + settings.node.data, Field("error", saved.error()));
+  if (node.is_encrypted() && (settings.state_dir.empty() || settings.is_on_disks(directory))) {
+    log.info("node", "credentials of the cluster; print them with 'vortex-node unseal'",
+             Field("file", settings.node.data + "/" + name + kSealedSuffix));
+    co_return;
   }
+  const std::string path = directory + "/" + name;
+  const auto text = co_await node.read_credential(name);
+  if (!text.ok()) co_return;
+  std::error_code ignored;  // saving reports it
+  std::filesystem::create_directories(directory, ignored);
+  const Status saved = directory == settings.node.data ? Status() : save_text_file(path, *text);
+  if (saved.ok()) log.info("node", "credentials of the cluster", Field("file", path));
+  if (!saved.ok()) log.warn("node", name + " is only in " + settings.node.data, Field("error", saved.error()));
 }
 
 // Waits for a signal to stop. SIGHUP reopens the log files and reads the certificate for HTTP again.
@@ -229,7 +232,9 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
                                      const LogFiles& logs, const Supervision* supervision) {
   RunningNode running;
   CO_ASSIGN_OR_RETURN(running.node, co_await start_with_any_token(env, settings.node, supervision));
-  export_credentials(env.log(), settings, running.node->has_created_cluster());
+  const bool created = running.node->has_created_cluster();
+  if (created || settings.node.new_root_key) co_await export_credential(env.log(), settings, *running.node, "root.key");
+  if (created) co_await export_credential(env.log(), settings, *running.node, "join.token");
   running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
   if (running.gateway) {
@@ -262,7 +267,8 @@ Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& 
   TaskGroup watching(env.loop());
   if (supervision) {
     watching.spawn(provide_tokens(env, *running.node, token_requests, supervision->channel));
-    if (!supervision->spare_file.empty()) watching.spawn(keep_spare_token(env, *running.node, supervision->spare_file));
+    if (!supervision->spare_file.empty())
+      watching.spawn(keep_spare_token(env, *running.node, supervision->spare_file, settings.node.encryption.keys));
     if (supervision->http) watching.spawn(publish_metrics(env, *supervision, settings.node_name()));
     supervision->channel.send(ProcessChannel::Kind::ready, running.ready);
   } else {

@@ -4,6 +4,7 @@
 #include <ostream>
 
 #include "tools/cli/version.h"
+#include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/device.h"
 #include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/node_process.h"
@@ -17,10 +18,12 @@ namespace {
 Result<int> run_service(NodeSettings settings, const std::vector<std::string>& arguments, std::ostream& out,
                         std::ostream& err) {
   RETURN_IF_ERROR(read_join_from_input(settings));
+  RETURN_IF_ERROR(load_encryption_keys(settings));
   LogFiles logs;
   RETURN_IF_ERROR(logs.open(settings.log_file, settings.http_access_log));
   if (settings.supervised) return run_supervisor(std::move(settings), arguments, logs, out, err);
-  ASSIGN_OR_RETURN(const DiskFacts facts, inspect_disk(settings.disks.front(), settings.state_dir_or_default()));
+  ASSIGN_OR_RETURN(const DiskFacts facts, inspect_disk(settings.disks.front(), settings.state_dir_or_default(),
+                                                       settings.node.encryption.keys));
   // The last disk of a machine keeps its ports and all its nodes.
   if (facts.label.id != 0) return run_supervisor(std::move(settings), arguments, logs, out, err);
   RETURN_IF_ERROR(claim_disk(settings.disks.front(), facts));
@@ -37,10 +40,11 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     err << "vortex-node: " << error.message() << std::endl;
     return code_info(error.code()).exit_status;
   };
-  if (!arguments.empty() && (arguments.front() == "format" || arguments.front() == "setup")) {
+  if (!arguments.empty() &&
+      (arguments.front() == "format" || arguments.front() == "setup" || arguments.front() == "unseal")) {
     const std::vector<std::string> rest(arguments.begin() + 1, arguments.end());
     if (arguments.front() == "format") return run_format_command(rest, out, err);
-    const Status done = run_setup_command(rest, out);
+    const Status done = arguments.front() == "setup" ? run_setup_command(rest, out) : run_unseal_command(rest, out);
     return done.ok() ? 0 : fail(done.error());
   }
   auto settings = read_node_settings(arguments);

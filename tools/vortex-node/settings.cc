@@ -1,5 +1,6 @@
 #include "tools/vortex-node/settings.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <iostream>
 
@@ -42,6 +43,7 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
   settings.path("state-dir", into.state_dir, "DIR",
                 "directory on the system disk for keys, the list of disks and the metadata of raw devices");
   node::declare(settings, into.node);
+  into.key_sources.declare(settings);
   settings.address("http", into.http, "serve S3 and plain HTTP on this address (default: not at all)");
   settings.path("http-cert", into.http_certificate, "FILE", "encrypt HTTP with the certificate in this PEM file");
   settings.path("http-key", into.http_key, "FILE", "PEM file with the private key for --http-cert");
@@ -70,6 +72,12 @@ void NodeSettings::use_disk(const DiskSetting& disk) {
   node.capacity = disk.capacity;
   node.location.disk = disk.name.empty() ? node::default_disk_name(disk.path) : disk.name;
   node.location.disk_class = disk.disk_class;
+}
+
+bool NodeSettings::is_on_disks(const std::string& path) const {
+  return std::ranges::any_of(disks, [normal = normal_path(path)](const DiskSetting& disk) {
+    return is_within(normal, disk.path) || (!disk.meta_dir.empty() && is_within(normal, disk.meta_dir));
+  });
 }
 
 Result<NodeSettings> read_node_settings(const std::vector<std::string>& arguments, ConfigFile file) {
@@ -108,6 +116,14 @@ Status read_join_from_input(NodeSettings& settings) {
   return Status();
 }
 
+Status load_encryption_keys(NodeSettings& settings) {
+  if (const std::string& file = settings.key_sources.current.file; !file.empty() && settings.is_on_disks(file))
+    return Error(Code::bad_config, "setting \"encryption-key\": " + file +
+                                       " is in a directory that it protects; move it to another disk");
+  ASSIGN_OR_RETURN(settings.node.encryption.keys, settings.key_sources.load());
+  return Status();
+}
+
 std::string node_options_help() {
   NodeSettings unused;
   UnparsedSettings unparsed;
@@ -120,6 +136,7 @@ std::string node_help() {
   return "Usage: vortex-node --data DIR (--create | --join FILE)    first start\n"
          "       vortex-node --data DIR                             later starts\n"
          "       vortex-node setup OPTIONS                          configure the packaged service\n"
+         "       vortex-node unseal FILE --encryption-key FILE      print an encrypted access key or token\n"
          "       vortex-node format DEVICE                          prepare a raw device\n\n"
          "Run the nodes of this machine in a VortexNetFS cluster. Repeat --data for each disk.\n\n"
          "Options:\n" +

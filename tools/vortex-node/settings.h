@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/real/key_sources.h"
 #include "base/real/log_sink.h"
 #include "node/options.h"
 #include "tools/vortex-node/disk_setting.h"
@@ -23,6 +24,7 @@ struct NodeSettings {
   std::string http_domain;      // its subdomains are buckets
   std::string http_access_log;  // empty: none
   Duration http_lifecycle_day = std::chrono::hours(24);
+  KeySources key_sources;
   std::string config;
   std::string log_file;  // empty: stderr
   LogLevel log_level = LogLevel::info;
@@ -33,6 +35,8 @@ struct NodeSettings {
 
   // Enters the options of the disk into `node`.
   void use_disk(const DiskSetting& disk);
+  // Whether the path is in one of the data directories or metadata directories.
+  bool is_on_disks(const std::string& path) const;
   std::string node_name() const { return node.location.machine + "/" + node.location.disk; }
   std::string state_dir_or_default() const { return state_dir.empty() ? "/var/lib/vortex" : state_dir; }
 };
@@ -43,6 +47,8 @@ enum class ConfigFile { read, ignore };
 Result<NodeSettings> read_node_settings(const std::vector<std::string>& arguments, ConfigFile file = ConfigFile::read);
 // Resolves "--join -".
 Status read_join_from_input(NodeSettings& settings);
+// Obtains the encryption keys from their sources.
+Status load_encryption_keys(NodeSettings& settings);
 // One line per option.
 std::string node_options_help();
 // The output of --help.

@@ -37,7 +37,8 @@ Status set_up_disks(const NodeSettings& settings) {
     for (const std::string hidden : {"/tmp", "/var/tmp", "/home", "/root"})
       if (settings.config.empty() && is_within(disk.path, hidden))
         return Error(Code::bad_config, "the service cannot see " + hidden + ": mount the disk below /mnt or /srv");
-    ASSIGN_OR_RETURN(const DiskFacts facts, inspect_disk(disk, settings.state_dir_or_default()));
+    ASSIGN_OR_RETURN(const DiskFacts facts,
+                     inspect_disk(disk, settings.state_dir_or_default(), settings.node.encryption.keys));
     has_cluster = has_cluster || !facts.cluster.empty();
     if (facts.device.empty()) directories.push_back(disk.path);
     if (!disk.meta_dir.empty()) directories.push_back(disk.meta_dir);
@@ -62,8 +63,8 @@ Status save_join_token(std::string token, const std::string& path) {
 }
 
 // Names a node of each disk, since any may be down.
-nlohmann::json local_client_config(const NodeSettings& settings) {
-  nlohmann::json client = {{"key", settings.state_dir_or_default() + "/root.key"}};
+nlohmann::json local_client_config(const NodeSettings& settings, const std::string& key_directory) {
+  nlohmann::json client = {{"key", key_directory + "/root.key"}};
   if (settings.node.transport == net::Transport::plain) client["transport"] = "plain";
   Address address = settings.node.listen;
   if (is_wildcard(address.host)) address.host = address.host == "::" ? "::1" : "127.0.0.1";
@@ -94,6 +95,11 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   for (const nlohmann::json& disk : config["data"])
     if (!disk.get<std::string>().starts_with('/'))
       return Error(Code::bad_config, "setting \"data\": use absolute paths");
+  for (const char* name : {"encryption-key", "old-encryption-key"})
+    if (config.contains(name)) config[name] = normal_path(config[name].get<std::string>());
+  RETURN_IF_ERROR(load_encryption_keys(settings));
+  const bool encrypted = !settings.node.encryption.keys.empty(), sealed = encrypted && settings.is_on_disks(state);
+  const std::string key_directory = sealed ? directory : state;
   RETURN_IF_ERROR(set_up_disks(settings));
   config["machine"] = settings.node.location.machine;
   config["state-dir"] = state;
@@ -101,14 +107,20 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   if (!settings.node.join.empty()) RETURN_IF_ERROR(save_join_token(settings.node.join, directory + "/join.token"));
   std::filesystem::remove(state + kCreateRequestFile, error);
   if (settings.node.create) RETURN_IF_ERROR(save_text_file(state + kCreateRequestFile, ""));
-  RETURN_IF_ERROR(save_text_file(directory + "/client.json", to_json_text(local_client_config(settings)), 0644));
+  RETURN_IF_ERROR(
+      save_text_file(directory + "/client.json", to_json_text(local_client_config(settings, key_directory)), 0644));
   RETURN_IF_ERROR(save_text_file(file, to_json_text(config), 0644));
   out << "Wrote " << file.string() << ". Start the service:\n\n    systemctl enable --now vortex-node\n";
-  if (settings.node.create)
+  if (encrypted)
+    out << "\nThe user vortex must be able to obtain the encryption key. Keep a copy: the data is lost without it.\n";
+  if (settings.node.create && sealed)
+    out << "\nIt creates the cluster. 'vortex-node unseal' then prints join.token.sealed and root.key.sealed of the\n"
+        << "data directory. Save the latter as " << key_directory << "/root.key, readable only for root.\n";
+  else if (settings.node.create)
     out << "\nIt creates the cluster, and writes the token for the other machines to " << state
         << "/join.token\nand the access key with all rights to " << state << "/root.key.\n";
   else
-    out << "\nTo administer the cluster from here, copy root.key of the first machine to " << state << ".\n";
+    out << "\nTo administer the cluster from here, copy root.key of the first machine to " << key_directory << ".\n";
   return Status();
 }
 

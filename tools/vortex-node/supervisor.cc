@@ -10,7 +10,7 @@
 
 #include "base/real/real_clock.h"
 #include "base/real/tcp.h"
-#include "tools/cli/text.h"
+#include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/machine_disks.h"
 #include "tools/vortex-node/node_process.h"
@@ -213,8 +213,7 @@ class Supervisor {
 
   std::string spare_token_for(const SupervisedNode& node) {
     if (node.member || !serving().empty() || !disks_.has_cluster() || settings_.state_dir.empty()) return "";
-    const auto text = cli::read_text_file(settings_.state_dir + kSpareTokenFile);
-    return text.ok() ? *text : "";
+    return read_spare_token(settings_.state_dir + kSpareTokenFile, settings_.node.encryption.keys);
   }
 
   Status start_node(MachineDisk& disk, std::size_t part, const std::string& join) {

@@ -1,6 +1,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/real/key_sources.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/commands/json_list.h"
@@ -55,11 +56,14 @@ void put(const wal::values::StoreInspection& store, bool chunks, cli::Output& ou
 Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Output& out) {
   const bool chunks = invocation.has("--chunks");
   const std::string& directory = invocation.arguments[0];
+  CO_ASSIGN_OR_RETURN(const UserKeys keys, read_key_files(invocation.texts("--encryption-key")));
+  CO_ASSIGN_OR_RETURN(const auto cipher, cipher_of_directory(directory + "/..", keys));
   const std::string path = invocation.arguments.size() > 1 ? invocation.arguments[1] : std::string();
   const auto access = wal::device::DeviceDisk::Access::read_only;
   CO_ASSIGN_OR_RETURN(auto device, co_await wal::device::attach_to_store(env, path, directory, access));
   Env& store_env = device ? device->env() : env;
-  CO_ASSIGN_OR_RETURN(wal::values::StoreInspection store, co_await wal::values::inspect(store_env, directory));
+  CO_ASSIGN_OR_RETURN(wal::values::StoreInspection store,
+                      co_await wal::values::inspect(store_env, directory, cipher.get()));
   if (device && device->table().lost_pages() > 0) store.findings.push_back({.what = "the slot table is damaged"});
   if (chunks) {
     for (const wal::values::ValueInspection& chunk : store.values) {
@@ -77,10 +81,11 @@ Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Ou
 }  // namespace
 
 cli::Command chunks_inspect_command() {
-  return cli::declare("Diagnostics", "chunks inspect", "DIR [DEVICE]", "verify a chunk store",
-                      cli::with_event_loop(inspect_chunks), {{"--chunks", "", "list all chunks"}},
-                      "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
-                      "DEVICE is its raw device, if it has one. The exit status is 7 if the store is damaged.");
+  return cli::declare(
+      "Diagnostics", "chunks inspect", "DIR [DEVICE]", "verify a chunk store", cli::with_event_loop(inspect_chunks),
+      {{"--chunks", "", "list all chunks"}, {"--encryption-key", "FILE", "decrypt with this key; can be repeated"}},
+      "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
+      "DEVICE is its raw device, if it has one. The exit status is 7 if the store is damaged.");
 }
 
 }  // namespace vnetfs

@@ -2,6 +2,7 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
+#include "base/real/key_sources.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
@@ -83,6 +84,10 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   options.topology = invocation.text("--topology").value_or(options.topology);
   options.transport = invocation.text("--transport").value_or(options.transport);
   options.more = invocation.passed_on;
+  if (const auto key = invocation.text("--encryption-key")) {
+    RETURN_IF_ERROR(read_key_files({*key}));
+    options.more.insert(options.more.end(), {"--encryption-key", std::filesystem::absolute(*key).string()});
+  }
   auto cluster = Cluster::create(*directory, options);
   if (cluster.is(Code::exists)) out.hint("'vortex dev down --data " + *directory + "' removes it");
   if (!cluster.ok() && !cluster.is(Code::exists))
@@ -93,7 +98,7 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   out.put("s3_environment", cluster->s3_environment());
   const std::string console = "http://" + cluster->nodes().front().http() + "/_/";
   out.put("console", console);
-  out.text("\nconsole: " + console + " (sign in with " + cluster->nodes().front().data + "/root.key)\n");
+  out.text("\nconsole: " + console + " (sign in with " + cluster->root_key_file() + ")\n");
   out.text("\nexport VORTEX_CONFIG=" + cluster->client_config() + "\n");
   return Status();
 }
@@ -156,6 +161,7 @@ std::vector<cli::Command> dev_commands() {
        {"--disks", "N", "number of disks of each machine (default: 1)"},
        {"--zones", "N", "assign the machines to this many zones in turn (default: none)"},
        {"--base-port", "PORT", "port of the first node; the others use the following ports (default: 7400)"},
+       {"--encryption-key", "FILE", "encrypt the disks of all nodes with this key"},
        {"--topology", "all-to-all|ring", "nodes that exchange heartbeats (default: all-to-all)"},
        {"--transport", "tls|plain", "encrypt connections or not (default: tls)"}},
       "The nodes run in the background. To use the cluster, set VORTEX_CONFIG or --config to DIR/client.json. They "

@@ -319,7 +319,8 @@ cli::Command recover_command() {
       "Without arguments it changes nothing, and shows what has survived and what would be lost. If the missing nodes\n"
       "can be started, do that instead. Rebuilding uses the survivor with the newest data; a partition without any\n"
       "survivor is rebuilt empty. It requires an administration key. If no node can check that, use the file\n"
-      "recovery.key in the data directory of the node that you connect to.");
+      "recovery.key in the data directory of the node that you connect to. If that is encrypted,\n"
+      "'vortex-node unseal' prints it.");
 }
 
 }  // namespace vnetfs

@@ -1,6 +1,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/real/key_sources.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/commands/json_list.h"
@@ -56,7 +57,9 @@ void put(const wal::RecoveryReport& report, cli::Output& out) {
 
 Task<Status> inspect_wal(Env& env, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& directory = invocation.arguments[0];
-  CO_ASSIGN_OR_RETURN(wal::RecoveryReport report, co_await wal::inspect(env, directory));
+  CO_ASSIGN_OR_RETURN(const UserKeys keys, read_key_files(invocation.texts("--encryption-key")));
+  CO_ASSIGN_OR_RETURN(const auto cipher, cipher_of_directory(directory + "/..", keys));
+  CO_ASSIGN_OR_RETURN(wal::RecoveryReport report, co_await wal::inspect(env, directory, cipher.get()));
   if (report.intact() && report.segments.empty() && report.spares.empty()) {
     out.hint("the log of a node is in meta/wal below its data directory");
     co_return Error(Code::not_found, "there is no write-ahead log in " + directory);
@@ -72,7 +75,8 @@ Task<Status> inspect_wal(Env& env, const cli::Invocation& invocation, cli::Outpu
 
 cli::Command wal_inspect_command() {
   return cli::declare("Diagnostics", "wal inspect", "DIR", "verify a write-ahead log",
-                      cli::with_event_loop(inspect_wal), {},
+                      cli::with_event_loop(inspect_wal),
+                      {{"--encryption-key", "FILE", "decrypt with this key; can be repeated"}},
                       "DIR is the directory of the log. Stop the node that uses it first. Nothing is modified.\n"
                       "The exit status is 7 if the log is damaged.");
 }

@@ -180,7 +180,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       inventory_(env, chunks, inventory_client_, inventory_options(options.inventory, free_space_, membership.id())),
       removal_check_(env, membership, metadata.host(), records_, placement_, files.service(), inventory_),
       removal_(env, membership, metadata.records(), removal_check_),
-      scrub_(env, chunks, options.directory + "/scrub"),
+      scrub_(env, chunks, options.directory + "/scrub", options.cipher),
       capacity_given_(options.disks.capacity > 0),
       leaderless_(env, metadata.host(), placement_),
       tasks_(env.loop()) {

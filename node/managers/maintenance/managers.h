@@ -24,6 +24,7 @@ namespace vnetfs::node {
 
 struct ManagersOptions {
   std::string directory;  // the node's data directory
+  const Cipher* cipher = nullptr;
   NodeDisks disks;
   MaintenanceScanOptions maintenance;
   InventoryOptions inventory;

@@ -314,6 +314,9 @@ Task<Result<net::ChangeSettingsResponse>> NodeRemoval::change_settings(net::Chan
     if (!settings.ok()) co_return settings.error();
     if (after != before && on_event)
       on_event("settings", "metadata-replicas changed from " + std::to_string(before) + " to " + std::to_string(after));
+    if (settings->require_encryption != all.settings->require_encryption && on_event)
+      on_event("settings",
+               settings->require_encryption ? "encryption is required" : "encryption is no longer required");
     // A member with the old settings would report a healthy cluster before the replicas have changed.
     co_await announce(Nodes(), deadline);
     co_return net::ChangeSettingsResponse{*settings};

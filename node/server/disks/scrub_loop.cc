@@ -6,7 +6,8 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kPositionFileMax = 64;
+constexpr std::size_t kPositionFileMax = 256;
+constexpr std::string_view kPositionContext = "scrub";
 constexpr Duration kScrubPeriod = std::chrono::hours(24 * 14), kSavePositionEvery = seconds(60);
 // The lowest rate, so that a pass over little data does not take weeks.
 constexpr double kScrubRateMin = 256.0 * kKiB;
@@ -28,6 +29,7 @@ void ScrubLoop::ask() {
 
 Task<wal::values::ScrubPosition> ScrubLoop::load_position() {
   auto bytes = co_await read_file(env_.disk(), file_, kPositionFileMax);
+  if (bytes.ok() && cipher_) bytes = cipher_->open(as_bytes(kPositionContext), *bytes);
   if (!bytes.ok()) co_return wal::values::ScrubPosition();
   auto position = decode<wal::values::ScrubPosition>(*bytes);
   // Without a valid position, begin at the start.
@@ -37,6 +39,7 @@ Task<wal::values::ScrubPosition> ScrubLoop::load_position() {
 Task<Status> ScrubLoop::save_position() {
   moved_ = false;
   ByteVector bytes = encode(position_);
+  if (cipher_) bytes = cipher_->seal(as_bytes(kPositionContext), bytes);
   co_return co_await replace_file(env_.disk(), file_, std::move(bytes));
 }
 

@@ -5,6 +5,7 @@
 #include <functional>
 #include <string>
 
+#include "base/cipher.h"
 #include "base/event.h"
 #include "base/task_group.h"
 #include "net/messages/manager_reports.h"
@@ -15,8 +16,8 @@ namespace vnetfs::node {
 class ScrubLoop {
  public:
   // `file` stores the position, so that a pass continues after a restart.
-  ScrubLoop(Env& env, ChunkStore& store, std::string file)
-      : env_(env), store_(store), file_(std::move(file)), changed_(env.loop()), tasks_(env.loop()) {}
+  ScrubLoop(Env& env, ChunkStore& store, std::string file, const Cipher* cipher = nullptr)
+      : env_(env), store_(store), file_(std::move(file)), cipher_(cipher), changed_(env.loop()), tasks_(env.loop()) {}
   void start();
   Task<void> stop() { return tasks_.stop(); }
   // Starts a whole pass now, at the higher rate.
@@ -34,6 +35,7 @@ class ScrubLoop {
   Env& env_;
   ChunkStore& store_;
   const std::string file_;
+  const Cipher* const cipher_;
   net::ScrubWork state_;
   wal::values::ScrubPosition position_;
   bool moved_ = false;

@@ -26,9 +26,10 @@ constexpr std::size_t kAnnounceFanOut = 3;
 // Ring topology: nodes nearest to the partition that are informed.
 constexpr std::size_t kAnnounceNearest = 8;
 
-dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max) {
+dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max, const Cipher* cipher) {
   dht::PartitionMachineFactory::Options options;
   options.memory_max = memory_max;
+  options.cipher = cipher;
   return options;
 }
 
@@ -40,11 +41,11 @@ bool is_seen_by_clients(const dht::Key& key) {
 }
 }  // namespace
 
-Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max)
+Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher)
     : env_(env),
       membership_(membership),
       memory_max_(memory_max),
-      machines_(env, machines_with(memory_max)),
+      machines_(env, machines_with(memory_max, cipher)),
       nearest_(env, membership),
       port_(
           env, membership.peers(), table_, [this](const NodeId& id) { return address_of(id); },
@@ -72,12 +73,14 @@ std::vector<net::Target> Metadata::random_members() const {
 
 Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher& dispatcher,
                                                        dht::Membership& membership, std::string directory,
-                                                       const DiskMonitor& disk, std::size_t memory_max) {
-  auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, memory_max));
+                                                       const DiskMonitor& disk, std::size_t memory_max,
+                                                       const Cipher* cipher) {
+  auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, memory_max, cipher));
   Metadata* self = metadata.get();
   auto address_of = [self](const NodeId& id) { return self->address_of(id); };
   dht::groups::HostOptions options{
       .self = membership.id(), .boot_epoch = membership.boot_epoch(), .directory = std::move(directory)};
+  options.wal.cipher = cipher;
   options.wal.disk_reserve = [&disk] { return disk.margins().log + disk.needs(); };
   options.disk_nearly_full = [&disk] { return disk.nearly_full(); };
   // The nodes of a machine are usually stopped together.

@@ -260,6 +260,35 @@ Task<Status> change_named_settings(Env& env, LocalPartitions* partitions) {
   co_return Status();
 }
 
+Task<void> admit_unencrypted(Env& env, DecisionStore& decisions, Duration delay, bool& admitted) {
+  const NodeLocation plain;
+  (void)(co_await sleep_for(env, delay)).ok();
+  const auto decided = co_await decisions.admit(node(9), plain, 1, kSoon);
+  admitted = decided.ok();
+  EXPECT((admitted || decided.is(Code::bad_config)));
+}
+
+Task<Status> race_for_encryption(Env& env, LocalPartitions* partitions) {
+  LocalRecordsOptions slow;
+  slow.delay_max = milliseconds(2);
+  LocalRecords records(env, *partitions, slow);
+  DecisionStore decisions(env, records);
+  CO_RETURN_IF_ERROR(co_await found_by_first(env, decisions));
+  const net::ChangeSettingsRequest on{.require_encryption = true};
+  const auto refused = co_await decisions.change_settings(on, kSoon);
+  EXPECT(refused.is(Code::precondition_failed));
+  const NodeLocation encrypted{.encrypted = true};
+  CO_RETURN_IF_ERROR(co_await decisions.set_attributes(node(1), encrypted, 1, kSoon));
+  bool admitted = false;
+  TaskGroup joining(env.loop());
+  joining.spawn(admit_unencrypted(env, decisions, milliseconds(env.random().next() % 3), admitted));
+  const auto required = co_await decisions.change_settings(on, kSoon);
+  co_await joining.join();
+  EXPECT(admitted != required.ok());
+  CO_RETURN_IF_ERROR(co_await decisions.admit(node(2), encrypted, 1, kSoon));
+  co_return Status();
+}
+
 Task<Status> stay_away_in_maintenance(Env& env) {
   MemberDirectory directory;
   Absences absences(env.clock(), seconds(10));
@@ -523,4 +552,12 @@ TEST_CASE("a node lists itself as a member while its start is being confirmed") 
   REQUIRE(self.ok());
   EXPECT(is_member(self->state));
   EXPECT(self->address == machine.address(7400));
+}
+
+TEST_CASE("either an unencrypted node is admitted or encryption becomes required, but never both") {
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    sim::World world(seed);
+    LocalPartitions partitions;
+    EXPECT(world.run(world.add_machine(), race_for_encryption, &partitions).ok());
+  }
 }

@@ -164,7 +164,8 @@ function row(subject, {open, about, gauge, content}) {
 }
 
 const nodeRow = (node, whole) => row(node, {
-  open: node.id === state.node, about: node.class ? `${node.address} · ${node.class}` : node.address,
+  open: node.id === state.node,
+  about: [node.address, node.class, node.encrypted && 'encrypted'].filter(Boolean).join(' · '),
   gauge: hasTotals(node) ? meter(fill(node)) : nothing, content: () => details(node, whole),
 });
 
