@@ -538,6 +538,7 @@ Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
   if (id == parts_->registry->recovery_key_id()) co_return Code::not_found;
   co_return co_await parts_->registry->find_access_key(std::move(id));
 }
+bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);
 }

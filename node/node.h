@@ -56,6 +56,8 @@ class Node {
   Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
   Task<Result<net::EncodedChunk>> encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout);
+  // Whether the cluster admits only nodes that encrypt their disks.
+  bool requires_encryption() const;
 
  private:
   struct Parts;

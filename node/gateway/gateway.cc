@@ -7,6 +7,12 @@
 
 namespace vnetfs::gateway {
 
+namespace {
+
+Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.requires_encryption(); }
+
+}  // namespace
+
 Gateway::Gateway(Env& env, node::Node& node, GatewayOptions options)
     : env_(env),
       node_(node),
@@ -65,7 +71,8 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
     return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(request, stored, timeout); });
   };
   KeyClients keys(env, find, std::move(cluster), encoder);
-  BucketCache buckets(env, find_file);
+  auto is_encrypted = [this] { return ask_node<bool>([this] { return requires_encryption(node_); }); };
+  BucketCache buckets(env, find_file, is_encrypted);
   auto list_root = [this](std::string after) {
     return ask_node<std::vector<std::string>>(
         [this, after = std::move(after)] { return node_.list_names("/", after); });

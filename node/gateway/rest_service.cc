@@ -221,6 +221,8 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
   // A client that resumes an upload would replace the file with its end.
   if (!http.request().header("content-range").empty())
     co_return refuse(s3::kInvalidRequest, "a file can only be stored as a whole, without Content-Range");
+  if (http.request().has_header_with("x-amz-server-side-encryption"))
+    co_return refuse(s3::kInvalidRequest, "server-side encryption requires a request with a signature of S3");
   CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::content));
   ObjectBody body(http);
   node::StoreOptions options = object_options(client, body.size());

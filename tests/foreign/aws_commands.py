@@ -18,6 +18,17 @@ class AwsCommands(TreeCommands, Aws):
         expect(download(self.text("presign", f"{top}/{AWKWARD}")) == LARGE, "a presigned URL")
         self.run("rb", "--force", top)
 
+    def check_encryption(self, _):
+        top = f"s3://{self.bucket}/"
+        first, second = (["--sse-c", "AES256", "--sse-c-key", letter * 32] for letter in "ab")
+        for content in (SMALL, LARGE):
+            self.run("cp", self.local("file", content), top + "managed", "--sse")
+            expect(self.ask("HEAD", "managed").headers.get("x-amz-server-side-encryption") == "AES256", "the object has SSE-S3")
+            self.run("cp", self.local("file", content), top + "first", *first)
+            expect(self.ask("GET", "first").status == 400, "the object needs its key")
+            self.run("cp", top + "first", top + "second", *second, "--sse-c-copy-source", "AES256", "--sse-c-copy-source-key", first[-1])
+            expect(self.run("cp", top + "second", "-", *second) == content, "a copy with another key")
+
     def check_limited_keys(self, cluster):
         for permissions in ("rw", "w"):
             key = cluster.json("key", "create", f"{permissions}:/{self.bucket}/{permissions}")

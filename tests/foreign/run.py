@@ -15,14 +15,17 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 from aws_commands import AwsCommands, Boto3Commands
 from clients_test import SKIPPED
 from cluster import Cluster, until
+from crypt_commands import GocryptfsCommands, RcloneCryptCommands
 from duckdb_commands import DuckdbCommands
 from mc_commands import McCommands
 from s3_client import S3
+from s3_encryption_test import with_encrypted_disks
 from sync_commands import RcloneCommands, ResticCommands, S3cmdCommands, S5cmdCommands
 from tofu_commands import TofuCommands
 
 CLIENTS = {"mc": McCommands, "s5cmd": S5cmdCommands, "rclone": RcloneCommands, "s3cmd": S3cmdCommands, "restic": ResticCommands,
-           "awscli": AwsCommands, "boto3": Boto3Commands, "opentofu": TofuCommands, "duckdb": DuckdbCommands}
+           "awscli": AwsCommands, "boto3": Boto3Commands, "opentofu": TofuCommands, "duckdb": DuckdbCommands,
+           "gocryptfs": GocryptfsCommands, "rclone-crypt": RcloneCryptCommands}
 
 
 def passes(cluster, s3, name):
@@ -49,8 +52,9 @@ def main(programs, *wanted):
         print("not installed:", *missing, flush=True)
     if not names:
         sys.exit(SKIPPED)
-    with Cluster(os.path.abspath(programs), 3) as cluster:
+    with with_encrypted_disks(Cluster(os.path.abspath(programs), 3)) as cluster:
         cluster.wait_healthy()
+        cluster.run("cluster", "set", "require-encryption=on")
         key = cluster.json("key", "create", "rwa:/")
         s3 = S3(cluster.json("dev", "status")["nodes"][0]["http"], key["s3_access_key_id"], key["s3_secret_access_key"])
         failed = [name for name in names if not passes(cluster, s3, name)]

@@ -30,8 +30,8 @@ foreach(source ${sources})
 endforeach()
 
 # The gateway and the tools are not built for fuzzing.
-foreach(name aws_chunks cors dates digest http_message http_parser if_header object_checksum object_metadata signature
-        signature_v2 uri xml)
+foreach(name aws_chunks cors dates digest encrypted_layout http_message http_parser if_header object_checksum
+        object_metadata signature signature_v2 uri xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(http_fuzz PRIVATE ${source})
 endforeach()
@@ -45,7 +45,7 @@ foreach(name salvage/partition_replay salvage/sources remote/local_io remote/loc
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum
-        object_metadata object_parts object_path public_policy uri version_label xml)
+        encrypted_layout object_metadata object_parts object_path public_policy uri version_label xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(s3_fuzz PRIVATE ${source})
 endforeach()

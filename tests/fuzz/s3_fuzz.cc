@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/gateway/http/byte_ranges.h"
 #include "node/gateway/http/form_parser.h"
+#include "node/gateway/objects/encrypted_layout.h"
 #include "node/gateway/objects/escaped_name.h"
 #include "node/gateway/objects/object_parts.h"
 #include "node/gateway/objects/object_path.h"
@@ -72,6 +73,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   CHECK(parse_parts(text, 100).size() <= kPartsMax);
   for (const ByteRange& range : read_ranges(text, 100, 8).value_or(std::vector<ByteRange>()))
     CHECK(range.length > 0 && range.first < 100 && range.length <= 100 - range.first);
+  if (const auto layout = EncryptedLayout::parse(text, 100); layout && layout->size() > 0) {
+    const EncryptedBlock last = layout->block_at(layout->size() - 1);
+    CHECK(last.last && last.stored_offset + last.size + EncryptedBlock::kOverhead <= 100);
+  }
   (void)accepts_gzip(text);
   return 0;
 }

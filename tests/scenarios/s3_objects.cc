@@ -3,6 +3,7 @@
 // also while a directory with the name of the object comes and goes.
 // s3-versions: gateways add and remove versions of the same keys, and are killed between their steps. No version that
 // was acknowledged is lost, and none returns that was removed.
+// In both, half of the objects are encrypted with a client's key (SSE-C).
 #include <map>
 #include <set>
 
@@ -38,6 +39,8 @@ struct S3Gateway {
     gateway::ObjectTarget target(client, paths(key), std::bind(always, state), std::move(conditions));
     gateway::ObjectWriter writer(client, memory, [] { return gateway::ContentLabels(); });
     writer.use_target(target);
+    Random& random = client.env.random();
+    if (random.next() % 2 == 0) writer.use_cipher(gateway::ObjectCipher::create(SecretKey(), random));
     node::MemorySource source(as_bytes(content));
     CO_RETURN_IF_ERROR(co_await writer.store(target.path(), source, gateway::object_options(client, content.size())));
     co_return target.version_id();
@@ -45,8 +48,17 @@ struct S3Gateway {
   Task<Result<std::string>> content_at(std::string path) {
     node::MemorySink sink;
     node::Fetcher fetcher(client.env, client.files, client.holders);
-    CO_RETURN_IF_ERROR(co_await fetcher.fetch(std::move(path), sink, node::FetchOptions()));
-    co_return std::string(as_text(sink.take()));
+    node::FetchOptions options;
+    options.accept_ciphertext = true;
+    CO_ASSIGN_OR_RETURN(const node::Inode file, co_await fetcher.fetch(std::move(path), sink, options));
+    const ByteVector stored = sink.take();
+    const auto layout = gateway::encrypted_layout_of(file);
+    if (!layout) co_return std::string(as_text(stored));
+    const auto cipher = gateway::ObjectCipher::open(SecretKey(), *layout);
+    if (!cipher) co_return Error(Code::damaged, "an object does not accept its key");
+    gateway::RangeDecryptor decryptor(*cipher, {0, layout->size()});
+    CO_ASSIGN_OR_RETURN(const ByteView plain, decryptor.add(stored));
+    co_return std::string(as_text(plain));
   }
 
   node::ClientParts client;

@@ -40,7 +40,7 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
       if (attempt != Attempt::store && attempt != Attempt::create) return "";
       return "'vortex mkdir -p " + printable(parent_of(path)) + "' creates it";
     case Code::permission_denied:
-      return kUseOtherKey;
+      return error.message().find("(SSE-C)") == std::string_view::npos ? kUseOtherKey : "";
     case Code::no_space:
       if (node::is_quota_exceeded(error))
         return "remove files there, or have an administrator raise the quota; 'vortex quota get' shows the usage";

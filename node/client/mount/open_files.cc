@@ -7,6 +7,7 @@
 #include "base/decrease.h"
 #include "node/client/mount/snapshot_inodes.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::node {
 
@@ -179,6 +180,7 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   if (!is_current_to_read(inode) && !file.known() && !truncate)
     CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
   if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await refresh_pages(inode));
+  if (!truncate) CO_RETURN_IF_ERROR(check_plaintext(file.inode));
   Opened opened{.keep_pages = inode.cached == file.inode.etag};
   inode.cached = file.inode.etag;
   // With old attributes, the program would not read beyond the old end of the file.
@@ -189,6 +191,8 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
     write_back_.note_change(inode);
     CO_RETURN_IF_ERROR(co_await leases_.publish(inode));
   }
+  // Reads are refused until the truncation is stored.
+  if (needs_customer_key(file.inode)) CO_RETURN_IF_ERROR(co_await write_back_.store(inode));
   opened.descriptor = std::move(use);
   co_return opened;
 }
@@ -219,6 +223,7 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, st
   std::vector<Buffer> out;
   // The kernel may hold pages until this read is answered, so they are dropped later.
   if (!file.readable()) CO_RETURN_IF_ERROR(co_await refresh(inode, DropPages::later));
+  CO_RETURN_IF_ERROR(check_plaintext(file.inode));
   if (offset >= file.inode.size) co_return out;
   if (!file.inode.manifest) {
     if (!file.content) co_return Error(Code::stale, "the content was replaced meanwhile");
@@ -326,6 +331,7 @@ Task<Status> OpenFiles::flush(FileUse& use) {
 Task<Status> OpenFiles::resize(MountedInode& inode, std::uint64_t size) {
   FileUse use(*this, inode);
   if (!use->known()) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  if (size > 0) CO_RETURN_IF_ERROR(check_plaintext(use->inode));
   use->fresh.resize(size);
   use->fresh_appends = false;
   write_back_.note_change(inode);

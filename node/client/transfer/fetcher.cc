@@ -10,6 +10,7 @@
 #include "base/task_group.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
+#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::node {
 
@@ -63,6 +64,7 @@ Task<void> read_patched(FileReader& reader, PatchedPart& part) {
 
 Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions options) {
   if (file.inode.type == FileType::directory) co_return Code::is_directory;
+  if (!options.accept_ciphertext) CO_RETURN_IF_ERROR(check_plaintext(file.inode));
   const std::uint64_t end = end_of_range(file.inode.size, options);
   std::uint64_t asked = options.offset;
   if (asked >= end) co_return Status();

@@ -17,6 +17,7 @@ struct FetchOptions {
   std::size_t window_bytes = kUnusedBlockBytesMax / 2;
   Duration record_timeout = seconds(30);
   ReadOptions read;
+  bool accept_ciphertext = false;  // of an object that is encrypted with the key of an S3 client
 
   FetchOptions() {}
 };

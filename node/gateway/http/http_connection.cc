@@ -33,8 +33,8 @@ bool has_body(unsigned status) { return status >= 200 && status != 204 && status
 
 }  // namespace
 
-HttpConnection::HttpConnection(Env& env, std::unique_ptr<Connection> stream)
-    : env_(env), stream_(std::move(stream)), buffer_(kBufferSize), idle_since_(env.now()) {}
+HttpConnection::HttpConnection(Env& env, std::unique_ptr<Connection> stream, bool uses_tls)
+    : env_(env), stream_(std::move(stream)), uses_tls_(uses_tls), buffer_(kBufferSize), idle_since_(env.now()) {}
 
 HttpConnection::~HttpConnection() { env_.clock().cancel(timer_); }
 
@@ -132,6 +132,11 @@ Task<Status> HttpConnection::receive() {
   continued_ = !request_.expects_continue;
   keep_alive_ = keep_alive_ && request_.keep_alive;
   co_return Status();
+}
+
+void HttpConnection::add_response_headers(HttpFields headers) {
+  for (HttpField& field : headers)
+    if (std::ranges::count(added_, field) == 0) added_.push_back(std::move(field));
 }
 
 void HttpConnection::add_request_headers(HttpFields headers) {

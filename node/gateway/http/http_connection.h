@@ -13,7 +13,7 @@ namespace vnetfs::gateway {
 
 class HttpConnection {
  public:
-  HttpConnection(Env& env, std::unique_ptr<Connection> stream);
+  HttpConnection(Env& env, std::unique_ptr<Connection> stream, bool uses_tls = false);
   ~HttpConnection();
 
   // Waits for the next request. Fails with `end_of_stream` or `closed` when there is none, and with `bad_message` or
@@ -22,8 +22,8 @@ class HttpConnection {
   const HttpRequest& request() const { return request_; }
   // Adds headers that came in another way. Those that the request has already are ignored.
   void add_request_headers(HttpFields headers);
-  // Adds headers to the response to the current request.
-  void add_response_headers(HttpFields headers) { added_ = std::move(headers); }
+  // Adds headers to the response to the current request, unless they were added before.
+  void add_response_headers(HttpFields headers);
   // For metrics: which interface answers the current request. `name` must be a literal.
   void set_interface(const char* name) { interface_ = name; }
   const char* interface() const { return interface_; }
@@ -61,6 +61,7 @@ class HttpConnection {
   void close_soon() { keep_alive_ = false; }
   void close();
   const Connection& stream() const { return *stream_; }
+  bool uses_tls() const { return uses_tls_; }
 
  private:
   // How the client keeps up with one direction of a request.
@@ -87,6 +88,7 @@ class HttpConnection {
 
   Env& env_;
   const std::unique_ptr<Connection> stream_;
+  const bool uses_tls_;
   ByteVector buffer_;  // bytes [begin_, end_) have not been parsed
   std::size_t begin_ = 0, end_ = 0;
   std::unique_ptr<HttpParser> parser_;

@@ -10,6 +10,12 @@ std::string_view HttpRequest::header(std::string_view name) const {
   return found == headers.end() ? std::string_view() : std::string_view(found->value);
 }
 
+bool HttpRequest::has_header_with(std::string_view prefix) const {
+  for (const HttpField& field : headers)
+    if (field.name.starts_with(prefix)) return true;
+  return false;
+}
+
 const std::string* HttpRequest::parameter(std::string_view name) const {
   auto found = std::ranges::find(query, name, &HttpField::name);
   return found == query.end() ? nullptr : &found->value;

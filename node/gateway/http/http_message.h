@@ -29,6 +29,8 @@ struct HttpRequest {
 
   // The first header with this name; empty if there is none.
   std::string_view header(std::string_view name) const;
+  // Whether the name of a header begins like this.
+  bool has_header_with(std::string_view prefix) const;
   // Null if there is no such parameter.
   const std::string* parameter(std::string_view name) const;
   // Empty if there is none.

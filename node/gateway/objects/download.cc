@@ -11,6 +11,7 @@
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/objects/object_metadata.h"
+#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {
 
@@ -52,11 +53,11 @@ std::string content_range(const ByteRange& range, std::uint64_t size) {
 }
 
 constexpr std::size_t kZeros = 64 * kKiB;
-// Compressed at once, so that other connections do not wait for long.
-constexpr std::size_t kCompressedAtOnce = 128 * kKiB;
+// Compressed or decrypted at once, so that other connections do not wait for long.
+constexpr std::size_t kConvertedAtOnce = 128 * kKiB;
 
 struct Compressor {
-  Compressor() : tables(ISAL_DEF_LVL1_DEFAULT), output(kCompressedAtOnce) {
+  Compressor() : tables(ISAL_DEF_LVL1_DEFAULT), output(kConvertedAtOnce) {
     isal_deflate_init(&stream);
     stream.gzip_flag = IGZIP_GZIP;
     stream.level = 1;
@@ -103,7 +104,7 @@ Task<Status> BodyWriter::compress(ByteView bytes, bool last) {
 Task<Status> BodyWriter::add(ByteView bytes) {
   if (!compressor_) co_return co_await http_.write(bytes);
   while (!bytes.empty()) {
-    const ByteView part = bytes.first(std::min(bytes.size(), kCompressedAtOnce));
+    const ByteView part = bytes.first(std::min(bytes.size(), kConvertedAtOnce));
     CO_RETURN_IF_ERROR(co_await compress(part, false));
     bytes = bytes.subspan(part.size());
   }
@@ -124,6 +125,30 @@ Task<Status> BodyWriter::finish() {
   if (compressor_) CO_RETURN_IF_ERROR(co_await compress(ByteView(compressor_->tables).first(0), true));
   co_return co_await http_.end_body();
 }
+
+class DecryptingSink final : public node::ByteSink {
+ public:
+  DecryptingSink(RangeDecryptor& decryptor, BodyWriter& body) : decryptor_(decryptor), body_(body) {}
+
+  Task<Status> write(std::uint64_t, Buffer bytes) override {
+    for (std::size_t done = 0; done < bytes.size(); done += kConvertedAtOnce) {
+      const ByteView stored = bytes.view().subspan(done, std::min(bytes.size() - done, kConvertedAtOnce));
+      CO_ASSIGN_OR_RETURN(const ByteView plain, decryptor_.add(stored));
+      if (!plain.empty()) CO_RETURN_IF_ERROR(co_await body_.add(plain));
+    }
+    co_return Status();
+  }
+  // A very short chunk of ciphertext can consist of zeros.
+  Task<Status> hole(std::uint64_t offset, std::uint64_t length) override {
+    if (length > kZeros) co_return Error(Code::damaged, "the encrypted object has a hole");
+    const ByteVector zeros(length);
+    co_return co_await write(offset, Buffer::copy_of(zeros));
+  }
+
+ private:
+  RangeDecryptor& decryptor_;
+  BodyWriter& body_;
+};
 
 // What the body of a response consists of.
 struct BodyPlan {
@@ -157,17 +182,29 @@ BodyPlan plan_ranges(Env& env, std::vector<ByteRange> ranges, std::uint64_t size
   return plan;
 }
 
-Task<Status> send_body(BodyWriter& body, node::ClientParts& client, const node::OpenedFile& file,
-                       const BodyPlan& plan) {
+Task<Status> fetch_stored(node::ClientParts& client, const node::OpenedFile& file, ByteRange range,
+                          node::ByteSink& sink) {
   node::Fetcher fetcher(client.env, client.files, client.holders);
+  node::FetchOptions options;
+  options.offset = range.first;
+  options.length = range.length;
+  options.window_bytes = kFetchWindow;
+  options.record_timeout = client.timeout;
+  options.accept_ciphertext = true;
+  co_return co_await fetcher.fetch(file, sink, std::move(options));
+}
+
+Task<Status> send_body(BodyWriter& body, node::ClientParts& client, const node::OpenedFile& file, const BodyPlan& plan,
+                       const std::optional<ObjectCipher>& cipher) {
   for (std::size_t i = 0; i < plan.ranges.size(); ++i) {
     if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts[i])));
-    node::FetchOptions options;
-    options.offset = plan.ranges[i].first;
-    options.length = plan.ranges[i].length;
-    options.window_bytes = kFetchWindow;
-    options.record_timeout = client.timeout;
-    CO_RETURN_IF_ERROR(co_await fetcher.fetch(file, body, std::move(options)));
+    if (cipher) {
+      RangeDecryptor decryptor(*cipher, plan.ranges[i]);
+      DecryptingSink sink(decryptor, body);
+      CO_RETURN_IF_ERROR(co_await fetch_stored(client, file, decryptor.stored_range(), sink));
+    } else {
+      CO_RETURN_IF_ERROR(co_await fetch_stored(client, file, plan.ranges[i], body));
+    }
   }
   if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts.back())));
   co_return co_await body.finish();
@@ -199,7 +236,8 @@ bool conditions_hold(const HttpRequest& request, const node::Inode& file) {
 Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,
                       HttpResponse response, DownloadOptions options) {
   const HttpRequest& request = http.request();
-  const std::uint64_t size = file.inode.size;
+  if (!options.cipher) CO_EXPLAIN_IF_ERROR(node::check_plaintext(file.inode), s3::kNoSuchKey);
+  const std::uint64_t size = object_size(file.inode);
   const bool compressible = options.plain_http && is_compressible(response, size);
   if (compressible) response.add("Vary", "Accept-Encoding");
   const unsigned failed = failed_condition(request, file.inode, std::string());
@@ -243,7 +281,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   Status sent = co_await http.begin_response(std::move(response), length);
   if (!sent.ok() || !whole_answer) co_return already_sent();
   BodyWriter body(http, compression.has_value());
-  sent = co_await send_body(body, client, file, plan);
+  sent = co_await send_body(body, client, file, plan, options.cipher);
   // The client notices that bytes are missing.
   if (!sent.ok()) http.close();
   co_return already_sent();

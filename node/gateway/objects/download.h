@@ -6,12 +6,14 @@
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
 #include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/objects/object_cipher.h"
 
 namespace vnetfs::gateway {
 
 struct DownloadOptions {
-  bool plain_http = false;        // several ranges and gzip are possible, which S3 does not have
-  std::optional<ByteRange> part;  // in place of the header Range
+  bool plain_http = false;             // several ranges and gzip are possible, which S3 does not have
+  std::optional<ByteRange> part;       // in place of the header Range
+  std::optional<ObjectCipher> cipher;  // required for a file that is encrypted with its client's key
 };
 
 // `response` has the headers that describe the file.

@@ -110,7 +110,7 @@ Task<Result<bool>> remove_object_files(node::ClientParts& client, const KeyPaths
 Status ObjectConditions::check(const node::Inode& file) const {
   const std::string etag = etag_of(file);
   const bool holds = (match.empty() || lists_etag(match, etag)) &&
-                     (none_match.empty() || !lists_etag(none_match, etag)) && (!size || *size == file.size) &&
+                     (none_match.empty() || !lists_etag(none_match, etag)) && (!size || *size == object_size(file)) &&
                      (!modified_s || *modified_s == file.attributes.modified / 1'000'000'000) &&
                      (!file_version || *file_version == file.version);
   return holds ? Status() : Error(Code::precondition_failed, "a condition of the request does not hold");

@@ -92,7 +92,7 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
 void remove_labels(std::vector<node::Xattr>& attributes) {
   std::erase_if(attributes, [](const node::Xattr& one) {
     return one.name == node::kEtagAttribute || one.name == node::kChecksumAttribute ||
-           one.name == node::kPartsAttribute;
+           one.name == node::kPartsAttribute || one.name == node::kSseCAttribute;
   });
 }
 
@@ -100,6 +100,7 @@ void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& conte
   remove_labels(attributes);
   set_attribute(attributes, text_attribute(node::kEtagAttribute, to_hex(content) + " " + labels.etag));
   if (!labels.parts.empty()) set_attribute(attributes, text_attribute(node::kPartsAttribute, labels.parts));
+  if (!labels.encryption.empty()) set_attribute(attributes, text_attribute(node::kSseCAttribute, labels.encryption));
   if (!labels.checksum) return;
   const std::string text = labels.checksum->algorithm + " " + labels.checksum->value;
   set_attribute(attributes, text_attribute(node::kChecksumAttribute, text));
@@ -129,7 +130,18 @@ std::optional<ObjectChecksum> checksum_of(const node::Inode& file) {
 }
 
 ContentLabels labels_of(const node::Inode& file) {
-  return {etag_of(file), checksum_of(file), std::string(label_in(file, node::kPartsAttribute))};
+  return {etag_of(file), checksum_of(file), std::string(label_in(file, node::kPartsAttribute)),
+          std::string(label_in(file, node::kSseCAttribute))};
+}
+
+std::optional<EncryptedLayout> encrypted_layout_of(const node::Inode& file) {
+  if (!node::needs_customer_key(file)) return std::nullopt;
+  return EncryptedLayout::parse(text_in(file.attributes.xattrs, node::kSseCAttribute), file.size);
+}
+
+std::uint64_t object_size(const node::Inode& file) {
+  const auto layout = encrypted_layout_of(file);
+  return layout ? layout->size() : file.size;
 }
 
 bool lists_etag(std::string_view list, const std::string& etag) {

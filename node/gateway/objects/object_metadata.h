@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "node/gateway/http/http_message.h"
+#include "node/gateway/objects/encrypted_layout.h"
 #include "node/gateway/objects/object_checksum.h"
 #include "node/model/schema/inode.h"
 
@@ -28,7 +29,8 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
 struct ContentLabels {
   std::string etag;  // without quotes
   std::optional<ObjectChecksum> checksum;
-  std::string parts;  // as parts_text() returns them; empty if it was stored in one piece
+  std::string parts;       // as parts_text() returns them; empty if it was stored in one piece
+  std::string encryption;  // the text of its EncryptedLayout; empty without SSE-C
 };
 // Stores them as attributes that are valid while the file has the content with this inner ETag.
 void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels);
@@ -45,6 +47,10 @@ bool has_derived_etag(const node::Inode& file);
 bool was_object(const node::Inode& file);
 std::optional<ObjectChecksum> checksum_of(const node::Inode& file);
 ContentLabels labels_of(const node::Inode& file);
+// Nothing unless the object is encrypted with its client's key.
+std::optional<EncryptedLayout> encrypted_layout_of(const node::Inode& file);
+// The size for S3, which is that of the plaintext.
+std::uint64_t object_size(const node::Inode& file);
 // Whether the value of a condition, a list of ETags or "*", contains this one.
 bool lists_etag(std::string_view list, const std::string& etag);
 // The header fields of a response that describe the file, or only its content.

@@ -21,10 +21,24 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   return options;
 }
 
+ContentLabels ObjectWriter::labels() const {
+  ContentLabels labels = labels_();
+  if (!encrypted_) return labels;
+  labels.etag = cipher_->etag(part_, labels.etag);
+  labels.encryption = encrypted_->layout().text();
+  return labels;
+}
+
+void ObjectWriter::label(node::Attributes& attributes, const chunker::Etag& content) const {
+  set_labels(attributes.xattrs, content, labels());
+  if (cipher_) cipher_->conceal_checksums(attributes.xattrs, client_.env.random());
+}
+
 Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource& content, node::StoreOptions options) {
   needed_ = options.window_bytes + options.pipeline_bytes;
   node::Storer storer(client_.env, *this, client_.holders);
-  co_return co_await storer.store(std::move(path), content, std::move(options));
+  node::ByteSource& stored = cipher_ ? encrypted_.emplace(*cipher_, part_, content, client_.env.random()) : content;
+  co_return co_await storer.store(std::move(path), stored, std::move(options));
 }
 
 Task<Result<node::Inode>> ObjectWriter::join(std::string path, std::vector<node::SourceRange> ranges,
@@ -77,7 +91,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
 
 Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
                                                     node::Change change) {
-  set_labels(attributes.xattrs, chunker::etag_of_inline(content), labels_());
+  label(attributes, chunker::etag_of_inline(content));
   Send send = [this, &content, &attributes](const std::string& to, const node::Change& conditions) {
     return files_.store_small(to, content, attributes, conditions);
   };
@@ -97,7 +111,7 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
 }
 
 Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest request, node::Change change) {
-  set_labels(request.attributes.xattrs, request.manifest.etag, labels_());
+  label(request.attributes, request.manifest.etag);
   Send send = [this, &request](const std::string& to, const node::Change& conditions) {
     return files_.commit(to, request, conditions);
   };

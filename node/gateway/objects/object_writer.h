@@ -7,6 +7,7 @@
 #include "node/client/remote/client_parts.h"
 #include "node/client/transfer/storer.h"
 #include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/objects/object_cipher.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_target.h"
 
@@ -34,6 +35,14 @@ class ObjectWriter final : public node::MetadataClient {
   // `find` is called before the content is committed, and again if the file has changed until then.
   using FindPreserved = std::function<Task<Result<PreservedAttributes>>()>;
   void keep_attributes(FindPreserved find) { find_preserved_ = std::move(find); }
+  // With a cipher, store() encrypts the content as the part with this number; the ranges of join() must be encrypted
+  // with it already. Both encrypt the checksums.
+  void use_cipher(std::optional<ObjectCipher> cipher, unsigned part = 0) {
+    cipher_ = std::move(cipher);
+    part_ = part;
+  }
+  // As the client gets them, when the content is complete.
+  ContentLabels labels() const;
 
   Task<Result<node::Inode>> store(std::string path, node::ByteSource& content, node::StoreOptions options);
   // The same with ranges of other files as the content, by reference.
@@ -53,6 +62,7 @@ class ObjectWriter final : public node::MetadataClient {
                                                                           Duration timeout) override;
 
  private:
+  void label(node::Attributes& attributes, const chunker::Etag& content) const;
   // These repeat `send` while other clients interfere.
   using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);
@@ -66,6 +76,9 @@ class ObjectWriter final : public node::MetadataClient {
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
   FindPreserved find_preserved_;
+  std::optional<ObjectCipher> cipher_;
+  unsigned part_ = 0;
+  std::optional<EncryptingSource> encrypted_;
 };
 
 }  // namespace vnetfs::gateway

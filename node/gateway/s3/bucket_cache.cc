@@ -27,8 +27,11 @@ void read_settings(node::Inode directory, BucketSettings& into) {
 
 }  // namespace
 
-BucketCache::BucketCache(Env& env, FindFile find)
-    : env_(env), find_(std::move(find)), lookups_(env.loop(), kSettingLookupsAtOnce) {}
+BucketCache::BucketCache(Env& env, FindFile find, IsEncrypted is_encrypted)
+    : env_(env),
+      find_(std::move(find)),
+      is_encrypted_(std::move(is_encrypted)),
+      lookups_(env.loop(), kSettingLookupsAtOnce) {}
 
 Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   const Known* known = known_.find(bucket);
@@ -42,6 +45,9 @@ Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   auto directory = co_await find_(*path + "/");
   if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
   if (directory.ok()) read_settings(std::move(*directory), *settings);
+  if (is_encrypted_) {
+    CO_ASSIGN_OR_RETURN(settings->cluster_encrypted, co_await is_encrypted_());
+  }
   known_[bucket] = {.settings = settings, .asked = asked};
   co_return Settings(settings);
 }

@@ -21,12 +21,15 @@ struct BucketSettings {
   Versioning versioning = Versioning::off;
   std::vector<CorsRule> cors;
   std::vector<LifecycleRule> lifecycle;
+  bool cluster_encrypted = false;  // it admits only nodes that encrypt their disks
 };
 
 class BucketCache {
  public:
   using Settings = std::shared_ptr<const BucketSettings>;
-  BucketCache(Env& env, FindFile find);
+  // Without it, the cluster counts as not encrypted.
+  using IsEncrypted = std::function<Task<Result<bool>>()>;
+  BucketCache(Env& env, FindFile find, IsEncrypted is_encrypted = nullptr);
 
   Task<Result<Settings>> find(std::string bucket);
   Task<Result<Versioning>> versioning(std::string bucket);
@@ -43,6 +46,7 @@ class BucketCache {
 
   Env& env_;
   const FindFile find_;
+  const IsEncrypted is_encrypted_;
   Semaphore lookups_;
   static constexpr std::size_t kSettingsKnownMax = 1024;
   LruCache<std::string, Known> known_{kSettingsKnownMax};

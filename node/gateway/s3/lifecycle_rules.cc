@@ -117,7 +117,8 @@ void write_filter(XmlWriter& xml, const LifecycleRule& rule) {
 
 bool LifecycleRule::applies_to(const std::string& key, const node::Inode& file) const {
   if (!enabled || !key.starts_with(prefix)) return false;
-  if ((larger_than && file.size <= *larger_than) || (smaller_than && file.size >= *smaller_than)) return false;
+  if ((larger_than && object_size(file) <= *larger_than) || (smaller_than && object_size(file) >= *smaller_than))
+    return false;
   if (tags.empty()) return true;
   const HttpFields present = tags_of(file.attributes.xattrs);
   return std::ranges::all_of(tags, [&present](const HttpField& tag) { return std::ranges::count(present, tag) > 0; });

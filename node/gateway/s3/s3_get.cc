@@ -8,6 +8,7 @@
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_parts.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/model/schema/path.h"
 
@@ -116,7 +117,7 @@ Reply select_part(const std::string& asked, const node::Inode& file, DownloadOpt
   const std::uint64_t number = parse_number(asked).value_or(0);
   if (number == 0) return refuse(s3::kInvalidArgument, "partNumber must be a number from 1 to 10000");
   const ContentLabels labels = labels_of(file);
-  const std::vector<PartChecksum> parts = parse_parts(labels.parts, file.size);
+  const std::vector<PartChecksum> parts = parse_parts(labels.parts, object_size(file));
   if (number > std::max<std::size_t>(parts.size(), 1)) return refuse(s3::kInvalidPart, "the object has no such part");
   if (parts.empty()) return Reply();
   ByteRange& range = options.part.emplace();
@@ -133,7 +134,7 @@ Reply select_part(const std::string& asked, const node::Inode& file, DownloadOpt
 
 void write_parts(XmlWriter& xml, const HttpRequest& request, const node::Inode& file) {
   const ContentLabels labels = labels_of(file);
-  const std::vector<PartChecksum> parts = parse_parts(labels.parts, file.size);
+  const std::vector<PartChecksum> parts = parse_parts(labels.parts, object_size(file));
   if (parts.empty()) return;
   const std::uint64_t most =
       std::min(parse_number(request.header("x-amz-max-parts")).value_or(UINT64_MAX), kListedPartsMax);
@@ -221,6 +222,8 @@ Task<Reply> get_object(S3Request& request) {
   describe(file.inode, response);
   describe_version(request, file.inode, response);
   DownloadOptions options;
+  CO_RETURN_IF_REFUSED(unlock_object(request.encryption.key, file.inode, options.cipher));
+  confirm_sse_s3(request, file.inode.attributes.xattrs);
   const bool ranged = !request.head.header("range").empty();
   if (const std::string* part = request.head.parameter("partNumber")) {
     if (ranged) co_return refuse(s3::kInvalidRequest, "a request cannot have both Range and partNumber");
@@ -243,12 +246,14 @@ Task<Reply> get_object(S3Request& request) {
 Task<Reply> get_object_attributes(S3Request& request) {
   ObjectFile file;
   CO_RETURN_IF_REFUSED(co_await find_object(request, requested_object(request), file));
+  std::optional<ObjectCipher> cipher;
+  CO_RETURN_IF_REFUSED(unlock_object(request.encryption.key, file.inode, cipher));
   XmlWriter xml("GetObjectAttributesResponse");
   xml.add("ETag", etag_of(file.inode));
   if (const auto checksum = checksum_of(file.inode))
     xml.open("Checksum").add(checksum->element(), checksum->value).add("ChecksumType", checksum->type()).close();
   write_parts(xml, request.head, file.inode);
-  xml.add("ObjectSize", std::to_string(file.inode.size)).add("StorageClass", "STANDARD");
+  xml.add("ObjectSize", std::to_string(object_size(file.inode))).add("StorageClass", "STANDARD");
   Reply reply = xml_reply(xml.finish());
   reply.head.add("Last-Modified", http_date(file.inode.attributes.modified));
   describe_version(request, file.inode, reply.head);

@@ -261,7 +261,7 @@ void write_key(XmlWriter& xml, const ListQuery& query, const ListedKey& found) {
   xml.add("LastModified", iso_date(inode.attributes.modified));
   if (!marker) {
     xml.add("ETag", "\"" + etag_of(inode) + "\"").add("StorageClass", "STANDARD");
-    xml.add("Size", std::to_string(inode.type == node::FileType::directory ? 0 : inode.size));
+    xml.add("Size", std::to_string(inode.type == node::FileType::directory ? 0 : object_size(inode)));
   }
   if (query.owner) xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close();
   xml.close();

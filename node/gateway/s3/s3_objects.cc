@@ -1,6 +1,7 @@
 // Storing and copying objects.
 #include <algorithm>
 
+#include "base/hash.h"
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
@@ -9,6 +10,7 @@
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/slow_response.h"
 #include "node/model/schema/content_attributes.h"
@@ -41,13 +43,24 @@ Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, con
   std::vector<node::Xattr> metadata = replaces ? requested : node::valid_xattrs(source);
   remove_labels(metadata);
   std::erase_if(metadata, [](const node::Xattr& one) {
-    return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == kVersionAttribute;
+    return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == kVersionAttribute ||
+           one.name == kSseS3Attribute;
   });
   const std::string_view tags = text_in(replaces_tags ? requested : source.attributes.xattrs, kTagsAttribute);
   if (!tags.empty()) set_attribute(metadata, text_attribute(kTagsAttribute, tags));
   const std::string_view acl = text_in(requested, kAclAttribute);
   if (!acl.empty()) set_attribute(metadata, text_attribute(kAclAttribute, acl));
   return metadata;
+}
+
+struct UnlockedSource : ObjectFile {
+  std::optional<ObjectCipher> cipher;
+};
+
+// Whether the copy can have the stored bytes of the source.
+bool keeps_key(const RequestedEncryption& wanted, const UnlockedSource& source) {
+  if (!wanted.key || !source.cipher) return !wanted.key && !source.cipher;
+  return equal_constant_time(wanted.key->bytes(), wanted.source_key->bytes());
 }
 
 node::SourceRange whole_range(const ObjectFile& source) {
@@ -60,8 +73,8 @@ void describe_source(const ObjectFile& source, HttpResponse& response) {
 
 // Content and attributes in one step; by reference unless there is `content`. Nothing if the source has changed.
 // `guarded`: the condition of the target is that it is still the source.
-Task<std::optional<Reply>> copy_file(S3Request& request, const ObjectFile& source, ObjectTarget& target, bool guarded,
-                                     std::vector<node::Xattr> metadata, HashedSource* content) {
+Task<std::optional<Reply>> copy_file(S3Request& request, const UnlockedSource& source, ObjectTarget& target,
+                                     bool guarded, std::vector<node::Xattr> metadata, HashedSource* content) {
   node::StoreOptions options = object_options(request.client, content ? source.inode.size : 0);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
@@ -69,12 +82,13 @@ Task<std::optional<Reply>> copy_file(S3Request& request, const ObjectFile& sourc
   auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
   ObjectWriter writer(request.client, request.limits.uploads, labels);
   writer.use_target(target);
+  writer.use_cipher(content ? new_cipher(request) : source.cipher);
   auto copy = content ? writer.store(target.path(), *content, std::move(options))
                       : writer.join(target.path(), std::move(ranges), std::move(options));
   auto copied = co_await std::move(copy);
   if (copied.is(Code::stale) || (guarded && copied.is(Code::precondition_failed))) co_return std::nullopt;
   if (!copied.ok()) co_return explain_store(copied.error(), target);
-  Reply reply = copy_result(labels(), modified);
+  Reply reply = copy_result(writer.labels(), modified);
   describe_stored(request, target, *copied, reply.head);
   describe_source(source, reply.head);
   co_return reply;
@@ -85,10 +99,11 @@ Task<Reply> without_repetition(Task<std::optional<Reply>> copy) {
   co_return reply ? std::move(*reply) : refuse(s3::kSlowDown, kSourceChanges);
 }
 
-// Reads the source, to compute a checksum that it does not have.
-Task<Reply> copy_with_checksum(S3Request& request, const ObjectFile& source, ObjectTarget& target, bool guarded,
-                               std::vector<node::Xattr> metadata, std::string algorithm) {
-  const node::SourceRange range = whole_range(source);
+// Reads the source, to compute a checksum that it does not have, or to change its key.
+Task<Reply> copy_by_reading(S3Request& request, const UnlockedSource& source, ObjectTarget& target, bool guarded,
+                            std::vector<node::Xattr> metadata, std::string algorithm) {
+  node::SourceRange range = whole_range(source);
+  range.length = object_size(source.inode);
   HttpResponse head;
   if (is_long_copy(range)) {
     const Status fixed = co_await target.fix_version();
@@ -100,25 +115,31 @@ Task<Reply> copy_with_checksum(S3Request& request, const ObjectFile& source, Obj
   StoreCopy store = [&](HashedSource& content) {
     return without_repetition(copy_file(request, source, target, guarded, metadata, &content));
   };
-  co_return co_await copy_content(request, range, std::move(algorithm), std::move(head), std::move(store));
+  co_return co_await copy_content(request, range, source.cipher, std::move(algorithm), std::move(head),
+                                  std::move(store));
 }
 
 Task<std::optional<Reply>> copy_once(S3Request& request, NamedObject name, KeyPaths to) {
-  ObjectFile source;
+  UnlockedSource source;
   Reply refused = co_await find_object(request, name, source);
   if (refused.error == &s3::kMethodNotAllowed)
     co_return refuse(s3::kInvalidRequest, "a delete marker cannot be copied");
   if (refused.error) co_return refuse(*refused.error, refused.message);
+  const RequestedEncryption& encryption = request.encryption;
+  CO_RETURN_IF_REFUSED(unlock_object(encryption.source_key, source.inode, source.cipher));
   if (failed_condition(request.head, source.inode, "x-amz-copy-source-") != 0)
     co_return refuse(s3::kPreconditionFailed);
   const bool itself = name.bucket == request.bucket && name.key == request.key && !name.version;
-  if (itself && request.head.header("x-amz-metadata-directive") != "REPLACE")
-    co_return refuse(s3::kInvalidRequest, "an object can be copied to itself only to replace its metadata");
+  const bool names_encryption = encryption.key || encryption.source_key || encryption.sse_s3;
+  if (itself && !names_encryption && request.head.header("x-amz-metadata-directive") != "REPLACE")
+    co_return refuse(s3::kInvalidRequest,
+                     "an object can be copied to itself only to replace its metadata or encryption");
   auto metadata = copied_metadata(request.head, source.inode);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
-  bool directory = source.inode.size == 0 && !to.directory.empty();
+  CO_RETURN_IF_REFUSED(apply_sse_s3(request, *metadata));
+  bool directory = object_size(source.inode) == 0 && !to.directory.empty();
   if (directory) directory = co_await becomes_directory(request, to);
-  const std::string algorithm = lower_case(request.head.header("x-amz-checksum-algorithm"));
+  std::string algorithm = lower_case(request.head.header("x-amz-checksum-algorithm"));
   if (!algorithm.empty() && !make_checksum("x-amz-checksum-" + algorithm)) co_return refuse(s3::kUnverifiableChecksum);
   if (directory) {
     CO_ASSIGN_OR_EXPLAIN(auto made, co_await make_directory_key(request.client, to.directory, std::move(*metadata)),
@@ -130,16 +151,18 @@ Task<std::optional<Reply>> copy_once(S3Request& request, NamedObject name, KeyPa
   const bool guarded = itself && !conditions.any();
   if (guarded) conditions.match = etag_of(source.inode);
   ObjectTarget target = target_of(request, std::move(to), std::move(conditions));
-  if (!algorithm.empty() && algorithm != checksum_of(source.inode).value_or(ObjectChecksum()).algorithm)
-    co_return co_await copy_with_checksum(request, source, target, guarded, std::move(*metadata), algorithm);
+  const std::string present = checksum_of(source.inode).value_or(ObjectChecksum()).algorithm;
+  if (algorithm.empty()) algorithm = present;
+  if (algorithm != present || !keeps_key(encryption, source))
+    co_return co_await copy_by_reading(request, source, target, guarded, std::move(*metadata), algorithm);
   co_return co_await copy_file(request, source, target, guarded, std::move(*metadata), nullptr);
 }
 
 }  // namespace
 
-bool demands_protection(const HttpRequest& request) {
+bool demands_lock(const HttpRequest& request) {
   return std::ranges::any_of(request.headers, [](const HttpField& field) {
-    return field.name.starts_with("x-amz-server-side-encryption") || field.name.starts_with("x-amz-object-lock") ||
+    return field.name.starts_with("x-amz-object-lock") ||
            (field.name == "x-amz-bucket-object-lock-enabled" && lower_case(field.value) == "true");
   });
 }
@@ -170,6 +193,7 @@ Task<Reply> put_object(S3Request& request) {
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchKey);
   auto metadata = metadata_in(request.head);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  CO_RETURN_IF_REFUSED(apply_sse_s3(request, *metadata));
   ObjectBody body(request.http, request.signatures);
   bool directory = !paths.directory.empty();
   if (directory) directory = co_await body.is_empty();
@@ -188,10 +212,11 @@ Task<Reply> put_object(S3Request& request) {
   options.attributes.xattrs = std::move(*metadata);
   ObjectWriter writer(request.client, request.limits.uploads, [&body] { return body.labels(); });
   writer.use_target(target);
+  writer.use_cipher(new_cipher(request));
   auto stored = co_await writer.store(target.path(), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain_store(stored.error(), target);
-  describe(body.labels(), reply.head);
+  describe(writer.labels(), reply.head);
   describe_stored(request, target, *stored, reply.head);
   co_return reply;
 }

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "base/keys.h"
 #include "net/credentials.h"
 #include "node/client/remote/client_parts.h"
 #include "node/gateway/http/aws_chunks.h"
@@ -17,6 +18,11 @@
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {
+
+struct RequestedEncryption {
+  std::optional<SecretKey> key, source_key;  // SSE-C: of the object, and of the source of a copy
+  bool sse_s3 = false;
+};
 
 struct S3Request {
   HttpConnection& http;
@@ -33,6 +39,7 @@ struct S3Request {
   bool only_public_objects = false;  // it may fetch only the objects that are marked so
   std::string bucket, key;           // may be empty
   ChunkSignatures signatures;
+  RequestedEncryption encryption;
 
   // Null if the key has no rules.
   const node::Rights* rights() const { return dynamic_cast<const node::Rights*>(access.rights.get()); }
@@ -89,8 +96,8 @@ void describe_version(const S3Request& request, const node::Inode& file, HttpRes
 void describe_stored(const S3Request& request, const ObjectTarget& target, const node::Inode& file,
                      HttpResponse& response);
 
-// Whether the request asks for encryption or a lock, on which its client would rely.
-bool demands_protection(const HttpRequest& request);
+// Whether the request asks for an object lock, on which its client would rely.
+bool demands_lock(const HttpRequest& request);
 // The paths for an object that is to be stored. `too_large` if S3 does not allow such a long key.
 Result<KeyPaths> paths_of_new(const S3Request& request);
 // If-Match and If-None-Match.

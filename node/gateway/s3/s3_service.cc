@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature.h"
 #include "node/gateway/s3/signature_v2.h"
@@ -73,7 +74,7 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
   if (version && !is_version_id(*version)) return invalid_version;
   if (names_setting(request)) return setting_operation(request.method);
   // With "events", clients of MinIO wait for notifications.
-  if (demands_protection(request) || request.parameter("events")) return not_implemented;
+  if (demands_lock(request) || request.parameter("events")) return not_implemented;
   const std::string_view owner = request.header("x-amz-expected-bucket-owner");
   if (!owner.empty() && owner != kOwner) return belongs_to_another;
   if (name.bucket.empty()) return request.method == "GET" ? list_buckets : not_allowed;
@@ -149,6 +150,7 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
                     .access = std::move(caller.key),
                     .bucket = std::move(name.bucket),
                     .key = std::move(name.key)};
+  CO_RETURN_IF_REFUSED(read_encryption(request, request.head));
   // Deletions check each of their keys. An upload can still be aborted.
   if (changes && http.request().method != "DELETE")
     CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);

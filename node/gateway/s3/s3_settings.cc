@@ -8,6 +8,7 @@
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/public_policy.h"
 #include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/model/access/rights.h"
 
@@ -152,6 +153,21 @@ Task<Reply> put_versioning(S3Request& request, ObjectFile bucket, std::string te
   co_return co_await set_attribute_of(request, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
 }
 
+Task<Reply> put_encryption(S3Request& request, ObjectFile bucket, std::string text) {
+  const auto rules = read_groups(text, "ServerSideEncryptionConfiguration", "Rule");
+  if (!rules.ok() || rules->size() != 1) co_return refuse(s3::kMalformedXml);
+  std::string algorithm;
+  for (const HttpField& field : rules->front()) {
+    if (field.name == "ApplyServerSideEncryptionByDefault/SSEAlgorithm") {
+      algorithm = field.value;
+    } else if (field.name != "BucketKeyEnabled" && !field.value.empty() && field.value != "NONE") {
+      co_return refuse(s3::kNotImplemented, field.name + " is not supported");
+    }
+  }
+  CO_RETURN_IF_REFUSED(check_sse_s3(request, algorithm));
+  co_return co_await set_attribute_of(request, std::move(bucket), kSseS3Attribute, std::move(algorithm), 200);
+}
+
 Task<Reply> put_policy(S3Request& request, ObjectFile bucket, std::string text) {
   const auto possible = read_public_policy(text, request.bucket);
   if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, possible.error());
@@ -191,6 +207,7 @@ PutSetting setter_for(std::string_view setting, bool object) {
   if (setting == "tagging") return put_tags;
   if (setting == "acl") return put_acl;
   if (object) return nullptr;
+  if (setting == "encryption") return put_encryption;
   if (setting == "cors") return put_cors;
   if (setting == "lifecycle") return put_lifecycle;
   if (setting == "versioning") return put_versioning;
@@ -200,6 +217,7 @@ PutSetting setter_for(std::string_view setting, bool object) {
 // Of the settings that can be deleted; empty for others.
 std::string_view attribute_for(std::string_view setting, bool object) {
   if (setting == "tagging") return kTagsAttribute;
+  if (setting == "encryption" && !object) return kSseS3Attribute;
   if (setting == "lifecycle" && !object) return kLifecycleAttribute;
   return setting == "cors" && !object ? kCorsAttribute : std::string_view();
 }
@@ -233,6 +251,11 @@ Reply bucket_setting(const S3Request& request, const SettingName& setting, const
     const bool listed = !published_key(directory, Publication::listing).empty();
     reply.body = public_policy(request.bucket, listed ? PublicAccess::objects_and_list : PublicAccess::objects);
     return reply;
+  }
+  if (name == "encryption" && text_in(attributes, kSseS3Attribute) == kAes256) {
+    XmlWriter xml("ServerSideEncryptionConfiguration");
+    xml.open("Rule").open("ApplyServerSideEncryptionByDefault").add("SSEAlgorithm", kAes256).close();
+    return xml_reply(xml.add("BucketKeyEnabled", "false").finish());
   }
   // An empty location is that of us-east-1.
   if (name == "location") return xml_reply(XmlWriter("LocationConstraint").finish());

@@ -15,9 +15,11 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_parts.h"
 #include "node/gateway/objects/object_writer.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/slow_response.h"
 #include "node/model/access/private_uploads.h"
+#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {
 
@@ -130,8 +132,10 @@ std::string part_path(const std::string& directory, unsigned number) {
 struct Upload {
   std::string directory, key;
   std::vector<node::Xattr> metadata;
-  std::string algorithm;        // of the announced checksums; may be empty
-  bool whole_checksum = false;  // that of the object is one of its content
+  std::string algorithm;                      // of the announced checksums; may be empty
+  bool whole_checksum = false;                // that of the object is one of its content
+  std::optional<EncryptedLayout> encryption;  // with SSE-C; it has no parts
+  std::optional<ObjectCipher> cipher;         // if the request has the key
 };
 
 // The algorithm and the type of checksums that a new upload announces. `invalid_argument` if there are none such.
@@ -161,6 +165,8 @@ Task<Result<Upload>> find_upload(S3Request& request) {
       const std::string_view text = as_text(xattr.value);
       upload.algorithm = std::string(text.substr(0, text.find(' ')));
       upload.whole_checksum = text.ends_with(kWhole);
+    } else if (xattr.name == node::kSseCAttribute) {
+      upload.encryption.emplace(std::string(as_text(xattr.value)));
     } else {
       upload.metadata.push_back(std::move(xattr));
     }
@@ -169,16 +175,24 @@ Task<Result<Upload>> find_upload(S3Request& request) {
   co_return upload;
 }
 
+// A key that the request has must be right, also if it is not required.
+Reply unlock_upload(S3Request& request, Upload& upload, bool key_required) {
+  confirm_sse_s3(request, upload.metadata);
+  if (!key_required && !request.encryption.key) return Reply();
+  return unlock(request.encryption.key, upload.encryption, upload.cipher);
+}
+
 using Parts = std::map<unsigned, node::Inode>;
 
-Task<Result<Parts>> read_parts(S3Request& request, std::string directory) {
+Task<Result<Parts>> read_parts(S3Request& request, const Upload& upload) {
   Parts parts;
-  node::DirectoryCursor cursor(request.client.names, directory, request.client.timeout);
+  node::DirectoryCursor cursor(request.client.names, upload.directory, request.client.timeout);
   while (cursor.more()) {
     CO_ASSIGN_OR_RETURN(auto page, co_await cursor.next());
     for (auto& named : page) {
       const std::string_view name = named.name;
       const unsigned number = name.starts_with(kPartName) ? part_number(name.substr(kPartName.size())) : 0;
+      if (upload.cipher) upload.cipher->reveal_checksums(named.inode.attributes.xattrs);
       if (number > 0) parts.emplace(number, std::move(named.inode));
     }
   }
@@ -205,7 +219,7 @@ Reply check_parts(const std::vector<PartClaim>& claims, const Parts& parts, cons
     if (part == parts.end() || etag_of(part->second) != claim.etag) return refuse(s3::kInvalidPart);
     const auto checksum = checksum_of(part->second);
     if (checksum && !claim.checksum.empty() && checksum->value != claim.checksum) return refuse(s3::kInvalidPart);
-    if (i + 1 < claims.size() && part->second.size < kPartSizeMin) return refuse(s3::kEntityTooSmall);
+    if (i + 1 < claims.size() && object_size(part->second) < kPartSizeMin) return refuse(s3::kEntityTooSmall);
     node::SourceRange& range = into.emplace_back();
     range.path = part_path(directory, claim.number);
     range.version = part->second.version;
@@ -230,7 +244,7 @@ Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& ob
     const node::Inode& part = parts.at(claim.number);
     const auto checksum = checksum_of(part);
     PartChecksum& one = checksums.emplace_back();
-    one.size = part.size;
+    one.size = object_size(part);
     if (checksum && checksum->algorithm == object.upload.algorithm) one.value = checksum->value;
     all = all && !one.value.empty();
   }
@@ -247,6 +261,22 @@ Reply check_whole(const HttpRequest& request, const Parts& parts, Completion& ob
     const std::string& right = object.labels.checksum->value;
     if (field.value != right && field.value != right.substr(0, right.find('-'))) return refuse(s3::kBadDigest);
   }
+  return Reply();
+}
+
+// Derives the layout of an encrypted object from its parts.
+Reply join_layouts(const Parts& parts, Completion& object) {
+  if (!object.upload.encryption) return Reply();
+  EncryptedLayout whole = *object.upload.encryption;
+  for (const PartClaim& claim : object.claims) {
+    const auto part = encrypted_layout_of(parts.at(claim.number));
+    if (!part || part->key_check() != whole.key_check()) return refuse(s3::kInvalidPart);
+    if (!whole.add(claim.number, part->size()))
+      return refuse(s3::kInvalidRequest,
+                    "an encrypted object can have at most " + std::to_string(EncryptedLayout::kRunsMax) +
+                        " parts of different sizes; use parts of equal size with consecutive numbers");
+  }
+  object.labels.encryption = whole.text();
   return Reply();
 }
 
@@ -267,6 +297,9 @@ Task<Reply> find_completed(S3Request& request, std::string etag, Reply otherwise
   auto place = co_await locate_object(request.client, *paths, SymbolicLinks::follow);
   const bool done = place.ok() && place->file && etag_of(place->file->inode) == etag;
   if (!done) co_return otherwise;
+  std::optional<ObjectCipher> cipher;
+  if (request.encryption.key) CO_RETURN_IF_REFUSED(unlock_object(request.encryption.key, place->file->inode, cipher));
+  confirm_sse_s3(request, place->file->inode.attributes.xattrs);
   Reply reply = xml_reply(completed_xml(request, labels_of(place->file->inode)));
   describe_version(request, place->file->inode, reply.head);
   co_return reply;
@@ -275,11 +308,12 @@ Task<Reply> find_completed(S3Request& request, std::string etag, Reply otherwise
 // Finds the parts in the client's list. Without them, the reply says why.
 Task<Reply> find_ranges(S3Request& request, Completion& object) {
   object.ranges.clear();
-  auto parts = co_await read_parts(request, object.upload.directory);
+  auto parts = co_await read_parts(request, object.upload);
   Reply refused;
   if (parts.ok()) {
     refused = check_parts(object.claims, *parts, object.upload.directory, object.ranges);
     if (!refused.error) refused = check_whole(request.head, *parts, object);
+    if (!refused.error) refused = join_layouts(*parts, object);
     // Another request to complete the upload would have had the same checksum.
     const bool final = refused.error == &s3::kBadDigest || refused.error == &s3::kInvalidRequest;
     if (final) object.ranges.clear();
@@ -324,6 +358,7 @@ Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& targ
     name_operation(request.head.parameter_text("uploadId"), object.claims, options.change);
     ObjectWriter writer(request.client, request.limits.uploads, known);
     writer.use_target(target);
+    writer.use_cipher(object.upload.cipher);
     stored = co_await writer.join(target.path(), object.ranges, std::move(options));
   }
   if (stored.is(Code::not_found))
@@ -339,47 +374,54 @@ Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& targ
 }
 
 // Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
-Task<Reply> find_copied_range(S3Request& request, node::SourceRange& into) {
+Task<Reply> find_copied_range(S3Request& request, node::SourceRange& into, std::optional<ObjectCipher>& cipher) {
   auto name = copied_object(request.head);
   if (!name.ok()) co_return refuse(s3::kInvalidArgument, name.error());
   ObjectFile source;
   Reply refused = co_await find_object(request, std::move(*name), source);
   if (refused.error) co_return refuse(*refused.error, refused.message);
   if (source.inode.type != node::FileType::regular) co_return refuse(s3::kNoSuchKey);
+  CO_RETURN_IF_REFUSED(unlock_object(request.encryption.source_key, source.inode, cipher));
   if (failed_condition(request.head, source.inode, "x-amz-copy-source-") != 0)
     co_return refuse(s3::kPreconditionFailed);
   into.path = source.path;
   into.version = source.inode.version;
-  into.length = source.inode.size;
+  into.length = object_size(source.inode);
   const std::string_view wanted = request.head.header("x-amz-copy-source-range");
   if (wanted.empty()) co_return Reply();
   const auto ranges = read_ranges(wanted, UINT64_MAX, 1);
   if (!ranges || wanted.ends_with('-') || wanted.find("=-") != std::string_view::npos)
     co_return refuse(s3::kInvalidArgument, "x-amz-copy-source-range must be like bytes=0-9");
   // A part must not be shorter than the client believes.
-  if (ranges->empty() || ranges->front().first + ranges->front().length > source.inode.size)
+  if (ranges->empty() || ranges->front().first + ranges->front().length > into.length)
     co_return refuse(s3::kInvalidRange, "the range ends behind the end of the object");
   into.offset = ranges->front().first;
   into.length = ranges->front().length;
   co_return Reply();
 }
 
-Task<Reply> store_copied_part(S3Request& request, std::string path, HashedSource& hashed, std::uint64_t size) {
+Task<Reply> store_copied_part(S3Request& request, const Upload& upload, unsigned number, HashedSource& hashed,
+                              std::uint64_t size) {
   ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
-  CO_ASSIGN_OR_EXPLAIN(auto stored,
-                       co_await writer.store(std::move(path), hashed, object_options(request.client, size)),
-                       s3::kNoSuchUpload);
+  writer.use_cipher(upload.cipher, number);
+  CO_ASSIGN_OR_EXPLAIN(
+      auto stored,
+      co_await writer.store(part_path(upload.directory, number), hashed, object_options(request.client, size)),
+      s3::kNoSuchUpload);
   XmlWriter xml("CopyPartResult");
-  xml.add("LastModified", iso_date(stored.attributes.modified)).add("ETag", "\"" + hashed.labels().etag + "\"");
+  xml.add("LastModified", iso_date(stored.attributes.modified)).add("ETag", "\"" + writer.labels().etag + "\"");
   if (const auto& checksum = hashed.labels().checksum) xml.add(checksum->element(), checksum->value);
   co_return xml_reply(xml.finish());
 }
 
-Task<Reply> copy_part(S3Request& request, std::string path, std::string algorithm) {
+Task<Reply> copy_part(S3Request& request, const Upload& upload, unsigned number) {
+  std::optional<ObjectCipher> source;
   node::SourceRange range;
-  CO_RETURN_IF_REFUSED(co_await find_copied_range(request, range));
-  StoreCopy store = [&](HashedSource& content) { return store_copied_part(request, path, content, range.length); };
-  co_return co_await copy_content(request, range, std::move(algorithm), HttpResponse(), std::move(store));
+  CO_RETURN_IF_REFUSED(co_await find_copied_range(request, range, source));
+  StoreCopy store = [&](HashedSource& content) {
+    return store_copied_part(request, upload, number, content, range.length);
+  };
+  co_return co_await copy_content(request, range, source, upload.algorithm, HttpResponse(), std::move(store));
 }
 
 }  // namespace
@@ -388,6 +430,9 @@ Task<Reply> create_upload(S3Request& request) {
   CO_ASSIGN_OR_EXPLAIN(const auto paths, paths_of_new(request), s3::kNoSuchKey);
   auto metadata = metadata_in(request.head);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  CO_RETURN_IF_REFUSED(apply_sse_s3(request, *metadata));
+  if (const auto cipher = new_cipher(request))
+    set_attribute(*metadata, text_attribute(node::kSseCAttribute, cipher->layout().key_check()));
   auto checksum = announced_checksum(request.head);
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, checksum.error());
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, request.key));
@@ -410,16 +455,17 @@ Task<Reply> put_part(S3Request& request) {
   const unsigned number = part_number(request.head.parameter_text("partNumber"));
   if (number == 0) co_return refuse(s3::kInvalidArgument, "partNumber must be a number from 1 to 10000");
   CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(request), s3::kNoSuchUpload);
-  std::string path = part_path(upload.directory, number);
-  if (!request.head.header("x-amz-copy-source").empty())
-    co_return co_await copy_part(request, std::move(path), std::move(upload.algorithm));
+  CO_RETURN_IF_REFUSED(unlock_upload(request, upload, true));
+  if (!request.head.header("x-amz-copy-source").empty()) co_return co_await copy_part(request, upload, number);
   ObjectBody body(request.http, request.signatures);
   ObjectWriter writer(request.client, request.limits.uploads, [&body] { return body.labels(); });
-  auto stored = co_await writer.store(std::move(path), body, object_options(request.client, body.size()));
+  writer.use_cipher(upload.cipher, number);
+  auto stored =
+      co_await writer.store(part_path(upload.directory, number), body, object_options(request.client, body.size()));
   if (body.refused()) co_return refuse(*body.refused());
   if (!stored.ok()) co_return explain(stored.error(), s3::kNoSuchUpload);
   Reply reply;
-  describe(body.labels(), reply.head);
+  describe(writer.labels(), reply.head);
   co_return reply;
 }
 
@@ -443,6 +489,8 @@ Task<Reply> complete_upload(S3Request& request) {
     co_return co_await find_completed(request, object.labels.etag, refuse(s3::kNoSuchUpload));
   if (!upload.ok()) co_return explain(upload.error(), s3::kNoSuchUpload);
   object.upload = std::move(*upload);
+  // As with AWS, only checksums need the key. Many clients do not send it otherwise.
+  CO_RETURN_IF_REFUSED(unlock_upload(request, object.upload, !object.upload.algorithm.empty()));
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchKey);
   ObjectTarget target = target_of(request, std::move(paths), conditions_in(request.head));
   Reply found = co_await find_ranges(request, object);
@@ -463,7 +511,8 @@ Task<Reply> abort_upload(S3Request& request) {
 
 Task<Reply> list_parts(S3Request& request) {
   CO_ASSIGN_OR_EXPLAIN(auto upload, co_await find_upload(request), s3::kNoSuchUpload);
-  CO_ASSIGN_OR_EXPLAIN(auto parts, co_await read_parts(request, upload.directory), s3::kNoSuchUpload);
+  CO_RETURN_IF_REFUSED(unlock_upload(request, upload, false));
+  CO_ASSIGN_OR_EXPLAIN(auto parts, co_await read_parts(request, upload), s3::kNoSuchUpload);
   const unsigned after = part_number(request.head.parameter_text("part-number-marker"));
   const unsigned asked = part_number(request.head.parameter_text("max-parts"));
   const unsigned most = asked == 0 ? kUploadPage : std::min<unsigned>(asked, kUploadPage);
@@ -474,7 +523,7 @@ Task<Reply> list_parts(S3Request& request) {
   for (; part != parts.end() && count < most; ++part, ++count) {
     last = part->first;
     xml.open("Part").add("PartNumber", std::to_string(last)).add("ETag", "\"" + etag_of(part->second) + "\"");
-    xml.add("Size", std::to_string(part->second.size));
+    xml.add("Size", std::to_string(object_size(part->second)));
     xml.add("LastModified", iso_date(part->second.attributes.modified));
     if (const auto checksum = checksum_of(part->second)) xml.add(checksum->element(), checksum->value);
     xml.close();

@@ -36,6 +36,28 @@ class CopiedContent final : public node::ByteSource {
   const SlowResponse& response_;
 };
 
+class DecryptingSource final : public node::ByteSource {
+ public:
+  DecryptingSource(RangeDecryptor& decryptor, node::ByteSource& stored) : decryptor_(decryptor), stored_(stored) {}
+  Task<Result<node::Piece>> read(MutableBytes into) override {
+    while (unread_.empty()) {
+      CO_ASSIGN_OR_RETURN(const node::Piece stored, co_await stored_.read(buffer_));
+      if (stored.bytes == 0) co_return stored;
+      CO_ASSIGN_OR_RETURN(unread_, decryptor_.add(ByteView(buffer_).first(stored.bytes)));
+    }
+    const node::Piece piece{.bytes = std::min(into.size(), unread_.size())};
+    std::copy_n(unread_.begin(), piece.bytes, into.begin());
+    unread_ = unread_.subspan(piece.bytes);
+    co_return piece;
+  }
+
+ private:
+  RangeDecryptor& decryptor_;
+  node::ByteSource& stored_;
+  ByteVector buffer_ = ByteVector(kCopiedAtOnce);
+  ByteView unread_;
+};
+
 }  // namespace
 
 Task<void> SlowResponse::send_keepalives() {
@@ -65,13 +87,23 @@ Task<Reply> SlowResponse::send(HttpResponse head, Task<Reply> work) {
   co_return already_sent();
 }
 
-Task<Reply> copy_content(S3Request& request, node::SourceRange range, std::string algorithm, HttpResponse head,
-                         StoreCopy store) {
+Task<Reply> copy_content(S3Request& request, node::SourceRange range, const std::optional<ObjectCipher>& cipher,
+                         std::string algorithm, HttpResponse head, StoreCopy store) {
   if (range.length > kCopiedContentMax)
     co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
   SlowResponse response(request.client.env, request.http);
-  CopiedContent content(request.client, range, response);
-  HashedSource hashed(content, {.algorithm = std::move(algorithm)});
+  node::SourceRange stored = range;
+  std::optional<RangeDecryptor> decryptor;
+  if (cipher) {
+    decryptor.emplace(*cipher, ByteRange{range.offset, range.length});
+    stored.offset = decryptor->stored_range().first;
+    stored.length = decryptor->stored_range().length;
+  }
+  CopiedContent content(request.client, std::move(stored), response);
+  std::optional<DecryptingSource> decrypted;
+  node::ByteSource* plain = &content;
+  if (decryptor) plain = &decrypted.emplace(*decryptor, content);
+  HashedSource hashed(*plain, {.algorithm = std::move(algorithm)});
   if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
   co_return co_await store(hashed);
 }

@@ -9,6 +9,7 @@
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
 #include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/object_cipher.h"
 #include "node/gateway/s3/s3_request.h"
 
 namespace vnetfs::gateway {
@@ -31,15 +32,16 @@ class SlowResponse {
   bool client_gone_ = false;
 };
 
-// Copies that have to read their source, to compute its MD5 or a checksum.
+// Copies that have to read their source, to compute its MD5 or a checksum, or to change its encryption.
 
 // The response to such a copy begins before the content is stored.
 inline bool is_long_copy(const node::SourceRange& range) { return range.length > 64 * kMiB; }
 
 // Calls `store` with the bytes of the range, which fail to be read once the client is gone. Its reply must be XML.
 // Refuses more than 5 GiB. `algorithm`: of the checksum; may be empty. `head`: of the response to a long copy.
+// With the cipher of the source, the range and the bytes are those of its plaintext.
 using StoreCopy = std::function<Task<Reply>(HashedSource& content)>;
-Task<Reply> copy_content(S3Request& request, node::SourceRange range, std::string algorithm, HttpResponse head,
-                         StoreCopy store);
+Task<Reply> copy_content(S3Request& request, node::SourceRange range, const std::optional<ObjectCipher>& cipher,
+                         std::string algorithm, HttpResponse head, StoreCopy store);
 
 }  // namespace vnetfs::gateway

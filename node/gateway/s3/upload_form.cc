@@ -8,6 +8,7 @@
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature.h"
 
@@ -151,9 +152,11 @@ Task<Reply> UploadForm::store(S3Request& request) {
   sizes_ = *sizes;
   const auto headers = as_headers(fields);
   if (!headers.ok()) co_return refuse(s3::kMalformedXml);
-  if (demands_protection(*headers)) co_return refuse(s3::kNotImplemented);
+  if (demands_lock(*headers)) co_return refuse(s3::kNotImplemented);
   auto metadata = metadata_in(*headers);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
+  CO_RETURN_IF_REFUSED(read_encryption(request, *headers));
+  CO_RETURN_IF_REFUSED(apply_sse_s3(request, *metadata));
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchBucket);
   CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(request.client, request.head.length);
@@ -164,12 +167,13 @@ Task<Reply> UploadForm::store(S3Request& request) {
   ObjectTarget target = target_of(request, std::move(paths), ObjectConditions());
   ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
   writer.use_target(target);
+  writer.use_cipher(new_cipher(request));
   auto stored = co_await writer.store(target.path(), hashed, std::move(options));
   if (refused_) co_return refuse(*refused_);
   if (stored.is(Code::damaged)) co_return refuse(s3::kBadDigest);
   if (!stored.ok()) co_return explain_store(stored.error(), target);
-  Reply reply = success(request, hashed.labels().etag);
-  describe(hashed.labels(), reply.head);
+  Reply reply = success(request, writer.labels().etag);
+  describe(writer.labels(), reply.head);
   describe_stored(request, target, *stored, reply.head);
   co_return reply;
 }

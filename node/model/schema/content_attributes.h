@@ -14,12 +14,29 @@ namespace vnetfs::node {
 // The inner ETag, a space, and the ETag for S3. Empty if the content has changed since it was described.
 inline constexpr std::string_view kEtagAttribute = "user.s3.etag";
 inline constexpr std::string_view kChecksumAttribute = "user.s3.checksum", kPartsAttribute = "user.s3.parts";
+// Of a content that is encrypted with the key of an S3 client (docs/formats/sse-c.md).
+inline constexpr std::string_view kSseCAttribute = "user.s3.sse-c";
 // In place of the inner ETag, which depends on the division into chunks: the content that is stored with the attribute.
 inline constexpr std::string_view kAccompanyingContent = "*";
 
 inline bool describes_content(const Xattr& xattr) {
   return xattr.name == kEtagAttribute || xattr.name == kChecksumAttribute || xattr.name == kPartsAttribute ||
-         xattr.name == "user.s3.content-encoding" || xattr.name.starts_with("user.s3.x-amz-meta-");
+         xattr.name == kSseCAttribute || xattr.name == "user.s3.content-encoding" ||
+         xattr.name.starts_with("user.s3.x-amz-meta-");
+}
+
+inline bool needs_customer_key(const Inode& file) {
+  const std::vector<Xattr>& xattrs = file.attributes.xattrs;
+  if (std::ranges::count(xattrs, kSseCAttribute, &Xattr::name) == 0) return false;
+  const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
+  return etag != xattrs.end() && as_text(etag->value).starts_with(to_hex(file.etag) + " ");
+}
+
+// A program would take the ciphertext for the content, and a change would make all of it unreadable.
+inline Status check_plaintext(const Inode& file) {
+  if (!needs_customer_key(file)) return {};
+  return Error(Code::permission_denied,
+               "the file is encrypted with the key of an S3 client (SSE-C); use S3 with that key");
 }
 
 inline void forget_description(std::vector<Xattr>& xattrs) {

@@ -5,6 +5,7 @@
 #include "base/backoff.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
+#include "node/model/schema/content_attributes.h"
 #include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"
 
@@ -191,6 +192,7 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     // A link was created since the path was resolved. A handle would lead to it again.
     if (inode.type == FileType::symlink && !only_if.inode) co_return std::nullopt;
     CO_RETURN_IF_ERROR(check_editable(only_if, inode));
+    if (request_.size != 0u) CO_RETURN_IF_ERROR(check_plaintext(inode));
     now.only_if.version = inode.version;
     now.only_if.etag = inode.etag;
     now.only_if.inode = inode.id;
