@@ -36,7 +36,8 @@ struct TokenReport {
   std::int64_t created_ns = 0, expires_ns = 0;
   std::uint32_t uses_left = 0;
   std::uint32_t redeemed = 0;
-  VORTEX_FIELDS(id, created_ns, expires_ns, uses_left, redeemed)
+  std::optional<NodeId> maker;  // of a machine's token
+  VORTEX_FIELDS(id, created_ns, expires_ns, uses_left, redeemed, maker)
 };
 struct ListTokensRequest : Empty {};
 struct ListTokensResponse {

@@ -26,14 +26,17 @@ std::vector<Quota> quotas_of(QuotaReports reports) {
 Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await node::get_quotas(parts.files, path, false, parts.timeout));
   CO_ASSIGN_OR_RETURN(const auto report, co_await parts.session.report(net::status::kNodes, parts.timeout));
-  Space space;
-  for (const net::NodeReport& member : report.nodes) {
-    space.total += member.capacity;
-    space.available += node::space_left(member);
-  }
+  // A key that may only write is not told the policy.
+  const auto directory = co_await parts.names.stat(path, true, parts.timeout);
+  if (!directory.ok() && !directory.is(vnetfs::Code::permission_denied)) co_return directory.error();
+  const node::FilePolicy policy = directory.ok() && directory->policy ? *directory->policy : node::FilePolicy();
+  const auto left = node::ClusterSpace(node::ring_of(parts.session.members()), report.nodes).left(policy);
+  Space space{.available = left.on_disks, .available_for_files = left.for_files};
+  for (const net::NodeReport& member : report.nodes) space.total += member.capacity;
   const node::QuotaHeadroom headroom = node::headroom_under(quotas);
   if (headroom.limit.bytes != node::kUnlimited) {
     space.available = std::min(space.available, headroom.left.bytes);
+    space.available_for_files = std::min(space.available_for_files, headroom.left.bytes);
     space.total = headroom.limit.bytes;
   }
   if (headroom.limit.files != node::kUnlimited) space.files_available = headroom.left.files;

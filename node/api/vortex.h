@@ -229,6 +229,7 @@ struct Quota {
 struct Space {
   std::uint64_t total = 0, available = 0;
   std::optional<std::uint64_t> files_available;  // if a quota limits them
+  std::uint64_t available_for_files = 0;         // what fits with the copies or the erasure code of the directory
 };
 
 class File;

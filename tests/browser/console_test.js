@@ -240,6 +240,28 @@ const STEPS = {
     await page.locator('.graph', {hasText: 'Throughput'}).waitFor();
   },
 
+  async 'an erasure code is set, and its shards and the saved space are shown'() {
+    vortex('mkdir', '/archive');
+    run(['store', '-', '/archive/coded.bin'], randomBytes(1 << 20));
+    await open('Files', 'Files');
+    await open('archive', 'archive');
+    await button('coded.bin').waitFor();
+    await button('Change…').click();
+    await page.locator('input[name=code]').fill('4+2');
+    await inDialog('Save').click();
+    await shows('needs 6 disks');
+    await page.locator('input[name=code]').fill('2+1');
+    await inDialog('Save').click();
+    await shows('150% of their size');
+    await confirm('Close');
+    vortex('policy', 'apply', '/archive', '--wait');
+    await button('coded.bin').click();
+    await shows('1 chunk with 3 shards (2+1), on 3 nodes');
+    assert.equal(await page.locator('.ring .shard').count(), 3);
+    await open('Overview', '');
+    await shows('saved by coding');
+  },
+
   async 'a limited key is offered only what it may do'() {
     await button('Sign out').click();
     await signIn(page, guestKey);

@@ -86,8 +86,7 @@ def paths(table, cluster):
     table.expect(2, "policy", "set", "/full", "replicas=2", "min-replicas=3", says="min")
     table.expect(2, "policy", "set", "/full", "colour=red", says="unknown setting 'colour'")
     table.expect(2, "policy", "set", "/full", "replcas=2", says="did you mean 'replicas'?")
-    table.expect(1, "policy", "set", "/full", "sealing=aes-256-gcm", says="sealed files cannot be stored yet")
-    table.expect(1, "policy", "set", "/full", "code=4+2", says="erasure-coded files cannot be stored yet")
+    table.expect(2, "policy", "set", "/full", "code=14+3", says="code")
     table.expect(2, "policy", "set", "/full", "inline-max=1MiB", says="64KiB")
     table.expect(3, "xattr", "remove", "/full/file", "user.no", says="/full/file")
     for command in ("drain", "evict"):

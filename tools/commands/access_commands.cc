@@ -9,6 +9,7 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
+#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -39,10 +40,15 @@ Task<Status> token_list(Remote& at, const cli::Invocation&, cli::Output& out) {
   TextTable table{"ID", "EXPIRES", ">USES LEFT", ">USED"};
   for (const net::TokenReport& token : all.tokens) {
     const bool spare = token.expires_ns == INT64_MAX;
-    const std::string expires = spare ? "never (spare of a machine)" : node::time_text(token.expires_ns);
+    std::optional<std::string> machine;
+    for (const net::Member& member : at.session.members().members)
+      if (member.id == token.maker) machine = remote::machine_name(member.id, member.location);
+    const std::string expires =
+        spare ? "never (spare of " + machine.value_or("a machine") + ")" : node::time_text(token.expires_ns);
     tokens.push_back({{"id", token.id},
                       {"expires", spare ? json() : json(expires)},
                       {"spare", spare},
+                      {"machine", machine ? json(*machine) : json()},
                       {"uses_left", token.uses_left},
                       {"redeemed", token.redeemed}});
     table.row({token.id, expires, std::to_string(token.uses_left), std::to_string(token.redeemed)});

@@ -10,10 +10,12 @@
 #include "tools/commands/doctor.h"
 #include "tools/commands/doctor_hardware.h"
 #include "tools/commands/quota_commands.h"
+#include "tools/commands/redundancy.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/state_json.h"
 #include "tools/commands/work_view.h"
 #include "tools/remote/cluster_state.h"
+#include "tools/remote/failure.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -79,20 +81,25 @@ json leaderless_json(const ClusterState::Leaderless& known) {
 }
 
 // Of `status`. They are left out for access keys that are not told, so that no script takes them for 0.
-constexpr std::array<const char*, 14> kTotals = {"chunks",
-                                                 "chunks_underreplicated",
-                                                 "chunks_below_policy",
-                                                 "chunks_underreplicated_peak",
-                                                 "chunks_endangered",
-                                                 "chunks_lost",
-                                                 "chunks_misplaced",
-                                                 "chunks_condemned",
-                                                 "bytes_logical",
-                                                 "bytes_stored",
-                                                 "bytes_left",
-                                                 "tolerates",
-                                                 "repair",
-                                                 "rebalance"};
+constexpr std::array kTotals = {"chunks",
+                                "chunks_underreplicated",
+                                "chunks_below_policy",
+                                "chunks_underreplicated_peak",
+                                "chunks_endangered",
+                                "chunks_lost",
+                                "chunks_misplaced",
+                                "chunks_condemned",
+                                "chunks_coded",
+                                "chunks_converting",
+                                "chunks_uncodable",
+                                "bytes_saved",
+                                "conversion",
+                                "bytes_logical",
+                                "bytes_stored",
+                                "bytes_left",
+                                "tolerates",
+                                "repair",
+                                "rebalance"};
 
 bool is_alive(const net::Member* node) { return node->health == net::Health::alive; }
 
@@ -136,6 +143,11 @@ json status_with_totals(const ClusterState& state) {
           {"chunks_lost", state.counts.lost},
           {"chunks_misplaced", state.counts.misplaced},
           {"chunks_condemned", state.counts.condemned},
+          {"chunks_coded", state.counts.coded},
+          {"chunks_converting", state.counts.converting},
+          {"chunks_uncodable", state.counts.uncodable},
+          {"bytes_saved", state.counts.bytes_saved},
+          {"conversion", work_json(state.conversion)},
           {"partitions_not_counted", state.partitions_unscanned},
           {"chunks_counted_s", state.counted_s},
           {"leaderless", leaderless_json(state.leaderless)},
@@ -161,13 +173,10 @@ std::string chunks_text(const ClusterState& state) {
          human_age(leaderless.age_s) + " ago\n";
 }
 
-std::string tolerance_text(const ClusterState& state) {
-  const net::FailureTolerance tolerates = state.tolerates();
-  std::string text = "may fail    " + counted(tolerates.disks, "disk", "disks") + ", or " +
-                     counted(tolerates.machines, "machine", "machines");
-  auto has_zone = [](const net::Member& member) { return !member.location.zone.empty(); };
-  if (std::ranges::any_of(state.members.members, has_zone)) text += ", or " + counted(tolerates.zones, "zone", "zones");
-  return text + "\n";
+std::string coding_text(const net::ChunkCounts& counts) {
+  if (counts.coded + counts.converting + counts.uncodable == 0) return "";
+  return "coding      " + counted(counts.coded, "chunk", "chunks") + " coded, " + std::to_string(counts.converting) +
+         " to convert; " + human_size(counts.bytes_saved) + " saved\n";
 }
 
 std::ptrdiff_t encrypted_nodes(const ClusterState& state) {
@@ -197,7 +206,8 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
              "; chunks and used space are only shown to keys with r:/\n");
   } else {
     out.text(chunks_text(state));
-    out.text(tolerance_text(state));
+    out.text(coding_text(state.counts));
+    out.text("may fail    " + tolerance_text(state.tolerates(), state.members) + "\n");
     out.text("space       " + human_size(state.bytes_stored + state.bytes_metadata) + " of " +
              human_size(state.bytes_capacity) + " used, including all copies; " + human_size(state.bytes_left) +
              " free\n");
@@ -207,6 +217,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   };
   show("repair      ", state.repair);
   show("rebalance   ", state.rebalance);
+  if (state.conversion.left > 0) show("conversion  ", state.conversion);
   for (const Finding& finding : diagnose_layout(state))
     if (finding.severity == Finding::Severity::note) out.text("note        " + finding.problem + "\n");
   for (const std::string& warning : warnings_of(state)) out.text("warning     " + warning + "\n");
@@ -253,6 +264,18 @@ Task<Status> show_trash_totals(Remote& from, cli::Output& out) {
   co_return Status();
 }
 
+Task<Result<node::FilePolicy>> policy_for_df(Remote& from, const cli::Invocation& invocation,
+                                             const ClusterState& state) {
+  // The command must also work while the root directory cannot be read.
+  if (invocation.arguments.empty() && state.without_leader > 0) co_return state.default_policy();
+  const std::string path = invocation.arguments.empty() ? "/" : invocation.arguments[0];
+  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path));
+  if (inode.type != node::FileType::directory) {
+    CO_ASSIGN_OR_RETURN(inode, co_await from.lookup(remote::parent_of(path)));
+  }
+  co_return inode.policy.value_or(state.default_policy());
+}
+
 Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   if (!invocation.arguments.empty()) {
     CO_ASSIGN_OR_RETURN(const bool limited, co_await show_space_under_quota(from, invocation.arguments[0], out));
@@ -262,14 +285,19 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   if (state.totals_hidden)
     co_return Error(Code::permission_denied,
                     "used and free space are only shown to access keys that may read everything (r:/)");
-  TextTable table{">SIZE", ">USED", ">METADATA", ">FREE", ">RECLAIMABLE"};
+  CO_ASSIGN_OR_RETURN(const node::FilePolicy policy, co_await policy_for_df(from, invocation, state));
+  const node::ClusterSpace::Usable left = state.space.left(policy);
+  TextTable table{">SIZE", ">USED", ">METADATA", ">FREE", ">RECLAIMABLE", ">FOR FILES"};
   table.row({human_size(state.bytes_capacity), human_size(state.bytes_stored), human_size(state.bytes_metadata),
-             human_size(state.bytes_left), human_size(state.bytes_reclaimable)});
+             human_size(left.on_disks), human_size(state.bytes_reclaimable), human_size(left.for_files)});
   out.text(table.to_text());
   out.put("bytes_capacity", state.bytes_capacity);
   out.put("bytes_stored", state.bytes_stored);
   out.put("bytes_metadata", state.bytes_metadata);
-  out.put("bytes_left", state.bytes_left);
+  out.put("bytes_left", left.on_disks);
+  out.put("bytes_for_files", left.for_files);
+  out.put("bytes_saved", state.counts.bytes_saved);
+  if (state.counts.bytes_saved > 0) out.text("erasure coding saves " + human_size(state.counts.bytes_saved) + "\n");
   out.put("bytes_reclaimable", state.bytes_reclaimable);
   if (state.nodes.size() < state.nodes_total)
     out.text("not included: " + counted(state.nodes_total - state.nodes.size(), "node that does", "nodes that do") +
@@ -299,8 +327,10 @@ std::vector<cli::Command> cluster_commands() {
       "Monitoring", "wait healthy", "", "wait until the cluster is healthy", remote::without_connection(wait_healthy),
       {},
       "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, no replica is\n"
-      "outdated, damaged or misplaced, and no chunk is under-replicated or misplaced. Copies that are missing only\n"
-      "because there are too few nodes do not count. Fails if that takes longer than --timeout."));
+      "outdated, damaged or misplaced, and no chunk is under-replicated, misplaced or being converted. Copies and "
+      "shards\n"
+      "that are missing only because there are too few nodes do not count.\n"
+      "Fails if that takes longer than --timeout."));
   all.push_back(
       cli::declare("Monitoring", "partitions", "", "list metadata partitions", remote::with_cluster(partitions)));
   all.push_back(cli::declare(
@@ -313,6 +343,8 @@ std::vector<cli::Command> cluster_commands() {
       "erased after a grace period (reclaim-grace), which becomes shorter when less than a fifth of a disk is free.\n"
       "Files in the trash are a part of USED; their size is shown without copies.\n"
       "\n"
+      "FOR FILES is the size of the files that fit into FREE, with the copies or the code of PATH (default: /).\n"
+      "Neither includes space that is unusable because the other machines or disks that a chunk needs are full.\n"
       "For a path whose bytes are limited by a quota, the space under that quota is shown instead."));
   return all;
 }

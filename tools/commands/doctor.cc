@@ -6,13 +6,12 @@
 #include <map>
 #include <set>
 
-#include "dht/partition/key_space.h"
 #include "dht/ring/analysis.h"
 #include "node/client/remote/session.h"
 #include "node/client/remote/space_left.h"
-#include "node/server/scan/tolerance.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor_hardware.h"
+#include "tools/commands/redundancy.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs {
@@ -310,19 +309,27 @@ class Doctor {
            "'vortex doctor --deep' lists the defects; check the disks, and that all nodes run the same version");
     const net::ChunkCounts& counts = state_.counts;
     if (counts.lost > 0)
-      find(Severity::critical, counted(counts.lost, "chunk has", "chunks have") + " no known copy",
+      find(Severity::critical,
+           counted(counts.lost, "chunk has", "chunks have") + " no known copy" +
+               (counts.coded > 0 ? ", or too few shards" : ""),
            "'vortex doctor --deep' lists the damaged files; restart nodes that are down, or restore the files from a "
            "backup");
     if (counts.endangered > counts.lost)
       find(Severity::warning,
-           counted(counts.endangered - counts.lost, "chunk has", "chunks have") + " at most one available copy",
+           counted(counts.endangered - counts.lost, "chunk has", "chunks have") + " at most one available copy" +
+               (counts.coded > 0 ? ", or no shard to spare" : ""),
            "restart the nodes that are down");
     if (state_.below_policy > 0)
       find(Severity::warning,
            counted(state_.below_policy, "chunk has", "chunks have") +
                " fewer copies than the policy of the directory (" + std::to_string(state_.copies_wanted) +
                "), because there are not enough nodes",
-           "add nodes; 'vortex policy set' changes only files that are stored later");
+           "add nodes, or change the policy and run 'vortex policy apply PATH'");
+    if (counts.uncodable > 0)
+      find(Severity::warning,
+           counted(counts.uncodable, "chunk takes", "chunks take") +
+               " the space of copies, because too few disks are available for the erasure code",
+           "restart the nodes that are down, add nodes, or set a smaller code and run 'vortex policy apply PATH'");
     for (const net::NodeReport& node : state_.nodes)
       if (node.chunks_damaged > 0)
         find(Severity::warning,
@@ -343,6 +350,9 @@ class Doctor {
     } else if (!rebalance.empty() && rebalance != repair) {
       find(Severity::note, "rebalance: " + rebalance);
     }
+    const std::string& conversion = state_.conversion.waits;
+    if (!conversion.empty() && conversion != repair && conversion != rebalance)
+      find(Severity::note, "conversion: " + conversion);
   }
 
   // A node that reports another one as dead, which the others see alive, cannot reach it.
@@ -487,29 +497,11 @@ class Doctor {
            "'vortex ring' shows their shares");
   }
 
-  // What a majority of so many replicas would survive if all nodes were alive and the replicas were on their owners.
-  net::FailureTolerance intended_tolerance(std::size_t replicas) const {
-    net::ListMembersResponse all = state_.members;
-    all.lost.clear();
-    const dht::Ring ring = node::ring_of(all);
-    if (ring.size() == 0 || replicas == 0 || !dht::valid_partition_count(all.settings.partitions)) return {0, 0, 0};
-    std::vector<std::uint32_t> voters(std::min({replicas, ring.disks(), dht::kOwnersMax}));
-    if (voters.size() % 2 == 0) voters.pop_back();
-    net::FailureTolerance intended;
-    for (std::uint32_t partition = 0; partition < all.settings.partitions; ++partition) {
-      ring.owners(dht::partition_id(partition, all.settings.partitions), voters.size(), voters);
-      dht::Spread spread;
-      for (std::uint32_t voter : voters) spread.add(domains_of(ring.node(voter).id, ring.node(voter).location));
-      intended.lower_to(node::tolerance_of(spread, voters.size() / 2 + 1));
-    }
-    return intended;
-  }
-
   void check_tolerance() {
     if (state_.without_leader > 0) return;
     using net::FailureTolerance;
-    const FailureTolerance metadata = intended_tolerance(state_.members.settings.metadata_replicas);
-    const FailureTolerance chunks = intended_tolerance(state_.members.settings.replicas);
+    const FailureTolerance metadata = majority_tolerance(state_.members, state_.members.settings.metadata_replicas);
+    const FailureTolerance chunks = majority_tolerance(state_.members, state_.members.settings.replicas);
     const std::string fix =
         any_dead()
             ? "restart the nodes that are down, or replace them where they are"
@@ -521,8 +513,7 @@ class Doctor {
       find(Severity::warning,
            "the cluster would not survive the failure of " + counted((majority ? metadata : chunks).*level, one, many) +
                " now: " +
-               (majority ? "some metadata partitions would lose their majority"
-                         : "some chunks would have no available copy"),
+               (majority ? "some metadata partitions would lose their majority" : "some chunks could not be read"),
            fix);
       return true;
     };

@@ -118,7 +118,8 @@ void find_uneven_disks(const ClusterState& state, std::vector<Finding>& findings
   auto fill = [](const net::NodeReport* node) {
     return static_cast<double>(node->used) / static_cast<double>(node->capacity);
   };
-  const bool moving = state.counts.misplaced > 0 || state.counts.under > 0 || state.partitions_unscanned > 0;
+  const bool moving =
+      state.counts.misplaced + state.counts.under + state.counts.converting > 0 || state.partitions_unscanned > 0;
   for (const auto& [machine, nodes] : state.machines()) {
     std::vector<const net::NodeReport*> reports;
     for (const net::Member* node : nodes) {

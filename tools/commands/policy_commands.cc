@@ -11,6 +11,7 @@
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/redundancy.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
@@ -116,9 +117,40 @@ void show(const std::string& path, const FilePolicy& policy, bool own, cli::Outp
   out.put("replicas", policy.replicas);
   out.put("min_replicas", policy.replicas_min);
   out.put("inline_max", policy.inline_max);
+  out.put("code", chunker::to_string(policy.chunks.code));
   out.put("chunks", chunks);
   out.text("replicas=" + std::to_string(policy.replicas) + " min-replicas=" + std::to_string(policy.replicas_min) +
            " inline-max=" + format_size(policy.inline_max) + " " + chunks + "\n");
+}
+
+// Says what the code costs and survives, or why it does not work in this cluster.
+void show_code(const FilePolicy& policy, const net::ListMembersResponse& members, cli::Output& out) {
+  const chunker::CodePolicy code = policy.chunks.code;
+  if (!code.coded()) return;
+  const Result<CodeForecast> forecast = forecast_code(members, policy);
+  out.put("bytes_per_byte", static_cast<double>(code.shards()) / code.data);
+  out.text("large files take " + std::to_string(100 * code.shards() / code.data) + "% of their size, instead of " +
+           std::to_string(100 * policy.replicas) + "% as copies\n");
+  auto show_tolerance = [&](const std::string& what, const net::FailureTolerance& tolerance) {
+    out.put(what + "_tolerate",
+            {{"disks", tolerance.disks}, {"machines", tolerance.machines}, {"zones", tolerance.zones}});
+    out.text(what + " survive the failure of " + tolerance_text(tolerance, members) + "\n");
+  };
+  if (forecast.ok()) {
+    show_tolerance("chunks", forecast->chunks);
+    show_tolerance("metadata", forecast->metadata);
+  }
+  const auto warnings = forecast.ok() ? forecast->warnings : std::vector{std::string(forecast.error().message())};
+  out.put("warnings", warnings);
+  for (const std::string& warning : warnings) out.warn(warning);
+}
+
+Status check_new_code(const FilePolicy& policy, const net::ListMembersResponse& members, cli::Output& out) {
+  if (!policy.chunks.code.coded()) return Status();
+  const Result<CodeForecast> forecast = forecast_code(members, policy);
+  if (forecast.ok()) return Status();
+  out.hint("add disks or machines, or choose another code: three machines need one disk each for 2+1, and two for 4+2");
+  return forecast.error();
 }
 
 Task<Result<node::Inode>> directory_at(Remote& at, std::string path) {
@@ -151,6 +183,11 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
   if (applied.ok()) applied = validate(policy);
   if (!applied.ok()) out.hint("'vortex help policy set' lists the settings");
   CO_RETURN_IF_ERROR(applied);
+  const bool new_code = policy.chunks.code != inode.policy.value_or(FilePolicy()).chunks.code;
+  if (new_code) {
+    CO_RETURN_IF_ERROR(co_await at.session.refresh(at.timeout));
+    CO_RETURN_IF_ERROR(check_new_code(policy, at.session.members(), out));
+  }
   CO_RETURN_IF_ERROR(co_await retention.apply(at, path));
   if (!others) co_return co_await policy_get(at, invocation, out);
   node::AttributeChange change;
@@ -158,6 +195,9 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
   CO_RETURN_IF_ERROR(co_await at.change(path, true, change));
   show(path, policy, true, out);
   CO_RETURN_IF_ERROR(co_await RetentionSettings::show(at, path, out));
+  show_code(policy, at.session.members(), out);
+  if (new_code)
+    out.text("'vortex policy apply " + remote::printable(path) + "' converts existing files and subdirectories\n");
   const std::size_t nodes = node::ring_of(at.session.members()).size();
   out.put("nodes", nodes);
   if (policy.replicas > nodes)
@@ -213,6 +253,8 @@ std::vector<cli::Command> policy_commands() {
       "\n"
       "replicas=3           number of copies\n"
       "min-replicas=2       durable copies required to acknowledge a store\n"
+      "code=none            erasure code with K data and M parity shards, such as 4+2. Needs K+M disks (at most 16),\n"
+      "                     takes (K+M)/K times the size of a file, and survives the failure of M disks\n"
       "inline-max=64KiB     largest file that is kept in its directory entry\n"
       "cut=fixed            split files at fixed offsets, or by content with cut=content\n"
       "chunk=4MiB           chunk size; the average with cut=content\n"

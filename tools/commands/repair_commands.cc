@@ -26,6 +26,8 @@ Task<Status> show_work(Remote& from, const cli::Invocation&, cli::Output& out) {
   const net::WorkReport& work = state.*kWork;
   out.put_all(work_json(work));
   out.text(work_text(work) + "\n");
+  out.put("conversion", work_json(state.conversion));
+  if (state.conversion.left > 0) out.text("conversion: " + work_text(state.conversion) + "\n");
   if (state.partitions_unscanned > 0)
     out.text(counted(state.partitions_unscanned, "partition is", "partitions are") + " not scanned yet\n");
   co_return Status();

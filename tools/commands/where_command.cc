@@ -53,11 +53,32 @@ std::string name_list(const std::vector<NodeId>& nodes, const remote::NodeNames&
   return nodes.empty() ? "-" : cli::joined(nodes, " ", std::cref(names));
 }
 
-std::vector<NodeId> holders_of(const std::optional<node::ChunkRecord>& record) {
+// Adds the holders to `entry`, first those of copies and then those of shards by index, and returns them as text.
+std::string describe_holders(node::ChunkRecord record, const remote::NodeNames& names, json& entry) {
+  if (record.stripe) std::ranges::stable_sort(record.stripe->shards, {}, &node::Holder::shard);
   std::vector<NodeId> holders;
-  if (!record) return holders;
-  for (const node::Holder& holder : record->holders) holders.push_back(holder.node);
-  return holders;
+  json shards = json::array();
+  std::string text;
+  for (const node::Holder& holder : record.all_holders()) {
+    holders.push_back(holder.node);
+    text += " " + names(holder.node);
+    if (!node::is_shard(holder.shard)) continue;
+    const int index = node::shard_index(holder.shard);
+    shards.push_back({{"index", index}, {"node", holder.node.hex()}, {"name", names(holder.node)}});
+    text += "#" + std::to_string(index);
+  }
+  const std::string code = chunker::to_string(record.stripe ? record.stripe->layout.code : chunker::CodePolicy());
+  entry["holders"] = json_list(holders, &NodeId::hex);
+  entry["holder_names"] = json_list(holders, std::cref(names));
+  entry["copies"] = record.holders.size();
+  entry["shards"] = shards;
+  entry["code"] = code;
+  if (record.stripe) return code + ":" + text;
+  return text.empty() ? "-" : text.substr(1);
+}
+
+std::size_t owners_wanted(const node::ChunkRecord& record) {
+  return record.stripe ? static_cast<std::size_t>(record.stripe->layout.code.shards()) : record.replicas;
 }
 
 Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_t count, cli::Output& out) {
@@ -87,17 +108,14 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
         list.push_back(entry);
         continue;
       }
-      const std::optional<node::ChunkRecord>& record = records[next++];
-      std::vector<NodeId> holders = holders_of(record);
-      std::vector<NodeId> owners =
-          from.session.ring().owners(placed.extent.chunk, record ? record->replicas : std::size_t(3));
+      const node::ChunkRecord record = records[next++].value_or(node::ChunkRecord());
+      const std::string holders = describe_holders(record, names, entry);
+      std::vector<NodeId> owners = from.session.ring().owners(placed.extent.chunk, owners_wanted(record));
       entry["chunk"] = placed.extent.chunk.hex();
-      entry["holders"] = json_list(holders, &NodeId::hex);
-      entry["holder_names"] = json_list(holders, std::cref(names));
       entry["owner_names"] = json_list(owners, std::cref(names));
       entry["owners"] = json_list(owners, &NodeId::hex);
       list.push_back(entry);
-      cells.insert(cells.end(), {placed.extent.chunk.short_hex(), name_list(holders, names), name_list(owners, names)});
+      cells.insert(cells.end(), {placed.extent.chunk.short_hex(), holders, name_list(owners, names)});
       table.row(std::move(cells));
     }
   }
@@ -147,7 +165,7 @@ cli::Command where_command() {
       "Monitoring", "where", "PATH", "show where a file is stored", remote::with_cluster(where),
       {{"--count", "N", "show only the first N chunks"}},
       "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders)\n"
-      "and those that should have one (owners).");
+      "and those that should have one (owners). NODE#2 holds shard 2 of an erasure-coded chunk.");
 }
 
 }  // namespace vnetfs

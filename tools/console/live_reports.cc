@@ -58,6 +58,7 @@ nlohmann::json detailed_nodes(const remote::ClusterState& state) {
 std::string overview_text(const remote::ClusterState& state, const std::vector<Finding>& findings, WallTime now) {
   return json_text({{"time_ms", now.time_since_epoch() / milliseconds(1)},
                     {"replicas", state.members.settings.replicas},
+                    {"bytes_for_files", state.space.left(state.default_policy()).for_files},
                     {"problem", state.problem()},
                     {"status", status_json(state)},
                     {"nodes", detailed_nodes(state)},

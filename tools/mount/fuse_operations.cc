@@ -320,10 +320,9 @@ Task<void> copy(FuseServer& server, fuse_req_t request, MountedInode&, off_t fro
 Task<Status> change_range(FuseServer& server, node::OpenFiles::Use& use, int mode, node::Mount::Allocation range) {
   node::OpenFiles& files = server.open_files();
   if ((mode & FALLOC_FL_PUNCH_HOLE) == 0) {
-    // While the nodes do not tell their space, the range is assumed to fit.
     auto space = co_await server.options().space();
     if (space.is(Code::cancelled)) co_return space.error();
-    if (space.ok()) range.free = space->capacity - std::min(space->capacity, space->used);
+    if (space.ok()) range.space = std::move(*space);
     CO_RETURN_IF_ERROR(co_await server.files().allocate(use, range));
   }
   if ((mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)) == 0) co_return Status();
@@ -443,13 +442,12 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
     co_return fail(request, quotas.error());
   const node::QuotaHeadroom headroom = quotas.ok() ? *quotas : node::QuotaHeadroom();
   // Programs compare it with the sizes of files.
-  auto known = co_await server.files().copies_of(inode);
-  const std::uint64_t copies = known.ok() ? *known : node::FilePolicy().replicas;
-  const std::uint64_t left = (space->capacity - std::min(space->capacity, space->used)) / copies;
+  auto known = co_await server.files().policy_of(inode);
+  const node::FilePolicy policy = known.ok() ? *known : node::FilePolicy();
   struct statvfs out {};
   out.f_bsize = out.f_frsize = 4 * kKiB;
-  out.f_blocks = space->capacity / copies / out.f_frsize;
-  out.f_bfree = out.f_bavail = left / out.f_frsize;
+  out.f_blocks = space->capacity(policy).for_files / out.f_frsize;
+  out.f_bfree = out.f_bavail = space->left(policy).for_files / out.f_frsize;
   if (headroom.limit.bytes != node::kUnlimited) {
     out.f_blocks = headroom.limit.bytes / out.f_frsize;
     out.f_bfree = headroom.left.bytes / out.f_frsize;

@@ -18,11 +18,6 @@ namespace vnetfs::mount {
 
 class TrashView;
 
-// The space that `df` shows.
-struct Space {
-  std::uint64_t capacity = 0, used = 0;  // bytes
-};
-
 struct FuseOptions {
   std::string mountpoint;         // an absolute path
   std::string source = "vortex";  // shown as the device in the list of mounts
@@ -32,7 +27,7 @@ struct FuseOptions {
   // How long the kernel may use names and attributes without asking again.
   Duration valid = seconds(1);
   std::function<std::string()> location;  // of the mounted directory; see mounted_path.h
-  std::function<Task<Result<Space>>()> space;
+  std::function<Task<Result<node::ClusterSpace>>()> space;
   TrashView* trash = nullptr;  // must be set, and outlive the server
 };
 

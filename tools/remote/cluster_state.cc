@@ -33,6 +33,10 @@ void add(net::ChunkCounts& sum, const net::ChunkCounts& one) {
   sum.under += one.under;
   sum.misplaced += one.misplaced;
   sum.bytes += one.bytes;
+  sum.coded += one.coded;
+  sum.converting += one.converting;
+  sum.uncodable += one.uncodable;
+  sum.bytes_saved += one.bytes_saved;
 }
 
 void summarize_chunks(ClusterState& state) {
@@ -45,6 +49,7 @@ void summarize_chunks(ClusterState& state) {
     state.under_peak += node.under_peak;
     add(state.repair, node.repair);
     add(state.rebalance, node.rebalance);
+    add(state.conversion, node.conversion);
   }
   const std::size_t partitions = state.members.settings.partitions;
   state.partitions_unscanned = partitions > seen ? partitions - seen : 0;
@@ -90,11 +95,14 @@ void summarize_space(ClusterState& state) {
     state.bytes_metadata += disk.metadata.bytes;
     if (refuses_files(disk)) refusing.insert(disk.node);
   }
-  for (const net::NodeReport& node : state.nodes) {
+  std::vector<net::NodeReport> nodes = state.nodes;
+  for (net::NodeReport& node : nodes) {
     state.bytes_stored += node.used;
     state.bytes_capacity += node.capacity;
-    if (!refusing.contains(node.id)) state.bytes_left += node::space_left(node);
+    if (refusing.contains(node.id)) node.disk_available = 0;
   }
+  state.space = node::ClusterSpace(node::ring_of(state.members), nodes);
+  state.bytes_left = state.space.left(state.default_policy()).on_disks;
 }
 
 void summarize_placement(ClusterState& state) {
@@ -213,6 +221,7 @@ std::string ClusterState::problem() const {
   if (unreadable_records > 0) return counted(unreadable_records, "record", "records") + " of chunks cannot be read";
   if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
   if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
+  if (counts.converting > 0) return counted(counts.converting, "chunk is", "chunks are") + " being converted";
   return "";
 }
 

@@ -8,6 +8,7 @@
 
 #include "dht/members/member.h"
 #include "net/messages/status.h"
+#include "node/client/remote/space_left.h"
 #include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 
@@ -37,16 +38,17 @@ struct ClusterState : net::StatusReport {
   std::uint64_t unreadable_records = 0;
   std::uint64_t bytes_stored = 0, bytes_capacity = 0;  // of chunks
   std::uint64_t bytes_metadata = 0;                    // of all replicas, including small files
-  std::uint64_t bytes_left = 0;                        // that the nodes would accept
-  std::uint64_t bytes_reclaimable = 0;                 // of deleted data that still takes up space
-  net::ChunkCounts counts;                             // over all partitions that have a leader
+  std::uint64_t bytes_left = 0;                        // usable with the default number of copies
+  node::ClusterSpace space;
+  std::uint64_t bytes_reclaimable = 0;  // of deleted data that still takes up space
+  net::ChunkCounts counts;              // over all partitions that have a leader
   // Chunks with fewer copies than their policy asks for, because there are not enough nodes. Not in counts.under.
   std::uint64_t below_policy = 0;
   std::uint32_t copies_wanted = 0;  // the highest number of copies that a chunk should have
   std::uint64_t counted_s = 0;      // age of the oldest of these counts
   std::uint64_t under_peak = 0;
-  std::size_t partitions_unscanned = 0;  // whose chunks were not counted since the last change of members
-  net::WorkReport repair, rebalance;     // totals of all nodes
+  std::size_t partitions_unscanned = 0;           // whose chunks were not counted since the last change of members
+  net::WorkReport repair, rebalance, conversion;  // totals of all nodes
 
   // What the nodes that respond know about partitions without a leader.
   struct Leaderless {
@@ -58,6 +60,7 @@ struct ClusterState : net::StatusReport {
 
   // Missing copies, for whatever reason.
   std::uint64_t under_replicated() const { return counts.under + below_policy; }
+  node::FilePolicy default_policy() const { return {.replicas = static_cast<std::uint8_t>(members.settings.replicas)}; }
   NodeNames names() const { return NodeNames(members.members); }
   // By name. Groups point into `members`.
   std::map<std::string, MemberGroup> machines() const;

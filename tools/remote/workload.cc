@@ -111,7 +111,7 @@ class Run {
         pattern_(kPatternSize) {
     on.env.random().fill(pattern_);
     Id id = on.env.random().id();
-    directory_ = "/bench-" + id.short_hex();
+    directory_ = options_.parent + (options_.parent.ends_with('/') ? "bench-" : "/bench-") + id.short_hex();
     // The files of stat-deep have eight directories above them, the others one.
     inner_ = std::string_view(kind.name) == "stat-deep" ? directory_ + "/2/3/4/5/6/7/8" : directory_;
   }

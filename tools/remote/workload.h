@@ -17,6 +17,7 @@ struct WorkloadOptions {
   std::optional<std::uint64_t> clients;  // concurrent operations
   std::optional<double> seconds;         // time limit
   std::string file;                      // an existing one for `overwrite`, instead of a temporary one
+  std::string parent;                    // of the temporary directory, which inherits its policy; empty: the root
   std::vector<int> nodes;                // local node processes, whose processor time is measured
 };
 

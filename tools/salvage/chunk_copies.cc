@@ -1,10 +1,13 @@
 #include "tools/salvage/chunk_copies.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
 #include "chunker/unpack.h"
+#include "tools/salvage/found_shards.h"
 #include "wal/device/binding.h"
 #include "wal/files.h"
 #include "wal/value_store/scanner.h"
@@ -97,6 +100,56 @@ Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std:
   return stored;
 }
 
+std::uint64_t bytes_in(const std::vector<ByteRange>& ranges) {
+  std::uint64_t bytes = 0;
+  for (const ByteRange& range : ranges) bytes += range.length;
+  return bytes;
+}
+
+// Takes a combined stored form if it has more of the chunk than `content`. True if it has all of it.
+bool improve(ChunkContent& content, const ChunkId& chunk, const Buffer& stored, bool plain,
+             std::vector<ByteRange> missing) {
+  if (Buffer whole = verified_content(chunk, stored, plain); !whole.empty()) {
+    content.bytes = std::move(whole);
+    content.missing.clear();
+    return true;
+  }
+  // Without all its blocks, a compressed chunk is of no use.
+  const bool useful = plain && !missing.empty() && chunker::kHeaderSize + bytes_in(missing) < stored.size();
+  if (!useful || (!content.bytes.empty() && bytes_in(content.missing) <= bytes_in(missing))) return false;
+  content.bytes = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
+  content.missing = std::move(missing);
+  return false;
+}
+
+FoundShard shard_in(const ReadCopy& read, node::ValueForm form) {
+  FoundShard shard{.form = form, .bytes = read.stored};
+  for (std::uint32_t block = 0; block * kChunkCheckBlock < read.stored.size(); ++block) {
+    const ByteView rest = read.stored.view().subspan(block * kChunkCheckBlock);
+    shard.intact.push_back(
+        values::block_intact(read.checksums, block, rest.first(std::min(kChunkCheckBlock, rest.size()))));
+  }
+  return shard;
+}
+
+// Like improve(). The disks may also have the shards of earlier codes.
+bool improve_from_shards(ChunkContent& content, const ChunkId& chunk, const std::vector<FoundShard>& shards) {
+  std::vector<chunker::StripeLayout> tried;
+  std::vector<Buffer> all;
+  for (const FoundShard& shard : shards) {
+    all.push_back(shard.bytes);
+    const auto header = chunker::decode_shard_header(shard.bytes);
+    if (!header.ok() || header->chunk != chunk || std::ranges::count(tried, header->layout) > 0) continue;
+    tried.push_back(header->layout);
+    std::vector<ByteRange> missing;
+    const Buffer stored = combine_shards(header->layout, shards, missing);
+    if (improve(content, chunk, stored, !header->layout.compressed, std::move(missing))) return true;
+  }
+  // A shard may be wrong although its checksums match.
+  const Result<Buffer> joined = chunker::join_shards(chunk, all);
+  return joined.ok() && improve(content, chunk, *joined, false, {});
+}
+
 }  // namespace
 
 Task<Status> ChunkCopies::load(Env& env, const Sources& sources, DamageList& damage) {
@@ -156,8 +209,11 @@ Task<void> ChunkCopies::load_store(Env& env, std::string directory, wal::device:
     if (!slept.ok()) co_return;
   }
   for (auto& [chunk, copies] : copies_)
-    for (Copy& copy : copies)
-      if (files_[copy.file].store == directory) copy.live = numbers[chunk].newest > numbers[chunk].erased;
+    for (Copy& copy : copies) {
+      if (files_[copy.file].store != directory) continue;
+      const CopyNumbers& known = numbers[node::value_id(chunk, copy.form)];
+      copy.live = known.newest > known.erased;
+    }
 }
 
 Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64_t bytes, std::uint64_t seed,
@@ -181,7 +237,8 @@ Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64
     std::uint64_t& number = record.erases() ? numbers[record.id].erased : numbers[record.id].newest;
     number = std::max(number, record.number);
     if (record.kind == values::RecordKind::value && !record.id.is_zero())
-      copies_[record.id].push_back(Copy{file, record.length, item.offset, record.form, false});
+      copies_[node::chunk_of(record.id, record.form)].push_back(
+          Copy{file, record.length, item.offset, record.form, false});
   }
 }
 
@@ -221,10 +278,24 @@ Buffer ChunkCopies::SegmentFile::read(std::uint64_t offset, std::size_t length) 
   return bytes;
 }
 
+bool ChunkCopies::has(const ChunkId& chunk) const {
+  const auto found = copies_.find(chunk);
+  if (found == copies_.end()) return false;
+  std::map<std::pair<int, int>, std::set<int>> indexes;  // by code
+  for (const Copy& copy : found->second) {
+    if (!node::is_shard(copy.form)) return true;
+    const chunker::CodePolicy code = node::shard_code(copy.form);
+    std::set<int>& known = indexes[{code.data, code.parity}];
+    known.insert(node::shard_index(copy.form));
+    if (known.size() >= code.data) return true;
+  }
+  return false;
+}
+
 std::vector<ChunkId> ChunkCopies::live() const {
   std::vector<ChunkId> chunks;
   for (const auto& [chunk, copies] : copies_)
-    if (std::ranges::any_of(copies, &Copy::live)) chunks.push_back(chunk);
+    if (std::ranges::any_of(copies, &Copy::live) && has(chunk)) chunks.push_back(chunk);
   std::ranges::sort(chunks);
   return chunks;
 }
@@ -234,27 +305,30 @@ ChunkContent ChunkCopies::read(const ChunkId& chunk) const {
   const auto found = copies_.find(chunk);
   if (found == copies_.end()) return content;
   std::vector<ReadCopy> damaged;
+  std::vector<FoundShard> shards;
   for (std::size_t i = 0; i < found->second.size(); ++i) {
     // The reads are spread over the disks.
     const Copy& copy = found->second[(chunk.bytes[0] + i) % found->second.size()];
     const std::size_t prefix = values::value_prefix_bytes(copy.length);
     const Buffer record = files_[copy.file].read_record(chunk, copy);
     ReadCopy read{record.slice(0, prefix), record.slice(prefix, copy.length), copy.form == 0};
+    if (node::is_shard(copy.form)) {
+      shards.push_back(shard_in(read, copy.form));
+      if (!chunker::check_shard(read.stored).ok())
+        content.damage.push_back(
+            Damage{files_[copy.file].path, copy.offset, "a shard of chunk " + chunk.short_hex() + " is damaged"});
+      continue;
+    }
     content.bytes = verified_content(chunk, read.stored, read.plain);
     if (!content.bytes.empty()) return content;
     content.damage.push_back(Damage{files_[copy.file].path, copy.offset, "chunk " + chunk.short_hex() + " is damaged"});
     if (damaged.size() < kCombinedMax) damaged.push_back(std::move(read));
   }
+  if (!shards.empty() && improve_from_shards(content, chunk, shards)) return content;
   for (const ReadCopy& model : damaged) {
     std::vector<ByteRange> missing;
     const Buffer stored = combined(model, damaged, missing);
-    if (Buffer whole = verified_content(chunk, stored, model.plain); !whole.empty())
-      return ChunkContent{std::move(whole), {}, std::move(content.damage)};
-    // Without all its blocks, a compressed chunk is of no use.
-    const bool useful = model.plain && !missing.empty() && missing.size() * kChunkCheckBlock < stored.size();
-    if (!useful || (!content.bytes.empty() && content.missing.size() <= missing.size())) continue;
-    content.bytes = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
-    content.missing = std::move(missing);
+    if (improve(content, chunk, stored, model.plain, std::move(missing))) break;
   }
   return content;
 }

@@ -1,4 +1,4 @@
-// The copies of chunks in the value stores of several nodes.
+// The copies and shards of chunks in the value stores of several nodes.
 #pragma once
 
 #include <string>
@@ -29,10 +29,11 @@ class ChunkCopies {
   // Fails if cancelled, or if a device is in use or not recognized.
   Task<Status> load(Env& env, const Sources& sources, DamageList& damage);
 
-  bool has(const ChunkId& chunk) const { return copies_.contains(chunk); }
-  // The chunks that are not erased on every disk, sorted.
+  // Whether there is a copy, or enough different shards.
+  bool has(const ChunkId& chunk) const;
+  // Those of these chunks that are not erased on every disk, sorted.
   std::vector<ChunkId> live() const;
-  // Blocks, on any thread. If all copies are damaged, their intact blocks are combined.
+  // Blocks, on any thread. Combines the intact blocks of damaged copies, or of shards.
   ChunkContent read(const ChunkId& chunk) const;
 
  private:

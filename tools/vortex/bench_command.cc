@@ -68,6 +68,7 @@ Result<remote::WorkloadOptions> workload_options(const cli::Invocation& invocati
     ASSIGN_OR_RETURN(options.seconds, invocation.number("--seconds", 0, 0.001));
   }
   options.file = invocation.text("--file").value_or("");
+  options.parent = invocation.text("--path").value_or("");
   options.nodes = local_nodes(invocation);
   return options;
 }
@@ -172,6 +173,7 @@ cli::Command bench_command() {
       {{"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 4KiB for others)"},
        {"--count", "N", "number of operations"},
        {"--clients", "N", "number of concurrent operations"},
+       {"--path", "PATH", "run workloads in this directory of the cluster, with its policy (default: /)"},
        {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one"},
        {"--seconds", "S", "maximum duration of a measurement; below 1, components use less data"},
        {"--rounds", "N", "repeat component measurements N times and use the median"},

@@ -1,7 +1,9 @@
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <string>
 
 #include "base/real/key_sources.h"
+#include "node/model/schema/value_form.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/commands/json_list.h"
@@ -27,8 +29,14 @@ nlohmann::json segment_json(const wal::values::SegmentInspection& segment) {
 }
 
 nlohmann::json chunk_json(const wal::values::ValueInspection& chunk) {
-  return {{"chunk", chunk.id.hex()}, {"number", chunk.number},   {"length", chunk.length},
-          {"form", chunk.form},      {"segment", chunk.segment}, {"offset", chunk.offset}};
+  nlohmann::json out = {{"chunk", node::chunk_of(chunk.id, chunk.form).hex()},
+                        {"number", chunk.number},
+                        {"length", chunk.length},
+                        {"form", chunk.form},
+                        {"segment", chunk.segment},
+                        {"offset", chunk.offset}};
+  if (node::is_shard(chunk.form)) out["shard"] = node::shard_index(chunk.form);
+  return out;
 }
 
 nlohmann::json damage_json(const wal::values::Damage& damage) {
@@ -47,6 +55,7 @@ void put(const wal::values::StoreInspection& store, bool chunks, cli::Output& ou
   out.put("version", store.version);
   out.put("segments", json_list(store.segments, segment_json));
   out.put("chunks_total", store.values.size());
+  out.put("shards_total", std::ranges::count_if(store.values, node::is_shard, &wal::values::ValueInspection::form));
   if (chunks) out.put("chunks", json_list(store.values, chunk_json));
   out.put("index", {{"number", store.index_number}, {"entries", store.index_entries}});
   out.put("quarantined_files", store.quarantined_files);
@@ -67,7 +76,9 @@ Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Ou
   if (device && device->table().lost_pages() > 0) store.findings.push_back({.what = "the slot table is damaged"});
   if (chunks) {
     for (const wal::values::ValueInspection& chunk : store.values) {
-      std::string line = chunk.id.hex() + " " + std::to_string(chunk.length) + " bytes in segment ";
+      std::string line = node::chunk_of(chunk.id, chunk.form).hex();
+      if (node::is_shard(chunk.form)) line += "#" + std::to_string(node::shard_index(chunk.form));
+      line += " " + std::to_string(chunk.length) + " bytes in segment ";
       out.text(line + std::to_string(chunk.segment) + " at " + std::to_string(chunk.offset) + "\n");
     }
   }
@@ -83,7 +94,7 @@ Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Ou
 cli::Command chunks_inspect_command() {
   return cli::declare(
       "Diagnostics", "chunks inspect", "DIR [DEVICE]", "verify a chunk store", cli::with_event_loop(inspect_chunks),
-      {{"--chunks", "", "list all chunks"}, {"--encryption-key", "FILE", "decrypt with this key; can be repeated"}},
+      {{"--chunks", "", "list all chunks; ID#2 is shard 2 of a chunk"}, {"--encryption-key", "FILE", "decrypt with this key; can be repeated"}},
       "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
       "DEVICE is its raw device, if it has one. The exit status is 7 if the store is damaged.");
 }

@@ -32,22 +32,18 @@ class SpaceReader {
  public:
   explicit SpaceReader(Remote& remote) : remote_(remote) {}
 
-  Task<Result<mount::Space>> read() {
+  Task<Result<node::ClusterSpace>> read() {
     if (remote_.env.now() < until_) co_return space_;
     CO_ASSIGN_OR_RETURN(net::StatusReport response,
                         co_await remote_.session.report(net::status::kNodes, remote_.timeout));
-    space_ = mount::Space();
-    for (const net::NodeReport& node : response.nodes) {
-      space_.capacity += node.capacity;
-      space_.used += node.capacity - node::space_left(node);
-    }
+    space_ = node::ClusterSpace(remote_.session.ring(), response.nodes);
     until_ = remote_.env.now() + kSpaceValid;
     co_return space_;
   }
 
  private:
   Remote& remote_;
-  mount::Space space_;
+  node::ClusterSpace space_;
   Instant until_{};
 };
 

@@ -43,26 +43,27 @@ Task<Result<QuotaHeadroom>> Mount::headroom_at(MountedInode& inode) {
   co_return quotas_.headroom;
 }
 
-Task<Result<std::uint64_t>> Mount::copies_of(MountedInode& file) {
+Task<Result<FilePolicy>> Mount::policy_of(MountedInode& file) {
   MountedInode& directory = file.nearest_directory(root());
   const InodePin stays(table_, directory);
-  if (replicas_.directory != directory.id || env_.now() >= replicas_.until) {
+  if (policy_.directory != directory.id || env_.now() >= policy_.until) {
     CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
-    replicas_ = {directory.id, found.inode.policy.value_or(FilePolicy()).replicas, env_.now() + options_.files.valid};
+    policy_ = {directory.id, found.inode.policy.value_or(FilePolicy()), env_.now() + options_.files.valid};
   }
-  co_return std::max<std::size_t>(session_.members().ring().owners(file.id, replicas_.wanted).size(), 1);
+  co_return policy_.policy;
 }
 
 Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {
   const std::uint64_t end = wanted.offset + wanted.length;
-  // Otherwise it fits with any number of copies.
-  if (wanted.length > wanted.free / UINT8_MAX) {
-    CO_ASSIGN_OR_RETURN(const std::uint64_t copies, co_await copies_of(use.inode()));
+  // What fits with the most copies needs no request for the policy.
+  if (wanted.space && wanted.length > wanted.space->left({.replicas = kReplicasMax}).for_files) {
+    CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_of(use.inode()));
+    const std::uint64_t left = wanted.space->left(policy).for_files;
     std::uint64_t needed = wanted.length;
-    if (needed > wanted.free / copies) {
+    if (needed > left) {
       CO_ASSIGN_OR_RETURN(needed, co_await bytes_without_data(files_, use, wanted.offset, end));
     }
-    if (needed > wanted.free / copies) co_return Code::no_space;
+    if (needed > left) co_return Code::no_space;
   }
   if (end <= use->size()) co_return Status();
   if (!wanted.keep_size) co_return co_await files_.store_size(use, end);

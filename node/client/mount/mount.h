@@ -12,6 +12,7 @@
 #include "node/client/mount/directory_stream.h"
 #include "node/client/mount/open_files.h"
 #include "node/client/remote/remote_quotas.h"
+#include "node/client/remote/space_left.h"
 
 namespace vnetfs::node {
 
@@ -86,12 +87,12 @@ class Mount {
   struct Allocation {
     std::uint64_t offset = 0, length = 0;
     bool keep_size = false;
-    std::uint64_t free = UINT64_MAX;  // bytes in the cluster, for all copies
+    std::optional<ClusterSpace> space;  // if it is unknown, the range is assumed to fit
   };
   // Extends the file to the end of the range. `no_space` if data in the range would not fit the cluster or a quota.
   Task<Status> allocate(OpenFiles::Use& use, Allocation wanted);
-  // The number of copies that new chunks of the file, or of files in the directory, get.
-  Task<Result<std::uint64_t>> copies_of(MountedInode& file);
+  // That of new chunks of the file, or of files in the directory.
+  Task<Result<FilePolicy>> policy_of(MountedInode& file);
   // What quotas leave in a directory, or in that of a file. The last answer is cached for a second.
   Task<Result<QuotaHeadroom>> headroom_at(MountedInode& inode);
 
@@ -145,9 +146,9 @@ class Mount {
   LruCache<Id, std::unique_ptr<InodePin>> passed_{kPassedMax};  // directories on the paths of find_cached()
   struct {
     Id directory;
-    std::size_t wanted = 0;
+    FilePolicy policy;
     Instant until;
-  } replicas_;  // of the last call of copies_of()
+  } policy_;  // of the last call of policy_of()
   struct {
     Id directory;
     QuotaHeadroom headroom;

@@ -100,6 +100,11 @@ void publish_replication(Metrics& metrics, const net::MaintenanceReport& report)
   set("vortex_chunks_endangered", "Chunks that one more failure may lose", counts.endangered);
   set("vortex_chunks_lost", "Chunks of which no remaining node has a copy", counts.lost);
   set("vortex_chunks_misplaced", "Chunks with copies on other nodes than their owners", counts.misplaced);
+  set("vortex_chunks_coded", "Chunks that are stored as shards", counts.coded);
+  set("vortex_chunks_converting", "Chunks to be converted to shards or to copies", counts.converting);
+  set("vortex_chunks_uncodable", "Chunks whose code needs more available disks", counts.uncodable);
+  set("vortex_coding_saved_bytes", "Space that erasure coding saves", counts.bytes_saved);
+  publish_work(metrics, "conversion", report.conversion);
   publish_work(metrics, "repair", report.repair);
   publish_work(metrics, "rebalance", report.rebalance);
   metrics.gauge("vortex_scrub_finished_timestamp_seconds", "When all local copies were last verified; 0: never")

@@ -64,7 +64,7 @@ net::AccessKey key_in(KeyRecord record) {
 }
 
 JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {
-  return {id, record.created_ns, record.expires_ns, record.uses_left, record.redeemed_by};
+  return {id, record.created_ns, record.expires_ns, record.uses_left, record.redeemed_by, record.maker};
 }
 
 bool administers(const AccessKeyInfo& key) { return Rights(key.rules).administer(); }

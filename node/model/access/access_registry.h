@@ -33,6 +33,7 @@ struct JoinTokenInfo {
   std::int64_t created_ns = 0, expires_ns = 0;  // wall time; a spare token expires at INT64_MAX
   std::uint32_t uses_left = 0;
   std::vector<NodeId> redeemed_by;
+  std::optional<NodeId> maker;  // of a machine's token
 };
 
 // Every method is linearizable. A revoked key cannot open new connections; RevokedKeyMonitor closes the existing ones.

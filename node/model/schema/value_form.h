@@ -21,6 +21,9 @@ inline ValueForm shard_form(const chunker::StripeLayout& layout, int index) {
 }
 constexpr bool is_shard(ValueForm form) { return (form >> 5 & 15) != 0; }
 constexpr int shard_index(ValueForm form) { return form >> 1 & 15; }
+constexpr chunker::CodePolicy shard_code(ValueForm form) {
+  return {static_cast<std::uint8_t>(form >> 5 & 15), static_cast<std::uint8_t>(form >> 9 & 15)};
+}
 // What holders and drops record of a form: zero for any copy.
 constexpr ValueForm shard_of(ValueForm form) { return is_shard(form) ? form : 0; }
 

@@ -95,7 +95,7 @@ Task<Result<net::ListTokensResponse>> Administration::answer(net::ListTokensRequ
   net::ListTokensResponse response;
   for (const JoinTokenInfo& info : tokens) {
     const auto redeemed = static_cast<std::uint32_t>(info.redeemed_by.size());
-    response.tokens.push_back({info.id, info.created_ns, info.expires_ns, info.uses_left, redeemed});
+    response.tokens.push_back({info.id, info.created_ns, info.expires_ns, info.uses_left, redeemed, info.maker});
   }
   co_return response;
 }

@@ -37,6 +37,7 @@ void limit(net::StatusReport& report) {
     node.under_peak = 0;
     node.repair = net::WorkReport{.paused = node.repair.paused};
     node.rebalance = net::WorkReport{.paused = node.rebalance.paused};
+    node.conversion = net::WorkReport{.paused = node.conversion.paused};
     node.scrub.values = node.scrub.bytes = node.scrub.damaged = 0;
   }
   for (net::ReplicationReport& node : report.replication) {

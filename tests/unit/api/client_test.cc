@@ -425,6 +425,7 @@ TEST_CASE("special files, owners and the space of a directory are available thro
   const vortex::Space space = *client.space("/d");
   EXPECT_EQ(space.total, 1000);
   EXPECT_EQ(space.available, 995);
+  EXPECT_EQ(space.available_for_files, 995);
   EXPECT_EQ(space.files_available.value_or(0), 8);
 }
 

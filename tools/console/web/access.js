@@ -82,9 +82,10 @@ function keyRow({id, label, rules, created}) {
       ${revoke('key', id, name, consequence)}</td></tr>`;
 }
 
-const tokenRow = ({id, expires, spare, uses_left: left, redeemed}) => html`<tr><th scope="row"><code>${id}</code></th>
+const tokenRow = ({id, expires, spare, machine, uses_left: left, redeemed}) => html`<tr>
+  <th scope="row"><code>${id}</code></th>
   <td>${left} left, ${redeemed} used</td>
-  <td class="wide">${spare ? 'never (spare of a machine)' : date(parseTime(expires))}</td>
+  <td class="wide">${spare ? `never (spare of ${machine ?? 'a machine'})` : date(parseTime(expires))}</td>
   <td class="buttons">${revoke('token', id, `token ${id}`, 'Nodes that have joined with it stay members.')}</td></tr>`;
 
 const table = (titles, rows, row) => (!rows?.length

@@ -48,6 +48,8 @@ export function health() {
   if (gravest !== 'note') return say(gravest, 'Needs attention', `${capital(findings[0].message)}.`);
   if (status.rebalance?.left && !status.rebalance.paused)
     return say('busy', 'Rebalancing', 'The cluster is moving chunks to their new owners.');
+  if (status.chunks_converting && !status.chunks_underreplicated)
+    return say('busy', 'Converting', 'The cluster is converting chunks between copies and shards.');
   if (problem && (status.repair || status.nodes_alive < nodes.length))
     return say('busy', 'Recovering', `${capital(problem)}.`);
   const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;

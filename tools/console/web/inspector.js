@@ -3,7 +3,7 @@ import {get, post, url} from './api.js';
 import {html, nothing} from './lib/lit-html.js';
 import {ringView} from './ring.js';
 import {inSnapshot, may, state, update} from './state.js';
-import {address, below, counted, date, lastName, parent, parseTime, period, size} from './text.js';
+import {address, below, capital, counted, date, lastName, parent, parseTime, period, size} from './text.js';
 import {LIFETIMES, dialog, explain, facts, icon, iconButton, select, snippet} from './widgets.js';
 
 const TEXT_BYTES = 65536;
@@ -56,12 +56,23 @@ const share = ({path}) => dialog({
   },
 });
 
+// "3 copies", "5 to 6 shards (4+2)", or both.
+function redundancy(chunks) {
+  const range = (counts, one, many) => {
+    const least = Math.min(...counts), most = Math.max(...counts);
+    return least === most ? counted(most, one, many) : `${least} to ${most} ${many}`;
+  };
+  const coded = chunks.filter(chunk => chunk.shards?.length), copied = chunks.filter(chunk => !chunk.shards?.length);
+  const codes = [...new Set(coded.map(chunk => chunk.code))].join(', ');
+  return [coded.length && `${range(coded.map(chunk => chunk.shards.length), 'shard', 'shards')} (${codes})`,
+    copied.length && range(copied.map(chunk => chunk.holders.length), 'copy', 'copies')].filter(Boolean).join(' or ');
+}
+
 function placement({entry, where}) {
   if (!where || !state.overview) return nothing;
   const chunks = where.extents?.filter(extent => extent.chunk)
     ?? [{chunk: '80008000', holders: where.partition.members}];
-  const copies = chunks.map(chunk => chunk.holders.length), least = Math.min(...copies), most = Math.max(...copies);
-  const each = least === most ? counted(most, 'copy', 'copies') : `${least} to ${most} copies`;
+  const each = redundancy(chunks);
   const nodes = counted(new Set(chunks.flatMap(chunk => chunk.holders)).size, 'node');
   const part = where.extents?.length < entry.chunks ? 'The first ' : '';
   const text = where.inline ? `Kept in its directory entry, on ${nodes}`
@@ -84,6 +95,17 @@ export function fileView(selection, close) {
 
 const setting = (policy, name) => policy.chunks.match(`${name}=(\\S+)`)?.[1];
 
+const failures = ({disks, machines, zones}) =>
+  [counted(disks, 'disk'), counted(machines, 'machine'), zones && counted(zones, 'zone')].filter(Boolean).join(', or ');
+
+const explainCode = policy => dialog({
+  title: `Erasure code ${policy.code}`,
+  body: () => html`${facts([['Large files take', `${Math.round(100 * policy.bytes_per_byte)}% of their size`],
+      ['Chunks survive', failures(policy.chunks_tolerate)], ['Metadata survive', failures(policy.metadata_tolerate)]])}
+    ${policy.warnings.map(warning => html`<p class="problem">${capital(warning)}.</p>`)}
+    <p>To convert existing files, run <code>vortex policy apply</code> on this directory.</p>`,
+});
+
 const changePolicy = (policy, changed) => dialog({
   title: `Policy of ${policy.path}`, action: 'Save',
   body: () => html`<p>It applies to new files in this directory, and is inherited by new subdirectories.</p>
@@ -93,11 +115,14 @@ const changePolicy = (policy, changed) => dialog({
         <input name="min-replicas" type="number" min="1" value=${policy.min_replicas} required></label>
       <label>Compression${select('compression', COMPRESSIONS, setting(policy, 'compression'))}</label>
     </div>
+    <label>Erasure code, such as 4+2, or none<input name="code" value=${policy.code} required></label>
     <label>Keep deleted files in the trash for
       ${select('trash', [['', `${trashTime(policy)} (unchanged)`], ...TRASH_TIMES], '')}</label>`,
-  submit(data) {
+  async submit(data) {
     const settings = [...data].filter(([, value]) => value).map(pair => pair.join('='));
-    return post('policy/set', {arg: [policy.path, ...settings]}).then(changed);
+    const now = await post('policy/set', {arg: [policy.path, ...settings]});
+    await changed();
+    if (now.code !== policy.code && now.chunks_tolerate) explainCode(now);
   },
 });
 
@@ -108,7 +133,7 @@ export const directoryView = (policy, changed) => html`
     </header>
     ${facts([['Copies', policy.replicas], ['Durable before success', policy.min_replicas],
       ['Compression', setting(policy, 'compression')], ['Chunk size', setting(policy, 'chunk')],
-      ['Kept in the trash for', trashTime(policy)]])}
+      ['Erasure code', policy.code], ['Kept in the trash for', trashTime(policy)]])}
     ${inSnapshot(policy.path) ? nothing : html`<div class="row">
       <a class="button" href=${address('trash', policy.path)}>${icon('trash')}Deleted here</a>
       <a class="button" href=${address('files', below(policy.path, '.snapshots'))}>${icon('copy')}Snapshots</a>

@@ -3,7 +3,7 @@ import {post} from './api.js';
 import {graphsView} from './graphs.js';
 import {healthView} from './health.js';
 import {html, nothing} from './lib/lit-html.js';
-import {machines, nodesOf, sum} from './machines.js';
+import {sum} from './machines.js';
 import {nodesPanel, steer, toggle} from './nodes.js';
 import {ringView} from './ring.js';
 import {may, state, update} from './state.js';
@@ -11,7 +11,7 @@ import {capital, counted, date, duration, number, parseTime, percent, rate, seco
 import {choice, complain, dialog, meter, toast} from './widgets.js';
 
 const SAME_EVENT_MS = 10000;
-const WORK_EVENTS = ['repair', 'rebalance', 'scrub'];  // each node has its own
+const WORK_EVENTS = ['repair', 'rebalance', 'conversion', 'scrub'];  // each node has its own
 
 const progress = work => work.bytes_done / (work.bytes_done + work.bytes_left || 1);
 const pace = work => `${rate(work.rate_bytes)}${work.eta_s ? ` · ${duration(work.eta_s)} left` : ''}`;
@@ -22,7 +22,7 @@ function centre() {
     html`<small class=${level}>${above}</small><b>${value}</b><span>${under}</span>`;
   if (state.preview) return figure('Preview', size(state.preview.moved), 'would move', 'busy');
   if (!repair) return figure('Capacity', size(status.bytes_capacity), `on ${counted(nodes.length, 'node')}`);
-  for (const [name, work] of [['Healing', repair], ['Rebalancing', rebalance]])
+  for (const [name, work] of [['Healing', repair], ['Rebalancing', rebalance], ['Converting', status.conversion]])
     if (work.left) return figure(name, percent(progress(work)), work.paused ? 'paused' : pace(work), 'busy');
   const growth = sum([...state.growth.values()], Number);
   return figure(growth ? `Storing ${rate(growth)}` : 'Used', size(status.bytes_stored),
@@ -30,26 +30,18 @@ function centre() {
     growth ? 'good' : '');
 }
 
-// Each copy needs another machine or disk, so the room of one that has much more than the others cannot all be used.
-function roomForData(free, copies) {
-  const rest = [...free].sort((a, b) => b - a);
-  return Math.min(...Array.from({length: copies}, (_, left) => sum(rest.slice(left), Number) / (copies - left)));
-}
-
 function totals() {
-  const {status, nodes, replicas} = state.overview;
-  const room = node => Math.max(0, Math.min(node.capacity - node.used, node.disk_available ?? 0));
+  const {status, replicas, bytes_for_files: room} = state.overview;
   const total = (value, name) => html`<div><b>${value}</b><small>${name}</small></div>`;
   if (!status.repair) return nothing;
-  const storing = nodes.filter(node => node.responds && node.state !== 'draining'), hosts = machines(storing);
-  const free = (hosts.length < replicas ? storing : hosts).map(subject => sum(nodesOf(subject), room));
   const domain = ['zone', 'machine'].find(one => status.tolerates[`${one}s`]) ?? 'disk';
   const mayFail = counted(status.tolerates[`${domain}s`], domain);
   return html`<div class="totals">${total(size(status.bytes_logical), 'data, counted once')}
     ${total(number(status.chunks), 'chunks')}
-    ${total(`${replicas}×`, 'copies by default')}
+    ${status.chunks_coded ? total(size(status.bytes_saved), 'saved by coding')
+      : total(`${replicas}×`, 'copies by default')}
     ${total(mayFail, 'may fail now')}
-    ${total(size(roomForData(free, Math.min(replicas, free.length || 1))), 'room for more data')}</div>`;
+    ${total(size(room), status.chunks_coded ? 'room for data as copies' : 'room for more data')}</div>`;
 }
 
 const pause = (command, consequence) => dialog({
@@ -84,10 +76,14 @@ function workRow(command, work, idle, consequence) {
   </li>`;
 }
 
+const conversionRow = work => html`<li><div><strong>Conversion</strong>
+  <span class="muted">${counted(work.left, 'chunk')} (${size(work.bytes_left)}) to convert ·
+    ${work.paused ? 'paused' : work.waits || pace(work)}</span>${meter(progress(work), 'busy')}</div></li>`;
+
 const scrub = () => post('scrub/start').then(({nodes}) => toast(`Scrubbing on ${counted(nodes, 'node')}.`), complain);
 
 function workView() {
-  const {repair, rebalance} = state.overview.status;
+  const {repair, rebalance, conversion} = state.overview.status;
   return html`<section class="card" aria-label="Background work">
     <header><h2>Background work</h2>
       ${may('a') ? html`<button class="small" @click=${limitRate}>Limit the rate…</button>` : nothing}</header>
@@ -95,6 +91,7 @@ function workView() {
     ${workRow('repair', repair, 'Nothing to copy', 'Missing copies are not replaced until you resume it.')}
     ${workRow('rebalance', rebalance, 'Nothing to move',
       'No data moves to new nodes or off draining ones until you resume it.')}
+    ${conversion.left ? conversionRow(conversion) : nothing}
     <li><div><strong>Scrub</strong><span class="muted">Reads all chunks again and verifies them</span></div>
       ${may('a') ? html`<button class="small" aria-label="Start scrub" @click=${scrub}>Start</button>` : nothing}</li>
   </ul></section>`;

@@ -53,9 +53,18 @@ function zones(arcs) {
   });
 }
 
+function heldBy(part, copies) {
+  const held = nodesOf(part).flatMap(node => copies.get(node.id) ?? []), shards = held.filter(one => one.shard).length;
+  if (!shards) return counted(held.length, 'copy', 'copies');
+  return counted(held.length, shards === held.length ? 'shard' : 'piece');
+}
+
+// The holders of copies come first.
+const piecesOf = ({holders, copies = holders.length}) => holders.map((id, index) => ({id, shard: index >= copies}));
+
 function label(part, angle, copies) {
   const {level, word} = condition(part), [x, y] = at(angle, LABEL + 26 * Math.abs(Math.sin(angle)));
-  const detail = copies ? counted(sum(nodesOf(part), node => copies.get(node.id) ?? 0), 'copy', 'copies')
+  const detail = copies ? heldBy(part, copies)
     : level === 'good' && hasTotals(part) ? `${percent(fill(part))} full` : word;
   // Host names usually differ at the end of their first part.
   const name = part.nodes ? part.name.replace(/\.\D.*/, '') : lastName(part.name);
@@ -124,17 +133,20 @@ function plannedMoves(arcs, moves) {
   }).filter(Boolean);
 }
 
-// A dot for each copy, at a place that follows from the chunk's id, and lines between the copies of a chunk.
+// A dot for each copy and a hollow one for each shard, at a place that follows from the chunk's id, joined by lines.
 function chunkDots(arcs, chunks) {
-  return chunks.slice(0, CHUNKS_MAX).map(({chunk, holders}, index) => {
-    const digits = from => parseInt(chunk.slice(from, from + 4), 16) / 65536;
-    const angles = holders.filter(id => arcs.has(id)).map(id => along(arcs.get(id), 0.06 + 0.88 * digits(0))).sort();
+  return chunks.slice(0, CHUNKS_MAX).map((extent, index) => {
+    const digits = from => parseInt(extent.chunk.slice(from, from + 4), 16) / 65536;
+    const dots = piecesOf(extent).filter(({id}) => arcs.has(id))
+      .map(({id, shard}) => ({shard, angle: along(arcs.get(id), 0.06 + 0.88 * digits(0))}));
+    const angles = dots.map(dot => dot.angle).sort();
     const radius = INNER + 8 + (OUTER - INNER - 16) * digits(4);
     const links = index < LINKS_MAX && angles.length > 1 ? angles.map((angle, one) =>
       `M${at(angle, INNER - 4)}Q0,0 ${at(angles[(one + 1) % angles.length], INNER - 4)}`).join('') : '';
-    return svg`<path class="link" d=${links}/>${angles.map(angle => {
+    return svg`<path class="link" d=${links}/>${dots.map(({angle, shard}) => {
       const [x, y] = at(angle, radius);
-      return svg`<circle class="chunk" cx=${x} cy=${y} r=${chunks.length > 60 ? 3 : chunks.length > 3 ? 5.5 : 9}/>`;
+      return svg`<circle class="chunk ${shard ? 'shard' : ''}" cx=${x} cy=${y}
+        r=${chunks.length > 60 ? 3 : chunks.length > 3 ? 5.5 : 9}/>`;
     })}`;
   });
 }
@@ -145,7 +157,10 @@ export function ringView({description, centre, selected, select, chunks, preview
   const nodes = state.overview.nodes.concat(preview?.planned ?? []);
   const all = machines(nodes).sort(byLocation), parts = all.length > 1 ? all : nodes;
   const arcs = layOut(parts), copies = chunks && new Map();
-  for (const id of chunks?.flatMap(chunk => chunk.holders) ?? []) copies.set(id, (copies.get(id) ?? 0) + 1);
+  for (const piece of chunks?.flatMap(piecesOf) ?? []) {
+    if (!copies.has(piece.id)) copies.set(piece.id, []);
+    copies.get(piece.id).push(piece);
+  }
   const labels = parts.length <= LABELS_MAX, dense = !labels || parts.length < nodes.length;
   const chosen = nodes.filter(node => [node.id, node.machine].includes(selected));
   const options = {selected: chosen, select, copies, labels, dense};

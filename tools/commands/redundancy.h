@@ -1,0 +1,28 @@
+// What replicas and erasure codes survive in a cluster if all nodes are alive and all data is on its owners.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "net/messages/admin.h"
+#include "net/messages/manager_reports.h"
+#include "node/model/schema/policy.h"
+
+namespace vnetfs {
+
+// What a majority of so many replicas survives.
+net::FailureTolerance majority_tolerance(const net::ListMembersResponse& members, std::size_t replicas);
+
+struct CodeForecast {
+  net::FailureTolerance chunks, metadata;
+  std::vector<std::string> warnings;
+};
+// For a policy with a code. `precondition_failed` if there are too few disks, or if there are several machines and the
+// chunks would not survive the failure of one.
+Result<CodeForecast> forecast_code(const net::ListMembersResponse& members, const node::FilePolicy& policy);
+
+// "2 disks, or 1 machine", and zones if the cluster has any.
+std::string tolerance_text(const net::FailureTolerance& tolerance, const net::ListMembersResponse& members);
+
+}  // namespace vnetfs
