@@ -33,15 +33,18 @@ struct CheckRemovalResponse {
   std::uint32_t lost_later = 0;           // the same, once the replicas have moved to their owners
   std::uint32_t with_removed_voter = 0;   // partitions in which a removed node is still a voter
   std::uint64_t chunks = 0, bytes = 0;    // chunks of which a running node holds a copy
-  std::uint64_t last_copies = 0;          // chunks on the nodes without an available copy elsewhere
-  std::uint64_t unavailable = 0;          // of those, chunks that no running node holds
+  std::uint64_t last_copies = 0;          // chunks on the nodes that cannot be read without them
+  std::uint64_t unavailable = 0;          // of those, chunks that need nodes that are down
   std::uint64_t unreadable = 0;           // chunk records that cannot be read, and so may name the nodes
   std::uint64_t bytes_once = 0;           // of all chunks, wherever they are
-  std::uint64_t bytes_wanted = 0;         // the same with all their copies
+  std::uint64_t bytes_wanted = 0;         // the same with all their copies or shards
   std::uint8_t replicas = 0;              // the highest number of copies that a directory or chunk requires
   std::uint8_t replicas_min = 0;          // the highest number of copies that a store waits for
+  // Coded chunks need this much more as copies, to which they return with fewer disks or machines than these.
+  std::uint64_t bytes_saved = 0;
+  std::uint8_t code_disks = 0, code_machines = 0;
   VORTEX_FIELDS(partitions, votes, lost, lost_later, with_removed_voter, chunks, bytes, last_copies, unavailable,
-                unreadable, bytes_once, bytes_wanted, replicas, replicas_min)
+                unreadable, bytes_once, bytes_wanted, replicas, replicas_min, bytes_saved, code_disks, code_machines)
 };
 
 // clang-format off

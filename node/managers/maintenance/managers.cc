@@ -199,10 +199,15 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       std::bind_front(&ShardFinder::find_stripe, ShardFinder(env, membership, placement_, files.chunk_service()));
   scanner_.on_scan([this](const std::vector<dht::PartitionNumber>& led) {
     repair_.keep_only(led);
-    under_peak_ = std::max(under_peak_, scanner_.counts().under);
+    const ReplicationCounts counts = scanner_.counts();
+    under_peak_ = std::max(under_peak_, counts.under);
+    std::uint64_t capacity = 0;
+    for (const dht::RingNode& node : placement_.ring().nodes()) capacity += node.weight;
+    if (!led.empty()) repair_.set_backlog(counts.bytes_to_encode, capacity / leaders_.partitions() * led.size());
   });
   scanner_.on_needs(std::bind_front(&RepairManager::needs, &repair_));
   repair_.on_event = [this](std::string kind, std::string text) { events_.add(std::move(kind), std::move(text)); };
+  repair_.free_space = std::bind_front(&FreeSpace::permille, &free_space_);
   removal_.on_event = repair_.on_event;
   removal_.is_full = [this](const NodeId& node) { return placement_.full(node) || free_space_.permille(node) == 0; };
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
@@ -373,6 +378,9 @@ net::MaintenanceReport Managers::report() const {
   if (behind.empty() && report.repair.left > 0) behind = "waiting for repair";
   report.rebalance = repair_.rebalance();
   report.rebalance.waits = delay_reason(behind, report.rebalance.left > 0);
+  if (behind.empty() && report.rebalance.left > 0) behind = "waiting for rebalancing";
+  report.conversion = repair_.conversion();
+  report.conversion.waits = delay_reason(behind, report.conversion.left > 0);
   return report;
 }
 

@@ -25,30 +25,37 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   if (!chunk) {
     auto directory = decode_record<DirectoryHeader>(record.value());
     if (!directory.ok() || !directory->policy) return;
-    found.replicas = std::max(found.replicas, directory->policy->replicas);
+    found.replicas = std::max(found.replicas, directory->policy->copies());
     found.replicas_min = std::max(found.replicas_min, directory->policy->replicas_min);
     return;
   }
   if (chunk->unreferenced_since != 0) return;
   found.replicas = std::max(found.replicas, chunk->replicas);
   found.bytes_once += chunk->stored_size;
-  found.bytes_wanted += std::uint64_t(chunk->stored_size) * chunk->replicas;
-  bool held = false, running = false, elsewhere = false;
-  for (const Holder& holder : chunk->holders) {
-    if (is_among(request.nodes, holder.node)) {
-      held = true;
-      running = running || std::ranges::count(request.running, holder.node) > 0;
-    } else if (placement.health(holder.node) == HolderState::available) {
-      elsewhere = true;
+  const std::uint64_t saved = bytes_saved(*chunk);
+  found.bytes_wanted += std::uint64_t(chunk->stored_size) * chunk->replicas - saved;
+  found.bytes_saved += saved;
+  if (chunk->stripe) {
+    const int parity = std::max<int>(chunk->stripe->layout.code.parity, 1),
+              all = chunk->stripe->layout.code.data + parity;
+    found.code_disks = std::max(found.code_disks, static_cast<std::uint8_t>(all));
+    found.code_machines = std::max(found.code_machines, static_cast<std::uint8_t>((all + parity - 1) / parity));
+  }
+  std::vector<NodeId> leaving, down;
+  for (const Holder& holder : chunk->all_holders()) {
+    if (!is_among(request.nodes, holder.node)) continue;
+    leaving.push_back(holder.node);
+    if (std::ranges::count(request.running, holder.node) == 0) {
+      down.push_back(holder.node);
+    } else {
+      found.bytes +=
+          holder.shard == 0 ? chunk->stored_size : chunk->stripe->layout.shard_size(shard_index(holder.shard));
     }
   }
-  if (!held) return;
-  if (running) {
-    ++found.chunks;
-    found.bytes += chunk->stored_size;
-  }
-  if (!elsewhere) ++found.last_copies;
-  if (!elsewhere && !running) ++found.unavailable;
+  if (leaving.empty()) return;
+  if (down.size() < leaving.size()) ++found.chunks;
+  if (!spare(*chunk, placement, leaving).readable()) ++found.last_copies;
+  if (!down.empty() && !spare(*chunk, placement, down).readable()) ++found.unavailable;
 }
 
 void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
@@ -64,6 +71,9 @@ void add(net::CheckRemovalResponse& sum, const net::CheckRemovalResponse& one) {
   sum.unavailable += one.unavailable;
   sum.bytes_once += one.bytes_once;
   sum.bytes_wanted += one.bytes_wanted;
+  sum.bytes_saved += one.bytes_saved;
+  sum.code_disks = std::max(sum.code_disks, one.code_disks);
+  sum.code_machines = std::max(sum.code_machines, one.code_machines);
   sum.replicas_min = std::max(sum.replicas_min, one.replicas_min);
   sum.replicas = std::max(sum.replicas, one.replicas);
 }

@@ -38,12 +38,15 @@ std::string Resources::lack_for_copies(std::size_t copies, const Resources& befo
 }
 
 std::string Resources::lack_of_space(const net::CheckRemovalResponse& data) const {
+  const bool stays_coded = disks() >= data.code_disks && (machines() == 1 || machines() >= data.code_machines);
+  const std::uint64_t wanted = data.bytes_wanted + (stays_coded ? 0 : data.bytes_saved);
   // However large a machine is, it holds one copy of each chunk if there are enough others.
-  const std::uint64_t share_max = machines() >= data.replicas ? data.bytes_once : data.bytes_wanted;
+  const std::uint64_t share_max = machines() >= data.replicas ? data.bytes_once : wanted;
   std::uint64_t space = 0;
   for (const auto& [id, machine] : machines_) space += std::min(machine.capacity / 100 * kUsablePercent, share_max);
-  if (space >= data.bytes_wanted) return "";
-  return "the remaining disks lack " + rounded_size(data.bytes_wanted - space) + " of space to keep all copies apart";
+  if (space >= wanted) return "";
+  return "the remaining disks lack " + rounded_size(wanted - space) + " of space to keep all copies apart" +
+         (stays_coded ? "" : "; they are too few for the erasure code, so shards become copies");
 }
 
 std::string Resources::lack_for_replicas(std::size_t replicas) const {

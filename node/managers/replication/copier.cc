@@ -7,6 +7,7 @@
 #include "chunker/form.h"
 #include "chunker/unpack.h"
 #include "net/channel.h"
+#include "node/managers/replication/stripe_fetch.h"
 #include "node/server/throttle/client_metrics.h"
 
 namespace vnetfs::node {
@@ -38,6 +39,16 @@ Task<Result<net::VerifyChunkResponse>> verify_copy(Copier* copier, net::RequestC
   net::VerifyChunkResponse response;
   CO_ASSIGN_OR_RETURN(response.intact, co_await copier->prove(request.chunk, request.at_least, request.fingerprint));
   co_return response;
+}
+
+bool names_valid_shards(const net::CopyChunkRequest& request) {
+  if (!request.stripe) return request.shard == 0;
+  const chunker::StripeLayout& layout = request.stripe->layout;
+  auto fits = [&layout](ValueForm form) {
+    return shard_index(form) < layout.code.data + layout.code.parity && form == shard_form(layout, shard_index(form));
+  };
+  return chunker::validate(layout).ok() && (request.shard == 0 || fits(request.shard)) &&
+         std::ranges::all_of(request.stripe->shards, fits, &Holder::shard);
 }
 
 }  // namespace
@@ -88,7 +99,11 @@ Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t 
   auto work = [chunk, form, known, fresh, stored = std::move(stored)]() -> Result<net::Fingerprint> {
     const bool comparable = known.length > 0 && known.length == fresh.length && known.form == fresh.form;
     if (comparable && gmac(known.key, stored) == known.mac) return known;
-    RETURN_IF_ERROR(chunker::check_stored(chunk, form, stored));
+    if (!is_shard(fresh.form)) {
+      RETURN_IF_ERROR(chunker::check_stored(chunk, form, stored));
+    } else if (known.length > 0 || !is_chunk(chunk, fresh.form, stored)) {
+      return Error(Code::damaged, "the shard is not the expected one");
+    }
     net::Fingerprint fingerprint = fresh;
     fingerprint.mac = gmac(fresh.key, stored);
     return fingerprint;
@@ -96,15 +111,17 @@ Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t 
   co_return co_await env_.pool().run(std::move(work));
 }
 
-// Verifies an existing copy, which may be old, before it gets a new number and a receipt.
-Task<Result<Receipt>> Copier::take_over(ChunkId chunk, net::Fingerprint& fingerprint) {
-  CO_ASSIGN_OR_RETURN(wal::values::ValueInfo before, co_await store_.stat(chunk));
-  auto verified = co_await check(chunk, net::Fingerprint());
-  // Erase wrong bytes, so that correct ones can be stored. A copy stored meanwhile has a higher number and is kept.
-  if (verified.is(Code::damaged)) CO_RETURN_IF_ERROR(co_await store_.erase(chunk, before.number));
+// Verifies an existing value, which may be old, before it gets a new number and a receipt.
+Task<Result<Receipt>> Copier::take_over(Id value, CopyNumber number, net::Fingerprint& fingerprint) {
+  auto verified = co_await check(value, fingerprint);
+  // Erase wrong bytes, so that correct ones can be stored. A value stored meanwhile has a higher number and is kept.
+  if (verified.is(Code::damaged)) {
+    CO_RETURN_IF_ERROR(co_await store_.erase(value, number));
+    co_return Code::not_found;
+  }
   if (!verified.ok()) co_return verified.error();
   fingerprint = verified->fingerprint;
-  CO_ASSIGN_OR_RETURN(Receipt staged, co_await service_.touch(chunk));
+  CO_ASSIGN_OR_RETURN(Receipt staged, co_await service_.touch(value));
   co_return co_await durable(std::move(staged));
 }
 
@@ -129,20 +146,37 @@ Task<Result<Permit>> Copier::enter(std::size_t size, bool urgent) {
   co_return co_await lane(urgent).memory.acquire(std::max<std::size_t>(size, 1));
 }
 
-Task<Result<HeldBytes>> Copier::fetch_from(NodeId source, ChunkId chunk, bool urgent, Duration timeout,
-                                           net::Fingerprint& fingerprint) {
+Task<Result<HeldBytes>> Copier::read(const net::CopyChunkRequest& request, Holder source, Duration timeout) {
+  const Id value = value_id(request.chunk, source.shard);
   HeldBytes held;
-  if (urgent) {
-    CO_ASSIGN_OR_RETURN(held, co_await holders_.get(source, chunk, 0, kChunkStoredMax, timeout));
+  if (request.urgent) {
+    CO_ASSIGN_OR_RETURN(held, co_await holders_.get(source.node, value, 0, kChunkStoredMax, timeout));
   } else {
-    CO_ASSIGN_OR_RETURN(held, co_await holders_.get_to_copy(source, chunk, timeout));
+    CO_ASSIGN_OR_RETURN(held, co_await holders_.get_to_copy(source.node, value, timeout));
   }
-  CO_ASSIGN_OR_RETURN(fingerprint, co_await check_bytes(chunk, held.length, held.form, held.bytes, net::Fingerprint()));
+  if (shard_of(held.form) != source.shard) co_return Error(Code::damaged, "the value belongs to another chunk");
+  if (source.shard == 0) co_return held;
+  const auto header = chunker::decode_shard_header(held.bytes);
+  if (!header.ok() || header->layout != request.stripe->layout)
+    co_return Error(Code::damaged, "the shard belongs to another stripe");
   co_return held;
 }
 
-Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent,
-                                      net::CopyResult& copied) {
+Task<Result<Buffer>> Copier::read_shard(const net::CopyChunkRequest& request, Holder source, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(HeldBytes held, co_await read(request, source, timeout));
+  co_return std::move(held.bytes);
+}
+
+Task<Result<HeldBytes>> Copier::fetch_from(const net::CopyChunkRequest& request, Holder source, Duration timeout,
+                                           net::Fingerprint& fingerprint) {
+  CO_ASSIGN_OR_RETURN(HeldBytes held, co_await read(request, source, timeout));
+  const Id value = value_id(request.chunk, source.shard);
+  CO_ASSIGN_OR_RETURN(fingerprint, co_await check_bytes(value, held.length, held.form, held.bytes, net::Fingerprint()));
+  co_return held;
+}
+
+Task<Result<HeldBytes>> Copier::fetch(const net::CopyChunkRequest& request, net::CopyResult& copied) {
+  std::vector<NodeId> sources = request.sources;
   const Instant deadline = env_.now() + kSourceTimeout;
   Error last(Code::too_few_nodes, "no source was named");
   while (!sources.empty() && env_.now() < deadline) {
@@ -150,11 +184,12 @@ Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources
     // Divide the time, so that a source that hangs leaves time for the others.
     auto left = static_cast<int>(sources.size());
     for (const NodeId& source : sources) {
-      auto held = co_await fetch_from(source, chunk, urgent, (deadline - env_.now()) / left--, copied.fingerprint);
+      const Holder holder{.node = source, .shard = request.shard};
+      auto held = co_await fetch_from(request, holder, (deadline - env_.now()) / left--, copied.fingerprint);
       if (held.is(Code::cancelled)) co_return Code::cancelled;
       if (held.ok()) {
         copied.moved = held->bytes.size();
-        copied.source = Holder{source, held->number};
+        copied.source = Holder{source, held->number, request.shard};
         co_return held;
       }
       last = held.error();
@@ -167,6 +202,40 @@ Task<Result<HeldBytes>> Copier::fetch(ChunkId chunk, std::vector<NodeId> sources
   // These errors are temporary: the same sources may respond later.
   if (last.is(Code::busy) || last.is(Code::timed_out) || last.is(Code::unreachable)) co_return last;
   co_return Error(Code::too_few_nodes, "no source has an intact copy (" + last.to_string() + ")");
+}
+
+Task<Result<HeldBytes>> Copier::rebuild(const net::CopyChunkRequest& request, net::CopyResult& copied) {
+  const chunker::StripeLayout layout = request.stripe->layout;
+  StripeFetch fetching(env_, request.chunk, *request.stripe,
+                       std::bind_front(&Copier::read_shard, this, std::cref(request)));
+  HeldBytes held{.form = layout.compressed ? kFormCompressed : ValueForm(0)};
+  CO_ASSIGN_OR_RETURN(held.bytes, co_await fetching.run());
+  copied.moved = fetching.bytes_read();
+  if (request.shard == 0) co_return held;
+  net::Fingerprint fresh;
+  env_.random().fill(fresh.key);
+  auto work = [chunk = request.chunk, layout, key = fresh.key, stored = held.bytes] {
+    std::vector<Buffer> shards = chunker::make_shards(layout.code, chunk, stored);
+    std::vector<net::Fingerprint> fingerprints;
+    for (int index = 0; const Buffer& shard : shards)
+      fingerprints.push_back(
+          {key, gmac(key, shard), static_cast<std::uint32_t>(shard.size()), shard_form(layout, index++)});
+    return std::pair(std::move(shards), std::move(fingerprints));
+  };
+  auto encoded = co_await env_.pool().run(std::move(work));
+  const auto index = static_cast<std::size_t>(shard_index(request.shard));
+  copied.lacks = fetching.lacking(encoded.first);
+  copied.shards = std::move(encoded.second);
+  copied.fingerprint = copied.shards[index];
+  held.bytes = std::move(encoded.first[index]);
+  held.form = request.shard;
+  co_return held;
+}
+
+Task<Result<HeldBytes>> Copier::obtain(const net::CopyChunkRequest& request, net::CopyResult& copied) {
+  auto held = co_await fetch(request, copied);
+  if (held.ok() || held.is(Code::cancelled) || held.is(Code::busy) || !request.stripe) co_return held;
+  co_return co_await rebuild(request, copied);
 }
 
 Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory) {
@@ -182,21 +251,37 @@ Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, P
   co_return co_await durable(std::move(*staged));
 }
 
-Task<Result<net::CopyResult>> Copier::copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
-                                           bool urgent) {
-  CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(size, urgent));
-  net::CopyResult copied;
-  auto there = co_await take_over(chunk, copied.fingerprint);
-  if (there.ok()) {
-    copied.receipt = std::move(*there);
-    co_return copied;
-  }
-  // A damaged copy was removed just now.
-  if (!there.is(Code::not_found) && !there.is(Code::damaged)) co_return there.error();
+Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request) {
+  if (!names_valid_shards(request)) co_return Error(Code::invalid_argument, "the shards do not fit their layout");
+  CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(request.size, request.urgent));
+  const Id value = value_id(request.chunk, request.shard);
+  const auto before = co_await store_.stat(value);
+  if (!before.ok() && !before.is(Code::not_found) && !before.is(Code::damaged)) co_return before.error();
+  if (before.ok() && request.shard == 0 && is_shard(before->form) && !request.sources.empty())
+    co_return Error(Code::invalid_argument, "the id is that of a shard");
   // Do not fetch data that probably cannot be stored.
-  if (full_ && env_.now() - *full_ < kFullFor) co_return Error(Code::no_space, "the node had no space recently");
-  CO_ASSIGN_OR_RETURN(HeldBytes held, co_await fetch(chunk, std::move(sources), urgent, copied));
-  CO_ASSIGN_OR_RETURN(copied.receipt, co_await keep(chunk, std::move(held), urgent, std::move(memory)));
+  if (!before.ok() && full_ && env_.now() - *full_ < kFullFor)
+    co_return Error(Code::no_space, "the node had no space recently");
+  net::CopyResult copied;
+  HeldBytes held;
+  // An existing copy can be verified by itself, a shard only by comparison.
+  if (request.shard != 0) {
+    CO_ASSIGN_OR_RETURN(held, co_await obtain(request, copied));
+  }
+  Result<Receipt> receipt = Code::not_found;
+  if (before.ok()) receipt = co_await take_over(value, before->number, copied.fingerprint);
+  if (receipt.is(Code::not_found)) {
+    if (request.shard == 0) {
+      CO_ASSIGN_OR_RETURN(held, co_await obtain(request, copied));
+    }
+    receipt = co_await keep(request.chunk, std::move(held), request.urgent, std::move(memory));
+    // Read it back: the put may have met another shard.
+    if (receipt.ok() && request.shard != 0) {
+      CO_ASSIGN_OR_RETURN(const bool intact, co_await prove(value, receipt->copy, copied.fingerprint));
+      if (!intact) co_return Error(Code::failed, "the stored shard is not the one that was made");
+    }
+  }
+  CO_ASSIGN_OR_RETURN(copied.receipt, std::move(receipt));
   copied_bytes(env_.metrics()).add(copied.moved);
   co_return copied;
 }
@@ -209,9 +294,7 @@ Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Finger
 }
 
 void Copier::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::CopyChunk>([this](net::RequestContext, auto request) {
-    return copy(request.chunk, request.size, std::move(request.sources), request.urgent);
-  });
+  dispatcher.on<net::CopyChunk>([this](net::RequestContext, auto request) { return copy(std::move(request)); });
   dispatcher.on<net::VerifyChunk>(verify_copy, this);
 }
 

@@ -1,4 +1,4 @@
-// The receiving side of repair and rebalancing: copies chunks to this node, and verifies its copies.
+// The receiving side of repair and rebalancing: makes copies and shards on this node, and verifies them.
 #pragma once
 
 #include <optional>
@@ -22,11 +22,10 @@ class Copier {
   // Handles CopyChunk and VerifyChunk.
   void serve(net::Dispatcher& dispatcher);
 
-  // Fails with `too_few_nodes` when no source has an intact copy, and with `busy` or `no_space`. `urgent`: does not
-  // wait for clients, nor for copies that do.
-  Task<Result<net::CopyResult>> copy(ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources, bool urgent);
-  // Returns whether this node has an intact copy with this number or a higher one. `known`: the fingerprint of another
-  // copy, if there is one.
+  // Fails with `too_few_nodes` when no source has an intact copy, with `damaged` when the shards do not yield the
+  // chunk, and with `busy` or `no_space`.
+  Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request);
+  // As RepairPort::prove().
   Task<Result<bool>> prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known);
 
   // Limits the rate at which this node receives copies. 0: no limit.
@@ -55,13 +54,17 @@ class Copier {
   Task<Result<VerifiedCopy>> check(ChunkId chunk, net::Fingerprint known);
   Task<Result<net::Fingerprint>> check_bytes(ChunkId chunk, std::uint32_t length, std::uint16_t form_bits,
                                              Buffer stored, net::Fingerprint known);
-  Task<Result<Receipt>> take_over(ChunkId chunk, net::Fingerprint& fingerprint);
+  Task<Result<Receipt>> take_over(Id value, CopyNumber number, net::Fingerprint& fingerprint);
   Task<Result<Receipt>> durable(Receipt staged);
-  // Fetches an intact copy from one of the sources. `copied` receives the source, and the sources without an intact
-  // copy.
-  Task<Result<HeldBytes>> fetch(ChunkId chunk, std::vector<NodeId> sources, bool urgent, net::CopyResult& copied);
-  Task<Result<HeldBytes>> fetch_from(NodeId source, ChunkId chunk, bool urgent, Duration timeout,
+  Task<Result<HeldBytes>> read(const net::CopyChunkRequest& request, Holder source, Duration timeout);
+  Task<Result<Buffer>> read_shard(const net::CopyChunkRequest& request, Holder source, Duration timeout);
+  Task<Result<HeldBytes>> fetch_from(const net::CopyChunkRequest& request, Holder source, Duration timeout,
                                      net::Fingerprint& fingerprint);
+  // These return the requested value, from a source, from the stripe or from either, and fill in `copied` except for
+  // the receipt.
+  Task<Result<HeldBytes>> fetch(const net::CopyChunkRequest& request, net::CopyResult& copied);
+  Task<Result<HeldBytes>> rebuild(const net::CopyChunkRequest& request, net::CopyResult& copied);
+  Task<Result<HeldBytes>> obtain(const net::CopyChunkRequest& request, net::CopyResult& copied);
   Task<Result<Receipt>> keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory);
 
   Env& env_;

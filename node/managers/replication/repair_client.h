@@ -15,12 +15,15 @@ class RepairClient final : public RepairPort {
                const ReceiptSealer& sealer)
       : self_(self), own_(own), peers_(peers), view_(view), holders_(holders), sealer_(sealer) {}
 
-  Task<Result<net::CopyResult>> copy(NodeId target, ChunkId chunk, std::uint32_t size, std::vector<NodeId> sources,
-                                     bool urgent) override;
+  Task<Result<net::CopyResult>> make(NodeId target, net::CopyChunkRequest request) override;
+  Task<Result<net::EncodedChunk>> encode(NodeId holder, net::EncodeChunkRequest request) override;
+  Task<Result<Receipt>> sync(Receipt staged) override;
   Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) override;
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to) override;
 
  private:
+  bool is_for(const Receipt& receipt, const NodeId& node, const Id& value) const;
+
   const NodeId self_;
   Copier& own_;
   net::Peers& peers_;

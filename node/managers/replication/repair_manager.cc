@@ -25,20 +25,15 @@ constexpr std::size_t kFailedMax = 64 * 1024;
 constexpr std::size_t kDeadShare = 3;
 // One in this many concurrent tasks is reserved for endangered chunks.
 constexpr std::size_t kUrgentShare = 4;
-// The number of full nodes to try for one chunk.
-constexpr std::size_t kFullTried = 4;
-// How many nodes after the owners in the ring's order may store an endangered chunk if its owners fail.
-constexpr std::size_t kSubstituteOwners = 4;
-// How long the verification of a copy remains valid.
-constexpr Duration kVerificationValidFor = seconds(10);
+// The share of the capacity that copies may fill while their encoding waits for clients.
+constexpr std::uint64_t kBacklogPercentMax = 5;
 }  // namespace
 
 RepairManager::RepairManager(Env& env, ChunkRecords& records, Placement& placement, RepairPort& port,
                              RepairOptions options)
     : env_(env),
-      records_(records),
       placement_(placement),
-      port_(port),
+      context_{env, records, placement, port, options.record_timeout, std::bind_front(&RepairManager::note_full, this)},
       options_(options),
       changed_(env.loop()),
       tasks_(env.loop()) {}
@@ -147,6 +142,7 @@ void RepairManager::retry_after_backoff() {
 
 void RepairManager::apply(RepairSettings settings) {
   settings_ = settings;
+  context_.only_repairs = settings.rebalance_paused;
   changed_.notify_all();
 }
 
@@ -169,10 +165,11 @@ std::optional<RepairManager::Item> RepairManager::next() {
   Item first = *queue_.begin();
   // Keep some tasks for endangered chunks, which do not wait for clients.
   const std::size_t others = options_.tasks_at_once - options_.tasks_at_once / kUrgentShare;
-  if (first.need.urgency != Urgency::endangered && repair_.running + rebalance_.running >= others) return std::nullopt;
-  // Misplaced chunks wait until no copies are missing.
+  if (first.need.urgency != Urgency::endangered && repair_.running + rebalance_.running + conversion_.running >= others)
+    return std::nullopt;
+  // Misplaced chunks and conversions wait until no copies are missing.
   const bool rebalances = !settings_.rebalance_paused && repair_.running == 0;
-  if (first.need.urgency == Urgency::misplaced && !rebalances) return std::nullopt;
+  if (first.need.urgency >= Urgency::misplaced && !rebalances) return std::nullopt;
   return first;
 }
 
@@ -191,7 +188,8 @@ Task<void> RepairManager::work() {
     ++count.running;
     count.active = true;
     const Instant begun = env_.now();
-    auto outcome = co_await repair_chunk(item->need.chunk);
+    ChunkRepair attempt(context_, item->need.chunk);
+    auto outcome = co_await attempt.run();
     Status slept;
     if (!outcome.ok()) {
       failed(*item, outcome.error(), env_.now() - begun);
@@ -216,16 +214,19 @@ void RepairManager::end(Counters& count) {
   count.rate = 0;
   const std::uint64_t done = count.done - std::exchange(count.reported, count.done);
   const std::uint64_t moved = count.bytes_done - std::exchange(count.bytes_reported, count.bytes_done);
-  if (done > 0 && on_event)
-    on_event(&count == &repair_ ? "repair" : "rebalance", std::to_string(done) + (done == 1 ? " chunk" : " chunks") +
-                                                              " copied, " + std::to_string(moved) + " bytes moved");
+  if (done == 0 || !on_event) return;
+  const bool converted = &count == &conversion_;
+  const char* copier = &count == &repair_ ? "repair" : "rebalance";
+  on_event(converted ? "conversion" : copier, std::to_string(done) + (done == 1 ? " chunk" : " chunks") +
+                                                  (converted ? " converted, " : " copied, ") + std::to_string(moved) +
+                                                  " bytes moved");
 }
 
 Task<void> RepairManager::measure() {
   while (true) {
     Status slept = co_await sleep_for(env_, kMeasureEvery);
     if (!slept.ok()) co_return;
-    for (Counters* count : {&repair_, &rebalance_}) {
+    for (Counters* count : {&repair_, &rebalance_, &conversion_}) {
       double lately = static_cast<double>(count->bytes_done - count->bytes_counted) / to_seconds(kMeasureEvery);
       count->bytes_counted = count->bytes_done;
       count->rate = count->rate * kRateMemory + lately * (1 - kRateMemory);
@@ -241,116 +242,15 @@ Task<void> RepairManager::measure() {
   }
 }
 
-Task<Result<RepairManager::RepairOutcome>> RepairManager::repair_chunk(ChunkId chunk) {
-  RepairOutcome outcome;
-  Seen seen;
-  std::set<NodeId> asked;
-  std::size_t full = 0;
-  Status last;
-  while (true) {
-    // Read the record again, since it may have changed after the scan or the last copy.
-    CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await records_.read(chunk, options_.record_timeout));
-    if (!known.record || known.record->unreferenced_since != 0) co_return outcome;
-    ReplicationAssessment need = assess_replication(chunk, *known.record, placement_);
-    outcome.anything = outcome.anything || !need.idle();
-    if (!need.forget.empty()) {
-      CO_RETURN_IF_ERROR(co_await records_.forget_nodes(chunk, std::move(need.forget), options_.record_timeout));
-      continue;
-    }
-    // If a target is full, the next assessment names another one.
-    auto next = std::ranges::find_if(need.add, [&asked](const NodeId& node) { return !asked.contains(node); });
-    std::optional<NodeId> target;
-    if (next != need.add.end()) target = *next;
-    if (!target && !last.ok() && need.endangered) target = substitute(chunk, need, asked);
-    if (!target || full == kFullTried) {
-      if (!last.ok()) co_return std::move(last).error();
-      if (!need.drop.empty() && !settings_.rebalance_paused)
-        CO_RETURN_IF_ERROR(co_await drop_surplus(chunk, std::move(known), std::move(need), std::move(seen)));
-      outcome.to_the_end = true;
-      co_return outcome;
-    }
-    asked.insert(*target);
-    auto moved = co_await make_copy(*target, chunk, known.record->stored_size, std::move(need), seen);
-    if (moved.ok()) {
-      outcome.moved += *moved;
-    } else if (moved.is(Code::no_space)) {
-      ++full;
-    } else {
-      last = moved.error();
-    }
-  }
+void RepairManager::set_backlog(std::uint64_t bytes, std::uint64_t capacity) {
+  context_.encodes_urgently = bytes > capacity / 100 * kBacklogPercentMax;
 }
 
-// Finds another node for an endangered chunk that its owners cannot store.
-std::optional<NodeId> RepairManager::substitute(const ChunkId& chunk, const ReplicationAssessment& need,
-                                                const std::set<NodeId>& asked) {
-  if (need.good.empty()) return std::nullopt;
-  for (const NodeId& node : placement_.owners(chunk, need.wanted + kSubstituteOwners)) {
-    const bool helps = protects(dht::spread_of(need.good, placement_), placement_.domains(node), placement_);
-    if (!helps || asked.contains(node) || placement_.full(node)) continue;
-    if (placement_.health(node) == HolderState::available) return node;
-  }
-  return std::nullopt;
-}
-
-Task<Result<std::uint64_t>> RepairManager::make_copy(NodeId target, ChunkId chunk, std::uint32_t size,
-                                                     ReplicationAssessment need, Seen& seen) {
-  CHECK_MSG(!need.good.empty(), "a copy needs a source");
-  CHECK_MSG(std::ranges::find(need.good, target) == need.good.end(), "the target has a copy already");
-  const std::vector<NodeId> owners = placement_.owners(chunk, need.wanted);
-  std::vector<NodeId> sources = std::move(need.good);
-  std::rotate(sources.begin(), sources.begin() + static_cast<std::ptrdiff_t>(next_source_++ % sources.size()),
-              sources.end());
-  // Prefer sources that keep their copies: a copy that was just read need not be verified before surplus copies are
-  // dropped.
-  auto stays = [&owners](const NodeId& node) { return std::ranges::find(owners, node) != owners.end(); };
-  std::stable_partition(sources.begin(), sources.end(), stays);
-  auto made = co_await port_.copy(target, chunk, size, std::move(sources), need.endangered);
-  if (made.is(Code::no_space)) {
-    if (!placement_.full(target) && on_event)
-      on_event("full", "node " + placement_.name(target) + " has no space left");
-    placement_.note_full(target);
-  }
-  if (!made.ok()) co_return made.error();
-  const Instant now = env_.now();
-  seen.fingerprint = made->fingerprint;
-  if (made->source) seen.copies.emplace_back(*made->source, now);
-  seen.copies.emplace_back(Holder{target, made->receipt.copy}, now);
-  CO_RETURN_IF_ERROR(co_await records_.add_copy(std::move(made->receipt), options_.record_timeout));
-  co_return made->moved;
-}
-
-// Drops surplus copies after all remaining ones have been verified or created recently.
-Task<Status> RepairManager::drop_surplus(ChunkId chunk, ChunkRecords::Versioned known, ReplicationAssessment need,
-                                         Seen seen) {
-  CHECK_MSG(!need.under(), "copies would be dropped while some are missing");
-  std::size_t proven = 0;
-  for (const Holder& holder : known.record->holders) {
-    if (std::ranges::count(need.good, holder.node) == 0 || std::ranges::count(need.drop, holder.node) > 0) continue;
-    const Instant since = env_.now() - kVerificationValidFor;
-    auto is_it = [&holder, since](const auto& copy) {
-      return copy.first.node == holder.node && copy.first.copy >= holder.copy && copy.second > since;
-    };
-    bool intact = std::ranges::any_of(seen.copies, is_it);
-    if (!intact) {
-      CO_ASSIGN_OR_RETURN(intact, co_await port_.prove(holder.node, chunk, holder.copy, seen.fingerprint));
-    }
-    if (!intact) {
-      CO_RETURN_IF_ERROR(co_await records_.remove_copy(chunk, holder.node, holder.copy, options_.record_timeout));
-      co_return Error(Code::damaged, "a copy that must be kept is damaged");
-    }
-    ++proven;
-  }
-  if (proven < need.wanted) co_return Error(Code::too_few_nodes, "too few copies would remain");
-  // A holder may have died during the verification.
-  if (assess_replication(chunk, *known.record, placement_).drop != need.drop)
-    co_return Error(Code::busy, "the copies to remove have changed");
-  CO_ASSIGN_OR_RETURN(
-      bool begun, co_await records_.begin_drops(chunk, known.version, std::move(need.drop), options_.record_timeout));
-  if (!begun) co_return Status();
-  ChunkRecords::Erase erase = std::bind_front(&RepairPort::erase, &port_);
-  CO_RETURN_IF_ERROR(co_await records_.drop_step(chunk, 0, std::move(erase), options_.record_timeout));
-  co_return Status();
+// An encoder does not tell which of its targets was full.
+void RepairManager::note_full(const std::vector<NodeId>& candidates) {
+  const NodeId node = *std::ranges::min_element(candidates, {}, free_space);
+  if (!placement_.full(node) && on_event) on_event("full", "node " + placement_.name(node) + " has no space left");
+  placement_.note_full(node);
 }
 
 }  // namespace vnetfs::node

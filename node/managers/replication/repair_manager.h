@@ -9,24 +9,10 @@
 #include "base/event.h"
 #include "base/task_group.h"
 #include "net/messages/repair.h"
-#include "node/model/protocol/chunk_messages.h"
-#include "node/server/references/chunk_records.h"
+#include "node/managers/replication/chunk_repair.h"
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
-
-// Creates, verifies and erases copies. Implemented over the network, and by tests.
-class RepairPort {
- public:
-  virtual ~RepairPort() = default;
-  // `urgent`: does not wait for clients, nor for copies that do.
-  virtual Task<Result<net::CopyResult>> copy(NodeId target, ChunkId chunk, std::uint32_t size,
-                                             std::vector<NodeId> sources, bool urgent) = 0;
-  // Makes the node read its copy completely. Returns whether it is intact and not older than `at_least`. `known`: the
-  // fingerprint of another copy, if there is one.
-  virtual Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) = 0;
-  virtual Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to) = 0;
-};
 
 struct RepairOptions {
   std::size_t tasks_at_once = 32;
@@ -59,6 +45,11 @@ class RepairManager {
 
   net::WorkReport repair() const { return repair_.report(settings_.repair_paused); }
   net::WorkReport rebalance() const { return rebalance_.report(settings_.rebalance_paused); }
+  // Pauses together with rebalancing.
+  net::WorkReport conversion() const { return conversion_.report(settings_.rebalance_paused); }
+  // The bytes of copies that wait to be encoded in the partitions that this node leads, and their share of the
+  // cluster's capacity. With a large backlog, encoding no longer waits for clients.
+  void set_backlog(std::uint64_t bytes, std::uint64_t capacity);
   // Why pending tasks are not processed. Empty if nothing prevents it.
   std::string blocked_reason() const;
   // Whether so many members died recently that a network fault is more likely than their loss.
@@ -68,6 +59,8 @@ class RepairManager {
   std::function<void(std::string kind, std::string text)> on_event;
   // Called when all tasks of a partition are done, so that it can be scanned again.
   std::function<void(dht::PartitionNumber)> on_repaired;
+  // The free space that a node announces, in any unit.
+  std::function<std::uint32_t(const NodeId&)> free_space = [](const NodeId&) { return 0u; };
 
  private:
   struct Item {
@@ -77,7 +70,7 @@ class RepairManager {
   };
   struct FailedRepair {
     dht::PartitionNumber partition = 0;
-    Urgency urgency = Urgency::misplaced;  // the highest one at which it failed
+    Urgency urgency = Urgency::conversion;  // the highest one at which it failed
     Instant until{};
     Duration length{};  // increases with each failure
   };
@@ -95,15 +88,12 @@ class RepairManager {
       return {active, paused, done, left, bytes_done, bytes_left, static_cast<std::uint64_t>(rate)};
     }
   };
-  // The result of processing one chunk.
-  struct RepairOutcome {
-    bool anything = false;
-    bool to_the_end = false;  // the chunk is still referenced, and nothing is left to do
-    std::uint64_t moved = 0;
-  };
   // Ends a period of work and reports it in an event.
   void end(Counters& count);
-  Counters& counters(Urgency urgency) { return urgency == Urgency::misplaced ? rebalance_ : repair_; }
+  Counters& counters(Urgency urgency) {
+    if (urgency == Urgency::conversion) return conversion_;
+    return urgency == Urgency::misplaced ? rebalance_ : repair_;
+  }
   void no_longer_left(const RepairTask& need);
   void forget(dht::PartitionNumber partition);
   // Queues the task, unless its chunk is in progress or backs off with the same or a higher urgency.
@@ -117,23 +107,11 @@ class RepairManager {
   std::optional<Item> next();
   Task<void> work();
   Task<void> measure();
-  Task<Result<RepairOutcome>> repair_chunk(ChunkId chunk);
-  std::optional<NodeId> substitute(const ChunkId& chunk, const ReplicationAssessment& need,
-                                   const std::set<NodeId>& asked);
-  // Copies that were created or verified, and when.
-  struct Seen {
-    std::vector<std::pair<Holder, Instant>> copies;
-    net::Fingerprint fingerprint;  // of one of them
-  };
-  // Returns the number of transferred bytes.
-  Task<Result<std::uint64_t>> make_copy(NodeId target, ChunkId chunk, std::uint32_t size, ReplicationAssessment need,
-                                        Seen& seen);
-  Task<Status> drop_surplus(ChunkId chunk, ChunkRecords::Versioned known, ReplicationAssessment need, Seen seen);
+  void note_full(const std::vector<NodeId>& candidates);
 
   Env& env_;
-  ChunkRecords& records_;
   Placement& placement_;
-  RepairPort& port_;
+  RepairContext context_;
   const RepairOptions options_;
   RepairSettings settings_;
   std::map<dht::PartitionNumber, std::map<ChunkId, RepairTask>> by_partition_;
@@ -142,9 +120,8 @@ class RepairManager {
   // concurrently.
   std::set<std::pair<ChunkId, Urgency>> busy_;
   std::map<ChunkId, FailedRepair> backoffs_;  // chunks that failed and are retried later
-  Counters repair_, rebalance_;
+  Counters repair_, rebalance_, conversion_;
   Event changed_;
-  std::uint64_t next_source_ = 0;  // distributes reads over the sources
   bool reported_too_many_ = false;
   TaskGroup tasks_;
 };

@@ -83,13 +83,16 @@ struct EncodedChunk {
 };
 
 // Makes the receiver store the chunk: it uses its own copy or fetches one from `sources`, verifies it against the id,
-// and makes it durable. `busy` if it has enough copies in progress.
+// and makes it durable. `busy` if it has enough copies in progress. For a shard, the sources are nodes with the same
+// shard. If no source helps, it restores the chunk from `stripe`; `damaged` if these shards do not yield it.
 struct CopyChunkRequest {
   ChunkId chunk;
-  std::uint32_t size = 0;  // size according to the chunk record
+  std::uint32_t size = 0;  // bytes to be fetched, according to the chunk record
   std::vector<NodeId> sources;
-  bool urgent = false;  // one more failure may lose the chunk, so it has priority over clients
-  VORTEX_FIELDS(chunk, size, sources, urgent)
+  bool urgent = false;                 // one more failure may lose the chunk, so it has priority over clients
+  node::ValueForm shard = 0;           // the shard of `stripe` to be stored; zero for a copy
+  std::optional<node::Stripe> stripe;  // the available shards, in the order in which to try them
+  VORTEX_FIELDS(chunk, size, sources, urgent, shard, stripe)
 };
 
 struct CopyResult {
@@ -98,10 +101,12 @@ struct CopyResult {
   std::vector<NodeId> lacks;           // sources without an intact copy
   std::optional<node::Holder> source;  // the node that provided the bytes; its copy is intact
   Fingerprint fingerprint;             // of the new copy
-  VORTEX_FIELDS(receipt, moved, lacks, source, fingerprint)
+  std::vector<Fingerprint> shards;     // of all shards, if the chunk was restored and encoded again
+  VORTEX_FIELDS(receipt, moved, lacks, source, fingerprint, shards)
 };
 
-// Reads and verifies this copy, or a newer one, completely.
+// Reads and verifies this copy, or a newer one, completely. A shard is named by its value id, and must match the
+// fingerprint if that is set.
 struct VerifyChunkRequest {
   ChunkId chunk;
   node::CopyNumber at_least;

@@ -47,6 +47,20 @@ inline constexpr std::array kAll = {
     kSmallStored,  kUploadOpened, kChunkTouched,   kChunkStaged,    kSyncing,         kSynced,       kAddingCopies,
     kCopiesAdded,  kCommitting,   kCommitted,      kConfirming,     kFileOpened,      kChunkRead,    kClientBegins,
     kClientStaged, kClientSynced, kClientRecorded, kClientUploaded, kClientCommitted, kClientOpened, kClientRead};
+
+// On the leader that converts a chunk, or repairs its shards.
+inline constexpr std::string_view kConversionBegins = "conversion: about to encode";
+inline constexpr std::string_view kConversionStaged = "conversion: shards staged";
+inline constexpr std::string_view kConversionSynced = "conversion: shard synced";
+inline constexpr std::string_view kConversionVerified = "conversion: shards verified";
+inline constexpr std::string_view kConversionRecorded = "conversion: shards recorded";
+inline constexpr std::string_view kRebuilt = "conversion: copy or shard made";
+inline constexpr std::string_view kConversionDropping = "conversion: about to drop";
+inline constexpr std::string_view kConversionDropped = "conversion: drops recorded";
+
+inline constexpr std::array kConversion = {kConversionBegins,   kConversionStaged,   kConversionSynced,
+                                           kConversionVerified, kConversionRecorded, kRebuilt,
+                                           kConversionDropping, kConversionDropped};
 }  // namespace kill_points
 
 inline void kill_point(Env& env, std::string_view name) {

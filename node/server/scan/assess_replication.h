@@ -1,24 +1,46 @@
-// Compares a chunk record with the placement that the chunk should have. A pure function.
+// Compares a chunk record with the copies or shards that the chunk should have. A pure function.
+// docs/erasure-coding.md explains the rules for shards.
 #pragma once
 
 #include <vector>
 
 #include "node/model/schema/chunk_record.h"
 #include "node/server/scan/placement.h"
+#include "node/server/scan/spare.h"
 
 namespace vnetfs::node {
 
+// A node that should get a shard, or a copy if `shard` is zero.
+struct RepairTarget {
+  NodeId node;
+  ValueForm shard = 0;
+  auto operator<=>(const RepairTarget&) const = default;
+};
+
 struct ReplicationAssessment {
-  std::size_t wanted = 0;      // number of copies: as required, or one per disk if there are fewer disks
-  std::vector<NodeId> good;    // available holders
-  std::vector<NodeId> add;     // nodes that should get a copy now, best first
-  std::vector<NodeId> drop;    // holders of surplus copies; only if all wanted copies exist
-  std::vector<NodeId> forget;  // nodes in the record that have left the cluster
-  bool endangered = false;     // on one machine only; in a cluster of one machine, on one disk
-  bool lost = false;           // no remaining node holds a copy
-  bool under() const { return good.size() < wanted; }
-  bool misplaced = false;  // enough copies, but not on the owners
-  bool idle() const { return add.empty() && drop.empty() && forget.empty(); }
+  std::size_t wanted = 0;           // copies, unless it is coded: as required, or one per disk if there are fewer disks
+  std::vector<NodeId> good;         // available holders of copies
+  std::vector<Holder> good_shards;  // available shards
+  Spare spare;
+
+  // What to do now. At most one of the first four is not empty.
+  std::vector<NodeId> add;               // nodes that should get a copy, best first
+  std::vector<RepairTarget> add_shards;  // to be rebuilt or moved
+  std::vector<NodeId> encode;            // the nodes for a new stripe, by index
+  std::vector<Holder> drop;              // surplus copies and shards
+  std::vector<Holder> keep;              // these replace them, and must be verified first
+  std::vector<NodeId> forget;            // nodes in the record that have left the cluster
+
+  bool whole_stripe = false;  // all k + m shards are available, and any m disks may fail
+  bool endangered = false;    // does not survive the failure of a machine; in a cluster of one machine, of a disk
+  bool lost = false;          // the remaining nodes have no copy, and too few shards
+  bool misplaced = false;     // nothing is missing, but not all is on the owners
+  bool converting = false;    // on its way from copies to shards, or back
+  bool uncodable = false;     // should be coded, but has copies for lack of suitable disks
+
+  bool under() const { return good.size() < wanted && !whole_stripe; }
+  bool adds() const { return !add.empty() || !add_shards.empty() || !encode.empty(); }
+  bool idle() const { return !adds() && drop.empty() && forget.empty(); }
 };
 
 // Whether a copy on the node would make an endangered chunk safer.

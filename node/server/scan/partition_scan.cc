@@ -6,7 +6,6 @@
 #include "node/model/schema/session.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "node/model/schema/write_lease.h"
-#include "node/server/scan/tolerance.h"
 
 namespace vnetfs::node {
 
@@ -24,8 +23,9 @@ enum class Kind : std::uint8_t {
   endangered,
   missing,
   misplaced,
+  conversion,
 };
-static_assert(kFindingKinds == static_cast<std::size_t>(Kind::misplaced) + 1);
+static_assert(kFindingKinds == static_cast<std::size_t>(Kind::conversion) + 1);
 
 std::optional<Id> id_behind(ByteView name) {
   if (name.size() != Id::kSize) return std::nullopt;
@@ -133,11 +133,16 @@ class PartitionScanner {
     return state->epochs().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
   }
 
-  void count_tolerance(const std::vector<NodeId>& holders) {
-    net::FailureTolerance tolerance = tolerance_of(dht::spread_of(holders, placement_), 1);
+  void count_tolerance(const ReplicationAssessment& need, bool coded) {
+    auto at_least_zero = [](int failures) { return static_cast<std::uint8_t>(std::max(failures, 0)); };
+    net::FailureTolerance tolerance{at_least_zero(need.spare.disks), at_least_zero(need.spare.machines),
+                                    at_least_zero(need.spare.zones)};
     found_.counts.tolerance.lower_to(tolerance);
+    // Shards share machines and zones by design.
+    if (coded && need.whole_stripe && !need.endangered) return;
+    const int possible = coded ? record_.stripe->layout.code.parity : record_.replicas - 1;
     for (std::uint8_t* failures : {&tolerance.disks, &tolerance.machines, &tolerance.zones})
-      if (*failures + 1 >= record_.replicas) *failures = net::FailureTolerance::kUnlimited;
+      if (*failures >= possible) *failures = net::FailureTolerance::kUnlimited;
     found_.counts.degraded.lower_to(tolerance);
   }
 
@@ -153,10 +158,11 @@ class PartitionScanner {
     bool reclaimable = record_.unreferenced_since != 0 && references_ == 0;
     // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
     // arrive.
-    const bool bare = record_.unreferenced_since != 0 && record_.holders.empty();
+    const bool bare = record_.unreferenced_since != 0 && record_.holders.empty() && !record_.stripe;
     bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, options_.reclaim_grace));
-    const bool early = reclaimable && !due && !bare && options_.free_space &&
-                       unchanged_for(version_, options_.free_space->grace(record_.holders, options_.reclaim_grace));
+    const bool early =
+        reclaimable && !due && !bare && options_.free_space &&
+        unchanged_for(version_, options_.free_space->grace(record_.all_holders(), options_.reclaim_grace));
     due = due || early;
     if (due || (bare ? to_erase(record_) : !record_.drops.empty())) {
       const ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
@@ -164,28 +170,52 @@ class PartitionScanner {
     }
     if (references_ == 0 && !kept) {
       ++totals.condemned;
-      totals.bytes_condemned += record_.stored_size * record_.holders.size();
+      totals.bytes_condemned += record_.bytes_stored();
       return;
     }
     if ((replicas_ < record_.replicas && !kept) || wanted_.code().value_or(record_.code) != record_.code)
       note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
     ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
+    count(need);
+    if (!need.idle()) note_task(key, need);
+  }
+
+  void count(const ReplicationAssessment& need) {
+    ReplicationCounts& totals = found_.counts;
+    const bool coded = record_.stripe && record_.holders.empty();
     ++totals.chunks;
     totals.bytes += record_.stored_size;
     totals.lost += need.lost ? 1 : 0;
     totals.endangered += need.endangered ? 1 : 0;
     totals.under += need.under() ? 1 : 0;
     totals.misplaced += need.misplaced ? 1 : 0;
-    totals.below_policy += !need.under() && need.good.size() < record_.replicas ? 1 : 0;
+    totals.below_policy += !record_.stripe && !need.under() && need.good.size() < record_.replicas ? 1 : 0;
     totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
-    count_tolerance(need.good);
-    if (need.idle()) return;
+    totals.coded += coded ? 1 : 0;
+    totals.converting += need.converting ? 1 : 0;
+    totals.uncodable += need.uncodable ? 1 : 0;
+    totals.bytes_saved += bytes_saved(record_);
+    if (!need.encode.empty()) totals.bytes_to_encode += record_.bytes_stored();
+    count_tolerance(need, coded);
+  }
+
+  void note_task(const dht::KeyView& key, const ReplicationAssessment& need) {
     RepairTask task{.chunk = chunk_, .size = need.add.size() * record_.stored_size};
+    // A rebuild reads as much as the whole chunk.
+    for (const RepairTarget& target : need.add_shards) {
+      const bool moves = std::ranges::count(need.good_shards, target.shard, &Holder::shard) > 0;
+      task.size += moves ? record_.stripe->layout.shard_size(shard_index(target.shard)) : record_.stored_size;
+    }
+    if (!need.encode.empty()) task.size = need.encode.size() * record_.stored_size / record_.code.data;
     Kind kind = Kind::misplaced;
-    if (need.under() && !need.add.empty()) kind = Kind::missing;
-    if (need.endangered && !need.add.empty()) kind = Kind::endangered;
-    if (kind == Kind::missing) task.urgency = Urgency::missing;
-    if (kind == Kind::endangered) task.urgency = Urgency::endangered;
+    if (need.adds() && need.encode.empty() && (need.endangered || need.under())) {
+      kind = need.endangered ? Kind::endangered : Kind::missing;
+      task.urgency = need.endangered ? Urgency::endangered : Urgency::missing;
+      task.spare = need.spare.disks;
+    } else if (need.converting) {
+      kind = Kind::conversion;
+      task.urgency = Urgency::conversion;
+    }
     note(kind, key, found_.needs, task);
   }
 
@@ -254,6 +284,11 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   endangered += other.endangered;
   under += other.under;
   misplaced += other.misplaced;
+  coded += other.coded;
+  converting += other.converting;
+  uncodable += other.uncodable;
+  bytes_saved += other.bytes_saved;
+  bytes_to_encode += other.bytes_to_encode;
   below_policy += other.below_policy;
   copies_wanted = std::max(copies_wanted, other.copies_wanted);
   bytes += other.bytes;
@@ -261,6 +296,15 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   unreadable += other.unreadable;
   tolerance.lower_to(other.tolerance);
   degraded.lower_to(other.degraded);
+}
+
+std::uint64_t bytes_saved(const ChunkRecord& record) {
+  if (!record.stripe || !record.holders.empty()) return 0;
+  const chunker::StripeLayout& layout = record.stripe->layout;
+  std::uint64_t saved = std::uint64_t(record.stored_size) * record.replicas;
+  for (int index = 0; index < layout.code.data + layout.code.parity; ++index)
+    saved -= std::min<std::uint64_t>(saved, layout.shard_size(index));
+  return saved;
 }
 
 Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {

@@ -33,7 +33,7 @@ struct PartitionScanOptions {
 
 // The maximum number of findings of each kind in one scan.
 inline constexpr std::size_t kFindingsMax = 4096;
-inline constexpr std::size_t kFindingKinds = 11;
+inline constexpr std::size_t kFindingKinds = 12;
 // For each kind with more findings than that, the key from which the next scan reports them. So all of them are
 // reported in turn, even if some cannot be resolved.
 struct ScanCursor {
@@ -83,6 +83,7 @@ struct ReplicationCounts : net::ChunkCounts {
   std::uint64_t below_policy = 0;     // not under-replicated, but only because there are fewer nodes than copies wanted
   std::size_t copies_wanted = 0;      // the highest number of copies that a chunk should have
   std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
+  std::uint64_t bytes_to_encode = 0;  // all copies that shards are about to replace
   std::uint64_t unreadable = 0;       // chunk records and references
   net::FailureTolerance tolerance;
   net::FailureTolerance degraded;  // of chunks that tolerate less than their own number of copies could
@@ -90,9 +91,10 @@ struct ReplicationCounts : net::ChunkCounts {
 };
 
 // A task for the replication and rebalance managers, most urgent first.
-enum class Urgency : std::uint8_t { endangered, missing, misplaced };
+enum class Urgency : std::uint8_t { endangered, missing, misplaced, conversion };
 struct RepairTask {
   Urgency urgency = Urgency::misplaced;
+  int spare = 0;  // disks that may still fail, if something is missing
   ChunkId chunk;
   std::uint64_t size = 0;  // bytes to be copied
   auto operator<=>(const RepairTask&) const = default;
@@ -104,6 +106,9 @@ struct ScanResult {
   std::vector<RepairTask> needs;
   bool more = false;  // there were more findings than reported
 };
+
+// What the copies of a coded chunk would occupy beyond all its shards. Zero for other chunks.
+std::uint64_t bytes_saved(const ChunkRecord& record);
 
 // Decodes the record if it is a chunk record. An error means that it may be one, so the chunk must not be taken as
 // absent.

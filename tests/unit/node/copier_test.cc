@@ -62,8 +62,8 @@ struct CopierRig {
   // Copies the chunk from that node to this one; `size` is the size in the chunk record.
   Task<Result<net::CopyResult>> copy(const chunker::StoredChunk& chunk, std::size_t from, std::size_t size,
                                      bool urgent) {
-    return copier.copy(chunk.id, static_cast<std::uint32_t>(size), std::vector<NodeId>(1, MemoryHolders::id(from)),
-                       urgent);
+    return copier.copy(
+        {chunk.id, static_cast<std::uint32_t>(size), std::vector<NodeId>(1, MemoryHolders::id(from)), urgent});
   }
 
   FileRig rig;
@@ -125,8 +125,8 @@ TEST_CASE("wrong bytes under an id are neither confirmed nor adopted: the correc
   EXPECT(!rig.proven(wanted.id, planted));
   rig.held_by(1, 1);
   auto copied = rig.rig.run([&](Env&) {
-    return rig.copier.copy(wanted.id, static_cast<std::uint32_t>(wanted.stored.size()), std::vector<NodeId>(1, kSource),
-                           false);
+    return rig.copier.copy(
+        {wanted.id, static_cast<std::uint32_t>(wanted.stored.size()), std::vector<NodeId>(1, kSource), false});
   });
   REQUIRE(copied.ok());
   EXPECT_EQ(copied->moved, wanted.stored.size());
@@ -164,7 +164,7 @@ TEST_CASE("correct bytes that exist already are adopted without a transfer") {
   const chunker::StoredChunk wanted = packed(1);
   const CopyNumber before = rig.put(wanted.id, wanted);
   auto copied = rig.rig.run([&](Env&) {
-    return rig.copier.copy(wanted.id, static_cast<std::uint32_t>(wanted.stored.size()), std::vector<NodeId>(), false);
+    return rig.copier.copy({wanted.id, static_cast<std::uint32_t>(wanted.stored.size()), std::vector<NodeId>(), false});
   });
   REQUIRE(copied.ok());
   EXPECT_EQ(copied->moved, 0);
@@ -248,7 +248,7 @@ TEST_CASE("a source that hangs leaves time for the other sources") {
   rig.rig.holders.node(1).delay = seconds(1000);
   auto copied = rig.rig.run([&](Env&) {
     std::vector<NodeId> both{MemoryHolders::id(1), MemoryHolders::id(2)};
-    return rig.copier.copy(chunk.id, static_cast<std::uint32_t>(chunk.stored.size()), std::move(both), true);
+    return rig.copier.copy({chunk.id, static_cast<std::uint32_t>(chunk.stored.size()), std::move(both), true});
   });
   REQUIRE(copied.ok());
   EXPECT(copied->source->node == MemoryHolders::id(2));
@@ -261,6 +261,38 @@ TEST_CASE("a busy source is asked again") {
   auto copied = rig.rig.run([&](Env&) { return rig.copy(chunk, 1, chunk.stored.size(), false); });
   REQUIRE(copied.ok());
   EXPECT_EQ(copied->moved, chunk.stored.size());
+}
+
+TEST_CASE("a shard is rebuilt despite a wrong one, is moved by itself, and shards yield a copy") {
+  CopierRig rig;
+  const chunker::StoredChunk chunk = packed(1);
+  const chunker::StripeLayout layout = chunker::layout_of({2, 2}, chunk.stored);
+  const std::vector<Buffer> shards = chunker::make_shards(layout.code, chunk.id, chunk.stored);
+  net::CopyChunkRequest request{.chunk = chunk.id, .shard = shard_form(layout, 3), .stripe = Stripe{layout}};
+  for (std::size_t i = 0; i < 3; ++i) {
+    const ValueForm form = shard_form(layout, static_cast<int>(i));
+    ByteVector bytes = to_vector(shards[i].view());
+    if (i == 0) bytes.back() ^= 1;
+    rig.rig.holders.node(i + 1).copies[value_id(chunk.id, form)] = {Buffer::copy_of(bytes), form};
+    request.stripe->shards.push_back({MemoryHolders::id(i + 1), {}, form});
+  }
+  auto make = [&] { return rig.rig.run([&](Env&) { return rig.copier.copy(request); }); };
+  const auto rebuilt = make();
+  REQUIRE(rebuilt.ok());
+  EXPECT(rebuilt->lacks == std::vector<NodeId>{kSource});
+  EXPECT(rebuilt->fingerprint.mac == gmac(rebuilt->fingerprint.key, shards[3]));
+  EXPECT(rig.proven(value_id(chunk.id, request.shard), rebuilt->receipt.copy, rebuilt->shards.at(3)));
+  EXPECT(!rig.proven(value_id(chunk.id, request.shard), rebuilt->receipt.copy, rebuilt->shards.at(2)));
+
+  request.shard = 0;
+  REQUIRE(make().ok());
+  EXPECT(rig.proven(chunk.id, rebuilt->receipt.copy));
+
+  request.shard = shard_form(layout, 2);
+  request.stripe->shards.pop_back();
+  EXPECT(make().is(Code::damaged));
+  request.sources = {MemoryHolders::id(3)};
+  EXPECT_EQ(make()->moved, shards[2].size());
 }
 
 }  // namespace vnetfs::node

@@ -116,9 +116,9 @@ struct InventoryRig {
 // Other nodes: one of them does not confirm its copy of a certain chunk, and all are busy at first.
 class BusyNodes final : public RepairPort {
  public:
-  Task<Result<net::CopyResult>> copy(NodeId, ChunkId, std::uint32_t, std::vector<NodeId>, bool) override {
-    co_return Code::unreachable;
-  }
+  Task<Result<net::CopyResult>> make(NodeId, net::CopyChunkRequest) override { co_return Code::unreachable; }
+  Task<Result<net::EncodedChunk>> encode(NodeId, net::EncodeChunkRequest) override { co_return Code::unsupported; }
+  Task<Result<Receipt>> sync(Receipt) override { co_return Code::unsupported; }
   Task<Result<bool>> prove(NodeId, ChunkId chunk, CopyNumber, net::Fingerprint) override {
     if (chunk == silent) co_return Code::unreachable;
     if (busy == 0) co_return true;

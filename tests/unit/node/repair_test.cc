@@ -12,10 +12,10 @@ class MemoryPort final : public RepairPort {
  public:
   explicit MemoryPort(FileRig& rig) : rig_(rig) {}
 
-  Task<Result<net::CopyResult>> copy(NodeId target, ChunkId chunk, std::uint32_t, std::vector<NodeId> sources,
-                                     bool urgent) override {
+  Task<Result<net::CopyResult>> make(NodeId target, net::CopyChunkRequest request) override {
+    const ChunkId chunk = request.chunk;
     order.push_back(chunk);
-    if (!urgent) CO_RETURN_IF_ERROR(co_await sleep_for(rig_.machine.env(), clients_take));
+    if (!request.urgent) CO_RETURN_IF_ERROR(co_await sleep_for(rig_.machine.env(), clients_take));
     if (stuck.contains(chunk)) {
       CO_RETURN_IF_ERROR(co_await sleep_for(rig_.machine.env(), seconds(10)));
       co_return stuck_as;
@@ -33,7 +33,7 @@ class MemoryPort final : public RepairPort {
       made.receipt = *touched;
     } else {
       Error last(Code::too_few_nodes);
-      for (const NodeId& source : sources) {
+      for (const NodeId& source : request.sources) {
         auto held = co_await rig_.holders.get(source, chunk, 0, kChunkStoredMax, seconds(1));
         if (!held.ok()) continue;
         made.moved = held->bytes.size();
@@ -54,6 +54,8 @@ class MemoryPort final : public RepairPort {
     moved += made.moved;
     co_return made;
   }
+  Task<Result<net::EncodedChunk>> encode(NodeId, net::EncodeChunkRequest) override { co_return Code::unsupported; }
+  Task<Result<Receipt>> sync(Receipt) override { co_return Code::unsupported; }
   Task<Result<bool>> prove(NodeId node, ChunkId chunk, CopyNumber at_least, net::Fingerprint known) override {
     ++proofs;
     if (known.length != 0) ++proofs_by_fingerprint;
@@ -416,17 +418,6 @@ TEST_CASE("if all nodes are full, missing copies are reported and nodes are not 
   all.port.full.clear();
   all.rig.world.run_for(FullNodes::kConsideredFullFor);
   EXPECT_EQ(all.heal().under, 0);
-}
-
-TEST_CASE("shards of an erasure-coded chunk are never copied in place of another") {
-  FileRig rig;
-  ChunkRecord record;
-  record.code.data = 4;
-  record.code.parity = 2;
-  Holder holder;
-  holder.node = MemoryHolders::id(1);
-  record.holders.push_back(holder);
-  EXPECT(assess_replication(ChunkId(), record, rig.placement).idle());
 }
 
 TEST_CASE("completed work is summarized and logged once after a period without work") {
