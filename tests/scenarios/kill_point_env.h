@@ -38,6 +38,7 @@ class KillPointEnv final : public Env {
     KillPointSink(Env& env, std::shared_ptr<ArmedPoint> armed_point)
         : env_(env), armed_point_(std::move(armed_point)) {}
     void write(const LogRecord& record) override {
+      if (env_.log().enabled(record.level)) env_.log().write(record.level, record.area, record.message, record.fields);
       if (record.area != "kill-point" || record.message != armed_point_->armed) return;
       armed_point_->armed.clear();
       armed_point_->reached = true;

@@ -468,7 +468,7 @@ TEST_CASE("size, form and code of a chunk are taken from the holders, not from t
     StoredCopies stored;
     stored.chunk = chunk.id;
     stored.stored_size = UINT32_MAX;
-    stored.form = kFormSealed;
+    stored.form = UINT16_MAX;
     if (coded) stored.code.data = 4;
     if (coded) stored.code.parity = 2;
     for (std::size_t number = 1; number <= 3; ++number) {
