@@ -98,7 +98,8 @@ class AssessedCluster final : public Placement {
       chunker::ShardSet indexes = 0;
       for (const Holder& holder : need.good_shards) indexes |= index_bit(holder);
       promised = std::popcount(indexes) - layout_.code.data;
-      if (!need.good.empty()) EXPECT_EQ(std::ssize(need.keep), layout_.code.data + layout_.code.parity);
+      if (std::ranges::count(need.drop, 0, &Holder::shard) > 0)
+        EXPECT_EQ(std::ssize(need.keep), layout_.code.data + layout_.code.parity);
     }
     EXPECT(after.disks >= std::min(need.spare.disks, promised));
     if (machines() > 1) EXPECT(after.machines >= std::min(need.spare.machines, 1));
@@ -132,7 +133,7 @@ TEST_CASE("random records on random clusters converge, and never lose their spar
     const ReplicationAssessment need = all.converge();
     if (!readable || all.size() == 0) continue;
     EXPECT((need.spare.readable() && !need.endangered && !need.misplaced && !need.converting));
-    EXPECT(all.record.holders.empty() == all.record.stripe.has_value());
+    EXPECT(need.good.empty() == all.record.stripe.has_value());
     EXPECT((all.record.stripe ? all.record.stripe->layout.code == all.record.code
                               : need.uncodable == all.record.code.coded()));
     for (const Holder& holder : all.record.all_holders())
