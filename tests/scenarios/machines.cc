@@ -381,7 +381,7 @@ class CodingStory : Story {
 
   // The first parity shard is wrong, so a lost data shard must be made from the second one.
   void rebuild_beside_wrong_shard() {
-    const int parity = shared_.code.data;
+    const int parity = shared_.falsified_shard = shared_.code.data;
     const Status planted =
         falsify_shard(holder_of_shard(parity), first_chunk(), node::shard_form(shared_.first_stripe->layout, parity));
     if (!run_.expect(planted.ok(), FailureKind::liveness, "cannot falsify a shard") || !perform(check_when_healthy))

@@ -30,6 +30,7 @@ struct Shared {
   chunker::CodePolicy code;
   std::string policy_path = "/";
   std::optional<node::Stripe> first_stripe;  // of the first file, at the last check
+  int falsified_shard = -1;                  // of that stripe; it stays wrong unless repair happens to read it
 };
 
 // Runs a client that is connected. An error is a broken guarantee.

@@ -9,7 +9,7 @@ namespace vnetfs::sim::failure_domains {
 
 namespace {
 
-Task<Status> compare_shards(remote::Remote& at, ByteView content, node::Stripe stripe) {
+Task<Status> compare_shards(remote::Remote& at, ByteView content, node::Stripe stripe, int except) {
   const auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(content), {chunker::Compression::lz4});
   const std::vector<Buffer> shards = chunker::make_shards(stripe.layout.code, chunk.id, chunk.stored);
   std::set<int> indexes;
@@ -18,7 +18,7 @@ Task<Status> compare_shards(remote::Remote& at, ByteView content, node::Stripe s
         co_await at.holders.get_shard(holder.node, chunk.id, holder.shard, 0, kChunkStoredMax, kRequestTimeout);
     if (!held.ok()) co_return Error(Code::busy, "cannot read a shard: " + held.error().to_string());
     const int index = node::shard_index(holder.shard);
-    if (!equal(held->bytes, shards[static_cast<std::size_t>(index)]))
+    if (index != except && !equal(held->bytes, shards[static_cast<std::size_t>(index)]))
       co_return Error(Code::damaged, "shard " + std::to_string(index) + " of " + chunk.id.short_hex() + " is wrong");
     indexes.insert(index);
   }
@@ -89,7 +89,8 @@ Task<Status> try_converted(remote::Remote& at, Shared& shared) {
       co_return Error(Code::busy, directory + " has the code " + to_string(code) + " and " +
                                       std::to_string(record->holders.size()) + " copies, not " +
                                       to_string(shared.code));
-    if (record->stripe) CO_RETURN_IF_ERROR(co_await compare_shards(at, shared.files[number], *record->stripe));
+    const int except = number == 0 ? shared.falsified_shard : -1;
+    if (record->stripe) CO_RETURN_IF_ERROR(co_await compare_shards(at, shared.files[number], *record->stripe, except));
   }
   co_return Status();
 }
