@@ -133,6 +133,8 @@ def keeps_old_states(cluster):
     cluster.store("/coded/object", b"replaced")
     cluster.run("rm", "/coded/large")
     cluster.run("trash", "restore", "/coded/large")
+    # The chunks now ask for another number of copies than their directory, and must be restored as shards all the same.
+    cluster.run("policy", "set", "/coded", "replicas=2")
     cluster.run("backup", "create", "/coded", cluster.file("backup"))
     cluster.run("restore", cluster.file("backup"), "/restored")
     cluster.files["/restored/large"] = cluster.files["/coded/large"]

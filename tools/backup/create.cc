@@ -354,8 +354,8 @@ Task<void> note_replicas(remote::Remote& from, std::string path, std::uint8_t us
   }
   if (!found.ok() || !found->front()) co_return;
   const node::ChunkRecord& record = *found->front();
-  // Without a size, the record has only the holders.
-  if (record.stored_size == 0 || record.replicas == usual) co_return;
+  // Without a size, the record has only the holders. A number of copies would turn off the code of the restored file.
+  if (record.stored_size == 0 || record.code.coded() || record.replicas == usual) co_return;
   entry.inode.policy.emplace().replicas = record.replicas;
 }
 
