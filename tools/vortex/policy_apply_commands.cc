@@ -42,6 +42,9 @@ Status conversion_obstacle(const AppliedPolicy& applied, const remote::ClusterSt
     return obstacle(Code::too_few_nodes, applied.converting,
                     "the code " + chunker::to_string(code) + " needs " + std::to_string(code.shards()) +
                         " available disks; the conversion continues when there are enough");
+  if (state.space.left(applied.policy).for_files < applied.policy.chunks.cut.average)
+    return obstacle(Code::no_space, applied.converting,
+                    "the disks are full; the conversion continues when you remove files or add nodes");
   if (state.repair.paused || state.rebalance.paused)
     return obstacle(Code::precondition_failed, applied.converting,
                     "background work is paused (use 'vortex repair resume' or 'vortex rebalance resume')");
@@ -52,6 +55,10 @@ Task<Status> wait_for_conversion(Remote& at, std::string path, AppliedPolicy& ap
   Duration took(0);
   while (!applied.converted()) {
     CO_ASSIGN_OR_RETURN(const remote::ClusterState state, co_await remote::read_cluster_state(at));
+    if (state.totals_hidden)
+      co_return Error(Code::permission_denied,
+                      "cannot wait for the conversion: only an access key that may read "
+                      "everything (r:/) is told its progress");
     const Status obstacle = conversion_obstacle(applied, state);
     const std::string left = std::to_string(applied.converting + applied.shared + applied.lost) + " of " +
                              counted(applied.chunks, "chunk", "chunks") + " left to convert";
@@ -112,7 +119,7 @@ Task<Status> policy_apply(Remote& at, const cli::Invocation& invocation, cli::Ou
 std::vector<cli::Command> policy_apply_commands() {
   return {cli::declare(
       "Administration", "policy apply", "PATH", "apply the storage policy to existing files",
-      remote::with_files(policy_apply), {{"--wait", "", "wait until the chunks are converted"}},
+      remote::with_files(policy_apply), {{"--wait", "", "wait until the chunks are converted; needs the right r:/"}},
       "All directories below PATH get its storage policy, and all files its code and number of copies. Files remain\n"
       "in use, and keep their times, ETags, chunk sizes and compression. A chunk is coded only if all files that\n"
       "contain it ask for a code. What only snapshots or the trash contain stays as it is.\n"

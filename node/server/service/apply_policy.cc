@@ -34,11 +34,17 @@ Task<Status> apply_to_chunk(ChunkRecords& chunks, const FileServiceOptions& opti
   co_return Status();
 }
 
+// How a chunk is stored depends on the other files that have the same content.
+PolicyProgress as_told_to(const Caller& caller, const PolicyProgress& progress) {
+  if (caller.may(Permission::read, Path())) return progress;
+  return {.chunks = progress.chunks, .converting = progress.chunks};
+}
+
 }  // namespace
 
 Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Resolved at,
-                      co_await names_.resolve_file(std::move(caller), std::move(path), FollowSymlinks::no, timeout));
+                      co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::no, timeout));
   Tree& tree = names_.tree();
   CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(tree, at.directory.id, timeout));
   PolicyProgress progress;
@@ -49,7 +55,7 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
     if (at.file && now.id != *at.file) co_return Error(Code::not_found, "the file was moved, removed or replaced");
     if (!now.manifest) co_return PolicyProgress();
     // An upload that was committed during the first walk may be older than the policy. Later ones hardly are.
-    if (now.uploads == file.uploads || (complete && walks > 1)) co_return progress;
+    if (now.uploads == file.uploads || (complete && walks > 1)) co_return as_told_to(caller, progress);
     file = std::move(now);
     progress = PolicyProgress();
     ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) {

@@ -121,6 +121,16 @@ TEST_CASE("a shared chunk gets the strongest code when all its files ask for one
   EXPECT(rig.audit().sound());
 }
 
+TEST_CASE("a limited key is not told how far the conversion of a chunk is") {
+  FileRig rig;
+  REQUIRE(rig.store("/a", random_bytes(4096, 1)).ok());
+  EXPECT_EQ(apply_root_policy(rig, "/a")->converting, 0);
+  const Caller writer{.key = "key", .rights = std::make_shared<Rights>(std::vector{*parse_access_rule("w:/")})};
+  const auto told = rig.run([&](Env&) { return rig.service.apply_policy(writer, "/a", seconds(5)); });
+  REQUIRE(told.ok());
+  EXPECT_EQ(told->converting, 1);
+}
+
 TEST_CASE("the garbage collector erases the shards of a removed file") {
   FileRig rig;
   REQUIRE(rig.store("/a", random_bytes(4096, 1)).ok());
