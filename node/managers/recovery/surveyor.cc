@@ -1,6 +1,8 @@
 #include "node/managers/recovery/surveyor.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "base/deadline.h"
 #include "base/join_or_cancel.h"
@@ -37,7 +39,7 @@ void copy_partition(const dht::Partition& from, dht::Partition& to) {
   }
 }
 
-// Only inodes with many attributes or chunks are so large that they are in files.
+// Only the entries of files with many attributes or chunks are too large for the memory.
 void count_record(const dht::PackedRecord& record, net::ReplicaContent& content) {
   const dht::KeyView key = record.key();
   if (name_in(key.name, RecordKind::entry)) {
@@ -49,16 +51,6 @@ void count_record(const dht::PackedRecord& record, net::ReplicaContent& content)
     if (header.ok() && header->id == key.partition_key) ++content.directories;
     if (const auto chunk = chunk_record_in(record); chunk.ok() && *chunk) ++content.chunks;
   }
-}
-
-net::ReplicaContent count_partition(const dht::Partition& state) {
-  net::ReplicaContent content{.records = state.records().size(), .transactions = state.intents().size()};
-  auto count = [&content](const dht::PackedRecord& record) {
-    count_record(record, content);
-    return true;
-  };
-  state.records().visit(dht::Key(), count);
-  return content;
 }
 
 // Counts what a partition would contain if it were rebuilt from a replica.
@@ -73,6 +65,22 @@ net::ReplicaContent content_of(const dht::Partition& state, const std::vector<dh
 }
 
 }  // namespace
+
+net::ReplicaContent count_partition(const dht::Partition& state) {
+  net::ReplicaContent content{.records = state.records().size(), .transactions = state.intents().size()};
+  // A header in a file is not read. It is a chunk record if a reference follows.
+  std::optional<Id> large_header;
+  auto count = [&](const dht::PackedRecord& record) {
+    count_record(record, content);
+    const dht::KeyView key = record.key();
+    if (name_in(key.name, RecordKind::header) && record.in_file()) large_header = key.partition_key;
+    if (name_in(key.name, RecordKind::reference) && std::exchange(large_header, std::nullopt) == key.partition_key)
+      ++content.chunks;
+    return true;
+  };
+  state.records().visit(dht::Key(), count);
+  return content;
+}
 
 std::vector<NodeId> Surveyor::running_members() const {
   std::vector<NodeId> running;

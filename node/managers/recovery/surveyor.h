@@ -8,6 +8,9 @@
 
 namespace vnetfs::node {
 
+// Counts without reading from the disk.
+net::ReplicaContent count_partition(const dht::Partition& state);
+
 class Surveyor {
  public:
   // The arguments must outlive it.
