@@ -329,7 +329,8 @@ class Doctor {
       find(Severity::warning,
            counted(counts.uncodable, "chunk takes", "chunks take") +
                " the space of copies, because too few disks are available for the erasure code",
-           "restart the nodes that are down, add nodes, or set a smaller code and run 'vortex policy apply PATH'");
+           "restart the nodes that are down, free space on full ones, add nodes, or set a smaller code and run "
+           "'vortex policy apply PATH'");
     for (const net::NodeReport& node : state_.nodes)
       if (node.chunks_damaged > 0)
         find(Severity::warning,
@@ -510,11 +511,15 @@ class Doctor {
     auto check = [&](std::uint8_t FailureTolerance::*level, const char* one, const char* many) {
       const bool majority = state_.metadata_tolerates.*level < metadata.*level;
       if (!majority && state_.degraded_chunks_tolerate.*level >= chunks.*level) return false;
+      const bool by_code = !majority && level == &FailureTolerance::zones && state_.counts.coded > 0 && !any_dead();
       find(Severity::warning,
            "the cluster would not survive the failure of " + counted((majority ? metadata : chunks).*level, one, many) +
                " now: " +
                (majority ? "some metadata partitions would lose their majority" : "some chunks could not be read"),
-           fix);
+           by_code ? "if 'vortex policy set PATH code=K+M' warns about zones, choose a code with more parity and run "
+                     "'vortex policy apply PATH'; otherwise " +
+                         fix
+                   : fix);
       return true;
     };
     if (!check(&FailureTolerance::disks, "more disk", "more disks") &&

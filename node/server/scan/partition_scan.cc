@@ -138,8 +138,11 @@ class PartitionScanner {
     net::FailureTolerance tolerance{at_least_zero(need.spare.disks), at_least_zero(need.spare.machines),
                                     at_least_zero(need.spare.zones)};
     found_.counts.tolerance.lower_to(tolerance);
-    // Shards share machines and zones by design.
-    if (coded && need.whole_stripe && !need.endangered) return;
+    // Shards share machines and zones by design, but must not depend on a single one.
+    if (coded && need.whole_stripe && !need.endangered) {
+      if (tolerance.zones == 0) found_.counts.degraded.zones = 0;
+      return;
+    }
     const int possible = coded ? record_.stripe->layout.code.parity : record_.replicas - 1;
     for (std::uint8_t* failures : {&tolerance.disks, &tolerance.machines, &tolerance.zones})
       if (*failures >= possible) *failures = net::FailureTolerance::kUnlimited;

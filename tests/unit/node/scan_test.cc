@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "node/managers/inventory/inventory.h"
+#include "node/managers/recovery/surveyor.h"
 #include "node/managers/removal/removal_check.h"
 #include "node/server/scan/tolerance.h"
 #include "tests/unit/node/file_rig.h"
@@ -93,7 +94,7 @@ class OneChunk final : public LedRecords {
 
 }  // namespace
 
-TEST_CASE("a chunk record that is too large for the memory counts for repair, inventories and evictions") {
+TEST_CASE("a chunk record that is too large for the memory counts for repair, inventories, evictions, recovery") {
   OneChunk records(encode_record(record_held_by({1})), true);
   const ScanResult found = records.scan();
   EXPECT_EQ(found.counts.endangered, 1);
@@ -101,6 +102,7 @@ TEST_CASE("a chunk record that is too large for the memory counts for repair, in
   EXPECT_EQ(records.check_removal(1).last_copies, 1);
   EXPECT(records.compare(1, {records.chunk}).unexpected.empty());
   EXPECT_EQ(records.compare(1, {}).missing.size(), 1);
+  EXPECT_EQ(count_partition(*records.state(0)).chunks, 1);
 }
 
 TEST_CASE("a chunk record that cannot be read or decoded is reported, and its copies are not orphans") {
@@ -138,6 +140,18 @@ TEST_CASE("the failures that data tolerates follow from the zones of its availab
   EXPECT_EQ(one_zone.tolerance.disks, 2);
   EXPECT_EQ(one_zone.degraded.disks, net::FailureTolerance::kUnlimited);
   EXPECT_EQ(one_zone.degraded.zones, 0);
+}
+
+TEST_CASE("a whole stripe counts as degraded only if it depends on one zone") {
+  auto zones_with = [](chunker::CodePolicy code) {
+    ChunkRecord record{.stored_size = kCodedBytesMin, .code = code};
+    Stripe& stripe = record.stripe.emplace(Stripe{.layout = {.code = code, .stored_size = kCodedBytesMin}});
+    for (int index = 0; index < code.shards(); ++index)
+      stripe.shards.push_back({MemoryHolders::id(stripe.shards.size() + 1), {}, shard_form(stripe.layout, index)});
+    return OneChunk(encode_record(record), false).scan().counts.degraded.zones;
+  };
+  EXPECT_EQ(zones_with({4, 2}), net::FailureTolerance::kUnlimited);
+  EXPECT_EQ(zones_with({5, 2}), 0);
 }
 
 TEST_CASE("a chunk on two disks of one machine is endangered, and gets a copy on another machine") {
