@@ -5,11 +5,13 @@ usage: s3_encryption_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
 import base64
+import contextlib
 import errno
 import hashlib
 import os
 import random
 import sys
+import tempfile
 
 from cluster import Cluster, until
 from http_test import connect, expect, expect_refusal, expect_status
@@ -99,6 +101,9 @@ def other_interfaces(cluster, s3):
     for name, content in files.items():
         put(s3, "/sse/d/" + name, content, **key("a"))
         expect(b"SSE-C" in cluster.start("fetch", "/sse/d/" + name, cluster.file(name)).communicate()[1], "fetch is refused")
+    put(s3, "/sse/d/unencrypted")
+    errors = cluster.start("fetch", "-r", "/sse/d", cluster.file("tree")).communicate()[1]
+    expect(errors.count(b"SSE-C") == 2 and os.listdir(cluster.file("tree")) == ["unencrypted"], f"a tree is fetched without them: {errors}")
     expect(connect(s3.address)("GET", "/sse/one", **password(s3))[0] == 403, "plain HTTP does not read it")
     expect(connect(s3.address)("PUT", "/sse/one", **password(s3), **key("a"))[0] == 400, "plain HTTP does not ignore a key")
     cluster.run("cp", "-r", "/sse/d", "/sse/copied")
@@ -121,6 +126,17 @@ def other_interfaces(cluster, s3):
         write(path, b"replaced")
         expect_content(s3, "/sse/one", b"replaced", {})
         fails(errno.EACCES, os.truncate, top + "/sse/d/medium", 5)
+        for name in ("user.s3.etag", "user.s3.sse-c"):
+            fails(errno.EACCES, os.removexattr, top + "/sse/d/medium", name)
+            fails(errno.EACCES, os.setxattr, top + "/sse/d/medium", name, b"other")
+        os.setxattr(top + "/sse/d/medium", "user.note", b"other attributes can change")
+        put(s3, "/sse/clear", b"clear")
+        fails(errno.EACCES, os.setxattr, top + "/sse/clear", "user.s3.sse-c", b"other")
+        with contextlib.suppress(OSError), open(top + "/sse/clear", "r+b") as earlier:
+            put(s3, "/sse/clear", b"secret", **key("a"))
+            fails(errno.EACCES, read, top + "/sse/clear")
+            earlier.write(b"x")
+        expect_content(s3, "/sse/clear", b"secret", key("a"))
     expect_content(s3, "/sse/d/medium", MEDIUM, key("a"))
 
 
@@ -142,6 +158,21 @@ def sse_s3(cluster, s3):
     expect(marks == ["AES256", "AES256", None], f"which objects have SSE-S3: {marks}")
 
 
+def salvaged(cluster, s3):
+    """An object in parts gets other chunks when it is stored again."""
+    cluster.wait_healthy()
+    cluster.wait_replicas_equal()
+    cluster.run("dev", "stop", "3")
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as out:  # tmpfs may lack extended attributes
+        cluster.run("salvage", "--to", out, "--encryption-key", cluster.file("disk.key"), "--from", cluster.data + "/node-3")
+        if not os.listxattr(out + "/files/sse/parts"):
+            return
+        for _ in range(2):
+            cluster.run("sync", out + "/files/sse", "/salvaged")
+            expect_content(s3, "/salvaged/parts", CONTENT, key("a"))
+            expect_content(s3, "/salvaged/d/small", b"secret", key("a"))
+
+
 def main(programs):
     with with_encrypted_disks(Cluster(programs, 3, flags=("--partitions", "4"))) as cluster:
         cluster.wait_healthy()
@@ -153,6 +184,7 @@ def main(programs):
         other_interfaces(cluster, s3)
         copies_and_versions(s3)
         sse_s3(cluster, s3)
+        salvaged(cluster, s3)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "node/client/remote/hard_links.h"
+#include "node/model/schema/content_attributes.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
@@ -108,6 +109,10 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, TreeEn
   }
   if (node::is_special(inode.type)) {
     CO_RETURN_IF_ERROR(fetch_special(from_.env.random(), inode, here, done_));
+    co_return true;
+  }
+  if (const Status plain = node::check_plaintext(inode); !plain.ok()) {
+    CO_RETURN_IF_ERROR(done_.unreadable(from_.failed(Attempt::read, source, plain.error())));
     co_return true;
   }
   if (inode.links > 1 && links_.add(inode.id, here)) co_return true;

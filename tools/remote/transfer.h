@@ -24,10 +24,10 @@ struct Transfer {
   std::optional<node::Inode> last;
   Progress* progress = nullptr;
 
-  // Local files that cannot be read are listed in `failures` and do not end the transfer.
+  // Unreadable local files and objects with SSE-C are listed in `failures` and do not end the transfer.
   bool keep_going = false;
   std::vector<std::string> failures;
-  // The result for a local file that cannot be read.
+  // The result for a source that cannot be read.
   Status unreadable(const Error& error);
   // Counts a complete file.
   void add_file(const std::string& name, std::uint64_t size);

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "node/model/schema/content_attributes.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/special_file.h"
 
@@ -55,7 +56,10 @@ Status OutputTree::finish_file(const std::string& path, const remote::Descriptor
     ::unlink(created.c_str());
     return error;
   }
-  set_attributes(created, inode.attributes);
+  node::Attributes attributes = inode.attributes;
+  // Stored again, the file may get other chunks and so another inner ETag. It must remain decryptable.
+  if (node::needs_customer_key(inode)) attributes.xattrs = node::xattrs_for_copy(inode);
+  set_attributes(created, attributes);
   if (state == State::whole) return Status();
   make_parents(final);
   if (::rename(created.c_str(), final.c_str()) == 0) return Status();

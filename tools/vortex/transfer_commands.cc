@@ -73,15 +73,14 @@ void report(const Transfer& done, cli::Output& out) {
   out.put("directories", done.directories);
 }
 
-// Lists what was not stored. An error if there is any.
-Status report_failures(const Transfer& done, cli::Output& out) {
+// Lists what was not transferred. An error if there is any.
+Status report_failures(const Transfer& done, const char* verb, cli::Output& out) {
   if (!done.keep_going) return Status();
   out.put("failures", done.failures);
   for (const std::string& failure : done.failures) out.warn(remote::printable(failure));
   if (done.failures.empty()) return Status();
-  return Error(
-      Code::failed,
-      counted(done.failures.size(), "local file or directory was", "local files or directories were") + " not stored");
+  return Error(Code::failed,
+               counted(done.failures.size(), "file or directory was", "files or directories were") + " not " + verb);
 }
 
 Task<Status> store_one(Remote& to, std::string source, std::string path, bool recursive,
@@ -110,7 +109,7 @@ Task<Status> store(Remote& to, const cli::Invocation& invocation, cli::Output& o
     stored = co_await store_one(to, source, std::move(path), recursive, parameters, done);
   }
   progress.end();
-  Status complete = report_failures(done, out);
+  Status complete = report_failures(done, "stored", out);
   CO_RETURN_IF_ERROR(stored);
   if (done.last) out.put("version", done.last->version);
   if (done.last) out.put("etag", to_hex(done.last->etag));
@@ -136,7 +135,7 @@ Task<Status> sync(Remote& to, const cli::Invocation& invocation, cli::Output& ou
   Transfer done{.progress = &progress, .keep_going = true};
   Status stored = co_await remote::store_tree(to, source, path, parameters, done);
   progress.end();
-  Status complete = report_failures(done, out);
+  Status complete = report_failures(done, "stored", out);
   CO_RETURN_IF_ERROR(stored);
   if (parameters.preview) out.put("changes", changes);
   out.put("removed", done.removed);
@@ -178,7 +177,7 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
   if (sources > 1 && !directory && target != "-")
     co_return Error(Code::not_directory, "local target " + target + " is not a directory");
   remote::Progress progress(from.env.clock(), !out.json());
-  Transfer done{.progress = &progress};
+  Transfer done{.progress = &progress, .keep_going = invocation.has("--recursive") && target != "-"};
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = directory ? remote::below(target, remote::last_name(source)) : target;
@@ -201,7 +200,7 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
   } else {
     report(done, out);
   }
-  co_return Status();
+  co_return report_failures(done, "fetched", out);
 }
 
 Task<Status> cat(Remote& from, const cli::Invocation& invocation, cli::Output& out) {

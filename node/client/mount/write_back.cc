@@ -9,6 +9,7 @@
 #include "node/client/mount/write_buffer.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/protocol/edit_request.h"
+#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
@@ -253,6 +254,8 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   const std::uint64_t size = file.sending.size_after(file.inode.size);
   const bool known = !file.inode.manifest && (file.content || file.inode.size == 0);
   if (!known || size > kInlineMax) co_return std::nullopt;
+  // It became an object with SSE-C while it was open. The node refuses to edit that, but would replace it.
+  if (size > 0 && needs_customer_key(file.inode)) co_return std::nullopt;
   ByteVector bytes = file.content.value_or(ByteVector());
   bytes.resize(size);
   file.sending.apply(0, bytes);

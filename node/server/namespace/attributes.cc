@@ -3,6 +3,7 @@
 
 #include "node/model/access/link_rights.h"
 #include "node/model/protocol/access_time.h"
+#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
 
@@ -40,6 +41,23 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
   }
   for (const Xattr& xattr : change.xattrs) RETURN_IF_ERROR(set_xattr(attributes.xattrs, xattr, change));
   return check_xattrs(attributes.xattrs);
+}
+
+// The attributes without which an object with SSE-C cannot be decrypted. Other files have none.
+std::vector<Xattr> decryption_xattrs(const Inode& file) {
+  std::vector<Xattr> needed;
+  if (!needs_customer_key(file)) return needed;
+  for (const Xattr& xattr : file.attributes.xattrs)
+    if (xattr.name == kEtagAttribute || xattr.name == kSseCAttribute) needed.push_back(xattr);
+  return needed;
+}
+
+// Programs such as `rsync -X` remove and copy attributes that they do not know.
+Status check_same_encryption(const Inode& before, const Inode& after) {
+  if (decryption_xattrs(before) == decryption_xattrs(after)) return Status();
+  return Error(
+      Code::permission_denied,
+      "the file would become unreadable: with SSE-C, user.s3.etag and user.s3.sse-c change only with the content");
 }
 
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
@@ -103,6 +121,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
     times.accessed = *attributes.accessed;
   } else {
     CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
+    CO_RETURN_IF_ERROR(check_same_encryption(loaded->inode, inode));
     inode.version = next_version(inode.version, now);
   }
   NamespacePlan plan(at);
