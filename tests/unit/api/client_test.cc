@@ -388,6 +388,31 @@ TEST_CASE("a node with a separate directory for metadata keeps its id and files 
   EXPECT(Client::connect(way).is(Code::bad_config));
 }
 
+TEST_CASE("an encrypted embedded node returns its credentials, and starts only with its key") {
+  SingleNodeCluster home;
+  const std::string key = home.directory + "/key";
+  std::ofstream(key) << std::string(64, 'a');
+  vortex::NodeOptions options{.data = home.directory + "/other", .listen = "127.0.0.1:0", .create = true};
+  options.settings = {{"partitions", "4"}, {"transport", "plain"}, {"encryption-key", key}};
+  *home.node = *Node::start(options);
+  EXPECT(!std::filesystem::exists(options.data + "/root.key"));
+  EXPECT(home.node->join_token().starts_with("vxjoin"));
+  vortex::ConnectOptions way = home.way();
+  way.key_file.clear();
+  way.key = home.node->root_key();
+  REQUIRE(Client::connect(way)->store("/f", "kept").ok());
+  home.node->stop();
+  options.create = false;
+  options.settings.erase("encryption-key");
+  EXPECT(Node::start(options).is(Code::bad_config));
+  options.settings["encryption-key-command"] = "echo " + std::string(64, 'b');
+  EXPECT(Node::start(options).is(Code::bad_config));
+  options.settings["old-encryption-key"] = key;
+  *home.node = *Node::start(options);
+  way.addresses = {home.node->address()};
+  EXPECT_EQ(vortex::as_text(*Client::connect(way)->fetch("/f")), "kept");
+}
+
 TEST_CASE("a program sets and reads quotas, and can tell them from a full cluster") {
   SingleNodeCluster home;
   Client client = home.connect();
