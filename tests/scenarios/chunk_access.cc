@@ -67,10 +67,7 @@ struct LimitedClient {
   }
   // Returns the reason of a refusal.
   Task<Refusal> read(NodeId node, ChunkId chunk, std::optional<net::ChunkToken> token) {
-    net::ReadChunkRequest request;
-    request.id = chunk;
-    request.length = kChunkStoredMax;
-    request.token = token.value_or(net::ChunkToken());
+    net::ReadChunkRequest request{.id = chunk, .length = kChunkStoredMax, .token = token.value_or(net::ChunkToken())};
     auto read = co_await ask<net::ReadChunk>(node, std::move(request), Buffer());
     co_return refusal_in(read);
   }
@@ -426,9 +423,7 @@ Task<Status> forge_layout(FullClient& root, LimitedClient& editor, Attacks& atta
   node::FileLayout layout = *node::FileLayout::of(hidden.inode, hidden.content);
   // Too large to be stored inline.
   for (std::uint64_t at = 1000; at < 1200; at += 2) layout.patched.push_back({at, at + 1});
-  net::ReadFilePartRequest request;
-  request.layout = encode(layout);
-  request.length = 100;
+  net::ReadFilePartRequest request{.layout = encode(layout), .length = 100};
   CO_RETURN_IF_ERROR(co_await store(editor.end, "/open/layout", request.layout));
   CO_ASSIGN_OR_RETURN(const node::OpenedFile stored, co_await editor.end.files.open("/open/layout", kAccessTimeout));
   const ChunkId id = node::FileLayout::id_of(request.layout);

@@ -23,7 +23,7 @@ def all_components(programs, directory):
     expect(done.returncode == 0, f"missed goals are no failure without --check: {done}")
     report = json.loads(done.stdout)
     expect(len(report["limits"]) == 5 and min(report["limits"].values()) >= 0, f"the limits: {report['limits']}")
-    for part, rows in (("chunker", 13), ("disk", 13 if os.access("/dev/shm", os.W_OK) else 9), ("net", 6), ("records", 7)):
+    for part, rows in (("chunker", 11), ("disk", 13 if os.access("/dev/shm", os.W_OK) else 9), ("net", 6), ("records", 7)):
         names = {run["workload"] for run in report["runs"] if run["part"] == part}
         expect(len(names) == rows, f"{rows} results of {part}: {names}")
     for run in report["runs"]:

@@ -31,7 +31,9 @@ def must(true, what):
 def all_points():
     header = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "node", "model/protocol/kill_points.h")
     with open(header) as file:
-        return re.findall(r'std::string_view k\w+ = "([^"]+)"', file.read())
+        text = file.read()
+    names = dict(re.findall(r'std::string_view (k\w+) = "([^"]+)"', text))
+    return [names[constant] for constant in re.findall(r"k\w+", re.search(r"kAll = {(.*?)}", text, re.S).group(1))]
 
 
 class Points:

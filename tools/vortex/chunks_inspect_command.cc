@@ -92,11 +92,12 @@ Task<Status> inspect_chunks(Env& env, const cli::Invocation& invocation, cli::Ou
 }  // namespace
 
 cli::Command chunks_inspect_command() {
-  return cli::declare(
-      "Diagnostics", "chunks inspect", "DIR [DEVICE]", "verify a chunk store", cli::with_event_loop(inspect_chunks),
-      {{"--chunks", "", "list all chunks; ID#2 is shard 2 of a chunk"}, {"--encryption-key", "FILE", "decrypt with this key; can be repeated"}},
-      "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
-      "DEVICE is its raw device, if it has one. The exit status is 7 if the store is damaged.");
+  return cli::declare("Diagnostics", "chunks inspect", "DIR [DEVICE]", "verify a chunk store",
+                      cli::with_event_loop(inspect_chunks),
+                      {{"--chunks", "", "list all chunks; ID#2 is shard 2 of a chunk"},
+                       {"--encryption-key", "FILE", "decrypt with this key; can be repeated"}},
+                      "DIR is the directory of the store. Stop the node that uses it first. Nothing is modified.\n"
+                      "DEVICE is its raw device, if it has one. The exit status is 7 if the store is damaged.");
 }
 
 }  // namespace vnetfs

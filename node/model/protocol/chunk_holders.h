@@ -8,8 +8,8 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "net/messages/location.h"
-#include "node/model/protocol/stripe_cache.h"
 #include "node/model/protocol/chunk_messages.h"
+#include "node/model/protocol/stripe_cache.h"
 #include "node/model/protocol/token_cache.h"
 #include "node/model/schema/receipt.h"
 

@@ -68,9 +68,12 @@ Task<Status> sync_data_key(Disk& disk, std::string directory) {
 Task<Result<std::unique_ptr<Cipher>>> open_node_cipher(Env& env, std::string data, std::string metadata,
                                                        EncryptionOptions options) {
   Disk& disk = env.disk();
-  std::vector<ByteVector> files(2);
-  CO_ASSIGN_OR_RETURN(files[0], co_await read_if_present(disk, data + kDataKeyFile));
-  CO_ASSIGN_OR_RETURN(files[1], co_await read_if_present(disk, metadata + kDataKeyFile));
+  const auto first = co_await read_if_present(disk, data + kDataKeyFile);
+  const auto second = co_await read_if_present(disk, metadata + kDataKeyFile);
+  const std::vector<ByteVector> files = {first.ok() ? *first : ByteVector(), second.ok() ? *second : ByteVector()};
+  // A file that cannot be read is replaced, but only if the other one has the key.
+  if (!first.ok() && files[1].empty()) co_return first.error();
+  if (!second.ok() && files[0].empty()) co_return second.error();
   SecretKey data_key;
   std::unique_ptr<Cipher> cipher;
   if (!files[0].empty() || !files[1].empty()) {

@@ -173,7 +173,7 @@ TEST_CASE("a range is read from the shards that contain it, and from k shards if
 
 TEST_CASE("joining leaves out any two shards that are wrong although their checksums match") {
   SeededRandom random(4);
-  const StoredChunk chunk = chunk_of(random_bytes(random, 5000));
+  const StoredChunk chunk = chunk_of(random_bytes(random, 14 * 512 - kHeaderSize));
   for (const CodePolicy policy : {code(1, 2), code(4, 2), code(14, 2)}) {
     const std::vector<Buffer> shards = make_shards(policy, chunk.id, chunk.stored);
     for (std::size_t a = 0; a < shards.size(); ++a) {
@@ -223,6 +223,7 @@ TEST_CASE("the header of a shard has the specified bytes") {
   header.chunk.bytes.fill(0xA0);
   std::array<std::uint8_t, kHeaderSize> bytes{};
   encode_shard_header(header, bytes);
-  EXPECT_EQ(to_hex(bytes), "56530100050402014000040011223344" + header.chunk.hex() + "000008008877665544332211SUM");
+  EXPECT_EQ(to_hex(bytes),
+            "56530100050402014000040011223344" + header.chunk.hex() + "000008008877665544332211d40cb6a8");
   EXPECT(*decode_shard_header(bytes) == header);
 }

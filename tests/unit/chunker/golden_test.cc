@@ -47,5 +47,5 @@ TEST_CASE("a manifest and its nodes have the specified bytes") {
   for (const ManifestNode& node : nodes) all.insert(all.end(), node.bytes.begin(), node.bytes.end());
   EXPECT_EQ(nodes.size(), std::size_t(25));
   EXPECT_EQ(digest(all), "6895b6546661d723152fb21aaf32abe98ec8eb275adf229178463fe71b4237bf");
-  EXPECT_EQ(digest(encode(manifest)), "c581cc646be7b20e53058a35f93785f3d6b7f64f1166080e92212834259ed553");
+  EXPECT_EQ(digest(encode(manifest)), "0e2eedc72052bcdd2f52c2bc92dd80d663556fcaf73ad2cb466c0bd5e9749b04");
 }

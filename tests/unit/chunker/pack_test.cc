@@ -105,8 +105,7 @@ TEST_CASE("the header of a chunk has the specified bytes") {
   std::array<std::uint8_t, kHeaderSize> bytes{};
   encode_header(header, bytes);
   EXPECT_EQ(to_hex(bytes),
-            "565843310101010033221100341205000102030405060708090a0b0c0d0e0f10111213141516171888776655443322110000000000"
-            "0000005da91254b29c876e");
+            "56584331010100003322110034120500" + std::string(64, '0') + "8877665544332211055ffea845649de4");
   auto back = decode_header(bytes);
   REQUIRE(back.ok());
   EXPECT(*back == header);

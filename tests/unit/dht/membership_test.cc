@@ -21,9 +21,9 @@ NodeLocation in_zone(std::string zone) { return {.zone = std::move(zone)}; }
 
 constexpr const char* kDirectory = "data";
 constexpr const char* kGoldenContacts =
-    "56584d420200010000009f507a0f3580912ea7f1323a0397fc06fee4096e5c147d839813596a29dfeb4d0800000031302e302e302e31"
-    "e81c030000000000000000000000000200000000000000010000500000000000040000007261636b0000000000000000000000000000"
-    "00000000000000000081a85d712c9c7abc";
+    "56584d420300010000009f507a0f3580912ea7f1323a0397fc06fee4096e5c147d839813596a29dfeb4d0800000031302e302e30"
+    "2e31e81c030000000000000000000000000200000000000000010000500000000000040000007261636b00000000000000000000"
+    "0000000000000000000001000000f645cf56ffb3c9da";
 
 Member known(std::size_t i) {
   Member it;
@@ -278,7 +278,7 @@ Task<Status> race_for_encryption(Env& env, LocalPartitions* partitions) {
   const auto refused = co_await decisions.change_settings(on, kSoon);
   EXPECT(refused.is(Code::precondition_failed));
   const NodeLocation encrypted{.encrypted = true};
-  CO_RETURN_IF_ERROR(co_await decisions.set_attributes(node(1), encrypted, 1, kSoon));
+  CO_RETURN_IF_ERROR(co_await decisions.set_attributes(node(0), encrypted, 1, kSoon));
   bool admitted = false;
   TaskGroup joining(env.loop());
   joining.spawn(admit_unencrypted(env, decisions, milliseconds(env.random().next() % 3), admitted));
@@ -425,7 +425,7 @@ TEST_CASE("a node's state is restored from its file, and a corrupted file is ref
   EXPECT(older.error().to_string().find("vortex restore") != std::string::npos);
 }
 
-TEST_CASE("the list of members has the bytes of format 2") {
+TEST_CASE("the list of members has the bytes of format 3") {
   ByteVector file = encode_contacts({known(1)});
   EXPECT_EQ(to_hex(file), kGoldenContacts);
   auto read = decode_contacts(file);

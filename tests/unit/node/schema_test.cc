@@ -71,7 +71,7 @@ void expect_golden(const std::string& name) {
   record.visit_fields(filler);
   ByteVector bytes = encode_record(record);
   std::string line = name + " " + to_hex(bytes) + "\n";
-  INFO("expected in golden_file_records.h:\n", line);
+  INFO("expected in golden_schema.h:\n", line);
   EXPECT_NE(std::string(kGoldenFileRecords).find("\n" + line), std::string::npos);
   auto again = decode_record<T>(bytes);
   REQUIRE(again.ok());

@@ -461,7 +461,7 @@ TEST_CASE("no client can add wrong copies to a chunk that others use") {
 
 TEST_CASE("size, form and code of a chunk are taken from the holders, not from the client") {
   FileRig rig;
-  auto store = [](Env&, FileRig* of, bool coded) -> Task<Status> {
+  auto store = [](Env&, FileRig* of) -> Task<Status> {
     const chunker::StoredChunk chunk =
         chunker::pack(chunker::ChunkBuffer::copy_of(random_bytes(4096, 5)), chunker::PackOptions());
     CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await of->service.open_upload(of->root, "/f", 0, seconds(1)));
@@ -469,8 +469,7 @@ TEST_CASE("size, form and code of a chunk are taken from the holders, not from t
     stored.chunk = chunk.id;
     stored.stored_size = UINT32_MAX;
     stored.form = UINT16_MAX;
-    if (coded) stored.code.data = 4;
-    if (coded) stored.code.parity = 2;
+    stored.code = {4, 2};
     for (std::size_t number = 1; number <= 3; ++number) {
       NodeId node = MemoryHolders::id(number);
       CO_ASSIGN_OR_RETURN(Receipt staged, co_await of->holders.put(node, chunk.id, 0, chunk.stored, seconds(1)));
@@ -481,9 +480,9 @@ TEST_CASE("size, form and code of a chunk are taken from the holders, not from t
     std::vector<StoredCopies> copies(1, stored);
     CO_RETURN_IF_ERROR(co_await of->service.copies().add_copies(opened.upload, std::move(copies), seconds(1)));
     CO_ASSIGN_OR_RETURN(std::optional<ChunkRecord> record, co_await of->chunk_records.get(chunk.id, seconds(1)));
-    if (!record || record->stored_size != chunk.stored.size() || record->form != 0) co_return Code::damaged;
+    if (!record || record->stored_size != chunk.stored.size() || record->form != 0 || record->code.coded())
+      co_return Code::damaged;
     co_return Status();
   };
-  EXPECT(rig.world.run(rig.machine, store, &rig, true).is(Code::unsupported));
-  EXPECT(rig.world.run(rig.machine, store, &rig, false).ok());
+  EXPECT(rig.world.run(rig.machine, store, &rig).ok());
 }
