@@ -19,6 +19,7 @@
 #include <cstdio>
 #include <string>
 
+#include "base/real/direct_reader.h"
 #include "base/real/disk_hardware.h"
 #include "base/real/system_error.h"
 #include "base/yield.h"
@@ -62,9 +63,10 @@ class PosixFile final : public File {
  public:
   struct Opened {
     int descriptor = -1;
-    bool direct = false;     // O_DIRECT is in effect
-    bool device = false;     // a block device
-    bool in_memory = false;  // tmpfs or ramfs: no operation waits for a device
+    bool direct = false;                          // O_DIRECT is in effect
+    bool device = false;                          // a block device
+    bool in_memory = false;                       // tmpfs or ramfs: no operation waits for a device
+    std::unique_ptr<DirectReader> direct_reader;  // of a device; may be null
   };
 
   // Blocks.
@@ -89,7 +91,12 @@ class PosixFile final : public File {
       return file_error(EISDIR, "open", path);
     }
     opened.device = S_ISBLK(status.st_mode);
+    if (opened.device && !opened.direct && DirectReader::is_worthwhile())
+      opened.direct_reader = std::make_unique<DirectReader>(opened.descriptor);
     if (opened.device) return opened;  // /dev is a tmpfs, but its devices are not in memory
+    // Updating the access time waits for the disk even with RWF_NOWAIT, and would block the loop. Only owners may do
+    // this.
+    ::fcntl(opened.descriptor, F_SETFL, O_NOATIME | (opened.direct ? O_DIRECT : 0));
     struct statfs system;
     opened.in_memory =
         ::fstatfs(opened.descriptor, &system) == 0 && (system.f_type == TMPFS_MAGIC || system.f_type == RAMFS_MAGIC);
@@ -97,7 +104,7 @@ class PosixFile final : public File {
   }
 
   PosixFile(PosixDisk& disk, std::string path, Opened opened)
-      : disk_(disk), path_(std::move(path)), descriptor_(opened.descriptor), opened_(opened) {}
+      : disk_(disk), path_(std::move(path)), descriptor_(opened.descriptor), opened_(std::move(opened)) {}
 
   // Closing the last descriptor of a removed file frees its space, which takes a while.
   ~PosixFile() override {
@@ -206,6 +213,7 @@ class PosixFile final : public File {
  private:
   // Functions whose names end with `_now` block.
   Result<std::size_t> read_now(std::uint64_t offset, MutableBytes into) const {
+    if (opened_.direct_reader && opened_.direct_reader->try_read(offset, into)) return into.size();
     std::size_t done = 0;
     while (done < into.size()) {
       ssize_t got = ::pread(descriptor_, into.data() + done, into.size() - done, static_cast<off_t>(offset + done));
@@ -291,7 +299,7 @@ Task<std::invoke_result_t<Call&>> PosixDisk::run_at(const std::string& path, Cal
 Task<Result<std::unique_ptr<File>>> PosixDisk::open(std::string path, OpenOptions options) {
   auto call = [&path, &options] { return PosixFile::open_now(path, options); };
   CO_ASSIGN_OR_RETURN(PosixFile::Opened opened, co_await run_at(path, call));
-  co_return std::make_unique<PosixFile>(*this, std::move(path), opened);
+  co_return std::make_unique<PosixFile>(*this, std::move(path), std::move(opened));
 }
 
 Task<Status> PosixDisk::rename(std::string from, std::string to) {

@@ -1,5 +1,7 @@
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <utime.h>
 
 #include <filesystem>
 #include <fstream>
@@ -35,6 +37,22 @@ Task<std::unique_ptr<File>> open_new(Env& env, std::string path) {
   co_return std::move(*opened);
 }
 }  // namespace
+
+TEST_CASE("reading does not update the access time, which would wait for the disk") {
+  auto body = [](Env& env) -> Task<void> {
+    TestDirectory directory("/tmp");
+    const std::string path = directory / "file";
+    std::ofstream(path) << "content";
+    const utimbuf long_ago{1, 1};
+    REQUIRE(::utime(path.c_str(), &long_ago) == 0);
+    auto content = co_await read_file(env.disk(), path, 100);
+    EXPECT(content.ok());
+    struct stat status;
+    REQUIRE(::stat(path.c_str(), &status) == 0);
+    EXPECT_EQ(status.st_atime, 1);
+  };
+  in_real_world(body);
+}
 
 TEST_CASE("data written in pieces is read back, beyond the limits of one system call") {
   auto body = [](Env& env) -> Task<void> {
