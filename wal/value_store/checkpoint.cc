@@ -12,6 +12,7 @@ namespace vnetfs::wal::values {
 namespace {
 constexpr std::uint32_t kBlockMagic = 0x49425856;  // "VXBI"
 enum BlockKind : std::uint32_t { kHead = 1, kSegments = 2, kEntries = 3, kTouches = 4, kEnd = 5 };
+constexpr int kIndexBlockReads = 3;
 // Blocks are written when they reach this size. One more item never exceeds kBlockBytesMax.
 constexpr std::size_t kBlockBytesWanted = kMiB;
 // Maximum length of each list of a segment. The longest one has an entry for every segment that its tombstones wait
@@ -136,6 +137,20 @@ Status visit_items(const BlockHeader& header, ByteView payload, CheckpointVisito
   return decoder.finished() ? Status() : Status(malformed);
 }
 
+Task<Result<BlockHeader>> read_index_block(File& file, std::uint64_t offset, std::uint64_t index, ByteVector& block) {
+  block.resize(kBlockHeaderBytes);
+  MutableBytes head(block);
+  CO_ASSIGN_OR_RETURN(std::size_t got, co_await file.read_at(offset, head));
+  if (got < kBlockHeaderBytes) co_return Error(Code::damaged, "the index checkpoint is truncated");
+  CO_ASSIGN_OR_RETURN(BlockHeader header, decode_block_header(head));
+  block.resize(kBlockHeaderBytes + header.bytes);
+  MutableBytes payload = MutableBytes(block).subspan(kBlockHeaderBytes);
+  CO_ASSIGN_OR_RETURN(std::size_t more, co_await file.read_at(offset + kBlockHeaderBytes, payload));
+  if (more < header.bytes) co_return Error(Code::damaged, "the index checkpoint is truncated");
+  if (load_le<std::uint64_t>(block.data()) != block_sum(block, payload))
+    co_return Error(Code::damaged, "index checkpoint: wrong checksum in block " + std::to_string(index));
+  co_return header;
+}
 }  // namespace
 
 Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Catalog& catalog, const Cipher* cipher) {
@@ -186,17 +201,12 @@ Task<Status> read_checkpoint(File& file, CheckpointVisitor& visitor, const Ciphe
   CheckpointEnd seen;
   ByteVector block;
   for (std::uint64_t offset = 0, index = 0;; ++index) {
-    block.resize(kBlockHeaderBytes);
-    MutableBytes head(block);
-    CO_ASSIGN_OR_RETURN(std::size_t got, co_await file.read_at(offset, head));
-    if (got < kBlockHeaderBytes) co_return Error(Code::damaged, "the index checkpoint is truncated");
-    CO_ASSIGN_OR_RETURN(BlockHeader header, decode_block_header(head));
-    block.resize(kBlockHeaderBytes + header.bytes);
-    MutableBytes payload = MutableBytes(block).subspan(kBlockHeaderBytes);
-    CO_ASSIGN_OR_RETURN(std::size_t more, co_await file.read_at(offset + kBlockHeaderBytes, payload));
-    if (more < header.bytes) co_return Error(Code::damaged, "the index checkpoint is truncated");
-    if (load_le<std::uint64_t>(block.data()) != block_sum(block, payload))
-      co_return Error(Code::damaged, "index checkpoint: wrong checksum in block " + std::to_string(index));
+    auto read = co_await read_index_block(file, offset, index, block);
+    // The error may be transient, and a second pass over a large index may meet another one.
+    for (int reads = 1; reads < kIndexBlockReads && read.is(Code::damaged); ++reads)
+      read = co_await read_index_block(file, offset, index, block);
+    CO_ASSIGN_OR_RETURN(const BlockHeader header, std::move(read));
+    const MutableBytes payload = MutableBytes(block).subspan(kBlockHeaderBytes);
     if (header.index != index || (index == 0) != (header.kind == kHead))
       co_return Error(Code::damaged, "index checkpoint: a block is missing");
     const ByteView fields = ByteView(block).first(kBlockHeaderBytes).subspan(8);

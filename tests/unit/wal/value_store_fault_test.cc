@@ -191,16 +191,23 @@ Flipped fill(StoreRig& rig) {
 }
 
 void flip_somewhere(StoreRig& rig, sim::Dice& dice, std::string& where) {
-  std::vector<std::string> files = rig.files("");
+  StoredFiles stored = rig.stored();
+  if (rig.device_bytes != 0 && dice.one_in(4)) {
+    const std::uint64_t offset = stored.layout().page_offset(dice.one_in(2), 0) + dice.below(400);
+    where = "the slot table at " + std::to_string(offset);
+    REQUIRE(stored.flip_bit("device", offset, static_cast<unsigned>(dice.below(8))).ok());
+    return;
+  }
+  const std::vector<std::string> files = stored.paths("");
   for (;;) {
     const std::string& path = files[dice.below(files.size())];
-    auto bytes = rig.machine.drive().peek(path);
+    auto bytes = stored.peek(path);
     if (!bytes.ok() || bytes->empty()) continue;
     // Headers are small compared with values, so they are selected explicitly.
     std::uint64_t offset = dice.below(bytes->size());
     if (dice.one_in(2)) offset = dice.below(std::min<std::size_t>(bytes->size(), 400));
     where = path + " at " + std::to_string(offset);
-    REQUIRE(rig.machine.drive().flip_bit(path, offset, static_cast<unsigned>(dice.below(8))).ok());
+    REQUIRE(stored.flip_bit(path, offset, static_cast<unsigned>(dice.below(8))).ok());
     return;
   }
 }
@@ -230,10 +237,12 @@ void expect_found(StoreRig& rig, const Flipped& it) {
 
 TEST_CASE("a flipped bit anywhere in a store at rest is detected and reported, and wrong data is never returned") {
   const char* wanted = std::getenv("VORTEX_FLIPS");
-  const int flips = wanted ? std::atoi(wanted) : 150;
+  const std::uint64_t device_bytes = files_or_device(2 * kMiB);
+  const int flips = wanted ? std::atoi(wanted) : device_bytes == 0 ? 150 : 60;
   int lost = 0;
   for (int i = 0; i < flips; ++i) {
     StoreRig rig(static_cast<std::uint64_t>(i + 1));
+    rig.device_bytes = device_bytes;
     rig.options.segment_bytes = 16 * kKiB;
     sim::Dice dice(static_cast<std::uint64_t>(i), "flip");
     REQUIRE(rig.open().ok());

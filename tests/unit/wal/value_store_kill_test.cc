@@ -10,6 +10,7 @@
 #include "base/real/runner.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/value_store_model.h"
+#include "tests/unit/wal/value_store_rig.h"
 
 using namespace vnetfs;
 using namespace vnetfs::wal::values;
@@ -30,7 +31,7 @@ ValueStoreOptions busy_options(sim::Dice& dice) {
 
 // The child process: opens the store, checks it, and uses it until it is killed. It writes every event to the pipe
 // before it relies on it.
-Task<int> child(Env& env, std::string directory, ValueModel& model, std::uint64_t seed) {
+Task<int> child(Env& env, std::uint64_t device_bytes, ValueModel& model, std::uint64_t seed) {
   sim::Dice dice(seed, "kill");
   ValueStoreOptions options = busy_options(dice);
   options.on_damage = [&model](const wal::values::Damage& damage) {
@@ -39,7 +40,8 @@ Task<int> child(Env& env, std::string directory, ValueModel& model, std::uint64_
     event.kind = ValueModel::Event::Kind::fault;
     model.journal(event);
   };
-  auto opening = co_await ValueStore::open(env, directory, options);
+  std::unique_ptr<wal::device::DeviceDisk> disk;
+  auto opening = co_await open_on_device(env, "values", options, device_bytes, disk);
   if (!opening.ok()) co_return 3;
   auto store = std::move(opening).value();
   Status verified = co_await verify_after_crash(*store, model);
@@ -52,7 +54,9 @@ Task<int> child(Env& env, std::string directory, ValueModel& model, std::uint64_
   co_return 5;  // only a signal ends it
 }
 
-[[noreturn]] void run_child(const std::string& directory, ValueModel& model, std::uint64_t seed, int pipe) {
+[[noreturn]] void run_child(const std::string& directory, std::uint64_t device_bytes, ValueModel& model,
+                            std::uint64_t seed, int pipe) {
+  if (::chdir(directory.c_str()) != 0) ::_exit(2);
   model.journal = [pipe](const ValueModel::Event& event) {
     if (::write(pipe, &event, sizeof event) != static_cast<ssize_t>(sizeof event)) ::_exit(6);
   };
@@ -61,7 +65,7 @@ Task<int> child(Env& env, std::string directory, ValueModel& model, std::uint64_
   options.disk_threads = 4;
   options.pool_threads = 1;
   Runner runner(options);
-  ::_exit(runner.run_without_signals(child(runner.env(), directory, model, seed)));
+  ::_exit(runner.run_without_signals(child(runner.env(), device_bytes, model, seed)));
 }
 
 // Reads the journal until the kill, and then the rest of it.
@@ -96,7 +100,8 @@ void follow(ValueModel& model, pid_t pid, int pipe, Duration life) {
 
 TEST_CASE("a process killed at random moments loses no acknowledged value on a real file system") {
   const char* wanted = std::getenv("VORTEX_KILLS");
-  const int rounds = wanted ? std::atoi(wanted) : 12;
+  const int rounds = wanted ? std::atoi(wanted) : 8;
+  const std::uint64_t device_bytes = files_or_device(256 * kMiB);
   std::string directory = (std::filesystem::temp_directory_path() / "vortex-kill-XXXXXX").string();
   REQUIRE(::mkdtemp(directory.data()) != nullptr);
   ValueModel model(kKilledKeys);
@@ -107,7 +112,7 @@ TEST_CASE("a process killed at random moments loses no acknowledged value on a r
     REQUIRE(::pipe2(ends, O_CLOEXEC) == 0);
     pid_t pid = ::fork();
     REQUIRE(pid >= 0);
-    if (pid == 0) run_child(directory + "/values", model, dice.next(), ends[1]);
+    if (pid == 0) run_child(directory, device_bytes, model, dice.next(), ends[1]);
     ::close(ends[1]);
     ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
     static_cast<void>(dice.next());

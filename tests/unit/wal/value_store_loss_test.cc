@@ -17,7 +17,15 @@ ByteVector pattern(std::size_t size, std::uint64_t seed) {
   return bytes;
 }
 
+Task<Status> remove_from_device(Env& env, std::string path) {
+  using wal::device::DeviceDisk;
+  CO_ASSIGN_OR_RETURN(auto disk, co_await DeviceDisk::attach(env, "device", "values", DeviceDisk::Access::read_write));
+  CO_RETURN_IF_ERROR(co_await disk->remove(path));
+  co_return co_await disk->sync_directory("values");
+}
+
 Status remove_file(StoreRig& rig, const std::string& path) {
+  if (rig.device_bytes != 0) return rig.run([path](Env& env) { return remove_from_device(env, path); });
   return rig.run([path](Env& env) -> Task<Status> { return env.disk().remove(path); });
 }
 
@@ -45,7 +53,7 @@ void write_file(StoreRig& rig, const std::string& path, ByteVector bytes) {
 }
 
 StoreId store_id(StoreRig& rig) {
-  auto bytes = rig.machine.drive().peek("values/STORE");
+  auto bytes = rig.stored().peek("values/STORE");
   REQUIRE(bytes.ok());
   auto file = decode_store_file(*bytes);
   REQUIRE(file.ok());
@@ -54,7 +62,7 @@ StoreId store_id(StoreRig& rig) {
 
 // The offset of the value's first byte in the segment file that contains it.
 std::uint64_t place_of(StoreRig& rig, const std::string& path, ByteView value) {
-  auto bytes = rig.machine.drive().peek(path);
+  auto bytes = rig.stored().peek(path);
   REQUIRE(bytes.ok());
   auto at = std::search(bytes->begin(), bytes->end(), value.begin(), value.begin() + 64);
   REQUIRE(at != bytes->end());
@@ -63,9 +71,11 @@ std::uint64_t place_of(StoreRig& rig, const std::string& path, ByteView value) {
 }  // namespace
 
 TEST_CASE("values stored during an index checkpoint are reported if their segment's file is missing") {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
   std::size_t lost = 0;
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     StoreRig rig(seed);
+    rig.device_bytes = device_bytes;
     rig.options.writers = 1;
     rig.options.segment_bytes = kMiB;
     REQUIRE(rig.open().ok());
@@ -92,6 +102,7 @@ TEST_CASE("values stored during an index checkpoint are reported if their segmen
 
 TEST_CASE("a copy number survives the loss of the file with the touch that created it") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   rig.options.writers = 1;
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 40; ++n) REQUIRE(rig.put(model_id(n), pattern(500, n)).ok());
@@ -122,9 +133,11 @@ TEST_CASE("a copy number survives the loss of the file with the touch that creat
 }
 
 TEST_CASE("an unreadable sector affects only the values in it, which are set aside and reported") {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
   for (bool restart : {false, true}) {
     INFO("restart ", restart);
     StoreRig rig;
+    rig.device_bytes = device_bytes;
     rig.options.writers = 1;
     rig.options.segment_bytes = kMiB;
     REQUIRE(rig.open().ok());
@@ -132,7 +145,7 @@ TEST_CASE("an unreadable sector affects only the values in it, which are set asi
     REQUIRE(rig.sync().ok());
     const std::string path = rig.files("segment-").front();
     const std::uint64_t at = place_of(rig, path, pattern(6000, 30)) + 3000;
-    REQUIRE(rig.machine.drive().lose_block(path, at).ok());
+    REQUIRE(rig.stored().lose_block(path, at).ok());
     if (restart) {
       rig.machine.kill();
       REQUIRE(rig.open().ok());
@@ -163,9 +176,11 @@ TEST_CASE("an unreadable sector affects only the values in it, which are set asi
 }
 
 TEST_CASE("an unreadable sector with a record's header leaves the rest of the segment readable") {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
   for (bool index : {false, true}) {
     INFO("index ", index);
     StoreRig rig;
+    rig.device_bytes = device_bytes;
     rig.options.writers = 1;
     rig.options.segment_bytes = kMiB;
     REQUIRE(rig.open().ok());
@@ -177,7 +192,7 @@ TEST_CASE("an unreadable sector with a record's header leaves the rest of the se
       rig.machine.kill();
     }
     const std::string path = rig.files("segment-").front();
-    REQUIRE(rig.machine.drive().lose_block(path, place_of(rig, path, pattern(700, 50))).ok());
+    REQUIRE(rig.stored().lose_block(path, place_of(rig, path, pattern(700, 50))).ok());
     REQUIRE(rig.open().ok());
     auto scrubbed = rig.run([&](Env&) { return rig.store->scrub(ScrubOptions()); });
     REQUIRE(scrubbed.ok());
@@ -195,6 +210,7 @@ TEST_CASE("an unreadable sector with a record's header leaves the rest of the se
 
 TEST_CASE("a disk that temporarily fails all reads loses no value") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 20; ++n) REQUIRE(rig.put(model_id(n), pattern(700, n)).ok());
   rig.machine.drive().options().cached = 0;
@@ -210,16 +226,17 @@ TEST_CASE("a disk that temporarily fails all reads loses no value") {
 
 TEST_CASE("a store whose id is lost everywhere is refused, and an index alone is enough to restore it") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 30; ++n) REQUIRE(rig.put(model_id(n), pattern(700, n)).ok());
   REQUIRE(rig.close().ok());
   REQUIRE(remove_file(rig, "values/STORE").ok());
-  for (const std::string& path : rig.files("segment-")) REQUIRE(rig.machine.drive().flip_bit(path, 10, 1).ok());
+  for (const std::string& path : rig.files("segment-")) REQUIRE(rig.stored().flip_bit(path, 10, 1).ok());
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 30; ++n) REQUIRE(equal(rig.get(model_id(n))->bytes, pattern(700, n)));
   REQUIRE(rig.close().ok());
   REQUIRE(remove_file(rig, "values/STORE").ok());
-  for (const std::string& path : rig.files("index.")) REQUIRE(rig.machine.drive().flip_bit(path, 10, 1).ok());
+  for (const std::string& path : rig.files("index.")) REQUIRE(rig.stored().flip_bit(path, 10, 1).ok());
   EXPECT(rig.open().is(Code::damaged));
   EXPECT(rig.open().is(Code::damaged));
 }
@@ -268,8 +285,8 @@ TEST_CASE("a copy with an unreadable number that an erasure may refer to is set 
                 MutableBytes(bytes).subspan(kSegmentHeaderBytes));
   write_file(rig, "values/" + segment_name(9), bytes);
   const std::string path = rig.files("segment-").front();
-  REQUIRE(rig.machine.drive().flip_bit(path, kSegmentHeaderBytes + 30, 1).ok());
-  REQUIRE(rig.machine.drive().flip_bit(path, kSegmentHeaderBytes + 40, 2).ok());
+  REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 30, 1).ok());
+  REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 40, 2).ok());
   REQUIRE(rig.open().ok());
   EXPECT(rig.get(model_id(1)).is(Code::not_found));
   REQUIRE_EQ(rig.damages.size(), 1);
@@ -277,9 +294,11 @@ TEST_CASE("a copy with an unreadable number that an erasure may refer to is set 
 }
 
 TEST_CASE("a segment with damaged data is also kept by later starts") {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
   for (bool index : {true, false}) {
     INFO("index ", index);
     StoreRig rig;
+    rig.device_bytes = device_bytes;
     rig.options.writers = 1;
     rig.options.quarantine_bytes_max = 0;
     REQUIRE(rig.open().ok());
@@ -287,7 +306,7 @@ TEST_CASE("a segment with damaged data is also kept by later starts") {
     for (std::uint64_t n = 0; n < 10; ++n) numbers.push_back(rig.put(model_id(n), pattern(2000, n))->number);
     REQUIRE(rig.sync().ok());
     const std::string path = rig.files("segment-").front();
-    REQUIRE(rig.machine.drive().flip_bit(path, kSegmentHeaderBytes + 500, 1).ok());
+    REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 500, 1).ok());
     rig.machine.drive().options().cached = 0;
     EXPECT(rig.get(model_id(0)).is(Code::damaged));
     rig.world.run_for(seconds(1));
@@ -307,6 +326,7 @@ TEST_CASE("a segment with damaged data is also kept by later starts") {
 
 TEST_CASE("a store without its index is opened in several passes if not all records fit into memory") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   rig.options.reclaim_dead_share = 0.2;
   REQUIRE(rig.open().ok());
   std::vector<CopyNumber> numbers;
@@ -367,16 +387,18 @@ TEST_CASE("stopping does not wait for a slow scrub or a slow compaction") {
 }
 
 TEST_CASE("values stored again after a start that followed a failed sync survive a power cut") {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed ", seed);
     StoreRig rig(seed);
+    rig.device_bytes = device_bytes;
     REQUIRE(rig.open().ok());
     REQUIRE(rig.put(model_id(1), pattern(3000, 1)).ok());
     REQUIRE(rig.sync().ok());
     REQUIRE(rig.put(model_id(2), pattern(3000, 2)).ok());
     sim::DiskFault fault;
     fault.op = sim::DiskOp::sync;
-    fault.path = "segment-";
+    fault.path = device_bytes == 0 ? "segment-" : "device";
     rig.machine.drive().fail(fault);
     bool ended = false;
     auto sync = [](ValueStore& store, bool& failed) -> Task<void> {
@@ -429,6 +451,7 @@ TEST_CASE("a segment that cannot be opened does not prevent the compaction of ot
 
 TEST_CASE("opening a store with many touches in its index keeps none of them in memory") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   REQUIRE(rig.open().ok());
   std::vector<CopyNumber> numbers;
   for (int round = 0; round < 2; ++round) {
@@ -459,7 +482,7 @@ TEST_CASE("a truncated segment is reported at the start, and its remaining value
   rig.store->seal_segments();
   REQUIRE(rig.close().ok());
   const std::string path = rig.files("segment-").at(0);
-  ByteVector bytes = *rig.machine.drive().peek(path);
+  ByteVector bytes = *rig.stored().peek(path);
   bytes.resize(place_of(rig, path, pattern(5000, 1)) + 100);
   write_file(rig, path, bytes);
   REQUIRE(rig.open().ok());
@@ -477,7 +500,7 @@ TEST_CASE("a store with a segment under another name is refused until that file 
   REQUIRE(rig.put(model_id(0), pattern(500, 0)).ok());
   REQUIRE(rig.close().ok());
   const std::string copy = "values/" + segment_name(99);
-  write_file(rig, copy, *rig.machine.drive().peek(rig.files("segment-").at(0)));
+  write_file(rig, copy, *rig.stored().peek(rig.files("segment-").at(0)));
   const Status refused = rig.open();
   REQUIRE(refused.is(Code::damaged));
   EXPECT(refused.error().message().find(copy) != std::string::npos);
@@ -493,7 +516,7 @@ TEST_CASE("inspecting a store names a damaged header, record and index, and find
   for (std::uint64_t n = 0; n < 3; ++n) REQUIRE(rig.put(model_id(n), pattern(5000, n)).ok());
   REQUIRE(rig.close().ok());
   const std::string path = rig.files("segment-").at(0);
-  ByteVector bytes = *rig.machine.drive().peek(path);
+  ByteVector bytes = *rig.stored().peek(path);
   std::fill_n(bytes.begin(), place_of(rig, path, pattern(5000, 0)), std::uint8_t(0x55));
   write_file(rig, path, bytes);
   write_file(rig, rig.files("index.").at(0), pattern(500, 9));

@@ -13,6 +13,7 @@
 #include "tests/support/test_cipher.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/plain_or_encrypted.h"
+#include "tests/unit/wal/stored_files.h"
 #include "wal/value_store/reclaimer.h"
 #include "wal/value_store/store.h"
 
@@ -88,13 +89,9 @@ struct StoreRig {
     return run([&](Env&) { return store->reclaim(); });
   }
   // The files of the store with this prefix.
-  std::vector<std::string> files(const std::string& prefix) {
-    std::vector<std::string> names;
-    auto list = machine.drive().files().list("values");
-    for (auto& entry : *list)
-      if (entry.name.starts_with(prefix)) names.push_back("values/" + entry.name);
-    return names;
-  }
+  std::vector<std::string> files(const std::string& prefix) { return stored().paths(prefix); }
+  // Copies the whole device.
+  StoredFiles stored() { return StoredFiles(machine.drive(), device_bytes != 0); }
 
   sim::World world;
   sim::Machine& machine;

@@ -47,11 +47,11 @@ void damage_value(StoreRig& rig, std::uint64_t n) {
   const Buffer held = model_bytes(n);
   const ByteView value = held;
   for (const std::string& path : rig.files("segment-")) {
-    auto bytes = rig.machine.drive().peek(path);
+    auto bytes = rig.stored().peek(path);
     REQUIRE(bytes.ok());
     auto at = std::search(bytes->begin(), bytes->end(), value.begin(), value.end());
     if (at == bytes->end()) continue;
-    REQUIRE(rig.machine.drive().flip_bit(path, static_cast<std::uint64_t>(at - bytes->begin()) + 1, 3).ok());
+    REQUIRE(rig.stored().flip_bit(path, static_cast<std::uint64_t>(at - bytes->begin()) + 1, 3).ok());
   }
 }
 
@@ -66,9 +66,11 @@ sim::DiskFault no_space_for(const std::string& path) {
 }  // namespace
 
 TEST_CASE("reads that return wrong bytes once do no harm when a store is opened") {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     CAPTURE(seed);
     StoreRig rig(seed);
+    rig.device_bytes = device_bytes;
     rig.key = seed % 2;
     rig.options.segment_bytes = 16 * kKiB;
     REQUIRE(rig.open().ok());
@@ -90,6 +92,7 @@ TEST_CASE("reads that return wrong bytes once do no harm when a store is opened"
 
 TEST_CASE("a value that was damaged between its sync and the next start is reported to the user of the store") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   rig.options.writers = 1;
   REQUIRE(rig.open().ok());
   for (std::uint64_t n = 0; n < 8; ++n) REQUIRE(rig.put(model_id(n), model_bytes(n)).ok());
@@ -104,9 +107,11 @@ TEST_CASE("a value that was damaged between its sync and the next start is repor
 }
 
 TEST_CASE("an erasure of a damaged value is refused while the disk accepts no record of it") {
-  for (const std::string& full : {std::string("segment-"), std::string()}) {
+  const std::uint64_t device_bytes = files_or_device(4 * kMiB);
+  for (const std::string& full : {std::string(device_bytes == 0 ? "segment-" : "device"), std::string()}) {
     CAPTURE(full);
     StoreRig rig;
+    rig.device_bytes = device_bytes;
     rig.options.writers = 1;
     REQUIRE(rig.open().ok());
     CopyNumber number;
@@ -114,7 +119,7 @@ TEST_CASE("an erasure of a damaged value is refused while the disk accepts no re
     REQUIRE(rig.sync().ok());
     const std::string path = rig.files("segment-").front();
     // The header of the first record, so that its number is unknown.
-    for (unsigned bit : {1u, 2u}) REQUIRE(rig.machine.drive().flip_bit(path, kSegmentHeaderBytes + 20, bit).ok());
+    for (unsigned bit : {1u, 2u}) REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 20, bit).ok());
     rig.machine.drive().options().cached = 0;
     rig.machine.drive().fail(no_space_for(full));
     for (int attempt = 0; attempt < 3; ++attempt) {
@@ -138,6 +143,7 @@ TEST_CASE("an erasure of a damaged value is refused while the disk accepts no re
 
 TEST_CASE("damage in a segment prevents neither its own compaction nor that of the segments its records moved to") {
   StoreRig rig;
+  rig.device_bytes = files_or_device(4 * kMiB);
   rig.options.writers = 1;
   rig.options.segment_bytes = kMiB;
   REQUIRE(rig.open().ok());
@@ -159,15 +165,15 @@ TEST_CASE("damage in a segment prevents neither its own compaction nor that of t
   REQUIRE(large < 77);
   // The record of the touch and that of a dead value, beyond repair.
   for (unsigned bit : {1u, 2u}) {
-    REQUIRE(rig.machine.drive().flip_bit(paths[1], kSegmentHeaderBytes + 20, bit).ok());
+    REQUIRE(rig.stored().flip_bit(paths[1], kSegmentHeaderBytes + 20, bit).ok());
     const Buffer dead = model_bytes(large);
-    auto bytes = rig.machine.drive().peek(paths[1]);
+    auto bytes = rig.stored().peek(paths[1]);
     REQUIRE(bytes.ok());
     auto at = std::search(bytes->begin(), bytes->end(), dead.view().begin(), dead.view().end());
     REQUIRE(at != bytes->end());
     auto header =
         static_cast<std::uint64_t>(at - bytes->begin()) - value_prefix_bytes(static_cast<std::uint32_t>(dead.size()));
-    REQUIRE(rig.machine.drive().flip_bit(paths[1], header + 30, bit).ok());
+    REQUIRE(rig.stored().flip_bit(paths[1], header + 30, bit).ok());
   }
   REQUIRE(rig.reclaim().ok());
   EXPECT(std::ranges::count(rig.files("segment-"), paths[1]) == 0);
