@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "base/real/descriptors.h"
 #include "base/real/log_sink.h"
 #include "base/real/os_random.h"
 #include "base/real/posix_disk.h"
@@ -40,6 +41,7 @@ class RealEnv final : public Env {
   bool buggify(const char*) override { return false; }
   void fail_stop(std::string_view reason) override {
     log_.error("process", "fatal error, exiting", Field("reason", reason));
+    release_network_sockets();
     ::_exit(kFailStopStatus);
   }
 

@@ -126,6 +126,16 @@ Error not_mounted(const std::string& path, const std::string& evidence) {
                                    ". Mount it, or append \",mounted=no\" in \"data\" to use the directory as it is");
 }
 
+std::string mounts_above(const std::string& path) {
+  std::string mounts;
+  FILE* file = ::setmntent("/proc/self/mounts", "re");
+  if (file == nullptr) return mounts;
+  while (const mntent* entry = ::getmntent(file))
+    if (is_within(path, entry->mnt_dir)) mounts.append(entry->mnt_fsname).append("\n");
+  ::endmntent(file);
+  return mounts;
+}
+
 Result<DiskLabel> read_disk_label(const std::string& directory) {
   const std::string path = directory + kDiskLabelFile;
   const auto text = cli::read_text_file(path);

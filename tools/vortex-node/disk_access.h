@@ -41,6 +41,8 @@ Status claim_disk(const DiskSetting& disk, const DiskFacts& facts);
 // Claims the disk, and writes its label and its copy of the list.
 Status prepare_disk(const DiskSetting& disk, const DiskFacts& facts, const DiskList& list);
 
+// Changes when a file system is mounted or unmounted at or above the path. Does not access any disk.
+std::string mounts_above(const std::string& path);
 Result<DiskLabel> read_disk_label(const std::string& directory);
 // Empty if there is no readable copy.
 DiskList read_disk_list(const std::string& directory);

@@ -49,6 +49,7 @@ bool MachineDisks::has_cluster() const {
 
 Status MachineDisks::advance() {
   for (MachineDisk& disk : disks_) poll(disk);
+  std::erase_if(abandoned_, [](const auto& process) { return process->exit_status().has_value(); });
   disks_.remove_if([](const MachineDisk& disk) { return disk.removed && !disk.probe && !disk.has_processes(); });
   if (settings_.disks.empty()) return Status();
   auto answered = [](const MachineDisk& disk) { return disk.step == DiskStep::inspected || disk.failure; };
@@ -90,7 +91,12 @@ void MachineDisks::poll(MachineDisk& disk) {
     });
   }
   const std::optional<int> status = disk.probe->exit_status();
-  if (!status && now >= disk.due) fail(disk, {1, disk.setting.path + " does not respond"});
+  if (!status && now >= disk.due) {
+    fail(disk, {1, disk.setting.path + " does not respond"});
+    if (mounts_above(disk.setting.path) == disk.mounts) return;  // another probe would hang too
+    abandon(std::move(disk.probe));
+    disk.step = DiskStep::idle;
+  }
   if (!status) return;
   const auto answer = disk.probe->channel().receive();
   const std::string text = answer ? answer->text : "the check of " + disk.setting.path + " was interrupted";
@@ -109,10 +115,16 @@ void MachineDisks::poll(MachineDisk& disk) {
 
 void MachineDisks::start_probe(MachineDisk& disk, DiskStep step, const std::function<int(ProcessChannel)>& body) {
   disk.due = SupervisorClock::now() + kDiskProbeTimeout;
+  disk.mounts = mounts_above(disk.setting.path);
   auto probe = Subprocess::start({}, body);
   if (!probe.ok()) return fail(disk, ServiceFailure::of(probe.error()));
   disk.probe = std::move(*probe);
   disk.step = step;
+}
+
+void MachineDisks::abandon(std::unique_ptr<Subprocess> process) {
+  process->signal(SIGKILL);
+  abandoned_.push_back(std::move(process));
 }
 
 void MachineDisks::fail(MachineDisk& disk, ServiceFailure why) {
@@ -195,6 +207,12 @@ DiskLabel MachineDisks::new_label(const MachineDisk& disk, const ListedDisk& lis
 
 Status MachineDisks::admit(MachineDisk& disk) {
   DiskFacts& facts = disk.facts;
+  for (SupervisedNode& node : disk.nodes) {
+    if (!node.stuck || facts.label.id == disk.label_id) continue;
+    abandon(std::move(node.process));
+    node = SupervisedNode();
+    disk.usable = false;
+  }
   if (facts.label.id != disk.label_id && disk.has_processes()) {
     for (SupervisedNode& node : disk.nodes) node.stop();
     return Error(Code::busy, disk.setting.path + " was removed or replaced; its old nodes are shutting down");

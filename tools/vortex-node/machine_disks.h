@@ -26,6 +26,7 @@ struct MachineDisk {
   Step step = Step::idle;
   std::unique_ptr<Subprocess> probe;  // while inspecting or preparing
   SupervisorClock::time_point due;    // of the next inspection, or of the probe's answer
+  std::string mounts;                 // above its path, when the probe started
 
   bool has_processes() const;
 };
@@ -46,6 +47,7 @@ class MachineDisks {
  private:
   void poll(MachineDisk& disk);
   void start_probe(MachineDisk& disk, MachineDisk::Step step, const std::function<int(ProcessChannel)>& body);
+  void abandon(std::unique_ptr<Subprocess> process);
   void fail(MachineDisk& disk, ServiceFailure why);
   Status load_list();
   void follow_moved_disks();
@@ -58,6 +60,7 @@ class MachineDisks {
   const NodeSettings& settings_;
   Log& log_;
   std::list<MachineDisk> disks_;
+  std::vector<std::unique_ptr<Subprocess>> abandoned_;  // they hang on disks that were replaced
   DiskList list_, saved_;
   bool loaded_ = false;  // the copies of the list have been compared
 };

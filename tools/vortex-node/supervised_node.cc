@@ -34,9 +34,7 @@ bool SupervisedNode::poll(Log& log) {
   if (!ending_since && ((kill_at && now >= *kill_at) || main_thread_has_ended(process->pid()))) ending_since = now;
   if (!status && ending_since && now >= *ending_since + kKillTimeout && !std::exchange(stuck, true))
     log.error("machine",
-              name +
-                  " hangs in the kernel and keeps its port, so no new disk can take its place: detach the old disk, or "
-                  "reboot",
+              name + " hangs in the kernel: detach its disk or unmount it with 'umount --lazy', and replace it",
               Field("pid", process->pid()));
   if (!status) return false;
   stuck = false;

@@ -273,3 +273,16 @@ TEST_CASE("a process raises its limit of descriptors as far as the system permit
   };
   EXPECT_EQ(status_of_child(program), 0);
 }
+
+TEST_CASE("a process can free its ports before it has ended") {
+  auto program = [] {
+    Runner runner{RealOptions()};
+    Network& network = runner.env().network();
+    const auto first = network.listen(Address{"127.0.0.1", 0});
+    const Address taken = (*first)->local();
+    if (network.listen(taken).ok()) return 2;
+    release_network_sockets();
+    return network.listen(taken).ok() ? 0 : 3;
+  };
+  EXPECT_EQ(status_of_child(program), 0);
+}
