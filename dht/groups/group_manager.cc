@@ -1,5 +1,6 @@
 #include "dht/groups/group_manager.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -22,6 +23,8 @@ Task<void> GroupManager::run() {
     if (!slept.ok()) break;
     misplaced_ = 0;
     waiting_.clear();
+    if (options_.cut_off) cut_off_ = options_.cut_off();
+    host_.avoid_leaderships(!cut_off_.empty());
     for (GroupId group : host_.groups()) {
       auto view = host_.view(group);
       if (view && view->role == raft::Role::leader) check_placement(*view);
@@ -69,11 +72,21 @@ Step GroupManager::next(const GroupView& view) const {
     return lag && *lag <= options_.lag_max;
   };
   if (placement_.in_maintenance(view.self.node)) {
-    // A random choice spreads the load, and gets past a voter that fails to take over.
     const std::vector<NodeId> others = possible_leaders(facts);
-    if (!others.empty()) return {.kind = Step::Kind::transfer, .node = others[env_.random().below(others.size())]};
+    if (!others.empty()) return transfer_to_any(others);
   }
-  return next_step(facts);
+  Step step = next_step(facts);
+  if (step.kind != Step::Kind::nothing || cut_off_.empty()) return step;
+  std::vector<NodeId> connected = possible_leaders(facts);
+  std::erase_if(connected, [this](const NodeId& node) {
+    return host_.leads_of(node) == kLeadsIfNeeded || std::ranges::count(cut_off_, node) > 0;
+  });
+  return connected.empty() ? step : transfer_to_any(connected);
+}
+
+// A random choice spreads the load, and gets past a voter that fails to take over.
+Step GroupManager::transfer_to_any(const std::vector<NodeId>& nodes) const {
+  return {.kind = Step::Kind::transfer, .node = nodes[env_.random().below(nodes.size())]};
 }
 
 bool GroupManager::try_begin(GroupId group, Step step) {

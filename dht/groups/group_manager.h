@@ -35,6 +35,9 @@ struct GroupManagerOptions {
   std::uint64_t lag_max = 64;
   // If set, it is called before this node transfers a leadership.
   std::function<Task<Status>(GroupId, Instant deadline)> before_transfer;
+  // If set, it returns the nodes that are alive, but have no link to this one. They cannot use the groups that this
+  // node leads, so it transfers these to voters without that problem.
+  std::function<std::vector<NodeId>()> cut_off;
 };
 
 class GroupManager {
@@ -50,6 +53,7 @@ class GroupManager {
   void check_placement(const GroupView& view);
   void check_leaderless(const GroupView& view);
   Step next(const GroupView& view) const;
+  Step transfer_to_any(const std::vector<NodeId>& nodes) const;
   // Returns false if there are too many changes at the moment; the group is then tried again later.
   bool try_begin(GroupId group, Step step);
   void begin_waiting();
@@ -65,6 +69,7 @@ class GroupManager {
   std::set<GroupId> busy_;
   std::vector<GroupId> waiting_;            // groups to try again; the next one is at the end
   std::map<GroupId, Instant> alone_since_;  // replicas without a leader: since when, or when they last asked
+  std::vector<NodeId> cut_off_;             // as of this round
   std::size_t misplaced_ = 0;
   Instant next_balance_{};
   Counter& changes_ = env_.metrics().counter("vortex_raft_membership_changes_total",

@@ -435,6 +435,7 @@ std::optional<std::uint64_t> Host::lag_of(GroupId id, const raft::Replica& repli
 }
 
 std::optional<std::size_t> Host::leads_of(const NodeId& node) const { return impl_->leaderships.of(node); }
+void Host::avoid_leaderships(bool avoided) { impl_->leaderships.avoid(avoided); }
 bool Host::has_space(GroupId group) const { return impl_->leaderships.has_space(group); }
 std::uint64_t Host::checkpoint_needs() const { return impl_->checkpoint_needs; }
 const std::vector<wal::Damage>& Host::new_damage() const { return impl_->log->recovery().new_damage; }

@@ -149,6 +149,8 @@ class Host {
   const std::vector<wal::Damage>& new_damage() const;
   // How many groups another node leads, if it has reported that recently.
   std::optional<std::size_t> leads_of(const NodeId& node) const;
+  // While set, this node reports kLeadsIfNeeded.
+  void avoid_leaderships(bool avoided);
   // As leader: members whose replica is missing or has lost entries that it had acknowledged.
   std::vector<raft::Replica> lost_members(GroupId group) const;
 

@@ -11,6 +11,8 @@ constexpr Duration kReportValid = seconds(10);
 constexpr Index kSuccessorLagMax = 1024;
 }  // namespace
 
+std::uint32_t Leaderships::reported() const { return avoided_ ? std::max(own_, kLeadsIfNeeded) : own_; }
+
 void Leaderships::count_own(std::size_t leading, bool disk_full) {
   own_ = disk_full ? kLeadsNoMore : static_cast<std::uint32_t>(leading);
 }

@@ -16,7 +16,8 @@ class Leaderships {
   Leaderships(GroupContext& context, const Replicas& replicas) : context_(context), replicas_(replicas) {}
 
   // What this node reports.
-  std::uint32_t reported() const { return own_; }
+  std::uint32_t reported() const;
+  void avoid(bool avoided) { avoided_ = avoided; }
   void count_own(std::size_t leading, bool disk_full);
   void on_report(const NodeId& node, std::uint32_t leads) { reports_[node] = {context_.env.now(), leads}; }
   // None without a recent report.
@@ -39,6 +40,7 @@ class Leaderships {
   GroupContext& context_;
   const Replicas& replicas_;
   std::uint32_t own_ = 0;
+  bool avoided_ = false;
   std::map<NodeId, Report> reports_;  // of nodes that ever shared a group with this one; few
 };
 

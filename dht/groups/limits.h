@@ -79,5 +79,7 @@ inline constexpr Duration kProofAfter = milliseconds(200), kHeadroomTimeout = se
 // Reported by a node with a full or nearly full disk instead of the number of groups that it leads, so that no
 // leadership is transferred to it.
 inline constexpr std::uint32_t kLeadsNoMore = std::numeric_limits<std::uint32_t>::max();
+// Reported likewise by a node that some members cannot reach. It receives a leadership only if the leader has to go.
+inline constexpr std::uint32_t kLeadsIfNeeded = kLeadsNoMore - 1;
 
 }  // namespace vnetfs::dht::groups

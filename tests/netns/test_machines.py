@@ -234,6 +234,25 @@ def switch_off_and_on(site, server):
     site.end_phase("it has returned, and the cluster is healthy")
 
 
+def break_link(site, one, other, third):
+    rule = one.machine.add_rule("input", f"ip saddr {other.machine.address} drop")
+
+    def through(server, *words):
+        return run(*site.command[:2], f"{server.machine.address}:{PORT}", *site.command[3:], *words, check=False)
+
+    def leaders():
+        return {node["machine"] for node in json.loads(through(third, "--json", "nodes").stdout)["nodes"] if node["leads"]}
+
+    until("the leaders stay behind the broken link", lambda: leaders() == {third.name})
+    expect(through(one, "mkdir", "-p", "/cut/a/b/c/d").returncode == 0, "a machine with a broken link serves")
+    until("the broken link is not reported",
+          lambda: "cannot reach each other" in through(third, "wait", "healthy", "--timeout", "5").stderr)
+    expect("no majority" in through(third, "maintenance", "start", third.name).stderr, "the third machine is needed")
+    one.machine.del_rule(rule)
+    site.await_nodes()
+    site.end_phase(f"the link between {one.name} and {other.name} was broken")
+
+
 def end_loads(site):
     mount, s3 = site.loads
     site.loads = []
@@ -284,6 +303,7 @@ def play(site, mount_point, cleanup):
     site.await_nodes()
     site.end_phase(f"all files are verified, and there are {CHUNKS} more chunks")
     check_shares(site)
+    break_link(site, alpha, beta, gamma)
 
 
 def main(programs):

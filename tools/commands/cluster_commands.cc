@@ -326,10 +326,9 @@ std::vector<cli::Command> cluster_commands() {
   all.push_back(cli::declare(
       "Monitoring", "wait healthy", "", "wait until the cluster is healthy", remote::without_connection(wait_healthy),
       {},
-      "A cluster is healthy when all nodes are alive, all partitions have a leader and enough replicas, no replica is\n"
-      "outdated, damaged or misplaced, and no chunk is under-replicated, misplaced or being converted. Copies and "
-      "shards\n"
-      "that are missing only because there are too few nodes do not count.\n"
+      "A cluster is healthy when all nodes are alive and connected, all partitions have a leader and enough\n"
+      "replicas, no replica is outdated, damaged or misplaced, and no chunk is under-replicated, misplaced or being\n"
+      "converted. Copies and shards that are missing only because there are too few nodes do not count.\n"
       "Fails if that takes longer than --timeout."));
   all.push_back(
       cli::declare("Monitoring", "partitions", "", "list metadata partitions", remote::with_cluster(partitions)));

@@ -215,6 +215,12 @@ std::string ClusterState::problem() const {
   if (nodes.size() < nodes_total) return "not all nodes respond";
   if (partitions_misplaced > 0)
     return counted(partitions_misplaced, "partition has", "partitions have") + " misplaced replicas";
+  auto should_tolerate_more = [this](const net::PartitionReport& partition) {
+    return (std::ranges::count(partition.members, true, &net::PartitionReplica::voter) - 1) / 2 >
+           metadata_tolerates.disks;
+  };
+  if (!partitions.empty() && std::ranges::all_of(partitions, should_tolerate_more))
+    return "some nodes cannot reach each other";
   if (partitions_unscanned > 0)
     return counted(partitions_unscanned, "partition is", "partitions are") + " not scanned yet";
   if (totals_hidden) return "an access key that may not read everything (r:/) is not told whether chunks are missing";

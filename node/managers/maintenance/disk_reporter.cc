@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kAnnounceEvery = seconds(10);
 static_assert(2 * kAnnounceEvery < FreeSpace::kValid, "one lost announcement does not matter");
 constexpr Duration kAnnounceTimeout = seconds(4);
+constexpr Duration kCompareDevicesEvery = seconds(60);
 constexpr std::size_t kFailuresKept = 256, kFailureTextMax = 1000;
 
 // `free_permille`: of the space that this node may use for chunks.
@@ -23,6 +24,17 @@ void publish_space(Metrics& metrics, const net::DiskReport& disks, const ChunkSt
       .set(disks.bytes_dead + disks.bytes_condemned);
   metrics.gauge("vortex_disk_available_bytes", "Free space on the fuller disk of this node").set(disks.available);
   metrics.gauge("vortex_disk_nearly_full", "1 if this node takes no new files").set(disks.nearly_full);
+}
+
+std::vector<std::string> devices_in(const net::DiskReport& report) {
+  std::vector<std::string> all = report.chunk_storage.devices;
+  all.insert(all.end(), report.metadata_storage.devices.begin(), report.metadata_storage.devices.end());
+  return all;
+}
+
+bool have_common_device(const net::DiskReport& one, const net::DiskReport& other) {
+  const std::vector<std::string> devices = devices_in(one);
+  return one.host == other.host && std::ranges::find_first_of(devices, devices_in(other)) != devices.end();
 }
 
 }  // namespace
@@ -83,6 +95,36 @@ Task<void> DiskReporter::announce() {
     net::AnnounceSpaceRequest request{.disk_permille = free};
     auto take = [](net::Empty) {};
     co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
+  }
+}
+
+std::vector<net::Target> DiskReporter::other_disks() const {
+  const net::FailureDomains own = membership_.directory().domains(membership_.id());
+  std::vector<net::Target> nodes;
+  membership_.directory().for_each([&](const dht::Member& member) {
+    if (!dht::is_member(member.state) || member.health != dht::Health::alive) return;
+    const net::FailureDomains other = member.domains();
+    if (other.machine == own.machine && other.disk != own.disk) nodes.emplace_back(member.id, member.address);
+  });
+  return nodes;
+}
+
+Task<void> DiskReporter::compare_devices() {
+  const net::ReportStatusRequest request(net::status::kDisks, false);
+  const net::CallOptions options(kAnnounceTimeout);
+  Status slept = co_await sleep_for(env_, kAnnounceEvery);
+  while (slept.ok()) {
+    const net::DiskReport own = report();
+    if (devices_in(own).empty()) co_return;
+    bool shared = false;
+    for (const net::Target& node : other_disks()) {
+      auto reply = co_await membership_.peers().call<net::ReportStatus>(node, request, options);
+      if (reply.is(Code::cancelled)) co_return;
+      shared = reply.ok() && !reply->response.disks.empty() && have_common_device(own, reply->response.disks.front());
+      if (shared) break;
+    }
+    shares_device_ = shared;
+    slept = co_await sleep_for(env_, kCompareDevicesEvery);
   }
 }
 

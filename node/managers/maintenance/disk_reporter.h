@@ -31,12 +31,17 @@ class DiskReporter {
   DiskReporter(Env& env, dht::Membership& membership, const ChunkStore& chunks, NodeDisks disks, FreeSpace& free_space,
                EventLog& events);
   void serve(net::Dispatcher& dispatcher);
-  void start() { tasks_.spawn(announce()); }
+  void start() {
+    tasks_.spawn(announce());
+    tasks_.spawn(compare_devices());
+  }
   Task<void> stop() { return tasks_.stop(); }
 
   // Looks up the hardware below these paths, for the reports.
   Task<void> find_devices(std::string chunks, std::string metadata);
   net::DiskReport report() const;
+  // Whether another disk of this machine uses one of the same devices.
+  bool shares_device() const { return shares_device_; }
   // What nodes announce about their memory for metadata.
   FreeSpace& free_memory() { return free_memory_; }
 
@@ -50,6 +55,8 @@ class DiskReporter {
 
  private:
   Task<void> announce();
+  Task<void> compare_devices();
+  std::vector<net::Target> other_disks() const;
   std::uint32_t free_permille() const;
   std::uint64_t dead_bytes() const;
 
@@ -63,6 +70,7 @@ class DiskReporter {
   std::vector<std::string> problems_;
   std::map<NodeId, std::string> failures_;  // of other nodes
   DiskHardware chunk_hardware_, metadata_hardware_;
+  bool shares_device_ = false;
   RecentLatency chunk_syncs_, metadata_syncs_;
   TaskGroup tasks_;
 };

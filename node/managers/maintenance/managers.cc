@@ -112,9 +112,11 @@ void publish_replication(Metrics& metrics, const net::MaintenanceReport& report)
 }
 
 // The minimum over all nodes is that of the cluster.
-void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report) {
+void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report, bool shares_device) {
   net::FailureTolerance tolerance = report.metadata;
   tolerance.lower_to(report.chunks);
+  // At worst, a shared device fails like its whole machine.
+  if (shares_device) tolerance.disks = std::min(tolerance.disks, tolerance.machines);
   for (const auto& [domain, failures] : {std::pair("disk", tolerance.disks), std::pair("machine", tolerance.machines),
                                          std::pair("zone", tolerance.zones)})
     metrics
@@ -301,7 +303,7 @@ Task<void> Managers::watch_leaders() {
     if (env_.now() >= publish_at) {
       publish_at = env_.now() + kPublishEvery;
       publish_replication(env_.metrics(), report());
-      publish_tolerance(env_.metrics(), replication_report());
+      publish_tolerance(env_.metrics(), replication_report(), disk_reporter_.shares_device());
       publish_members(env_.metrics(), membership_);
     }
     Status slept = co_await sleep_for(env_, kWatchLeadersEvery);
@@ -395,12 +397,20 @@ net::ReplicationReport Managers::replication_report() const {
   own.unreadable = counts.unreadable;
   for (dht::PartitionNumber partition : records_.led())
     own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_, membership_.failure_detector()));
+  // A leader does not know of a broken link between its followers.
+  const dht::FailureDetector& links = membership_.failure_detector();
+  auto is_cut_off = [&links](const dht::raft::Replica& voter) { return links.link_is_down(voter.node); };
+  for (dht::groups::GroupId group : metadata_.host().groups()) {
+    const auto view = metadata_.host().view(group);
+    if (view && view->leader && std::ranges::any_of(view->configuration.voters, is_cut_off))
+      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_, links));
+  }
   if (membership_.directory().alive() == membership_.directory().member_count()) return own;
   // Without a majority, no node would report on the partition. Other replicas without a leader may have been removed.
   for (dht::groups::GroupId group : metadata_.host().groups()) {
     const auto view = metadata_.host().view(group);
     if (!view || view->leader || view->damaged) continue;
-    const auto tolerance = tolerance_of_group(metadata_.host(), group, placement_, membership_.failure_detector());
+    const auto tolerance = tolerance_of_group(metadata_.host(), group, placement_, links);
     if (tolerance.disks == 0) own.metadata.lower_to(tolerance);
   }
   return own;

@@ -117,6 +117,19 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const net::CheckR
   found.with_removed_voter += with_removed_voter && (votes || !request.running.empty()) ? 1 : 0;
 }
 
+// A leader does not know of a broken link between its followers. The one with the lower id reports it.
+bool RemovalCheck::followers_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const {
+  const auto view = host_.view(partition);
+  if (!view || !view->leader || !is_among(request.nodes, *view->leader) || is_among(request.nodes, membership_.id()))
+    return false;
+  auto is_cut_off = [this](const dht::raft::Replica& voter) {
+    return membership_.id() < voter.node && membership_.failure_detector().link_is_down(voter.node);
+  };
+  net::CheckRemovalResponse found;
+  if (std::ranges::any_of(view->configuration.voters, is_cut_off)) count_votes(partition, request, found);
+  return found.lost > 0;
+}
+
 bool RemovalCheck::owners_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const {
   const net::ClusterSettings& settings = membership_.settings();
   const std::vector<NodeId> owners =
@@ -171,6 +184,8 @@ Task<Result<net::CheckRemovalResponse>> RemovalCheck::check(net::CheckRemovalReq
     Status checked = co_await check_partition(partition, request, all, deadline);
     if (checked.is(Code::cancelled)) co_return Code::cancelled;
   }
+  for (dht::groups::GroupId group : host_.groups())
+    if (followers_need(group, request)) ++all.lost_later;
   co_return all;
 }
 

@@ -46,6 +46,8 @@ class RemovalCheck {
                    net::CheckRemovalResponse& found) const;
   // Whether too few of the nodes that should hold the partition are available without these.
   bool owners_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const;
+  // Whether the leader is among the nodes, and a broken link would keep the other voters from electing a new one.
+  bool followers_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const;
   Task<Status> check_partition(dht::PartitionNumber partition, const net::CheckRemovalRequest& request,
                                net::CheckRemovalResponse& all, Instant deadline);
 

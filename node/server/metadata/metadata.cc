@@ -133,6 +133,14 @@ void Metadata::start() {
   options.before_transfer = [this](dht::groups::GroupId group, Instant deadline) {
     return lease_server_->release(group, std::min(deadline, env_.now() + kReleaseTime));
   };
+  options.cut_off = [this] {
+    std::vector<NodeId> nodes = partners_.all();
+    std::erase_if(nodes, [this](const NodeId& node) {
+      return !membership_.failure_detector().link_is_down(node) ||
+             membership_.directory().health(node) != dht::Health::alive;
+    });
+    return nodes;
+  };
   manager_ = std::make_unique<dht::groups::GroupManager>(env_, *host_, *neighbours_, options);
   membership_.failure_detector().set_piggyback(&host_->terms());
   membership_.failure_detector().on_lease_in_doubt([this](const NodeId& node) { host_->terms().recheck(node); });
