@@ -14,6 +14,7 @@ class MembersView final : public ClusterView {
   net::Target target(const NodeId& node) override;
   bool dead(const NodeId& node) override { return directory_.health(node) == dht::Health::dead; }
   net::FailureDomains domains(const NodeId& node) override { return directory_.domains(node); }
+  std::string name(const NodeId& node) override { return directory_.name(node); }
 
  private:
   const dht::MemberDirectory& directory_;

@@ -22,6 +22,8 @@ class ClusterView {
   virtual bool dead(const NodeId& node) = 0;
   virtual bool declared_dead(const NodeId& node) { return dead(node); }
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
+  // For messages.
+  virtual std::string name(const NodeId& node) { return node.short_hex(); }
   // Of a client with an access key.
   virtual TokenCache* tokens() { return nullptr; }
   // The node considers the token for this chunk expired.
@@ -36,6 +38,7 @@ class RemoteHolders final : public ChunkHolders {
   bool dead(const NodeId& node) override { return view_.dead(node); }
   bool declared_dead(const NodeId& node) override { return view_.declared_dead(node); }
   net::FailureDomains domains(const NodeId& node) override { return view_.domains(node); }
+  std::string name(const NodeId& node) override { return view_.name(node); }
   bool takes_data(const NodeId& node) override;
   bool has_zones() override { return view_.ring().zones() > 1; }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;

@@ -330,6 +330,11 @@ net::FailureDomains Session::domains(const NodeId& node) {
   return known ? known->domains() : ClusterView::domains(node);
 }
 
+std::string Session::name(const NodeId& node) {
+  const net::Member* known = member(node);
+  return known ? known->name() : ClusterView::name(node);
+}
+
 dht::Ring ring_of(const net::ListMembersResponse& members) {
   std::vector<dht::RingNode> nodes;
   for (const net::Member& member : members.members) {

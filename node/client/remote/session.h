@@ -64,6 +64,7 @@ class Session final : public NodeSelector, public ClusterView {
   bool dead(const NodeId& node) override;
   bool declared_dead(const NodeId& node) override;
   net::FailureDomains domains(const NodeId& node) override;
+  std::string name(const NodeId& node) override;
   TokenCache* tokens() override { return &tokens_; }
   void refused_token(const ChunkId& chunk, const net::Target& node) override;
   std::optional<net::Target> take_refuser(const ChunkId& chunk) override;

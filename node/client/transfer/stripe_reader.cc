@@ -240,8 +240,8 @@ Status StripeReader::Requests::compare(const Buffers& right) const {
   for (const Request& request : requests_)
     if (request.bytes && !equal(request.bytes->view(), right[static_cast<std::size_t>(request.piece.shard)].view()))
       return Error(Code::damaged, "shard " + std::to_string(request.piece.shard) + " of chunk " +
-                                      wanted.chunk.short_hex() + " on node " + request.source.node.short_hex() +
-                                      " does not match the chunk");
+                                      wanted.chunk.short_hex() + " on node " +
+                                      reader_.holders_.name(request.source.node) + " does not match the chunk");
   return Status();
 }
 

@@ -38,6 +38,8 @@ class ChunkHolders {
   virtual bool takes_data(const NodeId&) { return true; }
   // An unknown node is a machine of its own.
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
+  // For messages.
+  virtual std::string name(const NodeId& node) { return node.short_hex(); }
   // Whether there are several.
   virtual bool has_zones() { return false; }
 

@@ -75,7 +75,8 @@ Status ChunkEncoder::check_targets(const net::EncodeChunkRequest& request) {
     return Error(Code::invalid_argument, "each shard needs a node on a disk of its own");
   for (const NodeId& node : request.targets)
     if (!holders_.takes_data(node) || holders_.dead(node))
-      return Error(Code::too_few_nodes, "node " + node.short_hex() + " cannot take a shard: it is down or not active");
+      return Error(Code::too_few_nodes,
+                   "node " + holders_.name(node) + " cannot take a shard: it is down or not active");
   return Status();
 }
 
@@ -167,7 +168,7 @@ Task<Status> ChunkEncoder::stage(const net::EncodeChunkRequest& request, std::si
     if (!staged.is(Code::busy) || backoff.expired()) break;
     CO_RETURN_IF_ERROR(co_await backoff.pause(staged.error().retry_after_ms()));
   }
-  if (!staged.ok()) co_return std::move(staged).error().with_context("shard on node " + node.short_hex());
+  if (!staged.ok()) co_return std::move(staged).error().with_context("shard on node " + holders_.name(node));
   receipt = std::move(*staged);
   co_return Status();
 }

@@ -16,6 +16,7 @@ class MemberHolders final : public ChunkHolders {
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override { return others_.owners(chunk, count); }
   bool dead(const NodeId& node) override { return others_.dead(node); }
   net::FailureDomains domains(const NodeId& node) override { return others_.domains(node); }
+  std::string name(const NodeId& node) override { return others_.name(node); }
   bool takes_data(const NodeId& node) override { return others_.takes_data(node); }
   bool has_zones() override { return others_.has_zones(); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
