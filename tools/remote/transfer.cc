@@ -1,7 +1,10 @@
 #include "tools/remote/transfer.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include <filesystem>
 
 #include <algorithm>
 
@@ -142,15 +145,25 @@ Task<Status> store_file(Remote& to, std::string source, std::string path, StoreP
   co_return Status();
 }
 
+bool is_stream(const std::string& target) {
+  std::error_code error;
+  return target == "-" || target.starts_with("/dev/std") || target.starts_with("/dev/fd/") ||
+         std::filesystem::is_other(target, error);
+}
+
+Task<Status> fetch_to_stream(Remote& from, std::string path, std::string target, Range range, Transfer& done) {
+  const bool opens = target != "-" && target != "/dev/stdout";
+  const int number = opens ? ::open(target.c_str(), O_WRONLY | O_APPEND | O_NOCTTY | O_CLOEXEC) : STDOUT_FILENO;
+  if (number < 0) co_return local_error(errno, "write", local_file(target));
+  PipeSink sink(from.env, Descriptor(number, opens, opens ? local_file(target) : "standard output"));
+  CO_RETURN_IF_ERROR(co_await fetch_to(from, path, sink, range, nullptr));
+  ++done.files;
+  co_return Status();
+}
+
 Task<Status> fetch_file(Remote& from, std::string path, std::string target, FetchParameters parameters,
                         Transfer& done) {
   Range& range = parameters.range;
-  if (target == "-") {
-    PipeSink sink(from.env, Descriptor(STDOUT_FILENO, false, "standard output"));
-    CO_RETURN_IF_ERROR(co_await fetch_to(from, path, sink, range, nullptr));
-    ++done.files;
-    co_return Status();
-  }
   if (range.from_end || parameters.resume) {
     CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path));
     if (parameters.resume) co_return co_await fetch_rest(from, path, target, std::move(inode), done);

@@ -62,7 +62,10 @@ struct FetchParameters {
 
 // "-" is standard input.
 Task<Status> store_file(Remote& to, std::string source, std::string path, StoreParameters parameters, Transfer& done);
-// "-" is standard output. A local file gets its name only when it is complete.
+// Whether a target that the user has named must be written to, not replaced: "-" (standard output), a pipe or a device.
+bool is_stream(const std::string& target);
+Task<Status> fetch_to_stream(Remote& from, std::string path, std::string target, Range range, Transfer& done);
+// A local file gets its name only when it is complete.
 Task<Status> fetch_file(Remote& from, std::string path, std::string target, FetchParameters parameters, Transfer& done);
 // Reads the file, verifies all shards of its coded chunks, and discards the data.
 Task<Result<node::Inode>> read_and_discard(Remote& from, std::string path, Progress* progress);

@@ -173,29 +173,31 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
   const std::string& target = invocation.arguments.back();
   const std::size_t sources = invocation.arguments.size() - 1;
   std::error_code error;
-  bool directory = target != "-" && std::filesystem::is_directory(target, error);
+  const bool stream = remote::is_stream(target), directory = !stream && std::filesystem::is_directory(target, error);
   if (sources > 1 && !directory && target != "-")
     co_return Error(Code::not_directory, "local target " + target + " is not a directory");
   remote::Progress progress(from.env.clock(), !out.json());
-  Transfer done{.progress = &progress, .keep_going = invocation.has("--recursive") && target != "-"};
+  Transfer done{.progress = &progress, .keep_going = invocation.has("--recursive") && !stream};
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = directory ? remote::below(target, remote::last_name(source)) : target;
     CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(source));
     bool is_tree = inode.type == node::FileType::directory;
     if (!is_tree) progress.expect(inode.size);
-    if (is_tree && (target == "-" || !invocation.has("--recursive"))) {
-      if (target != "-") out.hint("'vortex fetch -r' fetches a directory and its contents");
+    if (is_tree && (stream || !invocation.has("--recursive"))) {
+      if (!stream) out.hint("'vortex fetch -r' fetches a directory and its contents");
       co_return Error(Code::is_directory, "cannot fetch " + remote::printable(source) + ": is a directory");
     }
     if (is_tree) {
       CO_RETURN_IF_ERROR(co_await remote::fetch_tree(from, source, path, parameters.resume, done));
+    } else if (stream) {
+      CO_RETURN_IF_ERROR(co_await remote::fetch_to_stream(from, source, target, parameters.range, done));
     } else {
       CO_RETURN_IF_ERROR(co_await remote::fetch_file(from, source, path, parameters, done));
     }
   }
   progress.end();
-  if (target == "-") {
+  if (stream) {
     out.reserve_for_contents();
   } else {
     report(done, out);
@@ -207,7 +209,7 @@ Task<Status> cat(Remote& from, const cli::Invocation& invocation, cli::Output& o
   out.reserve_for_contents();
   Transfer done;
   for (const std::string& path : invocation.arguments)
-    CO_RETURN_IF_ERROR(co_await remote::fetch_file(from, path, "-", remote::FetchParameters(), done));
+    CO_RETURN_IF_ERROR(co_await remote::fetch_to_stream(from, path, "-", remote::Range(), done));
   co_return Status();
 }
 
