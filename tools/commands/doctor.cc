@@ -327,8 +327,9 @@ class Doctor {
            "add nodes, or change the policy and run 'vortex policy apply PATH'");
     if (counts.uncodable > 0)
       find(Severity::warning,
-           counted(counts.uncodable, "chunk takes", "chunks take") +
-               " the space of copies, because too few disks are available for the erasure code",
+           counted(counts.uncodable, "chunk", "chunks") +
+               " cannot be converted, because too few disks are available for the erasure code, or copies would fill "
+               "them beyond 80%",
            "restart the nodes that are down, free space on full ones, add nodes, or set a smaller code and run "
            "'vortex policy apply PATH'");
     for (const net::NodeReport& node : state_.nodes)

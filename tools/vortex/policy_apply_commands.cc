@@ -45,6 +45,9 @@ Status conversion_obstacle(const AppliedPolicy& applied, const remote::ClusterSt
   if (state.space.left(applied.policy).for_files < applied.policy.chunks.cut.average)
     return obstacle(Code::no_space, applied.converting,
                     "the disks are full; the conversion continues when you remove files or add nodes");
+  if (!code.coded() && state.counts.uncodable > 0 && state.counts.converting == 0)
+    return obstacle(Code::no_space, applied.converting,
+                    "copies would fill disks beyond 80%; remove files or add nodes");
   if (state.repair.paused || state.rebalance.paused)
     return obstacle(Code::precondition_failed, applied.converting,
                     "background work is paused (use 'vortex repair resume' or 'vortex rebalance resume')");

@@ -171,8 +171,9 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       records_(metadata.host()),
       free_space_(env.clock()),
       disk_reporter_(env, membership, chunks, options.disks, free_space_, events_),
-      placement_(env.clock(), membership.directory(),
-                 [&membership](const NodeId& node) { return membership.absent_since(node); }),
+      placement_(
+          env.clock(), membership.directory(),
+          [&membership](const NodeId& node) { return membership.absent_since(node); }, &free_space_),
       copier_(env, chunks, files.chunk_service(), files.holders()),
       repair_client_(membership.id(), copier_, membership.peers(), view_, files.holders(), files.sealer()),
       repair_(env, files.chunk_records(), placement_, repair_client_),

@@ -35,10 +35,14 @@ class Assessor {
     const Owners owners = code.coded() ? owners_of_shards(code) : Owners();
     const bool codable = code.coded() && owners.nodes.size() == shard_count(code) && !waiting_ &&
                          all_available(owners.nodes) && leave_spare(owners, code);
-    const bool stays_coded = record_.stripe && record_.stripe->layout.code == code && stripe_suffices(owners);
+    const bool same_code = record_.stripe && record_.stripe->layout.code == code;
+    const bool stays_coded = same_code && stripe_suffices(owners);
+    // Copies are only a step to another code, and for a drain the space has been checked.
+    const bool held_back =
+        record_.stripe && !stays_coded && !codable && !(same_code && need_.whole_stripe) && copies_lack_space();
     if (stays_coded) {
       plan_shards(owners);
-    } else if (record_.stripe && !need_.spare.readable()) {
+    } else if (held_back || (record_.stripe && !need_.spare.readable())) {
       plan_shards(owners_of_shards(record_.stripe->layout.code));
     } else {
       plan_copies();
@@ -50,9 +54,9 @@ class Assessor {
       need_.misplaced = false;
       need_.encode = owners.nodes;
     }
-    const bool returns = record_.stripe && !stays_coded, has_copies = !record_.holders.empty();
+    const bool returns = record_.stripe && !stays_coded && !held_back, has_copies = !record_.holders.empty();
     need_.converting = (returns || (codable && has_copies)) && (need_.adds() || !need_.drop.empty());
-    need_.uncodable = code.coded() && has_copies && !codable && !need_.converting;
+    need_.uncodable = held_back ? !same_code : code.coded() && has_copies && !codable && !need_.converting;
     need_.misplaced = need_.misplaced && !need_.under();
     return std::move(need_);
   }
@@ -157,6 +161,12 @@ class Assessor {
     if (owners.nodes.size() == shard_count(code)) return true;
     // A stripe that cannot be completed never replaces copies, and gives up no shard for a drain.
     return need_.good.empty() && index_count(expected_) <= owners.nodes.size();
+  }
+
+  // If stripes became copies until the disks are full, nothing could be stored any more, or be coded again.
+  bool copies_lack_space() const {
+    auto is_short = [this](const NodeId& node) { return placement_.short_of_space(node); };
+    return record_.holders.empty() && std::ranges::any_of(placement_.owners(chunk_, need_.wanted), is_short);
   }
 
   void plan_copies() {

@@ -36,7 +36,7 @@ struct ReplicationAssessment {
   bool lost = false;          // the remaining nodes have no copy, and too few shards
   bool misplaced = false;     // nothing is missing, but not all is on the owners
   bool converting = false;    // on its way from copies to shards, or back
-  bool uncodable = false;     // should be coded, but has copies for lack of suitable disks
+  bool uncodable = false;     // cannot be converted for lack of suitable disks, or of space for copies
 
   bool under() const { return good.size() < wanted && !whole_stripe; }
   bool adds() const { return !add.empty() || !add_shards.empty() || !encode.empty(); }

@@ -12,6 +12,7 @@
 #include "dht/members/member_directory.h"
 #include "dht/ring/spread.h"
 #include "node/client/remote/members_view.h"
+#include "node/server/scan/free_space.h"
 
 namespace vnetfs::node {
 
@@ -68,6 +69,8 @@ class Placement {
   virtual std::string name(const NodeId& node) const { return node.short_hex(); }
   // Whether the node has recently refused a copy for lack of space.
   virtual bool full(const NodeId& node) const = 0;
+  // Whether it has so little space left that it gives up deleted data early.
+  virtual bool short_of_space(const NodeId&) const { return false; }
   virtual void note_full(const NodeId& node) = 0;
   virtual std::vector<NodeId> all_full() const = 0;
   // The numbers of disks and of machines that own chunks.
@@ -88,13 +91,22 @@ class MemberPlacement final : public Placement {
   // Since when a member has been dead according to other nodes, if they know more than this one.
   using DeadSince = std::function<std::optional<Instant>(const NodeId&)>;
   // The arguments must outlive it.
-  MemberPlacement(const Clock& clock, const dht::MemberDirectory& directory, DeadSince told = nullptr)
-      : clock_(clock), directory_(directory), reported_dead_since_(std::move(told)), view_(directory), full_(clock) {}
+  MemberPlacement(const Clock& clock, const dht::MemberDirectory& directory, DeadSince told = nullptr,
+                  const FreeSpace* free_space = nullptr)
+      : clock_(clock),
+        directory_(directory),
+        reported_dead_since_(std::move(told)),
+        free_space_(free_space),
+        view_(directory),
+        full_(clock) {}
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
   HolderState health(const NodeId& node) const override;
   net::FailureDomains domains(const NodeId& node) const override { return directory_.domains(node); }
   std::string name(const NodeId& node) const override { return directory_.name(node); }
   bool full(const NodeId& node) const override { return full_.full(node); }
+  bool short_of_space(const NodeId& node) const override {
+    return free_space_ && free_space_->permille(node) < kScarcePermille;
+  }
   void note_full(const NodeId& node) override { full_.note(node); }
   std::vector<NodeId> all_full() const override { return full_.all(); }
   std::size_t size() override { return view_.ring().disks(); }
@@ -115,6 +127,7 @@ class MemberPlacement final : public Placement {
   const Clock& clock_;
   const dht::MemberDirectory& directory_;
   const DeadSince reported_dead_since_;
+  const FreeSpace* const free_space_;
   mutable MembersView view_;
   FullNodes full_;
   // Since when each member has been dead, by its index in the directory. `heard_` and `placed_` are the changes of the

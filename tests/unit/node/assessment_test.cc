@@ -32,6 +32,7 @@ class AssessedCluster final : public Placement {
   }
   net::FailureDomains domains(const NodeId& node) const override { return domains_.at(node); }
   bool full(const NodeId& node) const override { return full_nodes.contains(node); }
+  bool short_of_space(const NodeId&) const override { return is_short; }
   void note_full(const NodeId& node) override { full_nodes.insert(node); }
   std::vector<NodeId> all_full() const override { return {}; }
   std::size_t size() override { return ring_.disks(); }
@@ -80,6 +81,7 @@ class AssessedCluster final : public Placement {
 
   const ChunkId chunk;
   ChunkRecord record;
+  bool is_short = false;
   std::vector<dht::RingNode> nodes;
   std::map<NodeId, HolderState> states;
   std::set<NodeId> draining, full_nodes;
@@ -173,6 +175,22 @@ TEST_CASE("shards spread evenly, and chunks keep their copies if shards would no
     EXPECT(gives({1, 1, 1, 1, 1, 1, 1, 1}, 3, true, {2, 2, 1}));
     EXPECT(gives({6}, 1, true, {2, 0, 0}));
     EXPECT(gives({4, 2, 1}, 1, false, {2, 2, 0}));
+  }
+}
+
+TEST_CASE("shards do not become copies while space is short") {
+  for (const bool loses_node : {false, true}) {
+    sim::Dice dice(1);
+    AssessedCluster all(dice, {2, 2, 2}, {4, 2});
+    all.is_short = true;
+    all.converge();
+    if (loses_node) all.states[all.nodes[0].id] = HolderState::lost;
+    if (!loses_node) all.record.code = {};
+    const ReplicationAssessment need = all.converge();
+    EXPECT((all.record.holders.empty() && (loses_node ? need.endangered : need.uncodable)));
+    all.is_short = false;
+    all.converge();
+    EXPECT_EQ(all.record.holders.size(), 3);
   }
 }
 

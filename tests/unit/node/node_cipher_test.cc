@@ -62,6 +62,8 @@ TEST_CASE("a damaged data key is restored from its copy, and never replaced by a
     rig.damage(path);
     EXPECT(rig.start("a").value() == id);
   }
+  REQUIRE(rig.machine.drive().lose_block("data/data-key", 0).ok());
+  EXPECT(rig.start("a").value() == id);
   for (const char* path : {"data/data-key", "meta/data-key"}) rig.damage(path);
   EXPECT(rig.start("a").is(Code::damaged));
 }

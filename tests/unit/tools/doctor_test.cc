@@ -420,7 +420,7 @@ TEST_CASE("unevenly filled disks are only noted while copies move") {
 TEST_CASE("chunks that wait for disks are a warning, and only those that can be converted are waited for") {
   remote::ClusterState state = well(3);
   state.counts.uncodable = 2;
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "2 chunks take the space of copies", "policy apply"));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "2 chunks cannot be converted", "policy apply"));
   EXPECT(state.healthy());
   state.counts.converting = 1;
   EXPECT_EQ(state.problem(), "1 chunk is being converted");
