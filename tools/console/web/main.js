@@ -72,7 +72,7 @@ const signInView = () => html`<main class="entrance"><form class="card" @submit=
   <img src="icon.svg" alt="" width="64" height="64">
   <h1>VortexNetFS</h1>
   <p class="muted">Sign in with an access key. The first one is <code>root.key</code> in the data directory of the
-    node that created the cluster.</p>
+    node that created the cluster. If it is encrypted, <code>vortex-node unseal</code> prints it.</p>
   <label>Access key
     <input name="key" type="password" placeholder="vxkey1…" autocomplete="current-password"
            required autofocus></label>
