@@ -112,6 +112,8 @@ Result<node::AccessKeyText> read_key(const std::string& key) {
     return Error(read.error().code(), "access key: " + std::string(read.error().message()) +
                                           ". Use root.key of the first machine, or a key from 'vortex key create'");
   const std::string text = std::move(*read);
+  if (key.ends_with(".sealed"))
+    return Error(Code::bad_config, key + " is encrypted; 'vortex-node unseal' prints the key that it contains");
   if (text.find("vxkey") == std::string::npos) return Error(Code::bad_config, key + " does not contain an access key");
   auto parsed = node::AccessKeyText::parse(text);
   if (!parsed.ok()) return Error(Code::bad_config, key + ": " + std::string(parsed.error().message()));

@@ -59,7 +59,7 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
       {{"debug", LogLevel::debug}, {"info", LogLevel::info}, {"warn", LogLevel::warn}, {"error", LogLevel::error}},
       "minimum level to log");
   settings.flag("log-json", unparsed.log_json, "log one JSON object per line");
-  settings.flag("check", into.check, "check the settings and exit");
+  settings.flag("check", into.check, "check the settings and exit; does not read the encryption key");
   settings.flag("version", into.version, "print the version and exit");
   settings.flag("help", into.help, "print this help and exit");
 }

@@ -112,7 +112,7 @@ Task<Status> policy_apply(Remote& at, const cli::Invocation& invocation, cli::Ou
   out.put("converted", applied.converted());
   out.text(applied_text(applied) + "\n");
   if (!waited.ok()) co_return waited;
-  out.text(applied.converted() ? "all chunks are stored as it says\n"
+  out.text(applied.converted() ? "all their chunks are stored according to the policy\n"
                                : "chunks are converted in the background; --wait waits for that\n");
   co_return Status();
 }
