@@ -317,7 +317,7 @@ class Doctor {
     if (counts.endangered > counts.lost)
       find(Severity::warning,
            counted(counts.endangered - counts.lost, "chunk has", "chunks have") + " at most one available copy" +
-               (counts.coded > 0 ? ", or no shard to spare" : ""),
+               (counts.coded > 0 ? ", or too few shards to lose a machine" : ""),
            "restart the nodes that are down");
     if (state_.below_policy > 0)
       find(Severity::warning,
