@@ -83,8 +83,11 @@ class Initiator {
     NodeId id = node_id_of(answer.public_key);
     if (over_.binding && over_.tls_peer != id)
       return Error(Code::unauthenticated, "the peer's id does not match its TLS certificate");
+    // A new disk takes over the address of the old one. Clients then ask another node: their key is not at fault.
+    const bool is_client = presented_.credential_kind == CredentialKind::access_key;
     if (expected_ && *expected_ != id)
-      return Error(Code::unauthenticated, "the peer is " + id.short_hex() + ", expected " + expected_->short_hex());
+      return Error(is_client ? Code::unreachable : Code::unauthenticated,
+                   "the peer is " + id.short_hex() + ", expected " + expected_->short_hex());
     MemberStatus status = credentials_.member_status(id);
     if (status == MemberStatus::evicted) return Error(Code::permission_denied, "the peer was evicted from the cluster");
     // No secret is proven here, so the peer must be a known member.

@@ -52,7 +52,11 @@ Task<Result<AuthenticatedConnection>> SecureHandshaker::as_client(std::unique_pt
   }
   auto stream = std::make_unique<TlsStream>(tls(), std::move(connection), TlsSide::client, expected);
   CloseUnlessKept guard{stream.get()};
-  CO_RETURN_IF_ERROR(co_await stream->handshake());
+  const Status secured = co_await stream->handshake();
+  // Another node may have the address now. A client has not shown its key yet, and can ask elsewhere.
+  if (secured.is(Code::unauthenticated) && expected && presented.credential_kind == CredentialKind::access_key)
+    co_return Error(Code::unreachable, std::string(secured.error().message()));
+  if (!secured.ok()) co_return secured.error();
   stream->limit_reading(kHelloReadMax);
   HelloStream over = over_tls(*stream);
   auto peer = co_await initiate_hello(random_, local_, credentials_, std::move(presented), over, expected, purpose);

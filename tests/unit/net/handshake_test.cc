@@ -222,6 +222,11 @@ TEST_CASE("a caller continues only with the node that it intended to call") {
     EXPECT_EQ(say(meeting.caller), "unauthenticated: the peer is " + rig.node.identity.id().short_hex() +
                                        ", expected " + rig.expected->short_hex());
     EXPECT(!accepted(meeting.acceptor));
+    rig.node.credentials.add_access_key("key-1", make_access_key(5));
+    rig.make_client(make_secret(5));
+    meeting = rig.run_handshake();
+    EXPECT(say(meeting.caller).starts_with("unreachable: the peer is "));
+    EXPECT(!accepted(meeting.acceptor));
   }
 }
 
