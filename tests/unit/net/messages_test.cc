@@ -104,8 +104,11 @@ void expect_round_trip() {
   // No field is zero, so a zero at the end is an empty list of extensions, which may be missing.
   ByteView required = bytes;
   while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
-  for (std::size_t size = 0; size < required.size(); ++size)
-    EXPECT(!Decodable(*message).decode(required.first(size)).ok());
+  for (std::size_t size = 0; size < required.size(); ++size) {
+    // So may the last extensions as a whole, which begin with their length.
+    const bool before_extensions = required[size] == bytes.size() - size - 1;
+    if (!before_extensions) EXPECT(!Decodable(*message).decode(required.first(size)).ok());
+  }
   bytes.push_back(1);
   EXPECT(!Decodable(*message).decode(bytes).ok());
   bytes.push_back(7);
