@@ -19,6 +19,14 @@ def read_all(cluster, key, files):
     cluster.run("--key", key, "verify", "/coded")
 
 
+def into_pipe(cluster, path, content):
+    pipe = cluster.file("pipe")
+    os.mkfifo(pipe)
+    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+        cluster.run("fetch", "--range", "0-99", path, pipe)
+        expect(reader.read() == content[:100] and not os.path.isfile(pipe), "a pipe is written to, not replaced")
+
+
 def main(programs):
     with Cluster(programs, 3, flags=["--partitions", "16"]) as cluster:
         cluster.run("mkdir", "/coded")
@@ -37,6 +45,7 @@ def main(programs):
         key = cluster.file("reader.key")
         write(key, cluster.run("key", "create", "r:/coded"))
         read_all(cluster, key, files)
+        into_pipe(cluster, path, files[path])
         cluster.run("dev", "kill", "3", "--data", cluster.data)
         read_all(cluster, key, files)
     return 0

@@ -148,11 +148,6 @@ def resumed(cluster):
     with open(cluster.file("long file"), "wb") as file:
         file.write(content)
     cluster.run("store", cluster.file("long file"), "/long file")
-    pipe = cluster.file("pipe")
-    os.mkfifo(pipe)
-    with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
-        cluster.run("fetch", "--range", "0-99", "/long file", pipe)
-        expect(reader.read(50) == content[:50] and stat.S_ISFIFO(os.stat(pipe).st_mode), "a pipe or device is written to, not replaced")
     target = cluster.file("fetched")
     os.mkdir(target)
     process = cluster.start("fetch", "--resume", "/long file", target)

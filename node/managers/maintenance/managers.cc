@@ -196,8 +196,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       [&sessions](SessionProperty property) { return sessions.clean_up(std::move(property)); });
   // After a recovery, files may need chunks whose records or references were lost.
   auto unchecked = [&metadata] { return metadata.host().recovery().known().unchecked(); };
-  garbage_collector_.suspended = unchecked;
-  inventory_server_.keeps_orphans = unchecked;
+  garbage_collector_.suspended = inventory_server_.keeps_orphans = unchecked;
   inventory_server_.find_stripe =
       std::bind_front(&ShardFinder::find_stripe, ShardFinder(env, membership, placement_, files.chunk_service()));
   scanner_.on_scan([this](const std::vector<dht::PartitionNumber>& led) {
