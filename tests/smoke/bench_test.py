@@ -36,9 +36,9 @@ def all_components(programs, directory):
 
 def chosen(programs, directory):
     """--only takes the names that the table shows, and --check fails if the table shows a missed goal."""
-    done = bench(programs, directory, "--only", "encrypt", "--check")
+    done = bench(programs, directory, "--only", "decompress", "--check")
     results, limits = done.stdout.split("\n\n")
-    expect([line.split()[0] for line in results.splitlines()] == ["chunker", "encrypt,"] and "memcpy" in limits, f"one result: {done}")
+    expect([line.split()[0] for line in results.splitlines()] == ["chunker", "decompress"] and "memcpy" in limits, f"one result: {done}")
     expect(done.returncode == int("MISSED" in results), f"the status of --check: {done}")
 
 
