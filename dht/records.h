@@ -19,8 +19,8 @@ namespace vnetfs::dht {
 // record does not exist.
 using Version = std::uint64_t;
 
-// An epoch of the whole cluster whose records stay readable until it is forgotten (docs/snapshots.md). Later epochs
-// have greater ids.
+// An epoch of the whole cluster whose records stay readable until it is forgotten (docs/design/snapshots.md). Later
+// epochs have greater ids.
 using SnapshotEpoch = std::uint64_t;
 
 // Records with equal partition keys are in the same partition, ordered by name. A directory part, a file and a chunk

@@ -1,6 +1,6 @@
 // Confirms that a node may take part in its cluster after a restart: its disk was not restored to an earlier state, and
 // no other process has its identity. Otherwise a restored replica would vote without knowing what was committed since,
-// and a copied one would vote twice. Answers the same questions of other nodes. See docs/restored-disks.md.
+// and a copied one would vote twice. Answers the same questions of other nodes. See docs/design/restored-disks.md.
 #pragma once
 
 #include <map>

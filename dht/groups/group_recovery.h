@@ -1,5 +1,5 @@
 // The part of one node's replicas in the recovery of groups that have lost their majority: they are described, fenced,
-// and turned into new groups. node/managers/recovery/ decides when (docs/recovery.md).
+// and turned into new groups. node/managers/recovery/ decides when (docs/design/recovery.md).
 #pragma once
 
 #include <functional>

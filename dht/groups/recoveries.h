@@ -1,5 +1,5 @@
 // The latest recovery of each group, as far as this node knows. Every node keeps all of them, in the file `recoveries`
-// (docs/recovery.md).
+// (docs/design/recovery.md).
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 //
 // Each node exchanges heartbeats with the members that the topology selects and with its partners, the nodes it shares
 // Raft groups with. Heartbeats and their responses carry recent changes of the member directory, and grant the leases
-// of Raft leaders. See docs/failure-detection.md.
+// of Raft leaders. See docs/design/failure-detection.md.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
 // Kademlia: finds the nodes nearest to an id without knowing all nodes. Owns the routing table, runs lookups and
-// maintains the table. See docs/kademlia.md.
+// maintains the table. See docs/design/kademlia.md.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
 // Grants read leases on records of the partitions that this node leads, and recalls them before these records change.
-// docs/leases.md describes the protocol and why no holder relies on outdated records.
+// docs/design/leases.md describes the protocol and why no holder relies on outdated records.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
-// Keeps epochs of the whole cluster: all records stay readable as they were at one time. docs/snapshots.md describes
-// the protocol and what happens when a node fails in the middle of it.
+// Keeps epochs of the whole cluster: all records stay readable as they were at one time. docs/design/snapshots.md
+// describes the protocol and what happens when a node fails in the middle of it.
 #pragma once
 
 #include <optional>

@@ -3,7 +3,7 @@
 // The partitions are prepared one after the other, in order of their numbers; each checks its conditions and adds its
 // intents in a single command. A waiting transaction therefore holds intents only in partitions before the one it waits
 // for, which excludes deadlocks. The first partition is the transaction's home: it holds the record that decides the
-// transaction. See docs/transactions.md.
+// transaction. See docs/design/transactions.md.
 #pragma once
 
 #include <vector>

@@ -2,7 +2,7 @@
 //
 // It uses weighted rendezvous hashing: each node has a pseudorandom score for each position, and the lowest scores own
 // it. Scores are exponentially distributed with the weight as rate, so each node's share is proportional to its weight,
-// and a new node takes over just its share, evenly from all others. See docs/ring.md.
+// and a new node takes over just its share, evenly from all others. See docs/design/ring.md.
 #pragma once
 
 #include <cstdint>

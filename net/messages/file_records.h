@@ -1,4 +1,4 @@
-// Lists which records contain or name which file, for the check after a recovery (docs/recovery.md).
+// Lists which records contain or name which file, for the check after a recovery (docs/design/recovery.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Read leases; docs/leases.md describes them.
+// Read leases; docs/design/leases.md describes them.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Messages between the Raft groups of different nodes. Their content is opaque here; docs/raft.md describes it.
+// Messages between the Raft groups of different nodes. Their content is opaque here; docs/design/raft.md describes it.
 #pragma once
 
 #include <cstdint>

@@ -77,7 +77,7 @@ struct ScanRecordsResponse {
   VORTEX_FIELDS(redirect, records, next, writers)
 };
 
-// Appends a command to the partition's log and returns the outcome of its execution; see docs/transactions.md.
+// Appends a command to the partition's log and returns the outcome of its execution; see docs/design/transactions.md.
 struct ApplyCommandRequest {
   std::uint32_t partition = 0;
   ByteVector command;

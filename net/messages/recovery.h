@@ -1,4 +1,4 @@
-// Recovery of partitions that have lost their majority (docs/recovery.md).
+// Recovery of partitions that have lost their majority (docs/design/recovery.md).
 #pragma once
 
 #include <cstdint>

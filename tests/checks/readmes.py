@@ -7,7 +7,7 @@ import re
 SELF_EXPLAINING = {"cmake", ".ci"}
 WITH_README = ("tests/sim", "tests/checks")
 # In these files `vortex …` is the program; elsewhere it may be a label in a protocol.
-SHOWS_COMMANDS = ("README.md", "tools/README.md", "scripts/README.md", "docs/operations.md", "docs/benchmarks.md")
+SHOWS_COMMANDS = ("README.md", "tools/README.md", "scripts/README.md", "docs/guides/operations.md", "docs/benchmarks.md")
 
 FENCE = re.compile(r"^```[^\n]*\n(.*?)^```", re.MULTILINE | re.DOTALL)
 CODE_SPAN = re.compile(r"`([^`\n]+)`")

@@ -1,4 +1,4 @@
-"""Encryption with keys that only the client has, as docs/client-encryption.md describes it."""
+"""Encryption with keys that only the client has, as docs/guides/client-encryption.md describes it."""
 
 import contextlib
 import os

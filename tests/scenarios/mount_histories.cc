@@ -1,5 +1,6 @@
 // Programs on three mounts read, write, append to, truncate, lock and rename the same files, while nodes and mounts
-// suffer all faults. Each history must be linearizable, where an operation lasts as long as docs/mount.md allows:
+// suffer all faults. Each history must be linearizable, where an operation lasts as long as docs/guides/mount.md
+// allows:
 //
 //   a read after open() or lock      from the beginning of that call
 //   a later read                     from one second before it began, but after the program's own changes
@@ -481,7 +482,8 @@ void mount_histories(Run& run) {
   }
 }
 
-const Registration mount_histories_registration("mount-histories", "mounts are as consistent as docs/mount.md promises",
+const Registration mount_histories_registration("mount-histories",
+                                                "mounts are as consistent as docs/guides/mount.md promises",
                                                 mount_histories);
 
 }  // namespace

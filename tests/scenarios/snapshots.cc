@@ -17,8 +17,8 @@ namespace {
 
 constexpr std::size_t kTokens = 8, kSnapshotsOpen = 3;
 constexpr Duration kFileTimeout = seconds(8), kSnapshotTimeout = seconds(20);
-// A node that dies while it takes a snapshot delays the next one by 20 s (docs/snapshots.md), on a clock that may be
-// slow.
+// A node that dies while it takes a snapshot delays the next one by 20 s (docs/design/snapshots.md), on a clock that
+// may be slow.
 constexpr Duration kSnapshotsResumeWithin = seconds(75);
 const std::vector<std::string> kPlaces = {"/a", "/b", "/a/below", "/c"};
 

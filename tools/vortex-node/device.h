@@ -1,4 +1,4 @@
-// Raw block devices for chunks: `vortex-node format`, and what identifies a device. See docs/raw-devices.md.
+// Raw block devices for chunks: `vortex-node format`, and what identifies a device. See docs/guides/raw-devices.md.
 #pragma once
 
 #include <iosfwd>

@@ -1,4 +1,4 @@
-// Runs the nodes of a machine as child processes: see docs/machines.md.
+// Runs the nodes of a machine as child processes: see docs/guides/machines.md.
 #pragma once
 
 #include <iosfwd>

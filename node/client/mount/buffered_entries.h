@@ -1,5 +1,5 @@
 // New files and directories that the mount has acknowledged, and stores many at once. That requires a write lease on
-// their directory, which other clients recall before they could miss them (docs/directory-leases.md).
+// their directory, which other clients recall before they could miss them (docs/design/directory-leases.md).
 //
 // Only making entries, and changing those that are still buffered, happens here. Everything else is a request to the
 // cluster: after store() if it concerns such an entry, and after flush_pending() if it concerns the names of such a

@@ -1,5 +1,5 @@
 // Directories that the mount keeps: names and attributes in them cost no request. A node holds read leases for the
-// mount, and tells it when one of these directories changes (node/server/leases/). docs/leases.md describes the
+// mount, and tells it when one of these directories changes (node/server/leases/). docs/design/leases.md describes the
 // protocol.
 #pragma once
 

@@ -1,4 +1,4 @@
-// The write leases of a client session: acquires and returns them, and learns of their recalls (docs/leases.md).
+// The write leases of a client session: acquires and returns them, and learns of their recalls (docs/design/leases.md).
 #pragma once
 
 #include <functional>

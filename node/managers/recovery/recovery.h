@@ -1,4 +1,4 @@
-// Composes the parts of `vortex recover` on a node, and serves their messages. See docs/recovery.md.
+// Composes the parts of `vortex recover` on a node, and serves their messages. See docs/design/recovery.md.
 #pragma once
 
 #include "node/managers/recovery/recovery_check.h"

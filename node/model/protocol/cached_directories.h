@@ -1,4 +1,4 @@
-// What nodes and clients agree on about the directories that clients keep (docs/leases.md).
+// What nodes and clients agree on about the directories that clients keep (docs/design/leases.md).
 #pragma once
 
 #include "base/time.h"

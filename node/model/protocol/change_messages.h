@@ -97,9 +97,9 @@ struct Restore {
   TrashKey item;
   VORTEX_FIELDS(item, kExtensions)
 };
-// Creates what a client has buffered under its write lease on a directory (docs/directory-leases.md), in one step,
-// except for names that exist. While the lease is held, new directories get leases with the same hold. Requires an
-// operation id.
+// Creates what a client has buffered under its write lease on a directory (docs/design/directory-leases.md), in one
+// step, except for names that exist. While the lease is held, new directories get leases with the same hold. Requires
+// an operation id.
 struct AddEntries {
   static constexpr std::size_t kMax = 128;
   Id session, hold;

@@ -1,4 +1,5 @@
-// The leases of clients; docs/leases.md and docs/directory-leases.md describe them. `session` is the client's secret.
+// The leases of clients; docs/design/leases.md and docs/design/directory-leases.md describe them. `session` is the
+// client's secret.
 #pragma once
 
 #include "net/messages/file_system.h"

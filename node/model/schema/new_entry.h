@@ -1,4 +1,4 @@
-// An entry that a client has made under a write lease on its directory (docs/directory-leases.md).
+// An entry that a client has made under a write lease on its directory (docs/design/directory-leases.md).
 #pragma once
 
 #include <string>

@@ -1,4 +1,4 @@
-// The records of the trash, and the policies for the trash and for scheduled snapshots. See docs/trash.md.
+// The records of the trash, and the policies for the trash and for scheduled snapshots. See docs/design/trash.md.
 #pragma once
 
 #include <optional>

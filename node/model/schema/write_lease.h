@@ -1,5 +1,5 @@
 // The record of a write lease: a client may have changes of the file, or new entries of the directory, that it has not
-// stored yet. docs/write-leases.md and docs/directory-leases.md explain it.
+// stored yet. docs/design/write-leases.md and docs/design/directory-leases.md explain it.
 #pragma once
 
 #include "node/model/schema/keys.h"

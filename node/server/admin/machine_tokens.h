@@ -1,4 +1,4 @@
-// The join tokens, as text, that a node makes for new disks of its own machine: see docs/machines.md.
+// The join tokens, as text, that a node makes for new disks of its own machine: see docs/guides/machines.md.
 #pragma once
 
 #include "dht/cluster/membership.h"

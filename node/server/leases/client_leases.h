@@ -1,5 +1,5 @@
 // Directories that clients keep. This node holds read leases for them, tells the clients when a directory changes, and
-// lets the change happen once they have confirmed that, or do not rely on the directory any more. docs/leases.md
+// lets the change happen once they have confirmed that, or do not rely on the directory any more. docs/design/leases.md
 // explains why no client uses outdated entries.
 #pragma once
 

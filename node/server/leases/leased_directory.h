@@ -1,5 +1,5 @@
 // A write lease on a directory: only its holder changes the names in it, and may buffer new ones
-// (docs/directory-leases.md).
+// (docs/design/directory-leases.md).
 #pragma once
 
 #include <vector>

@@ -1,5 +1,5 @@
-// Grants write leases to clients, and passes recalls on to them. docs/write-leases.md and
-// docs/directory-leases.md explain the protocol.
+// Grants write leases to clients, and passes recalls on to them. docs/design/write-leases.md and
+// docs/design/directory-leases.md explain the protocol.
 #pragma once
 
 #include <deque>

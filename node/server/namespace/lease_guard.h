@@ -1,4 +1,4 @@
-// How reads and changes of a file observe its write lease (docs/leases.md).
+// How reads and changes of a file observe its write lease (docs/design/leases.md).
 #pragma once
 
 #include <optional>

@@ -1,5 +1,5 @@
 // Compares a chunk record with the copies or shards that the chunk should have. A pure function.
-// docs/erasure-coding.md explains the rules for shards.
+// docs/design/erasure-coding.md explains the rules for shards.
 #pragma once
 
 #include <vector>

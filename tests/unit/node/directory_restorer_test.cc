@@ -1,4 +1,4 @@
-// What the check after a recovery does with directories whose records are lost (docs/recovery.md).
+// What the check after a recovery does with directories whose records are lost (docs/design/recovery.md).
 #include "node/managers/recovery/directory_restorer.h"
 
 #include "tests/unit/node/file_rig.h"
