@@ -108,8 +108,13 @@ def degraded(options):
             show(f"the same with {dead} dead (copies now: {now:.0f})", coded, copies, 0.6)
 
 
+def copied_bytes(cluster):
+    texts = (cluster.run("--connect", cluster.address(node), "metrics") for node in range(1, 8))
+    return sum(float(line.split()[-1]) for text in texts for line in text.splitlines() if line.startswith(b"vortex_background_copied_bytes"))
+
+
 def repair_rate(options, directory):
-    """MB/s that the repair of one of eight machines writes, and those of a fetch."""
+    """MB/s that the repair of one of eight machines reads, and those of a fetch."""
     with running(options, 8, ("--rereplicate-after", "3s")) as cluster:
         fill(cluster, directory, 3 * options.mib)
         (fetched,) = in_turns(options, lambda at: fetch(cluster, at), (directory,))
@@ -124,16 +129,24 @@ def repair_rate(options, directory):
 
         until("the machine is not given up", lambda: all(victim["id"] not in chunk["owners"] for chunk in cluster.chunks(directory + "/file")))
         until("its replicas are not replaced", settled)
+        total = victim["used"] * (DATA_SHARDS if directory == "/coded" else 1)
+        before = copied_bytes(cluster)
         cluster.run("repair", "resume")
-        seconds = until("the repair does not end", lambda: settled("chunks_underreplicated"))
-        return victim["used"] / 1e6 / seconds, fetched
+
+        def reach(share):
+            until("the repair stalls", lambda: copied_bytes(cluster) - before >= share * total)
+            return copied_bytes(cluster), time.monotonic()
+
+        # The managers resume one by one, and the counts in the status lag.
+        (first, began), (last, ended) = reach(0.1), reach(0.8)
+        until("the repair does not end", lambda: settled("chunks_underreplicated"))
+        return (last - first) / 1e6 / (ended - began), fetched
 
 
 def rebuild(options):
     (rebuilt, _), (copied, fetched) = (repair_rate(options, directory) for directory in DIRECTORIES)
-    print(f"one run: shards are rebuilt with {rebuilt:.0f} MB/s")
-    show("MB/s transferred: rebuild, repair of copies", DATA_SHARDS * rebuilt, copied, 0.7)
-    show("MB/s transferred: rebuild, fetch of copies", DATA_SHARDS * rebuilt, fetched, 0.7)
+    show("MB/s transferred: rebuild, repair of copies", rebuilt, copied, 0.7)
+    show("MB/s transferred: rebuild, fetch of copies", rebuilt, fetched, 0.7)
 
 
 def encryption(options):
