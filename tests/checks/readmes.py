@@ -7,7 +7,7 @@ import re
 SELF_EXPLAINING = {"cmake", ".ci"}
 WITH_README = ("tests/sim", "tests/checks")
 # In these files `vortex …` is the program; elsewhere it may be a label in a protocol.
-SHOWS_COMMANDS = ("README.md", "tools/README.md", "scripts/README.md", "docs/guides/operations.md", "docs/benchmarks.md")
+SHOWS_COMMANDS = ("README.md", "tools/README.md", "scripts/README.md", "docs/getting-started/", "docs/guides/", "docs/benchmarks.md")
 
 FENCE = re.compile(r"^```[^\n]*\n(.*?)^```", re.MULTILINE | re.DOTALL)
 CODE_SPAN = re.compile(r"`([^`\n]+)`")
@@ -35,7 +35,7 @@ def check_text(path, text, exists, commands):
     for target in sorted(set(LINK.findall(text))):
         if not exists(os.path.normpath(os.path.join(os.path.dirname(path), target))):
             yield f"{path}: links to {target}, which does not exist"
-    for words in sorted(set(COMMAND.findall(code))) if path in SHOWS_COMMANDS else []:
+    for words in sorted(set(COMMAND.findall(code))) if path.startswith(SHOWS_COMMANDS) else []:
         if words not in commands and words.split()[0] not in commands:
             yield f"{path}: shows the unknown command 'vortex {words}'"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows docs/guides/operations.md through each disaster on small clusters, and prints the commands with their output. Run by hand.
+"""Follows docs/guides through each disaster on small clusters, and prints the commands with their output. Run by hand.
 `vortex dev` takes the place of systemd.
 
 usage: operations_drill.py PROGRAMS [PART...]   (default: all parts)

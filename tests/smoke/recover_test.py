@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`vortex recover`, as docs/guides/operations.md describes it.
+"""`vortex recover`, as docs/guides/disaster-recovery.md describes it.
 
 usage: recover_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
