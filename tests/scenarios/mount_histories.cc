@@ -1,5 +1,5 @@
 // Programs on three mounts read, write, append to, truncate, lock and rename the same files, while nodes and mounts
-// suffer all faults. Each history must be linearizable, where an operation lasts as long as docs/guides/mount.md
+// suffer all faults. Each history must be linearizable, where an operation lasts as long as docs/reference/mount.md
 // allows:
 //
 //   a read after open() or lock      from the beginning of that call
@@ -483,7 +483,7 @@ void mount_histories(Run& run) {
 }
 
 const Registration mount_histories_registration("mount-histories",
-                                                "mounts are as consistent as docs/guides/mount.md promises",
+                                                "mounts are as consistent as docs/reference/mount.md promises",
                                                 mount_histories);
 
 }  // namespace
