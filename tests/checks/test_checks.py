@@ -326,6 +326,14 @@ class Readmes(unittest.TestCase):
         self.assertEqual(len(self.found("```\nvortex fly\n```\n")), 1)
         self.assertEqual(len(self.found("```\n$ build/release/bin/vortex wal fly\n```\n")), 1)
 
+    def test_links_to_missing_headings_are_found(self):
+        page = "# The `a.b` [file](x.md), again\n## Rules\n## Rules\n```\n# comment\n```\n"
+        found = lambda link: list(readmes.check_anchors({"a/a.md": page, "b/b.md": f"# Own\n[x]({link})\n"}))
+        for link in ("#own", "../a/a.md#the-ab-file-again", "../a/a.md#rules-1", "https://x.org/a.md#b", "b.cc#L1"):
+            self.assertEqual(found(link), [], link)
+        for link in ("#rules", "../a/a.md#comment", "../a/a.md#rules-2", "../a/a.md#Rules"):
+            self.assertEqual(len(found(link)), 1, link)
+
     def test_folders_without_a_readme_are_found(self):
         project = Project({"README.md": "x\n", "base/a.h": "int x;\n", "net/README.md": "x\n"})
         self.assertEqual(project.found(readmes), ["base/README.md is missing"])
