@@ -41,6 +41,6 @@ vortex_use_jemalloc(vortex-node)
 vortex_precompile(vortex-node)
 
 # Manual pages and completions; run by the build.
-add_executable(vortex-pages pages/main.cc)
+add_executable(vortex-pages pages/main.cc pages/reference.cc)
 target_link_libraries(vortex-pages PRIVATE vortex_tools_vortex vortex_tools_vortex-node)
 vortex_precompile(vortex-pages)

@@ -45,13 +45,23 @@ const std::vector<Flag>& global_flags() {
   return flags;
 }
 
-std::string help_text(const std::vector<Command>& commands) {
+std::vector<std::string> command_groups(const std::vector<Command>& commands) {
   std::vector<std::string> groups;
   for (const Command& command : commands)
     if (std::find(groups.begin(), groups.end(), command.group) == groups.end()) groups.push_back(command.group);
+  return groups;
+}
 
+std::string usage(const Command& command) {
+  std::string out = "vortex " + command.name;
+  if (!command.flags.empty()) out += " [OPTIONS]";
+  if (!command.arguments.empty()) out += " " + command.arguments;
+  return out;
+}
+
+std::string help_text(const std::vector<Command>& commands) {
   std::string out = "Usage: vortex [OPTIONS] COMMAND [ARGUMENTS]\n";
-  for (const std::string& group : groups) {
+  for (const std::string& group : command_groups(commands)) {
     std::vector<std::pair<std::string, std::string>> lines;
     for (const Command& command : commands) {
       if (command.group != group) continue;
@@ -63,10 +73,7 @@ std::string help_text(const std::vector<Command>& commands) {
 }
 
 std::string help_text(const Command& command) {
-  std::string out = "Usage: vortex " + command.name;
-  if (!command.flags.empty()) out += " [OPTIONS]";
-  if (!command.arguments.empty()) out += " " + command.arguments;
-  out += "\n\n" + command.summary + "\n";
+  std::string out = "Usage: " + usage(command) + "\n\n" + command.summary + "\n";
   if (!command.details.empty()) out += "\n" + command.details + "\n";
   if (!command.flags.empty()) out += "\nOptions:\n" + flag_table(command.flags);
   return out + "\nGlobal options:\n" + flag_table(global_flags());

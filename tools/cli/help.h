@@ -1,6 +1,7 @@
 // Help texts, completion scripts and the manual page, generated from the declarations of the commands.
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -8,6 +9,18 @@
 #include "tools/cli/command.h"
 
 namespace vnetfs::cli {
+
+// In the order of their first commands.
+std::vector<std::string> command_groups(const std::vector<Command>& commands);
+// "vortex rm [OPTIONS] PATH..."
+std::string usage(const Command& command);
+
+struct ExitStatus {
+  std::string meaning;
+  std::string codes;  // names of the errors that lead to it
+};
+// All but 0.
+std::map<int, ExitStatus> exit_statuses();
 
 // The list of all commands, by group.
 std::string help_text(const std::vector<Command>& commands);

@@ -1,5 +1,4 @@
 // Manual pages, generated from the same declarations as the help texts.
-#include <algorithm>
 #include <map>
 
 #include "base/error.h"
@@ -31,8 +30,16 @@ std::string command_lines(const Command& command) {
   return out + flag_lines(command.flags);
 }
 
-// Each exit status with the error codes that lead to it.
 std::string exit_lines() {
+  std::string out = ".TP\n\\fB0\\fR\nsuccess\n";
+  for (const auto& [number, status] : exit_statuses())
+    out += ".TP\n\\fB" + std::to_string(number) + "\\fR\n" + status.meaning + " (" + roff(status.codes) + ")\n";
+  return out;
+}
+
+}  // namespace
+
+std::map<int, ExitStatus> exit_statuses() {
   std::map<int, std::string> names;
 #define X(name, number, exit_status, retry, text) \
   names[exit_status] += (names[exit_status].empty() ? "" : ", ") + std::string(#name);
@@ -48,13 +55,10 @@ std::string exit_lines() {
                                                        {8, "busy, timed out or cancelled"},
                                                        {9, "outcome unknown: the change may have been made"},
                                                        {10, "no space left"}};
-  std::string out = ".TP\n\\fB0\\fR\nsuccess\n";
-  for (const auto& [status, errors] : names)
-    out += ".TP\n\\fB" + std::to_string(status) + "\\fR\n" + kMeanings.at(status) + " (" + roff(errors) + ")\n";
-  return out;
+  std::map<int, ExitStatus> all;
+  for (const auto& [status, codes] : names) all[status] = {kMeanings.at(status), codes};
+  return all;
 }
-
-}  // namespace
 
 std::string roff(std::string_view text) {
   std::string out;
@@ -86,10 +90,7 @@ std::string man_page(const std::vector<Command>& commands) {
       "\\fBvortex\\-config\\fR(5). Options take precedence over variables, and variables over the file.\n"
       ".SH OPTIONS\nThese options apply to all commands and can be given before or after the command.\n" +
       flag_lines(global_flags()) + ".SH COMMANDS\n";
-  std::vector<std::string> groups;
-  for (const Command& command : commands)
-    if (std::find(groups.begin(), groups.end(), command.group) == groups.end()) groups.push_back(command.group);
-  for (const std::string& group : groups)
+  for (const std::string& group : command_groups(commands))
     for (const Command& command : commands)
       if (command.group == group) out += command_lines(command);
   out += ".SH EXIT STATUS\nWith \\-\\-json, errors also carry the code that is given in parentheses.\n" + exit_lines();

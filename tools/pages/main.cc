@@ -1,12 +1,10 @@
-// Generates the manual pages and shell completions that are installed, from the declarations of commands and settings.
-#include <algorithm>
+// Generates manual pages, shell completions and reference tables from the declarations of commands and settings.
 #include <fstream>
 #include <iostream>
-#include <sstream>
 
 #include "tools/cli/help.h"
 #include "tools/cli/version.h"
-#include "tools/vortex-node/settings.h"
+#include "tools/pages/reference.h"
 #include "tools/vortex/commands.h"
 
 namespace {
@@ -17,16 +15,11 @@ std::string heading(const std::string& name, const std::string& section) {
   return ".TH " + name + " " + section + " \"\" \"VortexNetFS " + vnetfs::cli::version().version + "\"\n";
 }
 
-// The help of vortex-node has one option per line, with its description after at least two spaces.
 std::string node_option_lines() {
-  std::istringstream lines(vnetfs::node_options_help());
   std::string out;
-  for (std::string line; std::getline(lines, line);) {
-    line.erase(0, line.find_first_not_of(' '));
-    const std::size_t end = line.find("  ");
-    const std::size_t text = std::min(line.find_first_not_of(' ', end), line.size());
-    out += ".TP\n\\fB" + roff(line.substr(0, end)) + "\\fR\n" + roff(line.substr(text)) + "\n";
-  }
+  for (const auto& flag : vnetfs::node_flags())
+    out += ".TP\n\\fB" + roff(flag.name + (flag.value.empty() ? "" : " " + flag.value)) + "\\fR\n" + roff(flag.help) +
+           "\n";
   return out;
 }
 
@@ -122,6 +115,7 @@ int main(int argc, char** argv) {
   bool done = write("vortex.1", vnetfs::cli::man_page(commands)) && write("vortex-node.8", node_page()) &&
               write("vortex-config.5", config_page()) && write("vortex.bash", vnetfs::cli::bash_completion(commands)) &&
               write("_vortex", vnetfs::cli::zsh_completion(commands));
+  for (const auto& [name, text] : vnetfs::reference_parts(commands)) done = done && write(name + ".md", text);
   if (!done) std::cerr << "vortex-pages: cannot write to " << argv[1] << "\n";
   return done ? 0 : 1;
 }

@@ -91,19 +91,19 @@ void publish_work(Metrics& metrics, std::string_view manager, const net::WorkRep
 
 // Chunks are counted by the leaders of their partitions, so the sum over all nodes is that of the cluster.
 void publish_replication(Metrics& metrics, const net::MaintenanceReport& report) {
-  auto set = [&metrics](std::string_view name, std::string_view help, std::uint64_t chunks) {
+  auto leader_gauge = [&metrics](std::string_view name, std::string_view help, std::uint64_t chunks) {
     metrics.gauge(name, std::string(help) + ", in the partitions that this node leads").set(chunks);
   };
   const net::ChunkCounts& counts = report.counts;
-  set("vortex_chunks", "Chunks", counts.chunks);
-  set("vortex_chunks_under_replicated", "Chunks that lack copies", counts.under);
-  set("vortex_chunks_endangered", "Chunks that one more failure may lose", counts.endangered);
-  set("vortex_chunks_lost", "Chunks of which no remaining node has a copy", counts.lost);
-  set("vortex_chunks_misplaced", "Chunks with copies on other nodes than their owners", counts.misplaced);
-  set("vortex_chunks_coded", "Chunks that are stored as shards", counts.coded);
-  set("vortex_chunks_converting", "Chunks to be converted to shards or to copies", counts.converting);
-  set("vortex_chunks_uncodable", "Chunks whose code needs more available disks", counts.uncodable);
-  set("vortex_coding_saved_bytes", "Space that erasure coding saves", counts.bytes_saved);
+  leader_gauge("vortex_chunks", "Chunks", counts.chunks);
+  leader_gauge("vortex_chunks_under_replicated", "Chunks that lack copies", counts.under);
+  leader_gauge("vortex_chunks_endangered", "Chunks that one more failure may lose", counts.endangered);
+  leader_gauge("vortex_chunks_lost", "Chunks of which no remaining node has a copy", counts.lost);
+  leader_gauge("vortex_chunks_misplaced", "Chunks with copies on other nodes than their owners", counts.misplaced);
+  leader_gauge("vortex_chunks_coded", "Chunks that are stored as shards", counts.coded);
+  leader_gauge("vortex_chunks_converting", "Chunks to be converted to shards or to copies", counts.converting);
+  leader_gauge("vortex_chunks_uncodable", "Chunks whose code needs more available disks", counts.uncodable);
+  leader_gauge("vortex_coding_saved_bytes", "Space that erasure coding saves", counts.bytes_saved);
   publish_work(metrics, "conversion", report.conversion);
   publish_work(metrics, "repair", report.repair);
   publish_work(metrics, "rebalance", report.rebalance);
