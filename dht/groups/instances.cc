@@ -54,13 +54,22 @@ Task<Result<std::shared_ptr<Instance>>> Instances::load(GroupId id, const Base& 
 }
 
 Task<Result<std::shared_ptr<Instance>>> Instances::create(GroupId id) {
-  auto instance = std::make_shared<Instance>();
-  instance->number = next_++;
-  instance->directory = directory_of(id, instance->number);
-  CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(instance->directory));
+  const std::span<const GroupId> one(&id, 1);
+  CO_ASSIGN_OR_RETURN(auto created, co_await create_all(one));
+  co_return std::move(created.front());
+}
+
+Task<Result<std::vector<std::shared_ptr<Instance>>>> Instances::create_all(std::span<const GroupId> ids) {
+  std::vector<std::shared_ptr<Instance>> created;
+  for (GroupId id : ids) {
+    Instance& instance = *created.emplace_back(std::make_shared<Instance>());
+    instance.number = next_++;
+    instance.directory = directory_of(id, instance.number);
+    CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(instance.directory));
+  }
   CO_RETURN_IF_ERROR(co_await env_.disk().sync_directory(root_));
-  instance->machine = machines_.make(id, instance->directory);
-  co_return instance;
+  for (std::size_t i = 0; i < ids.size(); ++i) created[i]->machine = machines_.make(ids[i], created[i]->directory);
+  co_return created;
 }
 
 Task<Status> Instances::save_first_checkpoint(Instance& instance) {

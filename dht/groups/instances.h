@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,8 @@ class Instances {
   Task<Result<std::shared_ptr<Instance>>> load(GroupId id, const Base& base);
   // Empty.
   Task<Result<std::shared_ptr<Instance>>> create(GroupId id);
+  // With one sync for all of them.
+  Task<Result<std::vector<std::shared_ptr<Instance>>>> create_all(std::span<const GroupId> ids);
 
   // Writes the state of a new instance as checkpoint 1.
   Task<Status> save_first_checkpoint(Instance& instance);

@@ -44,16 +44,14 @@ Task<Status> Replicas::create(std::vector<GroupId> ids) {
   while (!ids.empty()) {
     std::size_t count = std::min(ids.size(), kCreateTogether);
     std::vector<ReplicaImage> images;
-    std::vector<std::shared_ptr<Instance>> instances;
+    CO_ASSIGN_OR_RETURN(auto instances, co_await instances_.create_all(std::span(ids).first(count)));
     std::vector<Batch> batches;
     std::vector<wal::Record> records;
     for (std::size_t i = 0; i < count; ++i) {
-      CO_ASSIGN_OR_RETURN(auto instance, co_await instances_.create(ids[i]));
-      Base base = new_base(*instance);
+      Base base = new_base(*instances[i]);
       base.configuration.voters.push_back(base.self);
       batches.emplace_back(ids[i]).add(base);
       images.push_back({.base = std::move(base)});
-      instances.push_back(std::move(instance));
     }
     for (const Batch& batch : batches)
       for (const wal::Record& record : batch.records()) records.push_back(record);

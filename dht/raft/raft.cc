@@ -43,6 +43,12 @@ Raft::Raft(Options options, Restored restored, const NodeLiveness& liveness, Ran
     if (entry.kind == EntryKind::configuration) adopt_configuration(index, decode<Configuration>(entry.data).value());
   }
   restart_election_timer(now);
+  // A new group with one voter has no leader to wait for, and no rival.
+  const bool is_new = hard_.term == 0 && log_.last_index() == 0;
+  if (is_new && configuration().majority([this](const Replica& voter) { return voter == options_.self; })) {
+    election_wait_ = Duration(0);
+    election_deadline_ = std::max(now, options_.votes_from);
+  }
 }
 
 void Raft::tick(Instant now) {
