@@ -1,6 +1,7 @@
 #include "base/settings.h"
 
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 #include <functional>
 #include <nlohmann/json.hpp>
@@ -172,7 +173,7 @@ Status Settings::read_json(std::string_view json, std::string_view source) {
     Setting* setting = find(name);
     if (setting == nullptr) return unknown(name, "").with_context(source);
     if (setting->list && value.is_array() && std::all_of(value.begin(), value.end(), std::mem_fn(&Json::is_string))) {
-      if (setting->origin == Origin::command_line) continue;
+      if (setting->origin > Origin::file) continue;
       *setting->list = List{value.get<std::vector<std::string>>(), true};
       setting->origin = Origin::file;
       continue;
@@ -185,7 +186,7 @@ Status Settings::read_json(std::string_view json, std::string_view source) {
     if (setting->kind == Kind::quantity && !value.is_string() && !value.is_number())
       wanted = "a number or text with a unit";
     if (wanted != nullptr) return wrong_setting(name, std::string("it must be ") + wanted).with_context(source);
-    if (setting->origin == Origin::command_line) continue;
+    if (setting->origin > Origin::file) continue;
     Status done = set(*setting, value.is_string() ? value.get<std::string>() : value.dump(), Origin::file);
     if (!done.ok()) return std::move(done).error().with_context(source);
   }
@@ -221,6 +222,26 @@ Result<std::vector<std::string>> Settings::read_arguments(std::span<const std::s
     RETURN_IF_ERROR(set(*setting, value, Origin::command_line));
   }
   return rest;
+}
+
+Result<std::vector<std::string>> Settings::read_environment(const Variables& variables, std::string_view prefix) {
+  std::vector<std::string> others;
+  for (const auto& [variable, text] : variables) {
+    if (!variable.starts_with(prefix) || text.empty()) continue;
+    std::string name = variable.substr(prefix.size());
+    for (char& c : name) c = c == '_' ? '-' : static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    Setting* setting = find(name);
+    if (setting == nullptr) others.push_back(variable);
+    if (setting == nullptr || setting->origin > Origin::environment) continue;
+    for (std::size_t begin = 0, end = 0; begin < text.size(); begin = end + 1) {
+      end = setting->list ? std::min(text.find(';', begin), text.size()) : text.size();
+      std::string value = text.substr(begin, end - begin);
+      if (setting->kind == Kind::flag && (value == "1" || value == "0")) value = value == "1" ? "true" : "false";
+      Status done = set(*setting, value, Origin::environment);
+      if (!done.ok()) return std::move(done).error().with_context(variable);
+    }
+  }
+  return others;
 }
 
 bool Settings::given(std::string_view name) const {

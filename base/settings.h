@@ -1,7 +1,8 @@
-// A program's settings: declared once, then read from a JSON file and from the command line under the same names.
+// A program's settings: declared once, then read from a JSON file, the environment and the command line.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -52,14 +53,18 @@ class Settings {
     add_choice(std::move(name), std::move(words), chosen, std::move(help), store);
   }
 
-  // Values from the command line take precedence over a file, whichever is read first. Errors begin with `source`, for
-  // example the path of the file.
+  // The command line takes precedence over the environment, and that over a file, whichever is read first. Errors begin
+  // with `source`, for example the path of the file.
   Status read_json(std::string_view json, std::string_view source);
   // Accepts --name value, --name=value, --flag and --flag=false. Returns all other arguments, and everything after
   // "--".
   Result<std::vector<std::string>> read_arguments(std::span<const std::string> arguments);
+  // Reads log-level from `prefix` + "LOG_LEVEL". Empty variables count as unset, semicolons separate the values of a
+  // list, and flags also accept 1 and 0. Returns the names of the variables with this prefix that are no setting.
+  using Variables = std::map<std::string, std::string>;
+  Result<std::vector<std::string>> read_environment(const Variables& variables, std::string_view prefix);
 
-  // True if the setting was given in a file or on the command line.
+  // True if the setting was given in any of these ways.
   bool given(std::string_view name) const;
   // What the command line has set, as the content of a file.
   std::string arguments_as_json() const;
@@ -68,7 +73,7 @@ class Settings {
 
  private:
   enum class Kind : std::uint8_t { text, flag, number, quantity, choice };
-  enum class Origin : std::uint8_t { initial, file, command_line };
+  enum class Origin : std::uint8_t { initial, file, environment, command_line };
   struct Setting {
     std::string name, value_name, initial, help;
     Kind kind = Kind::text;

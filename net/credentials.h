@@ -13,11 +13,18 @@
 
 namespace vnetfs::net {
 
+// A name and a password that stand for an access key over HTTP. Both are empty for most keys.
+struct Login {
+  std::string name, password;
+  VORTEX_FIELDS(name, password)
+};
+
 struct AccessKey {
   Secret secret;
   bool expired = false;
   bool unconfirmed = false;  // as remembered: the key may have been revoked since
   std::shared_ptr<const AccessRights> rights;
+  Login login;
 };
 
 enum class MemberStatus { unknown, member, evicted };

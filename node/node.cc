@@ -11,6 +11,7 @@
 #include "node/model/access/access_registry_adapter.h"
 #include "node/model/access/revoked_key_monitor.h"
 #include "node/server/admin/administration.h"
+#include "node/server/admin/founding.h"
 #include "node/server/admin/history_service.h"
 #include "node/server/admin/machine_tokens.h"
 #include "node/server/admin/node_reporter.h"
@@ -364,7 +365,7 @@ Task<Status> Node::Parts::create() {
                                           " contains file data of another cluster: create a new cluster in an "
                                           "empty directory");
   CO_RETURN_IF_ERROR(co_await metadata->create(options.partitions));
-  CO_RETURN_IF_ERROR(co_await replace_file(env.disk(), path(kFounding), ByteVector()));
+  CO_RETURN_IF_ERROR(co_await save_founding(env, path(kFounding), cipher.get(), options.root_login, options.buckets));
   net::ClusterSettings settings{.topology = options.topology,
                                 .heartbeat_ms = static_cast<std::uint32_t>(to_ms(options.heartbeat)),
                                 .metadata_replicas = options.replicas,
@@ -383,7 +384,10 @@ Task<Status> Node::Parts::found() {
                     .inline_max = static_cast<std::uint32_t>(options.inline_max)};
   CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingTimeout));
-  CO_RETURN_IF_ERROR(co_await create_root_key());
+  CO_ASSIGN_OR_RETURN(const Founding plan, co_await load_founding(env, path(kFounding), cipher.get()));
+  CO_RETURN_IF_ERROR(co_await apply_founding(plan, registry->access(), files->service().names(), kFoundingTimeout));
+  const AccessKeyText root{membership->cluster(), plan.root_secret};
+  CO_RETURN_IF_ERROR(co_await write_credential(kRootKey, root.to_text() + "\n"));
   dht::TokenLimits limits;
   limits.uses = kFirstTokenUses;
   limits.lifetime = kFirstTokenLife;
@@ -434,7 +438,7 @@ Task<Result<net::JoinToken>> Node::Parts::token() {
     co_return Error(Code::bad_config,
                     options.data +
                         " does not belong to a cluster. If it did before, mount its disk, or join again with --join "
-                        "FILE. Use --create only for a new cluster");
+                        "FILE. Use --create or --standalone only for a new cluster");
   if (options.join.starts_with("vxjoin")) co_return net::JoinToken::parse(options.join);
   auto text = co_await read_file(env.disk(), options.join, kTokenFileMax);
   // A mistyped token must not appear in logs.
@@ -522,6 +526,7 @@ Task<void> Node::stop() { return parts_->stop(); }
 NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 bool Node::has_created_cluster() const { return parts_->founding; }
+std::size_t Node::member_count() const { return parts_->membership->directory().member_count(); }
 bool Node::is_encrypted() const { return parts_->cipher != nullptr; }
 Task<Result<std::string>> Node::read_credential(std::string name) { return parts_->read_credential(std::move(name)); }
 Address Node::address() const { return parts_->membership->address(); }
@@ -535,8 +540,7 @@ Result<std::string> Node::with_current_addresses(const std::string& token) const
   return readdress_token(*parts_->membership, parts_->env.random(), token);
 }
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
-  if (id == parts_->registry->recovery_key_id()) co_return Code::not_found;
-  co_return co_await parts_->registry->find_access_key(std::move(id));
+  return parts_->registry->find_by_id_or_name(std::move(id));
 }
 bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {

@@ -35,6 +35,8 @@ class Node {
   ClusterId cluster() const;
   // During this start, which may have completed an earlier attempt.
   bool has_created_cluster() const;
+  // As far as this node knows, including itself.
+  std::size_t member_count() const;
   bool is_encrypted() const;
   // The text of "root.key" or "join.token" in the data directory, decrypted if necessary.
   Task<Result<std::string>> read_credential(std::string name);
@@ -49,6 +51,7 @@ class Node {
   // The same token with addresses of other machines that are alive.
   Result<std::string> with_current_addresses(const std::string& token) const;
   // For programs that serve clients in their own way. `not_found` if the key does not exist or was revoked.
+  // `id` may be the name of its login.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.
   Task<Result<Inode>> find_file(std::string path);

@@ -55,6 +55,8 @@ struct NodeOptions {
   // Settings of a new cluster.
   std::uint32_t partitions = 256;
   std::uint32_t replicas = 3;
+  net::Login root_login;             // may be empty; a name alone gets a random password
+  std::vector<std::string> buckets;  // directories to create in the root
 
   std::uint32_t min_replicas = 2;
   std::uint64_t inline_max = kInlineMax;

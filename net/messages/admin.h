@@ -68,13 +68,14 @@ struct KeyReport {
   VORTEX_FIELDS(id, label, rules, created_ns)
 };
 struct ListKeysRequest {
-  std::optional<std::string> only;  // the id of a key
+  std::optional<std::string> only;  // the id or the name of a key
   VORTEX_FIELDS(only)
 };
 struct ListKeysResponse {
   std::vector<KeyReport> keys;
   std::string s3_secret;  // of that key; the key itself is shown only when it is created
-  VORTEX_FIELDS(keys, s3_secret)
+  std::string s3_id;      // its name if it has one, or else its id
+  VORTEX_FIELDS(keys, s3_secret, kExtensions, s3_id)
 };
 struct RevokeKeyRequest {
   std::string id;

@@ -12,6 +12,20 @@ namespace {
 // No bucket can have this name.
 constexpr std::string_view kNodePages = "/_/";
 
+// The page below /_/ that the request is for. Probes made for MinIO have no credentials, so requests with them still
+// reach all objects of a bucket named minio.
+std::optional<std::string_view> node_page_of(const HttpRequest& request) {
+  constexpr std::pair<std::string_view, std::string_view> kProbes[] = {{"/minio/health/live", "health"},
+                                                                       {"/minio/health/ready", "ready"},
+                                                                       {"/minio/health/cluster", "ready"},
+                                                                       {"/minio/health/cluster/read", "ready"}};
+  if (request.path.starts_with(kNodePages)) return std::string_view(request.path).substr(kNodePages.size());
+  if (request.method != "GET" && request.method != "HEAD") return std::nullopt;
+  for (const auto& [path, page] : kProbes)
+    if (request.path == path && request.header("authorization").empty() && !is_signed(request)) return page;
+  return std::nullopt;
+}
+
 Task<void> redirect_to_console(HttpConnection& http) {
   HttpResponse response(301);
   response.add("Location", std::string(kNodePages));
@@ -33,7 +47,8 @@ HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCac
 Task<void> HttpService::serve(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const bool in_host = !bucket_of_host(request, domain_).empty();
-  if (!in_host && request.path.starts_with(kNodePages)) co_return co_await serve_node_page(http);
+  const auto page = node_page_of(request);
+  if (!in_host && page) co_return co_await serve_node_page(http, *page);
   if (!in_host && pages_ && request.path == "/_" && (request.method == "GET" || request.method == "HEAD"))
     co_return co_await redirect_to_console(http);
   const ObjectName name = object_in(request, domain_);
@@ -74,9 +89,8 @@ Task<void> HttpService::answer_preflight(HttpConnection& http, HttpFields permis
   if (!sent.ok()) http.close();
 }
 
-Task<void> HttpService::serve_node_page(HttpConnection& http) {
+Task<void> HttpService::serve_node_page(HttpConnection& http, std::string_view page) {
   const HttpRequest& request = http.request();
-  const std::string_view page = std::string_view(request.path).substr(kNodePages.size());
   if (pages_ && page != "health" && page != "ready" && page != "metrics")
     co_return co_await pages_->serve(http, std::string(page));
   HttpResponse response;
@@ -86,6 +100,10 @@ Task<void> HttpService::serve_node_page(HttpConnection& http) {
     body = "only GET is allowed here\n";
   } else if (page == "health") {
     body = "ok\n";
+  } else if (page == "ready" && request.parameter_text("maintenance") == "true") {
+    // To a client of MinIO, 200 would mean that this node may be stopped.
+    response.status = 501;
+    body = "'vortex status' shows how many machines may be stopped\n";
   } else if (page == "ready") {
     const auto ready = co_await buckets_.find_file("/");
     response.status = ready.ok() ? 200 : 503;

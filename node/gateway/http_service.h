@@ -22,7 +22,7 @@ class HttpService {
   }
 
  private:
-  Task<void> serve_node_page(HttpConnection& http);
+  Task<void> serve_node_page(HttpConnection& http, std::string_view page);
   // Answers a browser that asks whether a web page may send a request.
   Task<void> answer_preflight(HttpConnection& http, HttpFields permission);
 

@@ -61,7 +61,7 @@ std::optional<Credentials> credentials_in(const HttpRequest& request) {
 
 bool prove(const Credentials& credentials, const net::AccessKey& key) {
   if (credentials.secret) return *credentials.secret == key.secret;
-  return equal_constant_time(as_bytes(credentials.password), as_bytes(node::s3_secret_of(key.secret)));
+  return equal_constant_time(as_bytes(credentials.password), as_bytes(node::s3_secret_of(key)));
 }
 
 // The path in its only spelling. A slash at the end stays: it names a directory.

@@ -9,6 +9,7 @@
 
 #include "base/suggest.h"
 #include "tools/cli/event_loop.h"
+#include "tools/cli/local_server.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 
@@ -66,6 +67,7 @@ std::optional<std::string> default_config(const Environment& environment) {
   auto home = environment("HOME");
   std::vector<std::string> paths = {"/etc/vortex/client.json"};
   if (home) paths.insert(paths.begin(), *home + "/.config/vortex/client.json");
+  if (auto local = local_server_config(environment)) paths.push_back(*local);
   std::error_code error;
   for (const std::string& path : paths)
     if (std::filesystem::exists(path, error)) return path;

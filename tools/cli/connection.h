@@ -29,8 +29,8 @@ using Environment = std::function<std::optional<std::string>(const std::string&)
 Environment process_environment();
 
 // Flags take precedence over VORTEX_CONNECT and VORTEX_KEY, and these over the configuration file. That file is the
-// first of --config, VORTEX_CONFIG and ~/.config/vortex/client.json, which may be missing. Sets a hint in `out` on
-// failure.
+// first of --config, VORTEX_CONFIG, ~/.config/vortex/client.json, /etc/vortex/client.json and that of a local server.
+// Sets a hint in `out` on failure.
 Result<ConnectionSettings> connection_settings(const Invocation& invocation, const Environment& environment,
                                                Output& out);
 

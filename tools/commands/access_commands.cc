@@ -4,6 +4,7 @@
 #include "base/units.h"
 #include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
+#include "tools/cli/local_server.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
@@ -26,7 +27,7 @@ Task<Status> token_create(Remote& at, const cli::Invocation& invocation, cli::Ou
   CO_ASSIGN_OR_RETURN(Duration life, parse_duration(invocation.text("--expires").value_or("24h")));
   request.life_s = static_cast<std::uint64_t>(to_seconds(life));
   CO_ASSIGN_OR_RETURN(net::CreateTokenResponse made, co_await at.session.ask<net::CreateToken>(request, at.timeout));
-  out.text(made.token + "\n");
+  out.text((invocation.has("--command") ? cli::join_command(made.token) : made.token) + "\n");
   out.put("token", made.token);
   out.put("id", made.id);
   out.put("expires", node::time_text(made.expires_ns));
@@ -103,12 +104,12 @@ Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output
   if (!found.ok()) co_return explain_id("access key", "key list", *request.only, found.error(), out);
   const net::KeyReport& key = found->keys.front();
   TextTable table{"LABEL", "RULES", "S3 ACCESS KEY ID", "S3 SECRET ACCESS KEY"};
-  table.row({label_text(key.label), rules_text(key.rules), key.id, found->s3_secret});
+  table.row({label_text(key.label), rules_text(key.rules), found->s3_id, found->s3_secret});
   out.text(table.to_text());
   out.put("id", key.id);
   out.put("label", key.label);
   out.put("rules", key.rules);
-  put_s3(out, key.id, found->s3_secret);
+  put_s3(out, found->s3_id, found->s3_secret);
   co_return Status();
 }
 
@@ -147,7 +148,8 @@ std::vector<cli::Command> access_commands() {
   all.push_back(cli::declare("Access", "token create", "", "create a token that lets a node join",
                              remote::with_cluster(token_create),
                              {{"--uses", "N", "number of nodes that can join with it (default: 1)"},
-                              {"--expires", "TIME", "time until it expires (default: 24h)"}}));
+                              {"--expires", "TIME", "time until it expires (default: 24h)"},
+                              {"--command", "", "print the whole command for the new machine"}}));
   all.push_back(cli::declare("Access", "token list", "", "list join tokens", remote::with_cluster(token_list)));
   all.push_back(
       cli::declare("Access", "token revoke", "ID", "revoke a join token", remote::with_cluster(token_revoke)));

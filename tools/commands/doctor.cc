@@ -320,7 +320,7 @@ class Doctor {
                (counts.coded > 0 ? ", or too few shards to lose a machine" : ""),
            "restart the nodes that are down");
     if (state_.below_policy > 0)
-      find(Severity::warning,
+      find(too_few_disks(),
            counted(state_.below_policy, "chunk has", "chunks have") +
                " fewer copies than the policy of the directory (" + std::to_string(state_.copies_wanted) +
                "), because there are not enough nodes",
@@ -444,6 +444,12 @@ class Doctor {
     }
   }
 
+  // A single server was set up with fewer disks than copies, so nothing has failed.
+  Severity too_few_disks() const {
+    const bool small = state_.members.members.size() < state_.members.settings.replicas;
+    return small && state_.machines().size() == 1 ? Severity::note : Severity::warning;
+  }
+
   void check_size() {
     const net::ClusterSettings& settings = state_.members.settings;
     std::set<std::uint64_t> disks;
@@ -452,7 +458,7 @@ class Doctor {
     const std::size_t storing = disks.size();
     if (storing < settings.replicas)
       find(
-          Severity::warning,
+          too_few_disks(),
           "only " + counted(storing, "disk stores", "disks store") + " data, but " + std::to_string(settings.replicas) +
               " copies are required",
           "add a node: run 'vortex token create > FILE', then 'vortex-node --data DIR --join FILE' on another machine");

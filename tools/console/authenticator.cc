@@ -5,6 +5,8 @@
 #include <span>
 
 #include "base/hash.h"
+#include "node/gateway/http/digest.h"
+#include "node/gateway/http/uri.h"
 #include "tools/console/cookie.h"
 
 namespace vnetfs::console {
@@ -12,6 +14,8 @@ namespace vnetfs::console {
 namespace {
 
 constexpr std::string_view kBearer = "Bearer ";
+// Not Basic, which browsers remember and add to the requests of other pages.
+constexpr std::string_view kLoginScheme = "Login ";
 
 Error unknown_key() { return Error(Code::unauthenticated, "this access key is not valid in this cluster"); }
 Error no_session() { return Error(Code::unauthenticated, "sign in, or send an access key as Bearer credentials"); }
@@ -80,6 +84,8 @@ Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string co
 Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& request, std::string peer) {
   Viewer viewer;
   const std::string_view credentials = request.header("authorization");
+  if (credentials.starts_with(kLoginScheme))
+    co_return co_await check_login(credentials.substr(kLoginScheme.size()), std::move(peer));
   if (credentials.starts_with(kBearer)) {
     auto text = node::AccessKeyText::parse(credentials.substr(kBearer.size()));
     if (!text.ok()) co_return Error(Code::unauthenticated, std::string(text.error().message()));
@@ -97,6 +103,20 @@ Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& req
   if (!is_from_console(request))
     co_return Error(Code::permission_denied, "the request does not come from the page of the console");
   co_return co_await look_up(std::move(viewer), std::move(peer));
+}
+
+// A derived S3 secret is no password: it must not give more than access to files.
+Task<Result<Viewer>> Authenticator::check_login(std::string_view credentials, std::string peer) {
+  const Error wrong(Code::unauthenticated, "the access key or the secret key is wrong");
+  const ByteVector decoded = gateway::from_base64(credentials).value_or(ByteVector());
+  std::string_view password = as_text(decoded);
+  Viewer viewer{.key_id = std::string(gateway::take_until(password, ':'))};
+  if (!node::check_login_name(viewer.key_id).ok() || password.empty()) co_return wrong;
+  auto found = co_await look_up(std::move(viewer), std::move(peer));
+  if (!found.ok() && !found.is(Code::unauthenticated)) co_return found;
+  if (!found.ok() || !equal_constant_time(as_bytes(password), as_bytes(found->key.login.password))) co_return wrong;
+  found->key_id = node::AccessKeyText::id_of(found->key.secret);
+  co_return found;
 }
 
 Task<Result<Viewer>> Authenticator::look_up(Viewer viewer, std::string peer) {

@@ -77,6 +77,8 @@ class Authenticator {
 
  private:
   // Adds the key and its rights.
+  // `credentials`: NAME:PASSWORD in base64.
+  Task<Result<Viewer>> check_login(std::string_view credentials, std::string peer);
   Task<Result<Viewer>> look_up(Viewer viewer, std::string peer);
   std::string cookie_text(const gateway::HttpRequest& request, const std::string& token, Duration life) const;
 

@@ -68,7 +68,7 @@ std::string presign(const ApiRequest& request, const std::string& path, std::int
                {"X-Amz-Date", signature.time},
                {"X-Amz-Expires", std::to_string(life / seconds(1))},
                {"X-Amz-SignedHeaders", "host"}};
-  const Id key = gateway::signing_key(node::s3_secret_of(request.viewer.key.secret), signature.scope);
+  const Id key = gateway::signing_key(node::s3_secret_of(request.viewer.key), signature.scope);
   std::string link = gateway::uri_encode(path, gateway::Slashes::keep) + "?";
   for (const gateway::HttpField& field : get.query)
     link += field.name + "=" + gateway::uri_encode(field.value, gateway::Slashes::encode) + "&";

@@ -23,6 +23,8 @@ constexpr const char* kDiskLabelFile = "/disk.json";
 
 Error access_error(const std::string& action, const std::string& path, int number) {
   std::string text = "cannot " + action + " " + path + ": " + std::strerror(number);
+  if (number == EACCES)
+    text += ". If another user has run the node before, use 'chown -R " + std::to_string(::geteuid()) + "' on its data";
   if (number == EACCES || number == EPERM || number == EROFS)
     text +=
         ". It must be writable for the user of the node; the packaged service cannot use /home, /root, /usr and "
@@ -177,6 +179,9 @@ Status claim_disk(const DiskSetting& disk, const DiskFacts& facts) {
   const char* device = facts.device.c_str();
   if (*device != 0 && ::access(device, R_OK | W_OK) != 0 && ::chown(device, ::geteuid(), static_cast<gid_t>(-1)) != 0)
     return access_error("write to", facts.device, errno);
+  const std::string identity = facts.directory + "/identity";
+  if (::access(identity.c_str(), F_OK) == 0 && ::access(identity.c_str(), R_OK | W_OK) != 0)
+    return access_error("write to", identity, errno);
   if (!disk.meta_dir.empty()) RETURN_IF_ERROR(claim_directory(disk.meta_dir));
   return claim_directory(facts.directory);
 }

@@ -31,6 +31,7 @@
 #include "tools/vortex-node/log_file.h"
 #include "tools/vortex-node/own_address.h"
 #include "tools/vortex-node/settings.h"
+#include "tools/vortex-node/standalone.h"
 
 namespace vnetfs {
 
@@ -184,8 +185,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
                                   .key = settings.http_key,
                                   .domain = settings.http_domain,
                                   .lifecycle_day = settings.http_lifecycle_day,
-                                  .node = settings.node.listen};
-  if (is_wildcard(options.node.host)) options.node.host = options.node.host == "::" ? "::1" : "127.0.0.1";
+                                  .node = local_address(settings.node.listen)};
   if (options.node.port == 0) options.node.port = node.address().port;
   options.transport = settings.node.transport;
   options.real = real;
@@ -225,7 +225,7 @@ Task<Result<std::unique_ptr<node::Node>>> start_with_any_token(Env& env, const n
 struct RunningNode {
   std::unique_ptr<node::Node> node;
   std::unique_ptr<gateway::Gateway> gateway;  // may be null
-  std::string ready;                          // the line that announces it
+  std::string ready;                          // the line that announces it, and any text for people
 };
 
 Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,
@@ -235,6 +235,9 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
   const bool created = running.node->has_created_cluster();
   if (created || settings.node.new_root_key) co_await export_credential(env.log(), settings, *running.node, "root.key");
   if (created) co_await export_credential(env.log(), settings, *running.node, "join.token");
+  if (created && settings.standalone)
+    env.log().warn("node", "found no data, and created a new cluster", Field("directory", settings.node.data));
+  if (!supervision || supervision->slot == 0) leave_client_config(env.log(), settings, *running.node);
   running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
   if (running.gateway) {
@@ -244,6 +247,11 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
       co_return std::move(http).error().with_context("cannot serve HTTP");
     }
     running.ready += " http=" + http->to_string();
+    if (settings.standalone && settings.log_format == LogFormat::text) {
+      const std::size_t own_nodes = supervision ? supervision->nodes : 1;
+      const std::string description = co_await describe_server(settings, *running.node, *http, own_nodes);
+      running.ready += description;
+    }
   }
   co_return running;
 }

@@ -10,6 +10,11 @@ namespace vnetfs {
 
 bool is_wildcard(const std::string& host) { return host.empty() || host == "0.0.0.0" || host == "::"; }
 
+Address local_address(Address listen) {
+  if (is_wildcard(listen.host)) listen.host = listen.host == "::" ? "::1" : "127.0.0.1";
+  return listen;
+}
+
 std::string own_address() {
   std::string found = "127.0.0.1";
   ifaddrs* interfaces = nullptr;

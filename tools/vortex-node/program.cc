@@ -7,6 +7,7 @@
 #include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/device.h"
 #include "tools/vortex-node/disk_access.h"
+#include "tools/vortex-node/environment.h"
 #include "tools/vortex-node/node_process.h"
 #include "tools/vortex-node/setup.h"
 #include "tools/vortex-node/supervisor.h"
@@ -62,6 +63,9 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     out << cli::version_line("vortex-node") << std::endl;
     return 0;
   }
+  for (const std::string& name : settings->unknown_variables)
+    err << "vortex-node: ignoring " << name << ": there is no such setting" << std::endl;
+  if (const Status read = read_founding_variables(settings->node); !read.ok()) return fail(read.error());
   if (settings->check) return 0;
   const Result<int> status = run_service(std::move(*settings), arguments, out, err);
   return status.ok() ? *status : fail(status.error());

@@ -7,10 +7,13 @@
 #include "base/real/host.h"
 #include "tools/cli/text.h"
 #include "tools/vortex-node/disk_list.h"
+#include "tools/vortex-node/environment.h"
 
 namespace vnetfs {
 
 namespace {
+
+constexpr std::uint16_t kStandaloneHttpPort = 9000;
 
 // Settings that NodeSettings has in another form.
 struct UnparsedSettings {
@@ -37,6 +40,8 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
   settings.list("data", unparsed.data, "PATH",
                 "directory or raw device, once for each disk; may be followed by ,name= ,class= ,capacity= ,meta-dir= "
                 ",mounted=no");
+  settings.flag("standalone", into.standalone,
+                "serve S3 and the console; on empty disks, create a cluster unless there is one to join");
   std::vector<std::pair<std::string, std::size_t>> counts = {{"auto", 0}};
   for (std::size_t count = 1; count <= kNodesPerDiskMax; ++count) counts.emplace_back(std::to_string(count), count);
   settings.choice("nodes-per-disk", into.nodes_per_disk, counts, "divide each new disk among nodes, to use more cores");
@@ -44,7 +49,9 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
                 "directory on the system disk for keys, the list of disks and the metadata of raw devices");
   node::declare(settings, into.node);
   into.key_sources.declare(settings);
-  settings.address("http", into.http, "serve S3 and plain HTTP on this address (default: not at all)");
+  settings.address(
+      "http", into.http,
+      "serve S3 and plain HTTP on this address (default: 0.0.0.0:9000 with --standalone, or else not at all)");
   settings.path("http-cert", into.http_certificate, "FILE", "encrypt HTTP with the certificate in this PEM file");
   settings.path("http-key", into.http_key, "FILE", "PEM file with the private key for --http-cert");
   settings.text("http-domain", into.http_domain,
@@ -62,6 +69,15 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
   settings.flag("check", into.check, "check the settings and exit; does not read the encryption key");
   settings.flag("version", into.version, "print the version and exit");
   settings.flag("help", into.help, "print this help and exit");
+}
+
+void apply_standalone(NodeSettings& into) {
+  if (into.http.host.empty()) into.http = Address{"0.0.0.0", kStandaloneHttpPort};
+  into.creates_if_empty = into.node.join.empty();
+  into.node.create = into.node.create || into.creates_if_empty;
+  into.node.root_login.name = "root";
+  // The supervisor records the cluster in the state directory, and then refuses to create another one.
+  if (!into.state_dir.empty()) into.supervised = true;
 }
 
 }  // namespace
@@ -91,6 +107,9 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   if (into.help || into.version) return into;
   const bool create = into.node.create;
   into.given_json = settings.arguments_as_json();
+  if (file == ConfigFile::read) {
+    ASSIGN_OR_RETURN(into.unknown_variables, read_setting_variables(settings));
+  }
   if (!into.config.empty() && file == ConfigFile::read) {
     ASSIGN_OR_RETURN(std::string json, cli::read_text_file(into.config));
     RETURN_IF_ERROR(settings.read_json(json, into.config));
@@ -103,6 +122,7 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   if (const char* state = std::getenv("STATE_DIRECTORY"); state && into.state_dir.empty()) into.state_dir = state;
   if (!into.state_dir.empty()) into.state_dir = normal_path(into.state_dir);
   if (unparsed.log_json) into.log_format = LogFormat::json;
+  if (into.standalone) apply_standalone(into);
   RETURN_IF_ERROR(node::validate(into.node));
   if (into.http_certificate.empty() != into.http_key.empty())
     return Error(Code::bad_config, "settings \"http-cert\" and \"http-key\" must be given together");
@@ -133,12 +153,16 @@ std::string node_options_help() {
 }
 
 std::string node_help() {
-  return "Usage: vortex-node --data DIR (--create | --join FILE)    first start\n"
+  return "Usage: vortex-node --data DIR --standalone                a server with S3 and the console\n"
+         "       vortex-node --data DIR (--create | --join FILE)    first start\n"
          "       vortex-node --data DIR                             later starts\n"
          "       vortex-node setup OPTIONS                          configure the packaged service\n"
          "       vortex-node unseal FILE --encryption-key FILE      print an encrypted access key or token\n"
          "       vortex-node format DEVICE                          prepare a raw device\n\n"
          "Run the nodes of this machine in a VortexNetFS cluster. Repeat --data for each disk.\n\n"
+         "Each setting is also a variable: VORTEX_NODE_LOG_LEVEL for --log-level. A new cluster takes its first key "
+         "from\n"
+         "VORTEX_ROOT_ACCESS_KEY and VORTEX_ROOT_SECRET_KEY (or ..._FILE), and its buckets from VORTEX_BUCKETS.\n\n"
          "Options:\n" +
          node_options_help();
 }

@@ -1,4 +1,4 @@
-// The settings of vortex-node, from the command line and its configuration file.
+// The settings of vortex-node, from the command line, the environment and its configuration file.
 #pragma once
 
 #include <string>
@@ -29,6 +29,9 @@ struct NodeSettings {
   std::string log_file;  // empty: stderr
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;
+  bool standalone = false;
+  bool creates_if_empty = false;  // standalone, and no other setting names a cluster
+  std::vector<std::string> unknown_variables;
   bool check = false;
   bool help = false;
   bool version = false;
@@ -41,6 +44,7 @@ struct NodeSettings {
   std::string state_dir_or_default() const { return state_dir.empty() ? "/var/lib/vortex" : state_dir; }
 };
 
+// `ignore` also ignores the environment.
 enum class ConfigFile { read, ignore };
 
 // Reads the command line and the configuration file that it names, if any. Errors are bad_config and name the setting.

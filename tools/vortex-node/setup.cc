@@ -66,8 +66,7 @@ Status save_join_token(std::string token, const std::string& path) {
 nlohmann::json local_client_config(const NodeSettings& settings, const std::string& key_directory) {
   nlohmann::json client = {{"key", key_directory + "/root.key"}};
   if (settings.node.transport == net::Transport::plain) client["transport"] = "plain";
-  Address address = settings.node.listen;
-  if (is_wildcard(address.host)) address.host = address.host == "::" ? "::1" : "127.0.0.1";
+  Address address = local_address(settings.node.listen);
   for (std::size_t i = 0; i < settings.disks.size(); ++i, ++address.port)
     client["connect"].push_back(address.to_string());
   return client;

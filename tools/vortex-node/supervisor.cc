@@ -14,6 +14,7 @@
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/machine_disks.h"
 #include "tools/vortex-node/node_process.h"
+#include "tools/vortex-node/own_address.h"
 
 namespace vnetfs {
 
@@ -153,7 +154,9 @@ class Supervisor {
     }
     if (pending && SupervisorClock::now() < ready.front()->ready_at + kSiblingsTimeout) return;
     if (!settings_.state_dir.empty()) ::unlink((settings_.state_dir + kCreateRequestFile).c_str());
-    out_ << ready.front()->ready << " nodes=" << ready.size() << "/" << node_count() << std::endl;
+    const std::string& text = ready.front()->ready;
+    const std::size_t line = std::min(text.find('\n'), text.size());
+    out_ << text.substr(0, line) << " nodes=" << ready.size() << "/" << node_count() << text.substr(line) << std::endl;
     notify_service_manager("READY=1");
     announced_ = true;
     create_ = false;
@@ -216,11 +219,24 @@ class Supervisor {
     return read_spare_token(settings_.state_dir + kSpareTokenFile, settings_.node.encryption.keys);
   }
 
+  // If the only machine of a cluster has a new address, as containers do, no node knows where the others are.
+  void add_sibling_contacts(node::NodeOptions& options) {
+    for (const MachineDisk& disk : disks_.all()) {
+      for (const std::size_t offset : disk.listed.ports) {
+        Address sibling = local_address(settings_.node.listen);
+        sibling.port = static_cast<std::uint16_t>(sibling.port + offset);
+        if (options.listen.port != 0 && sibling.port != options.listen.port)
+          options.contact += (options.contact.empty() ? "" : ",") + sibling.to_string();
+      }
+    }
+  }
+
   Status start_node(MachineDisk& disk, std::size_t part, const std::string& join) {
     SupervisedNode& node = disk.nodes[part];
     node.name = disk.setting.path;
     ASSIGN_OR_RETURN(NodeSettings own, settings_of_node(settings_, disk, part, node_count()));
     node.name = own.node_name();
+    if (settings_.standalone && node.member) add_sibling_contacts(own.node);
     own.node.create = creating();
     own.node.join = own.node.create ? "" : join;
     own.node.new_root_key = std::exchange(new_root_key_, false);

@@ -119,12 +119,12 @@ S3Service::S3Service(Env& env, KeyClients& keys, TransferLimits& limits, BucketC
   anonymous_limits_.downloads.set_limit(kAnonymousDownloadsMax);
 }
 
-S3Service::DerivedKey S3Service::derive(const std::string& id, const net::Secret& secret, const std::string& scope) {
+S3Service::DerivedKey S3Service::derive(const std::string& id, const net::AccessKey& key, const std::string& scope) {
   DerivedKey& known = derived_[id];
-  const bool same = known.of == secret && !known.secret.empty();
+  const bool same = known.of == key.secret && !known.secret.empty();
   if (same && known.scope == scope) return known;
-  if (!same) known.secret = node::s3_secret_of(secret);
-  known.of = secret;
+  if (!same) known.secret = node::s3_secret_of(key);
+  known.of = key.secret;
   known.scope = scope;
   known.signing = signing_key(known.secret, scope);
   return known;
@@ -164,7 +164,7 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, signature.error());
   CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.stream().peer().host),
                        s3::kInvalidAccessKeyId);
-  const DerivedKey derived = derive(signature->key, key.secret, signature->scope);
+  const DerivedKey derived = derive(signature->key, key, signature->scope);
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify(request, *signature, derived.signing, now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
@@ -187,8 +187,7 @@ Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
   // They are signed as headers.
   if (signature->presigned) http.add_request_headers(headers_in_query(request));
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
-  const Status valid =
-      verify_v2(request, *signature, node::s3_secret_of(key.secret), bucket_of_host(request, domain_), now_s);
+  const Status valid = verify_v2(request, *signature, node::s3_secret_of(key), bucket_of_host(request, domain_), now_s);
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
   http.set_authenticated(signature->key, is_administrator(key));
   Handler handler = operation_for(request, object_in(request, domain_));
@@ -208,7 +207,7 @@ Task<Reply> S3Service::answer_form(HttpConnection& http) {
   const std::string id = form.signer();
   if (id.empty()) co_return refuse(s3::kAccessDenied, "the form is not signed");
   CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(id, http.stream().peer().host), s3::kInvalidAccessKeyId);
-  const Status valid = form.verify(node::s3_secret_of(key.secret));
+  const Status valid = form.verify(node::s3_secret_of(key));
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
   if (!valid.ok()) co_return refuse(s3::kInvalidArgument, valid.error());
   http.set_authenticated(id, is_administrator(key));

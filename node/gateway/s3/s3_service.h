@@ -29,7 +29,7 @@ class S3Service {
     std::string scope;
     Id signing;  // the key for this scope
   };
-  DerivedKey derive(const std::string& id, const net::Secret& secret, const std::string& scope);
+  DerivedKey derive(const std::string& id, const net::AccessKey& key, const std::string& scope);
   // Who makes a request.
   struct Caller {
     std::string id;

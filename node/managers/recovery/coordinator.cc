@@ -201,9 +201,10 @@ std::vector<ByteVector> RecoveryCoordinator::restore_keys(std::uint32_t epoch) {
   for (const bool administration : {true, false})
     for (const auto& [id, key] : keys_.known_keys().all()) {
       if (key.rights->administrator() != administration) continue;
-      dht::Write write = keys_.access().restoring(key);
-      bytes += encode(write).size();
-      if (bytes <= kKeyBytesRestored) store.batch.writes.push_back(std::move(write));
+      for (dht::Write& write : keys_.access().restoring(key)) {
+        bytes += encode(write).size();
+        if (bytes <= kKeyBytesRestored) store.batch.writes.push_back(std::move(write));
+      }
     }
   return {dht::encode_command(open), dht::encode_command(store)};
 }

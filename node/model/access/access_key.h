@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "net/credentials.h"
 #include "net/messages/secret.h"
 #include "net/secure_handshaker.h"
 
@@ -28,5 +29,12 @@ struct AccessKeyText {
 
 // S3 clients use the id of an access key, and this secret, which is derived from the key but does not reveal it.
 std::string s3_secret_of(const net::Secret& secret);
+// The password of the key's login replaces the derived secret.
+std::string s3_secret_of(const net::AccessKey& key);
+
+inline constexpr std::size_t kLoginNameMin = 3, kLoginNameMax = 128, kPasswordMin = 8, kPasswordMax = 256;
+// The errors do not contain the text.
+Status check_login_name(std::string_view name);
+Status check_password(std::string_view password);
 
 }  // namespace vnetfs::node

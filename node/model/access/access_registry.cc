@@ -22,7 +22,8 @@ struct KeyRecord {
   std::vector<AccessRule> rules;
   std::int64_t created_ns = 0;
   Id handle_secret;
-  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret)
+  net::Login login;
+  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login)
 };
 
 struct TokenRecord {
@@ -40,6 +41,9 @@ dht::Key key_named(std::string_view partition_key, const std::string& id) {
   return {sha256(as_bytes(partition_key)), to_vector(as_bytes(id))};
 }
 dht::Key access_key_key(const std::string& id) { return key_named("vortex access keys", id); }
+// The value of such a record is the id of a key. It outlives the key, so that a name is never used for another one.
+constexpr const char* kLoginPrefix = "login:";
+dht::Key login_key(const std::string& name) { return access_key_key(kLoginPrefix + name); }
 dht::Key join_token_key(const std::string& id) { return key_named("vortex join tokens", id); }
 
 constexpr std::size_t kCredentialIdSize = 32;
@@ -60,7 +64,16 @@ Result<T> read_value(ByteView bytes) {
 net::AccessKey key_in(KeyRecord record) {
   return net::AccessKey{
       .secret = record.secret,
-      .rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label), record.handle_secret)};
+      .rights = std::make_shared<const Rights>(std::move(record.rules), std::move(record.label), record.handle_secret),
+      .login = std::move(record.login)};
+}
+
+std::vector<dht::Write> writes_of_key(const KeyRecord& record) {
+  const std::string id = AccessKeyText::id_of(record.secret);
+  std::vector<dht::Write> writes;
+  writes.push_back({access_key_key(id), encode(record)});
+  if (!record.login.name.empty()) writes.push_back({login_key(record.login.name), to_vector(as_bytes(id))});
+  return writes;
 }
 
 JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {
@@ -139,6 +152,22 @@ Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rul
   co_return record.secret;
 }
 
+Task<Status> AccessRegistry::add_root_key(net::Secret secret, net::Login login, Duration timeout) {
+  const KeyRecord record{kRecordFormat,      secret,          "root", Rights::everything().rules(), wall_now(),
+                         env_.random().id(), std::move(login)};
+  dht::Batch batch{.writes = writes_of_key(record)};
+  batch.conditions.push_back({.key = batch.writes.front().key, .version = 0});
+  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), timeout));
+  co_return Status();
+}
+
+Task<Result<std::string>> AccessRegistry::id_for(std::string name, Duration timeout) {
+  if (!check_login_name(name).ok()) co_return name;
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(login_key(name), timeout));
+  if (found) name = as_text(found->value);
+  co_return name;
+}
+
 Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) {
   CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(access_key_key("").partition_key, timeout));
   std::vector<AccessKeyInfo> keys;
@@ -173,6 +202,7 @@ Task<Status> AccessRegistry::revoke_key(std::string id, Duration timeout) {
 }
 
 Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration timeout) {
+  if (id.starts_with(kLoginPrefix)) co_return Code::not_found;
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(access_key_key(id), timeout));
   if (!found) co_return Code::not_found;
   CO_ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(found->value));
@@ -198,10 +228,10 @@ Result<net::AccessKey> AccessRegistry::find_key_locally(const std::string& id, c
   return key;
 }
 
-dht::Write AccessRegistry::restoring(const net::AccessKey& key) const {
+std::vector<dht::Write> AccessRegistry::restoring(const net::AccessKey& key) const {
   const auto& rights = dynamic_cast<const Rights&>(*key.rights);
-  const KeyRecord record{kRecordFormat, key.secret, rights.label(), rights.rules(), wall_now(), rights.handle_secret()};
-  return {access_key_key(AccessKeyText::id_of(key.secret)), encode(record)};
+  return writes_of_key(
+      {kRecordFormat, key.secret, rights.label(), rights.rules(), wall_now(), rights.handle_secret(), key.login});
 }
 
 Id AccessRegistry::keys_partition_key() { return access_key_key("").partition_key; }

@@ -44,6 +44,10 @@ class AccessRegistry {
 
   // Generates the secret. This is the only time that it is returned for display.
   Task<Result<net::Secret>> create_key(std::vector<AccessRule> rules, std::string label, Duration timeout);
+  // Stores the first key of a cluster, which has all rights. Can be repeated.
+  Task<Status> add_root_key(net::Secret secret, net::Login login, Duration timeout);
+  // The id of the key whose login has this name, or else the name itself, which may be an id.
+  Task<Result<std::string>> id_for(std::string name, Duration timeout);
   Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);
   // `precondition_failed`: no other key could administer the cluster.
   Task<Status> revoke_key(std::string id, Duration timeout);
@@ -55,8 +59,8 @@ class AccessRegistry {
   using ReadLocally = std::function<Result<std::optional<ByteVector>>(const dht::Key&)>;
   // Reads a key in this way, and returns it as unconfirmed.
   static Result<net::AccessKey> find_key_locally(const std::string& id, const ReadLocally& read);
-  // The write that stores a key again after its record was lost.
-  dht::Write restoring(const net::AccessKey& key) const;
+  // The writes that store a key again after its records were lost.
+  std::vector<dht::Write> restoring(const net::AccessKey& key) const;
   // The partition key of all access keys.
   static Id keys_partition_key();
 

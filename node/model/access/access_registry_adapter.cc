@@ -1,5 +1,7 @@
 #include "node/model/access/access_registry_adapter.h"
 
+#include <algorithm>
+
 namespace vnetfs::node {
 
 namespace {
@@ -52,6 +54,19 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
   if (found.ok()) known_.remember(id, *found);
   if (found.is(Code::not_found)) known_.forget(id);
   co_return found;
+}
+
+Task<Result<net::AccessKey>> AccessRegistryAdapter::find_by_id_or_name(std::string text) {
+  if (text.empty() || text == recovery_key_id_) co_return Code::not_found;
+  // A known name also works while the records cannot be read.
+  const auto known =
+      std::ranges::find_if(known_.all(), [&text](const auto& each) { return each.second.login.name == text; });
+  if (known != known_.all().end()) text = known->first;
+  auto found = co_await find_access_key(text);
+  if (!found.is(Code::not_found)) co_return found;
+  CO_ASSIGN_OR_RETURN(std::string id, co_await registry_.id_for(text, kAdapterTimeout));
+  if (id == text) co_return found;
+  co_return co_await find_access_key(std::move(id));
 }
 
 }  // namespace vnetfs::node

@@ -27,6 +27,8 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   Task<Status> redeem_token(std::string id, NodeId joiner) override;
   // While the records cannot be read, returns what this node knows about the key, as unconfirmed.
   Task<Result<net::AccessKey>> find_access_key(std::string id) override;
+  // For HTTP: also accepts the name of a login, and never finds the recovery key.
+  Task<Result<net::AccessKey>> find_by_id_or_name(std::string text);
 
  private:
   Result<net::AccessKey> recall(const std::string& id) const;

@@ -115,8 +115,10 @@ Task<Result<net::ListKeysResponse>> Administration::answer(net::ListKeysRequest 
   CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> keys, co_await registry_.keys(timeout));
   net::ListKeysResponse response;
   if (request.only) {
+    CO_ASSIGN_OR_RETURN(request.only, co_await registry_.id_for(*request.only, timeout));
     CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await registry_.find_key(*request.only, timeout));
-    response.s3_secret = s3_secret_of(key.secret);
+    response.s3_secret = s3_secret_of(key);
+    response.s3_id = key.login.name.empty() ? *request.only : key.login.name;
   }
   for (const AccessKeyInfo& info : keys) {
     if (request.only && info.id != *request.only) continue;
@@ -129,6 +131,7 @@ Task<Result<net::ListKeysResponse>> Administration::answer(net::ListKeysRequest 
 // A key that could administer the cluster could also let nodes join, which then knew the cluster secret.
 Task<Status> Administration::answer(net::RevokeKeyRequest request, Duration timeout) {
   Instant deadline = env_.now() + timeout;
+  CO_ASSIGN_OR_RETURN(request.id, co_await registry_.id_for(request.id, timeout));
   CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await registry_.find_key(request.id, timeout));
   CO_RETURN_IF_ERROR(co_await registry_.revoke_key(request.id, deadline - env_.now()));
   if (!key.rights || !key.rights->administrator()) co_return Status();

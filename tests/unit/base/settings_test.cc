@@ -175,3 +175,26 @@ TEST_CASE("durations and sizes are parsed and formatted with units") {
     EXPECT_EQ(*parse_size(format_size(bytes)), bytes);
   EXPECT_EQ(format_size(65536), "64KiB");
 }
+
+TEST_CASE("variables override the file but not the command line") {
+  Node node;
+  Settings::List disks;
+  node.settings.list("disk", disks, "PATH", "disks");
+  const std::vector<std::string> arguments = {"--partitions", "4"};
+  REQUIRE(node.settings.read_arguments(arguments).ok());
+  const Settings::Variables variables = {{"X_PARTITIONS", "8"}, {"X_DATA", "a;b"}, {"X_DISK", "/a,name=x;/b"},
+                                         {"X_CREATE", "1"},     {"X_LISTEN", ""},  {"X_INLINE_MAX", "1KiB"},
+                                         {"X_TYPO", "1"},       {"HOME", "/"}};
+  const auto unknown = node.settings.read_environment(variables, "X_");
+  REQUIRE(unknown.ok());
+  EXPECT(*unknown == std::vector<std::string>{"X_TYPO"});
+  REQUIRE(node.settings.read_json(R"({"data": "c", "disk": ["/c"]})", "file").ok());
+  EXPECT_EQ(node.partitions, 4);
+  EXPECT_EQ(node.data, "a;b");
+  EXPECT_EQ(node.inline_max, 1024);
+  EXPECT_EQ(disks.values.size(), 2);
+  EXPECT(node.create);
+  const auto wrong = node.settings.read_environment({{"X_HEARTBEAT", "often"}}, "X_");
+  REQUIRE(wrong.is(Code::bad_config));
+  EXPECT(wrong.error().message().starts_with("X_HEARTBEAT"));
+}

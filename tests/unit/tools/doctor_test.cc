@@ -425,3 +425,11 @@ TEST_CASE("chunks that wait for disks are a warning, and only those that can be 
   state.counts.converting = 1;
   EXPECT_EQ(state.problem(), "1 chunk is being converted");
 }
+
+TEST_CASE("a single server gets notes about its one copy, but no warning") {
+  remote::ClusterState state = well(1);
+  state.below_policy = 7;
+  const auto findings = diagnose(state, {});
+  EXPECT(says(findings, Finding::Severity::note, "does not survive its loss", "backup"));
+  for (const Finding& finding : findings) EXPECT(finding.severity == Finding::Severity::note);
+}

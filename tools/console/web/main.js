@@ -50,14 +50,15 @@ function begin(session, notice = '') {
 
 async function signIn(event) {
   event.preventDefault();
-  const {key, expires} = Object.fromEntries(new FormData(event.target));
-  const headers = {Authorization: `Bearer ${key.replace(/[^\w-]/g, '')}`};
+  const {key, secret, expires} = Object.fromEntries(new FormData(event.target));
+  const login = btoa(String.fromCharCode(...new TextEncoder().encode(`${key.trim()}:${secret}`)));
+  const headers = {Authorization: secret ? `Login ${login}` : `Bearer ${key.replace(/[^\w-]/g, '')}`};
   await request('POST', 'session', {expires}, {headers}).then(begin, error => update({notice: explain(error)}));
 }
 
 async function readKeyFile({target}) {
   target.form.elements.key.value = await target.files[0].slice(0, 1000).text();
-  target.value = '';
+  target.value = target.form.elements.secret.value = '';
   target.form.requestSubmit();
 }
 
@@ -71,11 +72,14 @@ function switchTheme() {
 const signInView = () => html`<main class="entrance"><form class="card" @submit=${signIn}>
   <img src="icon.svg" alt="" width="64" height="64">
   <h1>VortexNetFS</h1>
-  <p class="muted">Sign in with an access key. The first one is <code>root.key</code> in the data directory of the
-    node that created the cluster. If it is encrypted, <code>vortex-node unseal</code> prints it.</p>
+  <p class="muted">Sign in with the root access key and its secret key, or with a key <code>vxkey1…</code> alone. The
+    first one is <code>root.key</code> in the data directory of the node that created the cluster.
+    If it is encrypted, <code>vortex-node unseal</code> prints it.</p>
   <label>Access key
     <input name="key" type="password" placeholder="vxkey1…" autocomplete="current-password"
            required autofocus></label>
+  <label>Secret key
+    <input name="secret" type="password" placeholder="not needed with vxkey1…" autocomplete="off"></label>
   <label>Stay signed in for${select('expires', LIFETIMES, '12h')}</label>
   ${state.notice ? html`<p class="problem" role="alert">${state.notice}</p>` : nothing}
   <button class="primary">Sign in</button>
