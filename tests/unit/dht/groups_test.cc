@@ -350,6 +350,8 @@ void leave_out_third(GroupRig& rig) {
   REQUIRE(change_to(rig, {1, 2, 3}).ok());
   REQUIRE(rig.world.run_until([&rig] { return rig.node(3)->tally(kGroup)->last_index() > 0; }, seconds(5)));
   rig.world.machine(3).kill();
+  // The lease now needs a heartbeat that machine 2 has acknowledged.
+  REQUIRE(rig.world.run_until([&rig] { return rig.leader() == 1; }, seconds(5)));
   REQUIRE(change_to(rig, {1, 2}).ok());
   REQUIRE(rig.add_learner(4).ok());
   REQUIRE(change_to(rig, {1, 2, 4}).ok());
