@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(vortex VERSION 0.1.0 LANGUAGES CXX)
+project(vortex VERSION 0.9.0 LANGUAGES CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
@@ -17,7 +17,7 @@ find_package(nlohmann_json REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
-pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
+pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 pkg_check_modules(PUGIXML REQUIRED IMPORTED_TARGET pugixml)
 
@@ -25,9 +25,16 @@ pkg_check_modules(PUGIXML REQUIRED IMPORTED_TARGET pugixml)
 vortex_module(base PUBLIC Threads::Threads OpenSSL::Crypto PRIVATE OpenSSL::SSL PkgConfig::XXHASH nlohmann_json::nlohmann_json)
 # Inlined into our code, the implementation of Asio draws warnings about a field of closed sockets.
 set_source_files_properties(base/asio_impl.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  set_source_files_properties(base/xxh3_avx2.cc PROPERTIES COMPILE_OPTIONS "-mavx2;-O3;-fno-sanitize=all"
+                              SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+endif()
 vortex_module(net PUBLIC vortex_base PRIVATE OpenSSL::SSL)
 vortex_module(wal PUBLIC vortex_base)
-vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::ISAL PkgConfig::XXHASH OpenSSL::Crypto)
+vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::XXHASH OpenSSL::Crypto)
+# Without optimization, or with a check of every vector, erasure coding would dominate the time of tests.
+set_source_files_properties(chunker/galois.cc PROPERTIES COMPILE_OPTIONS "-O2;-fno-sanitize=undefined"
+                            SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 vortex_module(dht PUBLIC vortex_net vortex_wal)
 vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohmann_json
               EXCEPT gateway
@@ -41,7 +48,7 @@ endforeach()
 # The gateway is a library of its own, so that programs that embed a client need no XML parser.
 file(GLOB_RECURSE gateway_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/gateway/*.cc)
 add_library(vortex_gateway STATIC EXCLUDE_FROM_ALL ${gateway_sources})
-target_link_libraries(vortex_gateway PUBLIC vortex_node nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ISAL)
+target_link_libraries(vortex_gateway PUBLIC vortex_node nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ZLIB)
 # The parser of Boost.Beast is slow to compile.
 set_source_files_properties(node/gateway/http/http_parser.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 vortex_precompile(vortex_gateway)

@@ -3,17 +3,17 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <xxhash.h>
-#ifdef __x86_64__
-// Replaces the XXH3 functions by those that use the best instructions of the processor.
-#include <xxh_x86dispatch.h>
-#endif
 
 #include "base/check.h"
+#include "base/xxh3_avx2.h"
 
 namespace vnetfs {
 
-std::uint64_t xxh3(ByteView bytes) { return XXH3_64bits(bytes.data(), bytes.size()); }
+std::uint64_t xxh3(ByteView bytes) { return xxh3(bytes, 0); }
 std::uint64_t xxh3(ByteView bytes, std::uint64_t seed) {
+#ifdef __x86_64__
+  if (__builtin_cpu_supports("avx2")) return xxh3_avx2(bytes.data(), bytes.size(), seed);
+#endif
   return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 

@@ -1,7 +1,5 @@
 #include "chunker/erasure.h"
 
-#include <isa-l/erasure_code.h>
-
 #include <algorithm>
 #include <array>
 
@@ -12,14 +10,14 @@ namespace vnetfs::chunker {
 namespace {
 
 constexpr std::size_t kShardAlignment = 64;
-constexpr std::size_t kTableBytes = 32;
 // Zeros are only needed if data shards are empty, and shards are not longer than this then.
 constexpr std::size_t kZerosMax = kShardAlignment * (kShardsMax + 1);
 alignas(64) constexpr std::array<std::uint8_t, kZerosMax> kZeros{};
 
 // Treats shards that end early as padded with zeros, without copying them: works on ranges of columns in which each
 // input is either present or all zeros.
-void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes> out, const std::uint8_t* tables) {
+void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes> out,
+                     std::span<const galois::ProductTable> tables) {
   std::size_t end = 0;
   for (MutableBytes to : out) end = std::max(end, to.size());
   std::size_t begin = 0;
@@ -43,9 +41,8 @@ void multiply_ragged(std::span<const ByteView> in, std::span<const MutableBytes>
       CHECK(there || stop - begin <= kZerosMax);
       outputs[i] = there ? out[i].data() + begin : nowhere.data();
     }
-    // ISA-L's parameters are not const, although it only reads them.
-    ec_encode_data(static_cast<int>(stop - begin), static_cast<int>(in.size()), static_cast<int>(out.size()),
-                   const_cast<unsigned char*>(tables), const_cast<unsigned char**>(inputs.data()), outputs.data());
+    galois::multiply_buffers(tables, std::span(inputs).first(in.size()), std::span(outputs).first(out.size()),
+                             stop - begin);
     begin = stop;
   }
 }
@@ -69,9 +66,12 @@ ErasureCode::ErasureCode(CodePolicy policy) : policy_(policy) {
   CHECK(policy.coded() && validate(policy).ok());
   auto k = static_cast<std::size_t>(policy.data), m = static_cast<std::size_t>(policy.parity);
   matrix_.resize((k + m) * k);
-  gf_gen_cauchy1_matrix(matrix_.data(), policy.shards(), policy.data);
-  tables_.resize(kTableBytes * k * m);
-  ec_init_tables(policy.data, policy.parity, matrix_.data() + k * k, tables_.data());
+  for (std::size_t i = 0; i < k; ++i) {
+    matrix_[i * k + i] = 1;
+    for (std::size_t row = k; row < k + m; ++row)
+      matrix_[row * k + i] = galois::inverse(static_cast<std::uint8_t>(row ^ i));
+  }
+  tables_ = galois::product_tables(std::span(matrix_).subspan(k * k));
 }
 
 void ErasureCode::encode(ByteView data, std::span<const MutableBytes> parity) const {
@@ -83,21 +83,21 @@ void ErasureCode::encode(ByteView data, std::span<const MutableBytes> parity) co
     std::size_t begin = std::min(full * static_cast<std::size_t>(i), data.size());
     shards[static_cast<std::size_t>(i)] = data.subspan(begin, shard_size(data.size(), i));
   }
-  multiply_ragged(std::span(shards).first(policy_.data), parity, tables_.data());
+  multiply_ragged(std::span(shards).first(policy_.data), parity, tables_);
 }
 
 std::vector<std::uint8_t> ErasureCode::coefficients(std::span<const int> source_indexes,
                                                     std::span<const int> wanted) const {
   std::size_t k = policy_.data;
   auto row_of = [this, k](int index) { return matrix_.data() + static_cast<std::size_t>(index) * k; };
-  std::vector<std::uint8_t> rows, inverse(k * k), result(wanted.size() * k);
+  std::vector<std::uint8_t> rows, result(wanted.size() * k);
   for (int index : source_indexes) rows.insert(rows.end(), row_of(index), row_of(index) + k);
-  CHECK_MSG(gf_invert_matrix(rows.data(), inverse.data(), policy_.data) == 0,
-            "any k rows must be linearly independent");
+  const std::vector<std::uint8_t> inverse = galois::invert_matrix(std::move(rows), k);
   // A wanted shard is its matrix row times the data, and the data is the inverse matrix times the sources.
   for (std::size_t w = 0; w < wanted.size(); ++w)
     for (std::size_t i = 0; i < k; ++i)
-      for (std::size_t j = 0; j < k; ++j) result[w * k + i] ^= gf_mul(row_of(wanted[w])[j], inverse[j * k + i]);
+      for (std::size_t j = 0; j < k; ++j)
+        result[w * k + i] ^= galois::multiply(row_of(wanted[w])[j], inverse[j * k + i]);
   return result;
 }
 
@@ -114,10 +114,7 @@ void ErasureCode::reconstruct(std::span<const int> source_indexes, std::span<con
   for (int index : wanted) once(index);
   for (MutableBytes out : outs) CHECK(out.size() <= kChunkStoredMax);
   if (wanted.empty()) return;
-  std::vector<std::uint8_t> rows = coefficients(source_indexes, wanted);
-  std::vector<std::uint8_t> tables(kTableBytes * rows.size());
-  ec_init_tables(policy_.data, static_cast<int>(wanted.size()), rows.data(), tables.data());
-  multiply_ragged(sources, outs, tables.data());
+  multiply_ragged(sources, outs, galois::product_tables(coefficients(source_indexes, wanted)));
 }
 
 }  // namespace vnetfs::chunker

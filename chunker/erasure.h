@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
+#include "chunker/galois.h"
 #include "chunker/policy.h"
 
 namespace vnetfs::chunker {
@@ -46,8 +47,8 @@ class ErasureCode {
   std::vector<std::uint8_t> coefficients(std::span<const int> source_indexes, std::span<const int> wanted) const;
 
   CodePolicy policy_;
-  std::vector<std::uint8_t> matrix_;  // k + m rows of k coefficients: the identity, then a Cauchy matrix
-  std::vector<std::uint8_t> tables_;  // the parity rows, expanded for ISA-L
+  std::vector<std::uint8_t> matrix_;          // k + m rows of k coefficients: the identity, then a Cauchy matrix
+  std::vector<galois::ProductTable> tables_;  // of the parity rows
 };
 
 }  // namespace vnetfs::chunker

@@ -4,16 +4,16 @@ include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
 # All modules as one static library. Its dependencies are named in the pkg-config file and the CMake package.
-add_library(libvortex STATIC)
 foreach(module base net wal chunker dht node)
-  target_sources(libvortex PRIVATE $<TARGET_OBJECTS:vortex_${module}>)
+  list(APPEND library_objects $<TARGET_OBJECTS:vortex_${module}>)
 endforeach()
+add_library(libvortex STATIC ${library_objects})
 set_target_properties(libvortex PROPERTIES OUTPUT_NAME vortex EXPORT_NAME vortex LINKER_LANGUAGE CXX)
 # Function names are enough for stack traces; line numbers would make it four times as large.
 add_custom_command(TARGET libvortex POST_BUILD COMMAND ${CMAKE_STRIP} --strip-debug $<TARGET_FILE:libvortex> VERBATIM)
 target_compile_features(libvortex INTERFACE cxx_std_20)
 target_include_directories(libvortex INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-target_link_libraries(libvortex INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL Threads::Threads)
+target_link_libraries(libvortex INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 Threads::Threads)
 
 install(TARGETS vortex vortex-node RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAKE_INSTALL_SBINDIR})
@@ -45,6 +45,11 @@ add_custom_command(OUTPUT ${pages_dir}/vortex.1 ${pages_dir}/vortex-node.8 ${pag
 add_custom_target(pages ALL DEPENDS ${pages_dir}/vortex.1)
 # Everything that `cmake --install` needs.
 add_custom_target(installable DEPENDS vortex vortex-node libvortex pages)
+if(VORTEX_DIST)
+  include(shared_library)
+  install(FILES ${CMAKE_BINARY_DIR}/third-party DESTINATION ${CMAKE_INSTALL_DOCDIR})  # written by scripts/release
+endif()
+install(FILES ${CMAKE_SOURCE_DIR}/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${pages_dir}/vortex.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${pages_dir}/vortex-config.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${pages_dir}/vortex-node.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)

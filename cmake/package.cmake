@@ -1,4 +1,4 @@
-# A Debian package of everything that is installed; scripts/package builds it.
+# A Debian package of everything that is installed; scripts/release builds it.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME vortexnetfs)
 set(CPACK_PACKAGE_VENDOR "VortexNetFS")
@@ -11,9 +11,13 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_MAINTAINER "VortexNetFS <vortex@localhost>")
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
-set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd, fuse3")
-set(CPACK_DEBIAN_PACKAGE_SUGGESTS "g++, pkg-config, libssl-dev, libxxhash-dev, liblz4-dev, libisal-dev")
+# Static programs need no libraries. Those of libvortex.so come with the suggested packages.
+if(NOT VORTEX_DIST)
+  set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
+endif()
+set(CPACK_DEBIAN_PACKAGE_DEPENDS passwd)
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS fuse3)
+set(CPACK_DEBIAN_PACKAGE_SUGGESTS "g++, pkg-config, libssl-dev, libxxhash-dev, liblz4-dev")
 foreach(script preinst postinst prerm postrm)
   if(EXISTS ${CMAKE_SOURCE_DIR}/scripts/package.d/${script})
     list(APPEND CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/scripts/package.d/${script})

@@ -9,6 +9,7 @@ option(VORTEX_CHECK_POINTERS "with -fsanitize=undefined: also check every pointe
 option(VORTEX_COVERAGE "count how often each line runs; needs clang" OFF)
 option(VORTEX_FUZZ "build the fuzz targets and nothing else; needs clang" OFF)
 option(VORTEX_QUICK_BUILD "optimize most of a release build less, so that it compiles faster" OFF)
+option(VORTEX_DIST "build static programs and the shared library, for scripts/release" OFF)
 option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 
 # A designated initializer names only the fields that differ from their defaults.
@@ -39,6 +40,14 @@ set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1")
 set(CMAKE_CXX_FLAGS_DEBUG "-Og -g1 -D_GLIBCXX_ASSERTIONS")
 # The stack traces of a quick build have the names of functions, but no line numbers.
 add_compile_options($<$<BOOL:${VORTEX_QUICK_BUILD}>:-g0>)
+
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  # Nodes of all architectures must compute the same: char has a sign, and products are rounded before they are added.
+  add_compile_options(-fsigned-char -ffp-contract=off -Wno-psabi)
+endif()
+if(VORTEX_DIST)
+  include(dist)
+endif()
 
 if(VORTEX_SANITIZE)
   add_compile_options(-fsanitize=${VORTEX_SANITIZE} -fno-sanitize-recover=all)
@@ -74,7 +83,7 @@ if(VORTEX_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
                                   CCACHE_SLOPPINESS=pch_defines,time_macros ${VORTEX_CCACHE})
 endif()
 find_program(VORTEX_MOLD mold)
-if(VORTEX_MOLD)
+if(VORTEX_MOLD AND NOT VORTEX_DIST)
   add_link_options(-fuse-ld=mold)
 endif()
 

@@ -1,4 +1,7 @@
 include(register.cmake)
+if(VORTEX_DIST)
+  set(VORTEX_QUICK_BUILD ON)  # for this folder: only the tested code is released
+endif()
 
 # vortex_unity_by_name(TARGET GROUPS): in a unity build, the name of a file decides with which others it is compiled, so
 # that a new file does not change the groups of all that follow it.
@@ -194,7 +197,7 @@ if(VORTEX_SANITIZE STREQUAL "thread")
     list(APPEND client_libraries ${released}/libvortex_${module}.a)
   endforeach()
   # The objects of the release build contain several source files each (unity build), including parts of the API: the sanitized ones come first.
-  list(APPEND client_libraries vortex_base OpenSSL::SSL PkgConfig::LZ4 PkgConfig::ISAL PkgConfig::XXHASH
+  list(APPEND client_libraries vortex_base OpenSSL::SSL PkgConfig::LZ4 PkgConfig::XXHASH
     -Wl,--allow-multiple-definition)
 endif()
 if(NOT VORTEX_SANITIZE OR (VORTEX_SANITIZE STREQUAL "thread" AND EXISTS ${released}/libvortex_node.a))

@@ -17,7 +17,7 @@ target_compile_definitions(vortex_tools_common PRIVATE VORTEX_VERSION="${PROJECT
 
 # Commands that process much data. The benches set our code beside the bare libraries.
 vortex_tool(data FOLDERS backup bench salvage
-            LIBRARIES vortex_tools_common OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4 PkgConfig::ISAL)
+            LIBRARIES vortex_tools_common OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4)
 vortex_compile_O1_inline(vortex_tools_data)
 
 vortex_tool(vortex FOLDERS dev mount vortex LIBRARIES vortex_tools_data PkgConfig::FUSE3)
@@ -39,6 +39,11 @@ add_executable(vortex-node vortex-node/main.cc)
 target_link_libraries(vortex-node PRIVATE vortex_tools_vortex-node)
 vortex_use_jemalloc(vortex-node)
 vortex_precompile(vortex-node)
+
+if(VORTEX_DIST)
+  target_sources(vortex PRIVATE static_runtime.cc)
+  target_sources(vortex-node PRIVATE static_runtime.cc)
+endif()
 
 # Manual pages and completions; run by the build.
 add_executable(vortex-pages pages/main.cc pages/reference.cc)

@@ -21,6 +21,7 @@
 #include <variant>
 #include <vector>
 
+#pragma GCC visibility push(default)
 namespace vortex {
 
 // The numbers are stable. New codes may be added.
@@ -473,3 +474,4 @@ class Node {
 };
 
 }  // namespace vortex
+#pragma GCC visibility pop

@@ -4,7 +4,7 @@ import os
 import re
 
 # Folders of one or two files, which are explained by their first lines.
-SELF_EXPLAINING = {"cmake", ".ci"}
+SELF_EXPLAINING = {"cmake", ".ci", ".github"}
 WITH_README = ("tests/sim", "tests/checks")
 # In these files `vortex …` is the program; elsewhere it may be a label in a protocol.
 SHOWS_COMMANDS = ("README.md", "tools/README.md", "scripts/README.md", "docs/getting-started/", "docs/guides/", "docs/benchmarks.md")

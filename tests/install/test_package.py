@@ -83,7 +83,7 @@ OUTSIDE = r"""
 set -eu
 mount -t tmpfs tmpfs "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
-mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root" 2>/dev/null || exit 77
+mount -t overlay overlay -o "lowerdir=$4,upperdir=$1/upper,workdir=$1/work" "$1/root" 2>/dev/null || exit 77
 mount -t proc proc "$1/root/proc" 2>/dev/null || mount --bind /proc "$1/root/proc"
 mount --bind /dev "$1/root/dev"
 mount -t tmpfs tmpfs "$1/root/tmp"
@@ -91,6 +91,18 @@ chmod 1777 "$1/root/tmp"
 cp "$2" "$1/root/package.deb"
 PATH=/usr/sbin:/usr/bin:/sbin:/bin exec chroot "$1/root" sh -c "$3"
 """
+
+
+def try_package(package, root):
+    """Tests the package in a copy of the system at `root`. Returns an exit status."""
+    with tempfile.TemporaryDirectory(prefix="vortex-copy-") as copy:
+        done = subprocess.run(["unshare", "-m", "sh", "-c", OUTSIDE, "sh", copy, package, INSIDE, root],
+                              env=dict(os.environ, ADDRESS=f"127.0.0.1:{reserve_ports()}"), check=False, timeout=1500,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    if done.returncode not in (0, 77):
+        print(done.stdout.decode(errors="replace"))
+    print({0: "the package can be installed, used and removed", 77: "skipped: no overlay mounts here"}.get(done.returncode, "FAILED"))
+    return done.returncode
 
 
 def main(build):
@@ -106,14 +118,7 @@ def main(build):
         if len(packages) != 1:
             print(f"expected one package, not {packages}")
             return 1
-        os.mkdir(f"{base}/copy")
-        os.environ["ADDRESS"] = f"127.0.0.1:{reserve_ports()}"
-        done = subprocess.run(["unshare", "-m", "sh", "-c", OUTSIDE, "sh", f"{base}/copy", f"{base}/made/{packages[0]}",
-                               INSIDE], check=False, timeout=1500, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        if done.returncode not in (0, 77):
-            print(done.stdout.decode(errors="replace"))
-        print({0: "the package can be installed, used and removed", 77: "skipped: no overlay mounts here"}.get(done.returncode, "FAILED"))
-        return done.returncode
+        return try_package(f"{base}/made/{packages[0]}", "/")
     finally:
         shutil.rmtree(base, ignore_errors=True)
 

@@ -1,4 +1,3 @@
-#include <isa-l/erasure_code.h>
 #include <lz4.h>
 #include <openssl/evp.h>
 
@@ -15,6 +14,7 @@
 #include "base/task_group.h"
 #include "chunker/compress.h"
 #include "chunker/cutter.h"
+#include "chunker/galois.h"
 #include "chunker/pipeline.h"
 #include "chunker/shard.h"
 #include "tools/bench/bench.h"
@@ -140,22 +140,14 @@ Result<Row> unpacking_text(const Options& options, const std::string& name) {
   return compare_steps(options, name, ours, bare);
 }
 
-// Buffers and tables for ISA-L, which computes `rows` of `matrix` from the first k shards.
+// The multiplication alone, from k buffers to m. Its time does not depend on the coefficients.
 struct BareCode {
-  int k, m;
-  std::vector<unsigned char> matrix, tables;
-  std::vector<unsigned char*> in, out;
+  std::vector<chunker::galois::ProductTable> tables;
+  std::vector<const std::uint8_t*> in;
+  std::vector<std::uint8_t*> out;
 
-  BareCode(int data, int parity) : k(data), m(parity) {
-    auto width = static_cast<std::size_t>(k), height = static_cast<std::size_t>(m);
-    matrix.resize((width + height) * width);
-    tables.resize(32 * width * height);
-    gf_gen_cauchy1_matrix(matrix.data(), k + m, k);
-    ec_init_tables(k, m, matrix.data() + width * width, tables.data());
-  }
-  void operator()(std::size_t size) {
-    ec_encode_data(static_cast<int>(size), k, m, tables.data(), in.data(), out.data());
-  }
+  BareCode(int k, int m) : tables(static_cast<std::size_t>(k * m)) {}
+  void operator()(std::size_t size) { chunker::galois::multiply_buffers(tables, in, out, size); }
 };
 
 Result<Row> coding(const Options& options, const std::string& name, int k, int m) {
@@ -285,10 +277,10 @@ Status bench_chunker(const Options& options, Report& report) {
       {"compress text, compared with LZ4", compressing_text},
       {"skip compression of random data", declining_random},
       {"decompress text, compared with LZ4", unpacking_text},
-      {"encode 4+2, compared with ISA-L", std::bind(coding, _1, _2, 4, 2)},
-      {"encode 10+4, compared with ISA-L", std::bind(coding, _1, _2, 10, 4)},
-      {"recover 2 of 4+2, compared with ISA-L", std::bind(decoding, _1, _2, 4, 2)},
-      {"recover 4 of 10+4, compared with ISA-L", std::bind(decoding, _1, _2, 10, 4)},
+      {"encode 4+2, compared with the multiplication", std::bind(coding, _1, _2, 4, 2)},
+      {"encode 10+4, compared with the multiplication", std::bind(coding, _1, _2, 10, 4)},
+      {"recover 2 of 4+2, compared with the multiplication", std::bind(decoding, _1, _2, 4, 2)},
+      {"recover 4 of 10+4, compared with the multiplication", std::bind(decoding, _1, _2, 10, 4)},
       {"pipeline, default policy: 2 threads compared with 1", std::bind(whole, _1, _2, plain)},
       {"pipeline, split by content: 2 threads compared with 1", std::bind(whole, _1, _2, content)},
   };

@@ -1,10 +1,11 @@
 #include "node/gateway/objects/download.h"
 
-#include <isa-l/igzip_lib.h>
+#include <zlib.h>
 
 #include <algorithm>
 #include <memory>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/stream.h"
@@ -57,15 +58,14 @@ constexpr std::size_t kZeros = 64 * kKiB;
 constexpr std::size_t kConvertedAtOnce = 128 * kKiB;
 
 struct Compressor {
-  Compressor() : tables(ISAL_DEF_LVL1_DEFAULT), output(kConvertedAtOnce) {
-    isal_deflate_init(&stream);
-    stream.gzip_flag = IGZIP_GZIP;
-    stream.level = 1;
-    stream.level_buf = tables.data();
-    stream.level_buf_size = static_cast<std::uint32_t>(tables.size());
+  Compressor() : output(kConvertedAtOnce) {
+    constexpr int kGzipFormat = MAX_WBITS + 16, kMemoryLevel = 8;
+    CHECK(deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, kMemoryLevel, Z_DEFAULT_STRATEGY) == Z_OK);
   }
-  isal_zstream stream{};
-  ByteVector tables, output;
+  Compressor(const Compressor&) = delete;
+  ~Compressor() { deflateEnd(&stream); }
+  z_stream stream{};
+  ByteVector output;
 };
 
 // Writes the body of a response whose header has been sent, as it is or compressed with gzip.
@@ -87,15 +87,17 @@ class BodyWriter final : public node::ByteSink {
 };
 
 Task<Status> BodyWriter::compress(ByteView bytes, bool last) {
-  isal_zstream& stream = compressor_->stream;
+  z_stream& stream = compressor_->stream;
   ByteVector& output = compressor_->output;
   stream.next_in = const_cast<std::uint8_t*>(bytes.data());
   stream.avail_in = static_cast<std::uint32_t>(bytes.size());
-  stream.end_of_stream = last;
-  while (stream.avail_in > 0 || (last && stream.internal_state.state != ZSTATE_END)) {
+  int result = Z_OK;
+  while (stream.avail_in > 0 || (last && result != Z_STREAM_END)) {
     stream.next_out = output.data();
     stream.avail_out = static_cast<std::uint32_t>(output.size());
-    if (isal_deflate(&stream) != COMP_OK) co_return Error(Code::internal, "cannot compress the response");
+    result = deflate(&stream, last ? Z_FINISH : Z_NO_FLUSH);
+    if (result < 0) co_return Error(Code::internal, "cannot compress the response");
+    if (stream.avail_out == output.size()) continue;
     CO_RETURN_IF_ERROR(co_await http_.write(ByteView(output).first(output.size() - stream.avail_out)));
   }
   co_return Status();
@@ -122,7 +124,7 @@ Task<Status> BodyWriter::hole(std::uint64_t, std::uint64_t length) {
 }
 
 Task<Status> BodyWriter::finish() {
-  if (compressor_) CO_RETURN_IF_ERROR(co_await compress(ByteView(compressor_->tables).first(0), true));
+  if (compressor_) CO_RETURN_IF_ERROR(co_await compress(ByteView(), true));
   co_return co_await http_.end_body();
 }
 

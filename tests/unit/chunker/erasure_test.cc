@@ -1,7 +1,5 @@
 #include "chunker/erasure.h"
 
-#include <isa-l/erasure_code.h>
-
 #include <bit>
 
 #include "base/hash.h"
@@ -72,7 +70,7 @@ Result<Buffer> read_back(const std::vector<Buffer>& shards, std::size_t offset, 
 
 }  // namespace
 
-TEST_CASE("parity matches the bitwise definition of the code and ISA-L's reference implementation") {
+TEST_CASE("parity matches the bitwise definition of the code") {
   SeededRandom random(1);
   for (auto [k, m] : {std::pair(1, 1), std::pair(2, 1), std::pair(4, 2), std::pair(10, 4), std::pair(8, 8)}) {
     ErasureCode coder(code(k, m));
@@ -82,22 +80,37 @@ TEST_CASE("parity matches the bitwise definition of the code and ISA-L's referen
       std::size_t full = coder.shard_size(chunk.stored.size());
       for (int i = k; i < k + m; ++i)
         EXPECT(equal(data_of(shards[static_cast<std::size_t>(i)]), plain_encode(k, i, shards, full)));
-
-      auto rows = static_cast<std::size_t>(k + m), columns = static_cast<std::size_t>(k);
-      std::vector<unsigned char> matrix(rows * columns), tables(32 * columns * static_cast<std::size_t>(m));
-      gf_gen_cauchy1_matrix(matrix.data(), k + m, k);
-      ec_init_tables(k, m, matrix.data() + columns * columns, tables.data());
-      std::vector<ByteVector> data, parity(static_cast<std::size_t>(m), ByteVector(full));
-      std::vector<unsigned char*> in, out;
-      for (std::size_t i = 0; i < columns; ++i) {
-        data.push_back(to_vector(data_of(shards[i])));
-        data.back().resize(full, 0);
-      }
-      for (ByteVector& each : data) in.push_back(each.data());
-      for (ByteVector& each : parity) out.push_back(each.data());
-      ec_encode_data_base(static_cast<int>(full), k, m, tables.data(), in.data(), out.data());
-      for (std::size_t i = 0; i < parity.size(); ++i) EXPECT(equal(data_of(shards[columns + i]), parity[i]));
     }
+  }
+}
+
+TEST_CASE("products and inverses match the bitwise definition of the field") {
+  for (int pair = 0; pair < 65536; ++pair) {
+    const auto a = static_cast<std::uint8_t>(pair >> 8), b = static_cast<std::uint8_t>(pair);
+    EXPECT(galois::multiply(a, b) == times(a, b));
+    if (times(a, b) == 1) EXPECT(galois::inverse(a) == b);
+  }
+}
+
+TEST_CASE("buffers of any length and alignment are multiplied, and the bytes around them stay") {
+  SeededRandom random(2);
+  for (std::size_t size = 0; size < 200; ++size) {
+    const std::size_t k = 1 + size % 5, m = 1 + size % 9, stride = size + 1;
+    const ByteVector matrix = random_bytes(random, k * m), data = random_bytes(random, k * stride);
+    ByteVector result(m * stride, 7), expected = result;
+    std::vector<const std::uint8_t*> in;
+    std::vector<std::uint8_t*> out;
+    for (std::size_t i = 0; i < k; ++i) in.push_back(&data[i * stride]);
+    for (std::size_t row = 0; row < m; ++row) {
+      out.push_back(&result[row * stride]);
+      for (std::size_t at = 0; at < size; ++at) {
+        std::uint8_t sum = 0;
+        for (std::size_t i = 0; i < k; ++i) sum ^= times(matrix[row * k + i], in[i][at]);
+        expected[row * stride + at] = sum;
+      }
+    }
+    galois::multiply_buffers(galois::product_tables(matrix), in, out, size);
+    EXPECT(equal(result, expected));
   }
 }
 

@@ -1,0 +1,29 @@
+# libvortex.so. It uses the libraries of the system, so that a program has only one OpenSSL.
+add_library(libvortex_shared SHARED ${library_objects})
+# Before 1.0, every minor version may change the binary interface.
+set_target_properties(libvortex_shared PROPERTIES OUTPUT_NAME vortex EXPORT_NAME shared LINKER_LANGUAGE CXX
+  VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+target_compile_features(libvortex_shared INTERFACE cxx_std_20)
+target_include_directories(libvortex_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+target_link_libraries(libvortex_shared PRIVATE ssl crypto xxhash lz4)
+
+# Hidden visibility leaves the templates of the standard library and the nested private classes. These patterns of
+# mangled names match only what is public: constructors, destructors, operators, and names in lower case.
+set(header ${CMAKE_SOURCE_DIR}/node/api/vortex.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${header})
+file(STRINGS ${header} classes REGEX "^class [A-Za-z]+ {")
+list(TRANSFORM classes REPLACE "^class ([A-Za-z]+) .*" "\\1")
+set(scopes _ZN6vortex)
+foreach(class ${classes})
+  string(LENGTH ${class} length)
+  list(APPEND scopes _ZN6vortex${length}${class} _ZNK6vortex${length}${class})
+endforeach()
+foreach(scope ${scopes})
+  string(APPEND exported "  ${scope}[CDa-z]*; ${scope}[1-9][a-z]*; ${scope}[1-9][0-9][a-z]*;\n")
+endforeach()
+file(CONFIGURE OUTPUT libvortex.map CONTENT "{\nglobal:\n${exported}local: *;\n};\n")
+target_link_options(libvortex_shared PRIVATE LINKER:--no-undefined,--version-script=${CMAKE_BINARY_DIR}/libvortex.map)
+set_property(TARGET libvortex_shared PROPERTY LINK_DEPENDS ${CMAKE_BINARY_DIR}/libvortex.map)
+
+install(TARGETS libvortex_shared EXPORT vortex LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
+add_dependencies(installable libvortex_shared)
