@@ -82,7 +82,11 @@ class Acceptor {
 
   Status check_hello() const {
     ClusterId cluster = credentials_.cluster();
-    if (!local_.identity || cluster.is_zero()) return Error(Code::busy, "this node has not joined a cluster yet");
+    // Nodes look for a cluster at all their peers, including themselves.
+    const bool searches = hello_.credential_kind == CredentialKind::join_token &&
+                          hello_.credential == kPeersCredential && hello_.cluster.is_zero();
+    if (!local_.identity || (cluster.is_zero() && !searches))
+      return Error(Code::busy, "this node has not joined a cluster yet");
     if (plain() && local_.transport == Transport::tls) return Error(Code::unauthenticated, "this cluster requires TLS");
     if (plain() && needs_encryption(hello_.credential_kind))
       return Error(Code::unauthenticated, "joining requires TLS");
@@ -90,13 +94,14 @@ class Acceptor {
       return Error(Code::unsupported_version, "this node supports versions " + std::to_string(local_.version_min) +
                                                   " to " + std::to_string(local_.version_max) + " of the protocol");
     bool any_cluster = hello_.credential_kind == CredentialKind::access_key && hello_.cluster.is_zero();
-    if (!any_cluster && hello_.cluster != cluster)
+    if (!any_cluster && !searches && hello_.cluster != cluster)
       return Error(Code::wrong_cluster, "this node belongs to another cluster");
     if (needs_identity(hello_.credential_kind) && !has_identity())
       return Error(Code::unauthenticated, "a node identity is required");
     if (has_identity() && !plain() && over_.tls_peer != peer_id_)
       return Error(Code::unauthenticated, "the node id does not match the TLS certificate");
-    if (peer_id_ == local_.identity->id()) return Error(Code::invalid_argument, "the node has connected to itself");
+    if (peer_id_ == local_.identity->id() && !searches)
+      return Error(Code::invalid_argument, "the node has connected to itself");
     return Status();
   }
 

@@ -27,6 +27,9 @@ struct AccessKey {
   Login login;
 };
 
+// The id of the join token that nodes derive from --cluster-secret-file. It is valid before there is a cluster.
+inline constexpr const char* kPeersCredential = "peers";
+
 enum class MemberStatus { unknown, member, evicted };
 
 class Credentials {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "dht/cluster/bootstrap.h"
 #include "net/basic_service.h"
 #include "node/managers/maintenance/managers.h"
 #include "node/managers/recovery/recovery.h"
@@ -89,6 +90,7 @@ struct Node::Parts {
   Task<Status> found();
   Task<Status> create_root_key();
   Task<Status> provide_recovery_key();
+  Task<void> provide_root_key();
   Task<Result<net::JoinToken>> token();
   std::uint64_t capacity() const;
   Task<Status> open_directory();
@@ -120,6 +122,7 @@ struct Node::Parts {
   std::unique_ptr<DiskMonitor> meta_disk;  // only with a metadata directory elsewhere, which may be on another disk
   net::Dispatcher dispatcher;
   std::unique_ptr<dht::Membership> membership;
+  std::unique_ptr<dht::Bootstrap> bootstrap;  // only with a secret for peers
   std::unique_ptr<ChunkStore> chunks;
   std::unique_ptr<Metadata> metadata;
   std::unique_ptr<AccessRegistryAdapter> registry;
@@ -141,6 +144,7 @@ struct Node::Parts {
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<ServerKeys> connected_keys;
   std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
+  TaskGroup providing{env.loop()};
 };
 
 Task<Status> Node::Parts::open_directory() {
@@ -231,7 +235,12 @@ Task<Status> Node::Parts::open_membership() {
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
   member_options.connections = options.connections;
   member_options.accept_old_data = options.accept_old_data;
+  member_options.peers_secret = options.peers.secret;
   CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, member_options));
+  if (!options.peers.secret) co_return Status();
+  dht::BootstrapOptions search{{}, *options.peers.secret, options.peers.may_have_cluster, options.peers.on_waiting};
+  CO_ASSIGN_OR_RETURN(search.peers, peers_of(options));
+  bootstrap = std::make_unique<dht::Bootstrap>(env, dispatcher, *membership, std::move(search));
   co_return Status();
 }
 
@@ -325,6 +334,11 @@ Task<Status> Node::Parts::begin() {
     metadata->start();
   } else if (options.create) {
     CO_RETURN_IF_ERROR(co_await create());
+  } else if (bootstrap && !options.peers.list.empty() && options.join.empty()) {
+    const bool has_partitions = !metadata->host().groups().empty();
+    CO_RETURN_IF_ERROR(co_await bootstrap->find_cluster(has_partitions));
+    if (membership->has_cluster()) metadata->start();
+    if (!membership->has_cluster()) CO_RETURN_IF_ERROR(co_await create());
   } else {
     CO_ASSIGN_OR_RETURN(net::JoinToken join_token, co_await token());
     CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinTimeout));
@@ -338,6 +352,9 @@ Task<Status> Node::Parts::begin() {
     managers->start();
     retention->start();
   });
+  if (bootstrap) bootstrap->admit_peers();
+  if (!options.peers.list.empty() && options.peers.keeps_root_key && !options.new_root_key)
+    membership->when_taking_part([this] { providing.spawn(provide_root_key()); });
   revoked_key_monitor->start();
   history->start();
   // A node must be able to start on a full disk.
@@ -403,6 +420,24 @@ Task<Status> Node::Parts::create_root_key() {
   CO_ASSIGN_OR_RETURN(root.secret,
                       co_await registry->access().create_key(Rights::everything().rules(), "root", kFoundingTimeout));
   co_return co_await write_credential(kRootKey, root.to_text() + "\n");
+}
+
+// The first root key of a cluster that formed unattended may be lost with its disk, so each machine gets its own.
+Task<void> Node::Parts::provide_root_key() {
+  const std::string label = "root of " + options.location.machine;
+  AccessKeyText root{.cluster = membership->cluster()};
+  const auto saved = co_await read_credential(kRootKey);
+  while (saved.is(Code::not_found)) {
+    auto secret = co_await registry->access().create_key(Rights::everything().rules(), label, kFoundingTimeout);
+    if (secret.ok()) {
+      root.secret = *secret;
+      const Status written = co_await write_credential(kRootKey, root.to_text() + "\n");
+      if (!written.ok()) env.log().warn("node", "cannot write the root key", Field("error", written.error()));
+      co_return;
+    }
+    const Status slept = co_await sleep_for(env, kLookupTimeout);
+    if (!slept.ok()) co_return;
+  }
 }
 
 // An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.
@@ -486,6 +521,7 @@ Task<void> Node::Parts::stop() {
   if (device_disk) co_await device_disk->stop();
   if (meta_disk) co_await meta_disk->stop();
   if (membership) membership->when_taking_part(nullptr);
+  co_await providing.stop();
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();
   if (history) co_await history->stop();
   if (mount_reports) co_await mount_reports->stop();

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cctype>
 
+#include "base/hash.h"
 #include "node/model/schema/trash.h"
 
 namespace vnetfs::node {
@@ -19,11 +20,14 @@ Status check_zone(const std::string& zone) {
   return Status();
 }
 
-Result<std::vector<Address>> addresses_in(std::string_view text) {
+Result<std::vector<Address>> addresses_in(std::string_view text, bool needs_ports = true) {
   std::vector<Address> addresses;
   while (!text.empty()) {
     std::size_t end = std::min(text.find(','), text.size());
-    ASSIGN_OR_RETURN(Address address, Address::parse(text.substr(0, end)));
+    std::string entry(text.substr(0, end));
+    if (!needs_ports && (entry.ends_with(']') || entry.find(':') == std::string::npos))
+      entry += ":" + std::to_string(kDefaultPort);
+    ASSIGN_OR_RETURN(Address address, Address::parse(entry));
     addresses.push_back(std::move(address));
     text.remove_prefix(std::min(end + 1, text.size()));
   }
@@ -77,6 +81,10 @@ void declare(Settings& settings, NodeOptions& options) {
   settings.path("meta-dir", options.meta_dir, "DIR", "directory for metadata, to keep it on another disk");
   settings.flag("create", options.create, "create a new cluster; only on the command line");
   settings.path("join", options.join, "FILE", "join a cluster: file with a join token, or - for standard input");
+  settings.text("peers", options.peers.list,
+                "form one cluster with these comma-separated HOST[:PORT]; the same on all nodes");
+  settings.path("cluster-secret-file", options.peers.secret_file, "FILE",
+                "admit nodes that have the same secret; required for --peers");
   settings.flag("new-root-key", options.new_root_key,
                 "write a new access key with all rights to root.key in the data directory");
   settings.flag("accept-old-data", options.accept_old_data,
@@ -114,12 +122,46 @@ void declare(Settings& settings, NodeOptions& options) {
                     "keep removed files for this time where no policy says otherwise; the same on all nodes");
 }
 
-Result<std::vector<Address>> contacts_of(const NodeOptions& options) { return addresses_in(options.contact); }
+Result<std::vector<Address>> peers_of(const NodeOptions& options) {
+  auto peers = addresses_in(options.peers.list, false);
+  if (!peers.ok()) return wrong("peers", std::string(peers.error().message()));
+  if (peers->size() > PeerOptions::kPeersMax)
+    return wrong("peers", "at most " + std::to_string(PeerOptions::kPeersMax) + "; other nodes need not be listed");
+  for (const Address& peer : *peers) {
+    if (peer.host.empty() || peer.host.find(' ') != std::string::npos || peer.port == 0)
+      return wrong("peers", "\"" + peer.to_string() + "\" is not the address of a node");
+    if (std::ranges::count(*peers, peer) > 1) return wrong("peers", peer.to_string() + " is given twice");
+  }
+  std::ranges::sort(*peers);
+  return peers;
+}
+
+Result<net::Secret> parse_peers_secret(std::string_view text) {
+  constexpr std::string_view kSpace = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
+  text = text.substr(0, text.find_last_not_of(kSpace) + 1);
+  if (text.size() < PeerOptions::kSecretBytesMin)
+    return wrong("cluster-secret-file", "the secret must have at least " +
+                                            std::to_string(PeerOptions::kSecretBytesMin) +
+                                            " random characters; create one with 'openssl rand -hex 32'");
+  return *net::Secret::from_bytes(hmac_sha256(as_bytes(text), as_bytes("vortex peers secret")).bytes);
+}
+
+Result<std::vector<Address>> contacts_of(const NodeOptions& options) {
+  ASSIGN_OR_RETURN(std::vector<Address> contacts, addresses_in(options.contact));
+  ASSIGN_OR_RETURN(const std::vector<Address> peers, peers_of(options));
+  contacts.insert(contacts.end(), peers.begin(), peers.end());
+  return contacts;
+}
 
 Status validate(const NodeOptions& options) {
   if (options.data.empty()) return wrong("data", "a data directory is required");
   if (options.create && !options.join.empty()) return wrong("join", "cannot be combined with \"create\"");
   if (!std::has_single_bit(options.partitions)) return wrong("partitions", "must be a power of two");
+  ASSIGN_OR_RETURN(const std::vector<Address> peers, peers_of(options));
+  if (!peers.empty() && options.create) return wrong("peers", "cannot be combined with \"create\"");
+  if (!peers.empty() && options.peers.secret_file.empty() && !options.peers.secret)
+    return wrong("peers", "requires \"cluster-secret-file\"");
   if (options.replicas % 2 == 0) return wrong("replicas", "must be odd");
   if (options.min_replicas > options.replicas) return wrong("min-replicas", "must not exceed \"replicas\"");
   if (options.rereplicate_after < 10 * options.heartbeat)

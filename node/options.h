@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +19,18 @@
 #include "node/server/disks/node_cipher.h"
 
 namespace vnetfs::node {
+
+// For clusters that form without an administrator (docs/design/bootstrap.md).
+struct PeerOptions {
+  static constexpr std::size_t kPeersMax = 64, kSecretBytesMin = 32;
+
+  std::string list;  // comma-separated host[:port]
+  std::string secret_file;
+  std::optional<net::Secret> secret;  // the program reads it from the file
+  bool may_have_cluster = false;      // on another disk of the machine
+  bool keeps_root_key = true;         // one node of each machine does
+  std::function<void(const std::string& reason)> on_waiting;
+};
 
 struct NodeOptions {
   std::string version;  // the program's version, for display
@@ -46,6 +60,7 @@ struct NodeOptions {
   net::Transport transport = net::Transport::tls;
   // Comma-separated host:port of members, for a node that cannot reach any address that it remembers.
   std::string contact;
+  PeerOptions peers;
   net::NodeLocation location;
   std::uint64_t capacity = 0;  // bytes for chunks; 0: the size of the disk
   // Memory for metadata records. When it is full, writes of metadata to partitions led by this node fail with "metadata
@@ -89,7 +104,11 @@ std::string default_disk_name(std::string path);
 
 // Declares all settings but "data". `options` must outlive `settings`.
 void declare(Settings& settings, NodeOptions& options);
-// Parses `contact`.
+// Parses and sorts the list of peers.
+Result<std::vector<Address>> peers_of(const NodeOptions& options);
+// Derives the secret from the text of its file. White space around it is ignored.
+Result<net::Secret> parse_peers_secret(std::string_view text);
+// Parses `contact`, and adds the peers.
 Result<std::vector<Address>> contacts_of(const NodeOptions& options);
 // Checks combinations of settings. Fails with `bad_config`, naming the setting.
 Status validate(const NodeOptions& options);

@@ -10,8 +10,9 @@ namespace vnetfs::dht {
 
 class MemberCredentials final : public net::Credentials {
  public:
-  // Both must outlive this object.
-  MemberCredentials(const NodeState& state, const MemberDirectory& directory) : state_(state), directory_(directory) {}
+  // The state and the directory must outlive this object.
+  MemberCredentials(const NodeState& state, const MemberDirectory& directory, std::optional<net::Secret> peers_secret)
+      : state_(state), directory_(directory), peers_secret_(std::move(peers_secret)) {}
   // Until this is called, access keys and join tokens are rejected with `busy`.
   void use(CredentialStore& credential_store) { credential_store_ = &credential_store; }
 
@@ -26,6 +27,7 @@ class MemberCredentials final : public net::Credentials {
  private:
   const NodeState& state_;
   const MemberDirectory& directory_;
+  const std::optional<net::Secret> peers_secret_;
   CredentialStore* credential_store_ = nullptr;
 };
 

@@ -34,7 +34,7 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
       options_(std::move(options)),
       state_(std::move(state)),
       store_(env, options_.directory, options_.cipher),
-      credentials_(state_, directory_),
+      credentials_(state_, directory_, options_.peers_secret),
       handshaker_(env.random(), end_of(state_, options_), credentials_, net::PresentedCredential()),
       quiet_handshaker_(env.random(), {.identity = state_.identity, .transport = options_.transport}, credentials_,
                         net::PresentedCredential()),
@@ -119,7 +119,7 @@ Task<Status> Membership::resume() {
   }
   // Nodes that start at the same time can send requests to this one, but its address is not advertised yet.
   handshaker_.advertise(Address());
-  if (!server_.listening()) CO_RETURN_IF_ERROR(server_.listen(options_.listen));
+  CO_RETURN_IF_ERROR(listen());
   // Clients can list the members from now on. Nothing is gossiped before the start is confirmed.
   CO_RETURN_IF_ERROR(directory_.merge(self_member()));
   CO_ASSIGN_OR_RETURN(bool confirmed, co_await start_check_.confirm(env_.now() + kConfirmWithin));
@@ -160,7 +160,7 @@ Task<Status> Membership::raise_boot_epoch(std::uint64_t seen) {
 
 // Starts all activities. Those that affect other nodes begin only when the start is confirmed.
 Status Membership::begin(bool confirmed) {
-  if (!server_.listening()) RETURN_IF_ERROR(server_.listen(options_.listen));
+  RETURN_IF_ERROR(listen());
   const Member self = self_member();
   handshaker_.present(net::PresentedCredential());
   RETURN_IF_ERROR(directory_.merge(self));

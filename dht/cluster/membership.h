@@ -50,6 +50,8 @@ struct MembershipOptions {
   // Continue with this disk although it was restored to an earlier state, if a majority has old disks.
   bool accept_old_data = false;
   const Cipher* cipher = nullptr;
+  // Admits any number of nodes, like a join token that is stored nowhere.
+  std::optional<net::Secret> peers_secret;
 };
 
 class Membership final : private StartingNode {
@@ -69,6 +71,9 @@ class Membership final : private StartingNode {
   // Joins a cluster. `expired`, `unauthenticated`, `wrong_cluster`, `unreachable`, `exists` (a live member has the
   // address), …
   Task<Status> join(net::JoinToken token, Duration timeout);
+  // For Bootstrap: accepts connections before the node has a cluster, and calls a node that has `peers_secret`.
+  Status listen() { return server_.listening() ? Status() : server_.listen(options_.listen); }
+  Task<Result<net::AskPeerResponse>> ask_peer(Address peer, Duration timeout);
   // Resumes the membership after a restart.
   Task<Status> resume();
   // Saves the member list and stops all activities. No callbacks afterwards.
@@ -152,7 +157,6 @@ class Membership final : private StartingNode {
   // membership_join.cc
   Task<Result<net::JoinResponse>> ask_to_join(net::JoinToken token, Instant deadline);
   Task<Result<net::Reply<net::Join>>> serve_join(net::RequestContext context, net::JoinRequest request);
-  Task<Status> replace_at(Address address, NodeId newcomer);
 
   // membership_decisions.cc
   bool apply_decision(const NodeId& id, const MembershipDecision& decision);

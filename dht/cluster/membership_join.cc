@@ -51,12 +51,70 @@ void add_latest(const MemberDirectory& directory, std::vector<Member>& members) 
   directory.changed_since(directory.position() - kLateChanges, add);
 }
 
+// A machine that lost its disk returns as a new node at the address of its old one. If the new node is verified to be
+// at the address and the old one is dead, the old one is recorded as having left. If only its address was reused, it
+// rejoins from another one later. If the new node is not at the address, it may be configured with a wrong one.
+Task<Status> replace_at(Env& env, const net::Identity& self, Membership& membership, Address address, NodeId newcomer) {
+  const MemberDirectory& directory = membership.directory();
+  std::vector<NodeId> before;
+  for (std::size_t index = 0; index < directory.size(); ++index) {
+    if (!is_member(directory.state_at(index)) || directory.id_at(index) == newcomer) continue;
+    if (directory.address_is(index, address)) before.push_back(directory.id_at(index));
+  }
+  for (const NodeId& old : before) {
+    if (old == self.id()) co_return Error(Code::exists, "the address is this node's own");
+    std::string name = directory.name(old);
+    Status there = co_await verify_node_at(env, self, address, newcomer);
+    if (there.is(Code::cancelled)) co_return there;
+    if (!there.ok()) {
+      Status still = co_await verify_node_at(env, self, address, old);
+      if (still.ok()) co_return Error(Code::exists, "member " + name + " is alive at " + address.to_string());
+      co_return Error(Code::busy, "this node cannot reach the new member at " + address.to_string() +
+                                      ", which is the address of member " + name);
+    }
+    if (directory.health(old) != Health::dead)
+      co_return Error(Code::busy, "member " + name + ", which has this address, is not confirmed dead yet");
+    env.log().info("members", "a new member replaces a dead one with the same address", Field("member", name),
+                   Field("old", old), Field("new", newcomer));
+    CO_RETURN_IF_ERROR(co_await decide_state(membership, old, MembershipState::left, kDecideWithin));
+  }
+  co_return Status();
+}
+
+// A container that lost its disk returns with its name, but not always at its address. If the old node was only down,
+// it rejoins later.
+Task<Status> replace_named(Env& env, const net::Identity& self, Membership& membership, NodeLocation location,
+                           NodeId newcomer) {
+  const MemberDirectory& directory = membership.directory();
+  if (location.machine.empty()) co_return Status();
+  std::vector<Member> namesakes;
+  directory.for_each([&](const Member& it) {
+    const bool same = it.location.zone == location.zone && it.name() == node_name(newcomer, location);
+    if (same && is_member(it.state) && it.id != newcomer && it.id != self.id()) namesakes.push_back(it);
+  });
+  for (const Member& old : namesakes) {
+    if (directory.health(old.id) != Health::dead) {
+      const Status running = co_await verify_node_at(env, self, old.address, old.id);
+      if (running.ok()) continue;
+      co_return Error(Code::busy, "member " + old.name() + ", which has this name, is not confirmed dead yet");
+    }
+    env.log().info("members", "a new member replaces a dead one with the same name", Field("member", old.name()),
+                   Field("old", old.id), Field("new", newcomer));
+    CO_RETURN_IF_ERROR(co_await decide_state(membership, old.id, MembershipState::left, kDecideWithin));
+  }
+  co_return Status();
+}
+
+net::PresentedCredential peers_credential(const net::Secret& secret, const ClusterId& cluster) {
+  return {net::CredentialKind::join_token, net::kPeersCredential, secret, cluster};
+}
+
 }  // namespace
 
 Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
   CHECK(!started_ && !has_cluster());
   // Listen before joining, so that members can verify the address.
-  if (!server_.listening()) CO_RETURN_IF_ERROR(server_.listen(options_.listen));
+  CO_RETURN_IF_ERROR(listen());
   CO_RETURN_IF_ERROR(co_await start_check_.announce());
   Instant deadline = env_.now() + timeout;
   CO_ASSIGN_OR_RETURN(net::JoinResponse answer, co_await ask_to_join(token, deadline));
@@ -79,14 +137,25 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
   co_return begin(true);
 }
 
+Task<Result<net::AskPeerResponse>> Membership::ask_peer(Address peer, Duration timeout) {
+  net::SecureHandshaker asker(env_.random(), local_end(), credentials_,
+                              peers_credential(*options_.peers_secret, ClusterId()));
+  const net::Target target(peer);
+  const net::AskPeerRequest request{};
+  co_return co_await call_once<net::AskPeer>(env_, net_context_, asker, target, request, env_.now() + timeout);
+}
+
 // Tries the addresses one after the other until the deadline.
 Task<Result<net::JoinResponse>> Membership::ask_to_join(net::JoinToken token, Instant deadline) {
-  net::SecureHandshaker joiner(env_.random(), local_end(), credentials_, token.present());
+  const bool as_peer = options_.peers_secret == token.secret;
+  net::SecureHandshaker joiner(env_.random(), local_end(), credentials_,
+                               as_peer ? peers_credential(token.secret, token.cluster) : token.present());
   net::JoinRequest request{.address = address(),
                            .location = options_.location,
                            .capacity = options_.capacity,
                            .boot_epoch = state_.boot_epoch};
-  std::vector<Address> addresses = options_.seeds;
+  std::vector<Address> addresses;
+  if (!as_peer) addresses = options_.seeds;
   addresses.insert(addresses.end(), token.addresses.begin(), token.addresses.end());
   while (true) {
     Error last(Code::unreachable, "the token has no address");
@@ -117,7 +186,9 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
     co_return Error(Code::busy, "the member directory is full");
   // admit() decides this, but a node that it will refuse should not retire another one.
   if (!request.location.encrypted) CO_RETURN_IF_ERROR(check_unencrypted_allowed(state_.settings));
-  CO_RETURN_IF_ERROR(co_await replace_at(request.address, newcomer));
+  CO_RETURN_IF_ERROR(co_await replace_at(env_, state_.identity, *this, request.address, newcomer));
+  if (options_.peers_secret)
+    CO_RETURN_IF_ERROR(co_await replace_named(env_, state_.identity, *this, request.location, newcomer));
   auto admitting = decisions_->admit(newcomer, request.location, request.capacity, kDecideWithin);
   CO_ASSIGN_OR_RETURN(MembershipDecision decision, co_await std::move(admitting));
   Member member{.id = newcomer, .address = request.address, .boot_epoch = request.boot_epoch};
@@ -133,35 +204,6 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
   (void)add_evicted(0, response.contacts);
   add_latest(directory_, response.contacts);
   co_return net::Reply<net::Join>(std::move(response));
-}
-
-// A machine that lost its disk returns as a new node at the address of its old one. If the new node is verified to be
-// at the address and the old one is dead, the old one is recorded as having left. If only its address was reused, it
-// rejoins from another one later. If the new node is not at the address, it may be configured with a wrong one.
-Task<Status> Membership::replace_at(Address address, NodeId newcomer) {
-  std::vector<NodeId> before;
-  for (std::size_t index = 0; index < directory_.size(); ++index) {
-    if (!is_member(directory_.state_at(index)) || directory_.id_at(index) == newcomer) continue;
-    if (directory_.address_is(index, address)) before.push_back(directory_.id_at(index));
-  }
-  for (const NodeId& old : before) {
-    if (old == id()) co_return Error(Code::exists, "the address is this node's own");
-    std::string name = directory_.name(old);
-    Status there = co_await verify_node_at(env_, state_.identity, address, newcomer);
-    if (there.is(Code::cancelled)) co_return there;
-    if (!there.ok()) {
-      Status still = co_await verify_node_at(env_, state_.identity, address, old);
-      if (still.ok()) co_return Error(Code::exists, "member " + name + " is alive at " + address.to_string());
-      co_return Error(Code::busy, "this node cannot reach the new member at " + address.to_string() +
-                                      ", which is the address of member " + name);
-    }
-    if (directory_.health(old) != Health::dead)
-      co_return Error(Code::busy, "member " + name + ", which has this address, is not confirmed dead yet");
-    env_.log().info("members", "a new member replaces a dead one with the same address", Field("member", name),
-                    Field("old", old), Field("new", newcomer));
-    CO_RETURN_IF_ERROR(co_await decide_state(*this, old, MembershipState::left, kDecideWithin));
-  }
-  co_return Status();
 }
 
 }  // namespace vnetfs::dht

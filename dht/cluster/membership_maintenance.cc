@@ -117,6 +117,11 @@ Task<void> Membership::locate_dead_member() {
       (void)co_await failure_detector_.compare_with(std::move(target), kMemberCallTimeout);
     }
   }
+  // If all addresses have changed during a partition, each side knows only its own.
+  if (lost && !options_.seeds.empty()) {
+    const net::Target seed(options_.seeds[env_.random().below(options_.seeds.size())]);
+    if (seed.address != address()) (void)co_await failure_detector_.compare_with(seed, kMemberCallTimeout);
+  }
   locating_ = false;
 }
 

@@ -9,6 +9,7 @@
 #include "base/codec.h"
 #include "base/id.h"
 #include "base/network.h"
+#include "net/messages/bootstrap.h"
 #include "net/messages/location.h"
 #include "net/messages/message_row.h"
 #include "net/messages/secret.h"
@@ -230,6 +231,7 @@ struct ReplaceSecretRequest : Empty {};
   X(66, CompareMembers, CompareMembersRequest, CompareMembersResponse, kFrameBodyMax, 0, 0, frame, true,  member, normal) \
   X(67, Join,           JoinRequest,           JoinResponse,           128 * kKiB,    0, 0, frame, true,  joiner, control) \
   X(68, CatchUp,        CatchUpRequest,        CatchUpResponse,        80 * kKiB,     0, 0, frame, true,  joiner, control) \
+  X(69, AskPeer,        AskPeerRequest,        AskPeerResponse,        1 * kKiB,      0, 0, frame, true,  joiner, control) \
   X(70, ChangeSettings, ChangeSettingsRequest, ChangeSettingsResponse, 1 * kKiB,      0, 0, frame, true,  admin, normal) \
   X(71, ListAbsentMembers,     ListAbsentMembersRequest,     ListAbsentMembersResponse,     64 * kKiB,     0, 0, frame, true,  member, normal) \
   X(72, AskStart,       AskStartRequest,       AskStartResponse,       1 * kKiB,      0, 0, frame, true,  member, control) \

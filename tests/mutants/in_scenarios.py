@@ -14,7 +14,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 # By folder. Cheap seeds first: the number of seeds of each scenario per round.
 SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old-disks", 4)],
              "removal": [("eviction-after-restore", 2), ("evictions", 20), ("administrators", 4)],
-             "access": [("chunk-access", 1)], "cipher": [("wal", 10)],
+             "access": [("chunk-access", 1)], "cipher": [("wal", 10)], "bootstrap": [("bootstrap", 20)],
              "recovery": [("recovery", 10)], "names": [("names", 20)], "edits": [("shared-files", 4)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],

@@ -30,6 +30,7 @@
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
 #include "tools/vortex-node/own_address.h"
+#include "tools/vortex-node/peer_wait.h"
 #include "tools/vortex-node/settings.h"
 #include "tools/vortex-node/standalone.h"
 
@@ -229,9 +230,11 @@ struct RunningNode {
 };
 
 Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, const RealOptions& real,
-                                     const LogFiles& logs, const Supervision* supervision) {
+                                     const LogFiles& logs, const Supervision* supervision, PeerWait& wait) {
   RunningNode running;
-  CO_ASSIGN_OR_RETURN(running.node, co_await start_with_any_token(env, settings.node, supervision));
+  auto started = co_await start_with_any_token(env, settings.node, supervision);
+  co_await wait.stop();
+  CO_ASSIGN_OR_RETURN(running.node, std::move(started));
   const bool created = running.node->has_created_cluster();
   if (created || settings.node.new_root_key) co_await export_credential(env.log(), settings, *running.node, "root.key");
   if (created) co_await export_credential(env.log(), settings, *running.node, "join.token");
@@ -265,7 +268,9 @@ Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& 
     settings.node.advertise = settings.node.listen;
     settings.node.advertise.host = own_address();
   }
-  auto started = co_await start_node(env, settings, real, logs, supervision);
+  PeerWait wait(env, settings, signals, logs, supervision);
+  settings.node.peers.on_waiting = [&wait](const std::string& reason) { wait.report(reason); };
+  auto started = co_await start_node(env, settings, real, logs, supervision, wait);
   if (!started.ok() && supervision) co_return supervision->channel.fail(started.error());
   if (!started.ok()) {
     err << "vortex-node: " << started.error().message() << std::endl;

@@ -9,6 +9,7 @@
 #include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/environment.h"
 #include "tools/vortex-node/node_process.h"
+#include "tools/vortex-node/peer_wait.h"
 #include "tools/vortex-node/setup.h"
 #include "tools/vortex-node/supervisor.h"
 
@@ -20,6 +21,7 @@ Result<int> run_service(NodeSettings settings, const std::vector<std::string>& a
                         std::ostream& err) {
   RETURN_IF_ERROR(read_join_from_input(settings));
   RETURN_IF_ERROR(load_encryption_keys(settings));
+  RETURN_IF_ERROR(load_peers_secret(settings.node.peers));
   LogFiles logs;
   RETURN_IF_ERROR(logs.open(settings.log_file, settings.http_access_log));
   if (settings.supervised) return run_supervisor(std::move(settings), arguments, logs, out, err);

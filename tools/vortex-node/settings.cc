@@ -156,6 +156,8 @@ std::string node_help() {
   return "Usage: vortex-node --data DIR --standalone                a server with S3 and the console\n"
          "       vortex-node --data DIR (--create | --join FILE)    first start\n"
          "       vortex-node --data DIR                             later starts\n"
+         "       vortex-node --data DIR --peers A,B,C --cluster-secret-file FILE\n"
+         "                                                          every start, on all machines\n"
          "       vortex-node setup OPTIONS                          configure the packaged service\n"
          "       vortex-node unseal FILE --encryption-key FILE      print an encrypted access key or token\n"
          "       vortex-node format DEVICE                          prepare a raw device\n\n"

@@ -45,7 +45,7 @@ Status set_up_disks(const NodeSettings& settings) {
   }
   if (has_cluster && settings.node.create)
     return Error(Code::exists, "a disk already belongs to a cluster: omit --create");
-  if (!has_cluster && !settings.node.create && settings.node.join.empty())
+  if (!has_cluster && !settings.node.create && settings.node.join.empty() && settings.node.peers.list.empty())
     return Error(Code::bad_config, "use --create on the first machine, and --join TOKEN on the others");
   for (const std::string& directory : directories) RETURN_IF_ERROR(make_service_directory(directory));
   return Status();
@@ -94,7 +94,7 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   for (const nlohmann::json& disk : config["data"])
     if (!disk.get<std::string>().starts_with('/'))
       return Error(Code::bad_config, "setting \"data\": use absolute paths");
-  for (const char* name : {"encryption-key", "old-encryption-key"})
+  for (const char* name : {"encryption-key", "old-encryption-key", "cluster-secret-file"})
     if (config.contains(name)) config[name] = normal_path(config[name].get<std::string>());
   RETURN_IF_ERROR(load_encryption_keys(settings));
   const bool encrypted = !settings.node.encryption.keys.empty(), sealed = encrypted && settings.is_on_disks(state);
@@ -102,7 +102,7 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   RETURN_IF_ERROR(set_up_disks(settings));
   config["machine"] = settings.node.location.machine;
   config["state-dir"] = state;
-  config["join"] = directory + "/join.token";
+  if (settings.node.peers.list.empty() || !settings.node.join.empty()) config["join"] = directory + "/join.token";
   if (!settings.node.join.empty()) RETURN_IF_ERROR(save_join_token(settings.node.join, directory + "/join.token"));
   std::filesystem::remove(state + kCreateRequestFile, error);
   if (settings.node.create) RETURN_IF_ERROR(save_text_file(state + kCreateRequestFile, ""));
@@ -118,6 +118,8 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   else if (settings.node.create)
     out << "\nIt creates the cluster, and writes the token for the other machines to " << state
         << "/join.token\nand the access key with all rights to " << state << "/root.key.\n";
+  else if (!settings.node.peers.list.empty())
+    out << "\nIt waits for its peers. Then copy root.key from the first disk to " << key_directory << ".\n";
   else
     out << "\nTo administer the cluster from here, copy root.key of the first machine to " << key_directory << ".\n";
   return Status();

@@ -215,6 +215,7 @@ class Supervisor {
   }
 
   std::string spare_token_for(const SupervisedNode& node) {
+    if (!settings_.node.peers.list.empty()) return "";
     if (node.member || !serving().empty() || !disks_.has_cluster() || settings_.state_dir.empty()) return "";
     return read_spare_token(settings_.state_dir + kSpareTokenFile, settings_.node.encryption.keys);
   }
@@ -240,6 +241,9 @@ class Supervisor {
     own.node.create = creating();
     own.node.join = own.node.create ? "" : join;
     own.node.new_root_key = std::exchange(new_root_key_, false);
+    auto is_unknown = [](const MachineDisk& other) { return other.failure.has_value(); };
+    own.node.peers.may_have_cluster = disks_.has_cluster() || std::ranges::any_of(disks_.all(), is_unknown);
+    own.node.peers.keeps_root_key = part == 0 && disk.setting.path == settings_.disks.front().path;
     const std::string spare = spare_token_for(node);
     if (create_ && !own.node.create && !node.member && join.empty() && spare.empty())
       return Error(Code::bad_config,

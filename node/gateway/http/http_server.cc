@@ -117,9 +117,14 @@ HttpServer::HttpServer(Env& env, Metrics& metrics, Handler handler)
       serving_(env.loop()) {}
 
 Result<Address> HttpServer::listen(const Address& at) {
-  ASSIGN_OR_RETURN(listener_, env_.network().listen(at));
-  accepting_.spawn(accept());
+  ASSIGN_OR_RETURN(auto listener, env_.network().listen(at));
+  accept_from(std::move(listener));
   return listener_->local();
+}
+
+void HttpServer::accept_from(std::unique_ptr<Listener> listener) {
+  listener_ = std::move(listener);
+  accepting_.spawn(accept());
 }
 
 Task<void> HttpServer::accept() {

@@ -27,6 +27,7 @@ class HttpServer {
   void log_requests(std::function<void(std::string_view)> write) { write_log_ = std::move(write); }
   // Returns the address with the actual port.
   Result<Address> listen(const Address& at);
+  void accept_from(std::unique_ptr<Listener> listener);
   // Requests in progress are finished if that does not take long.
   Task<void> stop();
 
