@@ -39,7 +39,7 @@ def opened(path, flags):
 @contextlib.contextmanager
 def mounted(cluster, name, *options):
     directory = cluster.file(name)
-    os.mkdir(directory)
+    os.makedirs(directory, exist_ok=True)
     try:
         cluster.run("mount", directory, *options)
         yield directory
@@ -272,6 +272,50 @@ def of_tenant(cluster):
             expect(False, "an administrator follows a link beyond the rights of the mount")
 
 
+def handle_of(path):
+    handle = ctypes.create_string_buffer((128).to_bytes(4, sys.byteorder), 136)
+    expect(LIBC.name_to_handle_at(-1, os.fsencode(os.path.abspath(path)), handle, ctypes.byref(ctypes.c_int()), 0) == 0, path)
+    return handle
+
+
+def by_handle(top, handle):
+    """The content of a file, or the path of a directory."""
+    root = os.open(top, os.O_DIRECTORY)
+    file = LIBC.open_by_handle_at(root, handle, os.O_RDONLY)
+    os.close(root)
+    if file < 0:
+        raise OSError(ctypes.get_errno(), "open_by_handle_at")
+    try:
+        return os.readlink(f"/proc/self/fd/{file}") if os.path.isdir(file) else os.read(file, 100)
+    finally:
+        os.close(file)
+
+
+def file_handles(cluster):
+    flags = "--handles", cluster.file("handles")
+    with mounted(cluster, "exported", *flags) as top:
+        os.makedirs(top + "/old/inner")
+        handles = []
+        for number in range(20):  # some are buffered
+            write(f"{top}/old/inner/{number}", b"%d" % number)
+            handles.append(handle_of(f"{top}/old/inner/{number}"))
+        inner = handle_of(top + "/old/inner")
+        os.unlink(top + "/old/inner/0")
+        os.link(top + "/old/inner/3", top + "/second")
+        os.unlink(top + "/second")
+        os.rename(top + "/old/inner/4", top + "/" + "n" * 255)
+        os.rename(top + "/old", top + "/new")
+    cluster.run("rm", "/new/inner/1")
+    cluster.run("mv", "/new/inner/2", "/new/inner/1")
+    with mounted(cluster, "exported", *flags) as top:
+        expect(by_handle(top, inner).endswith("/exported/new/inner"), "the handle of a directory outlasts the mount")
+        for handle in handles[:3]:
+            fails(errno.ESTALE, by_handle, top, handle)
+        os.stat(top + "/new/inner/1")
+        for number in range(2, 20):
+            expect(by_handle(top, handles[number]) == b"%d" % number, f"the handle of file {number} outlasts the mount")
+
+
 def main():
     new_mounts = 0x20000  # CLONE_NEWNS
     if not os.access("/dev/fuse", os.R_OK | os.W_OK) or LIBC.unshare(new_mounts) != 0 or \
@@ -285,7 +329,7 @@ def main():
             for part, *arguments in ((synchronous, one, two), (overwritten, one, two), (access_times, cluster, one, two),
                                      (allocation, cluster, one), (copied_ranges, cluster, one, two),
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
-                                     (of_tenant, cluster)):
+                                     (of_tenant, cluster), (file_handles, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:

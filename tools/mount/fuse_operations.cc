@@ -32,8 +32,7 @@ bool too_long(fuse_req_t request, const std::string& name) {
 }
 
 fuse_entry_param entry_of(FuseServer& server, const Mount::Entry& entry) {
-  fuse_entry_param out{};
-  out.ino = server.number_of(*entry.inode);
+  fuse_entry_param out = tell_kernel(server, *entry.inode);
   out.attr = stat_of(server.files().access_times().shown(*entry.inode, entry.status));
   out.attr_timeout = server.validity(entry.status.leased_until);
   // A path has several directories, so asking for their names each time would make all programs slower.
@@ -50,7 +49,7 @@ void reply_entry(fuse_req_t request, const Result<Mount::Entry>& entry) {
   // An interrupted caller does not learn of the inode.
   const bool told = fuse_reply_entry(request, &out) == 0;
   server.check_suspended(began, *entry->inode);
-  if (!told) server.files().forget(*entry->inode, 1);
+  if (!told) server.inodes().forget(out.ino, 1);
 }
 
 void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node::FileStatus>& status) {
@@ -74,14 +73,26 @@ Task<void> look_up(FuseServer& server, fuse_req_t request, MountedInode& parent,
   reply_entry(request, co_await server.files().look_up(parent, std::move(name)));
 }
 
-void on_forget(fuse_req_t request, fuse_ino_t number, std::uint64_t count) {
+Task<void> reply_found(fuse_req_t request, Task<Result<Mount::Entry>> search) {
+  reply_entry(request, co_await std::move(search));
+}
+
+// The kernel asks for "." and ".." only to open a file handle, whose number may be unknown here.
+void on_lookup(fuse_req_t request, fuse_ino_t number, const char* name) {
   FuseServer& server = server_of(request);
-  server.files().forget(server.inode(number), count);
+  const std::string_view text = name;
+  if (text == ".") return server.start(request, reply_found(request, server.inodes().look_up(number)));
+  if (text == "..") return server.start(request, reply_found(request, server.inodes().look_up_parent(number)));
+  start_task<look_up>(request, number, name);
+}
+
+void on_forget(fuse_req_t request, fuse_ino_t number, std::uint64_t count) {
+  server_of(request).inodes().forget(number, count);
   fuse_reply_none(request);
 }
 void on_forget_multi(fuse_req_t request, std::size_t count, fuse_forget_data* forgets) {
   FuseServer& server = server_of(request);
-  for (std::size_t i = 0; i < count; ++i) server.files().forget(server.inode(forgets[i].ino), forgets[i].nlookup);
+  for (std::size_t i = 0; i < count; ++i) server.inodes().forget(forgets[i].ino, forgets[i].nlookup);
   fuse_reply_none(request);
 }
 
@@ -117,7 +128,10 @@ Task<void> link(FuseServer& server, fuse_req_t request, MountedInode& inode, fus
 template <node::RemoveWhat what>
 Task<void> remove(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name) {
   if (too_long(request, name)) co_return;
-  reply_status(request, co_await server.files().remove(parent, std::move(name), what));
+  const fuse_ino_t number = server.inodes().number_at(parent, name);
+  const Status removed = co_await server.files().remove(parent, std::move(name), what);
+  server.inodes().record_name(number);
+  reply_status(request, removed);
 }
 
 Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, fuse_ino_t to_number,
@@ -128,7 +142,12 @@ Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   if (flags == kExchange) mode = node::RenameMode::exchange;
   if (flags != 0 && mode == node::RenameMode::replace) co_return refuse(request, EINVAL);
   MountedInode& to_parent = server.inode(to_number);
-  reply_status(request, co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode));
+  KernelInodes& inodes = server.inodes();
+  const fuse_ino_t moved = inodes.number_at(parent, name), replaced = inodes.number_at(to_parent, to_name);
+  const Status renamed = co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode);
+  inodes.record_name(moved);
+  inodes.record_name(replaced);
+  reply_status(request, renamed);
 }
 
 Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode) {
@@ -260,7 +279,7 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   if (fuse_reply_create(request, &entry, &info) == 0) {
     (void)created->descriptor.release();  // deleted by on_release()
   } else {
-    server.files().forget(*created->entry.inode, 1);
+    server.inodes().forget(entry.ino, 1);
   }
 }
 
@@ -341,11 +360,9 @@ Task<void> allocate(FuseServer& server, fuse_req_t request, MountedInode&, int m
   reply_status(request, co_await change_range(server, use_of(info), mode, range));
 }
 
-// Directories. The handle of an open directory is its stream. Positions 1 and 2 are behind "." and "..".
+// Directories. The handle of an open directory is its Listing. Positions 1 and 2 are behind "." and "..".
 
-node::DirectoryStream& stream_of(const fuse_file_info& info) {
-  return *reinterpret_cast<node::DirectoryStream*>(info.fh);
-}
+Listing& listing_of(const fuse_file_info& info) { return *reinterpret_cast<Listing*>(info.fh); }
 
 Task<void> open_directory(FuseServer& server, fuse_req_t request, MountedInode& directory, fuse_file_info info) {
   // Of syncfs(), the mount learns only that a program opens the mount point for it.
@@ -353,12 +370,13 @@ Task<void> open_directory(FuseServer& server, fuse_req_t request, MountedInode& 
   Status stored;
   if (may_sync) stored = co_await server.files().entries().store_all();
   if (!stored.ok()) co_return fail(request, stored.error());
-  std::unique_ptr<node::DirectoryStream> stream = server.files().open_directory(directory);
-  info.fh = reinterpret_cast<std::uint64_t>(stream.get());
-  if (fuse_reply_open(request, &info) == 0) (void)stream.release();  // deleted by on_releasedir()
+  auto listing = std::make_unique<Listing>(server.open_listing(directory));
+  info.fh = reinterpret_cast<std::uint64_t>(listing.get());
+  if (fuse_reply_open(request, &info) == 0) (void)listing.release();  // deleted by on_releasedir()
 }
 void on_releasedir(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
-  delete &stream_of(*info);
+  const std::unique_ptr<Listing> listing(&listing_of(*info));
+  server_of(request).closed_listings().add(std::move(*listing));
   fuse_reply_err(request, 0);
 }
 
@@ -411,7 +429,9 @@ class EntryBuffer {
 template <bool details>
 Task<void> read_directory(FuseServer& server, fuse_req_t request, MountedInode&, std::size_t size_max, off_t offset,
                           fuse_file_info info) {
-  node::DirectoryStream& stream = stream_of(info);
+  Listing& listing = listing_of(info);
+  offset = server.closed_listings().resume(listing, offset);
+  node::DirectoryStream& stream = *listing.stream;
   EntryBuffer out(server, request, size_max, details);
   const MountedInode& directory = stream.directory();
   if (offset == 0) out.add_dots(".", directory, ++offset);
@@ -421,8 +441,9 @@ Task<void> read_directory(FuseServer& server, fuse_req_t request, MountedInode&,
     if (!listed.ok() && out.empty()) co_return fail(request, listed.error());
     if (!listed.ok() || listed->entry == nullptr || !out.fits(listed->entry->name)) break;
     offset = static_cast<off_t>(listed->next) + 2;
-    out.add_listed(stream.directory(), *listed, offset);
+    out.add_listed(stream.directory(), *listed, listing.base + offset);
   }
+  listing.unfinished = !out.empty();
   out.reply();
 }
 
@@ -466,7 +487,8 @@ void on_init(void* server, fuse_conn_info* connection) {
   // pages are outdated.
   connection->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE |
                                              FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_AUTO_INVAL_DATA);
-  connection->want |= connection->capable & (FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS);
+  connection->want |=
+      connection->capable & (FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_EXPORT_SUPPORT);
   // The umask does not apply in a directory with a default access control list.
   connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
   connection->max_background = kBackgroundRequests;
@@ -480,7 +502,7 @@ const fuse_lowlevel_ops& fuse_operations() {
   static const fuse_lowlevel_ops operations = [] {
     fuse_lowlevel_ops all{};
     all.init = on_init;
-    all.lookup = start_task<look_up>;
+    all.lookup = on_lookup;
     all.forget = on_forget;
     all.forget_multi = on_forget_multi;
     all.mknod = start_task<make_node>;

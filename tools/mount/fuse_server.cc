@@ -148,7 +148,7 @@ Task<void> prune_inodes(Env& env, FuseServer& server, int device) {
     if (known <= kInodesMax) continue;
     std::vector<std::uint64_t> numbers;
     for (node::MountedInode* inode : server.files().least_used(known - kInodesAfterPruning))
-      numbers.push_back(server.number_of(*inode));
+      numbers.push_back(server.inodes().number_of(*inode));
     // The others are open, or are directories with names that the kernel knows.
     if (numbers.size() < kInodesMax - kInodesAfterPruning) pause = kPruneInVain;
     std::function<void()> work = [&] { supported = send_prune_notice(device, numbers); };
@@ -167,6 +167,7 @@ FuseServer::~FuseServer() {
 }
 
 Status FuseServer::mount() {
+  if (options_.handles) RETURN_IF_ERROR(handles_.open(*options_.handles));
   std::string settings = "fsname=" + escaped(options_.source) + ",subtype=vortex,default_permissions";
   if (::geteuid() == 0) settings += ",allow_other";
   if (options_.read_only) settings += ",ro";
@@ -215,13 +216,16 @@ net::MountActivity FuseServer::activity() const {
 }
 
 node::MountedInode& FuseServer::inode(fuse_ino_t number) {
-  if (number == FUSE_ROOT_ID) return mount_->root();
-  return *reinterpret_cast<node::MountedInode*>(number);
+  node::MountedInode* known = inodes_->find(number);
+  CHECK(known != nullptr);
+  return *known;
 }
 
-fuse_ino_t FuseServer::number_of(node::MountedInode& inode) {
-  if (&inode == &mount_->root()) return FUSE_ROOT_ID;
-  return reinterpret_cast<fuse_ino_t>(&inode);
+Listing FuseServer::open_listing(node::MountedInode& directory) {
+  Listing listing{.stream = mount_->open_directory(directory)};
+  if (options_.handles)
+    listing.base = static_cast<std::int64_t>(1 + env_.random().below(INT32_MAX)) << Listing::kPositionBits;
+  return listing;
 }
 
 void FuseServer::start(fuse_req_t request, Task<void> task, std::function<void()> interrupt) {
@@ -321,6 +325,7 @@ Task<void> FuseServer::begin_serving() {
 
 Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) {
   mount_ = &mount;
+  inodes_.emplace(env_, mount, *options_.trash, handles_);
   ready_ = std::move(ready);
   group_.spawn(watch_closes());
   Status received = co_await receive();
@@ -329,11 +334,12 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   fuse_session_exit(session_);
   unmount();
   co_await group_.stop();
+  closed_listings_.clear();
   co_return received;
 }
 
 Task<void> FuseServer::notify(node::MountedInode& inode, off_t offset) {
-  return notifier_.run([session = session_, number = number_of(inode), offset] {
+  return notifier_.run([session = session_, number = inodes_->number_of(inode), offset] {
     fuse_lowlevel_notify_inval_inode(session, number, offset, 0);
   });
 }
@@ -353,7 +359,7 @@ Task<void> FuseServer::expire(std::vector<node::MountedInode*> inodes) {
   fuse_session* session = session_;
   while (!inodes.empty()) {
     std::vector<std::pair<fuse_ino_t, Id>> left;
-    for (node::MountedInode* inode : inodes) left.emplace_back(number_of(*inode), inode->id);
+    for (node::MountedInode* inode : inodes) left.emplace_back(inodes_->number_of(*inode), inode->id);
     auto tell = [session](const auto& one) {
       return fuse_lowlevel_notify_inval_inode(session, one.first, -1, 0) != -ENOENT;
     };

@@ -6,21 +6,23 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "base/task_group.h"
 #include "net/messages/mount_reports.h"
 #include "node/client/mount/mount.h"
 #include "tools/mount/connection_guard.h"
+#include "tools/mount/kernel_inodes.h"
+#include "tools/mount/listings.h"
 #include "tools/mount/notifier.h"
 
 namespace vnetfs::mount {
 
-class TrashView;
-
 struct FuseOptions {
-  std::string mountpoint;         // an absolute path
-  std::string source = "vortex";  // shown as the device in the list of mounts
+  std::string mountpoint;              // an absolute path
+  std::string source = "vortex";       // shown as the device in the list of mounts
+  std::optional<std::string> handles;  // the path of the HandleTable, if the mount is exported
   bool read_only = false;
   bool executes = true;      // programs may be started from it
   bool access_times = true;  // reading updates them
@@ -54,8 +56,11 @@ class FuseServer final : public node::KernelCache {
   net::MountCounts& counts() { return counts_; }
   node::Mount& files() { return *mount_; }
   node::OpenFiles& open_files() { return mount_->files(); }
+  KernelInodes& inodes() { return *inodes_; }
+  // The kernel must have a reference to it.
   node::MountedInode& inode(fuse_ino_t number);
-  fuse_ino_t number_of(node::MountedInode& inode);
+  Listing open_listing(node::MountedInode& directory);
+  ClosedListings& closed_listings() { return closed_listings_; }
   const FuseOptions& options() const { return options_; }
   Instant now() const { return env_.now(); }
   // How long the kernel may use what is replied now: until a lease ends, or without one, as long as configured.
@@ -98,6 +103,9 @@ class FuseServer final : public node::KernelCache {
   bool replies_to_init_ = false;
   ConnectionGuard guard_;
   node::Mount* mount_ = nullptr;
+  HandleTable handles_;
+  std::optional<KernelInodes> inodes_;  // set with `mount_`
+  ClosedListings closed_listings_;
   std::function<void()> ready_;
   net::MountCounts counts_;
   Notifier notifier_;

@@ -16,17 +16,15 @@ fuse_lowlevel_ops ordinary;  // for all other inodes; set once
 TrashView& trash_of(fuse_req_t request) { return *server_of(request).options().trash; }
 
 const TrashView::Item* trash_item(fuse_req_t request, fuse_ino_t number) {
-  return trash_of(request).find(&server_of(request).inode(number));
+  return trash_of(request).find(server_of(request).inodes().find(number));
 }
 
 void reply_item(fuse_req_t request, const Result<TrashView::Item>& item) {
   if (!item.ok()) return fail(request, item.error());
-  TrashView& trash = trash_of(request);
-  node::MountedInode& inode = trash.tell(*item);
-  fuse_entry_param entry{};
-  entry.ino = server_of(request).number_of(inode);
+  FuseServer& server = server_of(request);
+  fuse_entry_param entry = tell_kernel(server, trash_of(request).tell(*item));
   entry.attr = stat_of(item->status);
-  if (fuse_reply_entry(request, &entry) != 0) trash.forget(&inode, 1);
+  if (fuse_reply_entry(request, &entry) != 0) server.inodes().forget(entry.ino, 1);
 }
 
 Task<void> look_up_item(fuse_req_t request, TrashView::Item directory, std::string name) {
@@ -53,21 +51,6 @@ void on_trash_lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
     return server.start(request, look_up_item(request, *directory, name));
   if (name != kTrashViewName || server.inode(parent).snapshot) return ordinary.lookup(request, parent, name);
   server.start(request, look_up_view(request, parent));
-}
-
-void on_trash_forget(fuse_req_t request, fuse_ino_t number, std::uint64_t count) {
-  if (trash_item(request, number) == nullptr) return ordinary.forget(request, number, count);
-  trash_of(request).forget(&server_of(request).inode(number), count);
-  fuse_reply_none(request);
-}
-
-void on_trash_forget_multi(fuse_req_t request, std::size_t count, fuse_forget_data* forgets) {
-  std::vector<fuse_forget_data> others;
-  for (std::size_t i = 0; i < count; ++i) {
-    if (trash_item(request, forgets[i].ino) == nullptr) others.push_back(forgets[i]);
-    trash_of(request).forget(&server_of(request).inode(forgets[i].ino), forgets[i].nlookup);
-  }
-  ordinary.forget_multi(request, others.size(), others.data());
 }
 
 void on_trash_getattr(fuse_req_t request, fuse_ino_t number, fuse_file_info* info) {
@@ -170,8 +153,6 @@ void add_trash_operations(fuse_lowlevel_ops& operations) {
   using Operations = fuse_lowlevel_ops;
   ordinary = operations;
   operations.lookup = on_trash_lookup;
-  operations.forget = on_trash_forget;
-  operations.forget_multi = on_trash_forget_multi;
   operations.getattr = on_trash_getattr;
   operations.rename = on_trash_rename;
   operations.opendir = on_trash_opendir;

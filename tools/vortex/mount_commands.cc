@@ -111,6 +111,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   options.mountpoint = directory;
   options.source = invocation.text("--source").value_or(options.source);
   options.location = [&remote, &path] { return mount::location_text(remote.session.members().cluster.hex(), path); };
+  options.handles = invocation.text("--handles");
   options.read_only = invocation.has("--read-only");
   options.executes = !invocation.has("--noexec");
   options.access_times = !options.read_only && !invocation.has("--noatime");
@@ -178,6 +179,7 @@ std::vector<cli::Command> mount_commands() {
        {"--noatime", "", "do not update the time of access when a file is read"},
        {"--noexec", "", "do not allow starting programs from the mount"},
        {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
+       {"--handles", "FILE", "keep file handles valid for an NFS server, with a table in this local file"},
        {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
        {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},
        {"--foreground", "", "do not continue in the background; print log messages"}},

@@ -106,6 +106,7 @@ class Mount {
   }
   // Null if the kernel has forgotten it, and nothing else uses it.
   MountedInode* find(const Id& inode) { return table_.find(inode); }
+  MountedInode* find(MountedInode& directory, std::string_view name) { return table_.find(directory, name); }
   std::size_t inodes() const { return table_.size(); }
   std::vector<MountedInode*> least_used(std::size_t count) const { return table_.least_used(count); }
   std::size_t cached_directories() const { return directories_.size(); }
