@@ -73,7 +73,7 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
 
 void apply_standalone(NodeSettings& into) {
   if (into.http.host.empty()) into.http = Address{"0.0.0.0", kStandaloneHttpPort};
-  into.creates_if_empty = into.node.join.empty();
+  into.creates_if_empty = into.node.join.empty() && into.node.peers.list.empty();
   into.node.create = into.node.create || into.creates_if_empty;
   into.node.root_login.name = "root";
   // The supervisor records the cluster in the state directory, and then refuses to create another one.
