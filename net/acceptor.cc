@@ -73,7 +73,8 @@ class Acceptor {
                   .cluster = credentials_.cluster(),
                   .public_key = local_.identity->public_key(),
                   .boot_epoch = local_.boot_epoch,
-                  .address = local_.advertised};
+                  .address = local_.advertised,
+                  .extensions = encode(local_.levels)};
     random_.fill(answer.nonce);
     ByteVector message = make_hello(answer);
     transcript_.add(message);
@@ -102,7 +103,7 @@ class Acceptor {
       return Error(Code::unauthenticated, "the node id does not match the TLS certificate");
     if (peer_id_ == local_.identity->id() && !searches)
       return Error(Code::invalid_argument, "the node has connected to itself");
-    return Status();
+    return check_peer_levels(hello_.credential_kind, hello_.extensions, credentials_.format_level());
   }
 
   // Checks that the peer has proven its id and was not evicted.
@@ -207,6 +208,7 @@ class Acceptor {
     peer.boot_epoch = hello_.boot_epoch;
     peer.purpose = hello_.purpose;
     peer.cluster_key_epoch = admission.key.epoch;
+    peer.levels = levels_in(hello_.extensions);
     peer.rights = admission.rights;
     peer.unconfirmed = admission.unconfirmed;
     return peer;

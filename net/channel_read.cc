@@ -105,14 +105,15 @@ bool Channel::admit(const FrameHeader& header) {
   if (header.kind != Kind::request) return true;
   std::size_t bytes = kFrameHeaderSize + header.body_length + header.payload_length;
   if (!serves(header)) return false;
-  if (!requests_.fits(bytes, find_method(header.method)->priority) || unread_.busy()) return false;
+  if (!requests_.fits(bytes, context_.dispatcher.describe(header.method)->priority) || unread_.busy()) return false;
   if (env_.buggify("net.answer_busy")) return false;
   requests_.admit(bytes, batch_at_);
   return true;
 }
 
 bool Channel::serves(const FrameHeader& header) const {
-  if (!peer_.may_call(*find_method(header.method))) return false;
+  const MethodInfo* method = context_.dispatcher.describe(header.method);
+  if (!method || !peer_.may_call(*method)) return false;
   return !peer_.unconfirmed || std::ranges::count(kDiagnosticMethods, header.method) > 0;
 }
 
@@ -148,7 +149,7 @@ Status Channel::handle_request(Frame& frame) {
     refuse(header);
     return Status();
   }
-  const MethodInfo& method = *find_method(header.method);
+  const MethodInfo& method = *context_.dispatcher.describe(header.method);
   Duration timeout = std::min<Duration>(milliseconds(header.deadline_ms), kCallTimeoutMax);
   Instant deadline = requests_.admitted_at() + timeout;
   if (deadline <= batch_at_) {
@@ -168,7 +169,11 @@ Status Channel::handle_request(Frame& frame) {
 }
 
 void Channel::refuse(const FrameHeader& header) {
-  const MethodInfo& method = *find_method(header.method);
+  if (!context_.dispatcher.describe(header.method))
+    return answer(unlisted_method(header.method), header.request_id,
+                  Error(Code::unknown_method, "the node does not know method " + std::to_string(header.method) +
+                                                  "; it may run an older version"));
+  const MethodInfo& method = *context_.dispatcher.describe(header.method);
   if (!peer_.may_call(method)) {
     context_.metrics.refused_permission.add();
     std::string text = std::string(method.name) + " is not permitted for the role " + to_string(peer_.role);

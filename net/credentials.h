@@ -40,6 +40,8 @@ class Credentials {
   virtual ClusterId cluster() const = 0;
   // The current secret and, during a replacement, the previous one; newest first. Empty for clients and joiners.
   virtual std::vector<ClusterKey> cluster_keys() const = 0;
+  // Nodes must support this level.
+  virtual FormatLevel format_level() const { return kFirstLevel; }
   // What this node knows about an id at the moment.
   virtual MemberStatus member_status(const NodeId& id) const = 0;
 

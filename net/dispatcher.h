@@ -28,6 +28,7 @@ struct RequestContext {
 class Handler {
  public:
   virtual ~Handler() = default;
+  virtual const MethodInfo& method() const = 0;
   // Decodes the request and responds, immediately or in a task of the channel. An error means that the body is
   // malformed.
   virtual Status serve(Channel& channel, RequestContext context, ByteView body) const = 0;
@@ -54,6 +55,11 @@ class Dispatcher {
   // Null if this node does not serve the method.
   const Handler* find(std::uint16_t method) const {
     return method < handlers_.size() ? handlers_[method].get() : nullptr;
+  }
+  // Null if the method has neither a handler nor a row in the table.
+  const MethodInfo* describe(std::uint16_t method) const {
+    const Handler* handler = find(method);
+    return handler ? &handler->method() : find_method(method);
   }
 
  private:

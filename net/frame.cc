@@ -19,13 +19,14 @@ constexpr std::size_t kSummed = offsetof(FrameHeader, header_checksum);
 Error malformed(const char* what) { return Error(Code::bad_message, what); }
 
 Status check_request_or_response(const FrameHeader& header, bool request) {
-  const MethodInfo* method = find_method(header.method);
-  if (!method) return Error(Code::unknown_method, "unknown method " + std::to_string(header.method));
-  if (header.body_length > method->body_max) return Error(Code::too_large, "the body exceeds the method's limit");
-  std::uint32_t payload_max = request ? method->request_payload_max : method->response_payload_max;
+  if (header.method == 0) return malformed("missing method");
+  const MethodInfo* listed = find_method(header.method);
+  const MethodInfo method = listed ? *listed : unlisted_method(header.method);
+  if (header.body_length > method.body_max) return Error(Code::too_large, "the body exceeds the method's limit");
+  std::uint32_t payload_max = request ? method.request_payload_max : method.response_payload_max;
   if (header.payload_length > payload_max) return Error(Code::too_large, "the payload exceeds the method's limit");
-  bool summed = header.payload_length > 0 && method->payload_checksum == PayloadChecksum::frame;
-  if (summed != ((header.flags & kFlagPayloadChecksum) != 0))
+  bool summed = header.payload_length > 0 && method.payload_checksum == PayloadChecksum::frame;
+  if ((listed || header.payload_length == 0) && summed != ((header.flags & kFlagPayloadChecksum) != 0))
     return malformed("missing or unexpected payload checksum");
   if (!request && header.deadline_ms != 0) return malformed("deadline in a response");
   return Status();
@@ -49,8 +50,7 @@ Status check_fields(const FrameHeader& header) {
     case Kind::response:
       return check_request_or_response(header, false);
     case Kind::error:
-      if (!find_method(header.method))
-        return Error(Code::unknown_method, "unknown method " + std::to_string(header.method));
+      if (header.method == 0) return malformed("missing method");
       return check_plain(header, kErrorBodyMax);
     case Kind::cancel:
     case Kind::ping:

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/network.h"
+#include "net/messages/levels.h"
 #include "net/messages/method.h"
 
 namespace vnetfs::net {
@@ -36,6 +37,7 @@ struct PeerInfo {
   // The epoch of the proven cluster secret. An older epoch than ours means that the peer has yet to fetch the new
   // secret.
   std::uint32_t cluster_key_epoch = 0;
+  LevelRange levels;                           // of its program
   std::shared_ptr<const AccessRights> rights;  // rights of a client's access key
   // The access key could not be looked up, so it may have been revoked. Until it is confirmed, only the methods in
   // kDiagnosticMethods are served.

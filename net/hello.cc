@@ -100,6 +100,20 @@ Error to_error(const Refusal& refusal) {
   return reported_error(refusal.code, refusal.retry_after_ms, std::move(text));
 }
 
+LevelRange levels_in(ByteView extensions) {
+  LevelRange levels;
+  Decoder decoder(extensions);
+  decoder.get(levels);
+  return decoder.ok() ? levels : LevelRange();
+}
+
+Status check_peer_levels(CredentialKind credential_kind, ByteView extensions, FormatLevel level) {
+  if (credential_kind == CredentialKind::access_key || credential_kind == CredentialKind::identity) return Status();
+  const LevelRange levels = levels_in(extensions);
+  // A peer that begins above the level may know a later decision.
+  return level <= levels.newest ? Status() : levels.check(level);
+}
+
 std::optional<std::uint16_t> common_version(std::uint16_t min_a, std::uint16_t max_a, std::uint16_t min_b,
                                             std::uint16_t max_b) {
   std::uint16_t version = std::min(max_a, max_b);

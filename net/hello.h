@@ -58,7 +58,7 @@ struct Hello {
   std::uint64_t boot_epoch = 0;
   Address address;  // where this side listens; empty if it does not
   Nonce nonce{};
-  ByteVector extensions;  // for later versions; ignored, but covered by the proofs
+  ByteVector extensions;  // a LevelRange; what follows it is ignored, but covered by the proofs
   VORTEX_FIELDS(version_min, version_max, cluster, credential_kind, purpose, credential, public_key, boot_epoch,
                 address, nonce, extensions)
 };
@@ -125,6 +125,11 @@ Result<Message> parse_hello(ByteView body);
 Refusal make_refusal(const Error& error);
 // The error for the refused side. The text is not trusted: it is truncated, and only printable characters are kept.
 Error to_error(const Refusal& refusal);
+
+// The first level alone, if the extensions name none.
+LevelRange levels_in(ByteView extensions);
+// Refuses a node whose program is too old for the cluster. It may still catch up, and so learns why.
+Status check_peer_levels(CredentialKind credential_kind, ByteView extensions, FormatLevel level);
 
 // The highest version in both ranges, or nothing.
 std::optional<std::uint16_t> common_version(std::uint16_t min_a, std::uint16_t max_a, std::uint16_t min_b,

@@ -51,6 +51,7 @@ class Initiator {
     if (local_.identity) hello_.public_key = local_.identity->public_key();
     hello_.boot_epoch = local_.boot_epoch;
     hello_.address = local_.advertised;
+    hello_.extensions = encode(local_.levels);
     if (member) {
       keys_ = credentials_.cluster_keys();
       if (keys_.size() > kClusterKeysMax) keys_.resize(kClusterKeysMax);
@@ -93,7 +94,7 @@ class Initiator {
     // No secret is proven here, so the peer must be a known member.
     if (presented_.credential_kind == CredentialKind::identity && status != MemberStatus::member)
       return Error(Code::unauthenticated, "the peer is not a known member");
-    return Status();
+    return check_peer_levels(presented_.credential_kind, answer.extensions, credentials_.format_level());
   }
 
   // Verifies the peer's proofs. Nothing that it said is trusted before this.
@@ -119,6 +120,7 @@ class Initiator {
     peer.boot_epoch = answer.boot_epoch;
     peer.purpose = hello_.purpose;
     peer.cluster_key_epoch = key->epoch;
+    peer.levels = levels_in(answer.extensions);
     return peer;
   }
 

@@ -24,6 +24,7 @@ struct LocalEndpoint {
   Transport transport = Transport::tls;
   std::uint16_t version_min = kVersionOldest;
   std::uint16_t version_max = kVersion;
+  LevelRange levels = kProgramLevels;
 };
 
 // The credential that this side presents when it connects. For members the secret comes from Credentials.

@@ -56,6 +56,7 @@ template <class Method, class F>
 class TypedHandler final : public Handler {
  public:
   explicit TypedHandler(F f) : function_(std::move(f)) {}
+  const MethodInfo& method() const override { return Method::kInfo; }
   Status serve(Channel& channel, RequestContext context, ByteView body) const override {
     typename Method::Request request{};
     RETURN_IF_ERROR(Decodable(request).decode(body));

@@ -125,6 +125,7 @@ struct Node::Parts {
   std::unique_ptr<dht::Bootstrap> bootstrap;  // only with a secret for peers
   std::unique_ptr<ChunkStore> chunks;
   std::unique_ptr<Metadata> metadata;
+  TaskGroup extension{env.loop()};  // see ProgramFormats
   std::unique_ptr<AccessRegistryAdapter> registry;
   std::unique_ptr<dht::DecisionStore> decisions;
   std::unique_ptr<KnownLeaders> leaders;
@@ -230,6 +231,7 @@ Task<Status> Node::Parts::open_membership() {
                                         .location = options.location};
   member_options.cipher = cipher.get();
   member_options.location.encrypted = cipher != nullptr;
+  member_options.levels = options.formats.levels;
   member_options.capacity = capacity();
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
@@ -284,9 +286,11 @@ Task<Status> Node::Parts::open_metadata() {
     CO_RETURN_IF_ERROR(co_await meta_disk->open());
   }
   DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
-  CO_ASSIGN_OR_RETURN(metadata, co_await Metadata::open(env, dispatcher, *membership, meta, disk,
-                                                        options.metadata_memory, cipher.get()));
+  CO_ASSIGN_OR_RETURN(
+      metadata, co_await Metadata::open(env, dispatcher, *membership, meta, disk, options.metadata_memory, cipher.get(),
+                                        options.formats.decoder));
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
+  if (options.formats.extend) extension.spawn(options.formats.extend(env, dispatcher, *membership, *metadata));
   co_return Status();
 }
 
@@ -523,6 +527,7 @@ Task<void> Node::Parts::stop() {
   if (membership) membership->when_taking_part(nullptr);
   co_await providing.stop();
   if (revoked_key_monitor) co_await revoked_key_monitor->stop();
+  co_await extension.stop();
   if (history) co_await history->stop();
   if (mount_reports) co_await mount_reports->stop();
   if (client_leases) client_leases->stop();

@@ -16,6 +16,7 @@
 #include "net/connection_limits.h"
 #include "net/secure_handshaker.h"
 #include "node/model/schema/policy.h"
+#include "node/server/admin/program_formats.h"
 #include "node/server/disks/node_cipher.h"
 
 namespace vnetfs::node {
@@ -34,6 +35,7 @@ struct PeerOptions {
 
 struct NodeOptions {
   std::string version;  // the program's version, for display
+  ProgramFormats formats;
 
   std::string data;      // data directory, created if it does not exist
   std::string meta_dir;  // empty: in `data`

@@ -42,7 +42,7 @@ Result<T> decode_decision(ByteView bytes) {
   if (format != kDecisionFormat)
     return Error(Code::unsupported_version, "membership decision with unknown format " + std::to_string(format));
   decoder.get(value);
-  if (!decoder.finished()) return Error(Code::damaged, "damaged membership decision");
+  if (!decoder.finish_extensible().ok()) return Error(Code::damaged, "damaged membership decision");
   return value;
 }
 
@@ -196,7 +196,8 @@ Task<Status> DecisionStore::initialize(NodeId maker, MembershipDecision about, n
 }
 
 Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<NodeId> ids, Change change,
-                                                                    Duration timeout, std::optional<Version> as_of) {
+                                                                    Duration timeout, std::optional<Version> as_of,
+                                                                    std::optional<net::LevelRange> admitted) {
   Instant deadline = env_.now() + timeout;
   for (int i = 0; i < kDecideTries && env_.now() < deadline; ++i) {
     std::vector<MembershipDecision> decided;
@@ -219,9 +220,10 @@ Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<
     if (batch.writes.empty()) co_return decided;
     if (as_of && i > 0) co_return decided_meanwhile();
     if (as_of) expect_version(batch, latest_name(), *as_of);
-    if (admits_unencrypted) {
+    if (admits_unencrypted || admitted) {
       CO_ASSIGN_OR_RETURN(auto settings, co_await read<net::ClusterSettings>(settings_name(), deadline - env_.now()));
-      if (settings.second) CO_RETURN_IF_ERROR(check_unencrypted_allowed(*settings.second));
+      if (settings.second && admitted) CO_RETURN_IF_ERROR(admitted->check(settings.second->format_level));
+      if (settings.second && admits_unencrypted) CO_RETURN_IF_ERROR(check_unencrypted_allowed(*settings.second));
       expect_version(batch, settings_name(), settings.first);
     }
     if (evicts) CO_RETURN_IF_ERROR(co_await add_secret_request(batch, deadline - env_.now()));
@@ -233,7 +235,7 @@ Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<
 }
 
 Task<Result<MembershipDecision>> DecisionStore::admit(NodeId id, NodeLocation location, std::uint64_t capacity,
-                                                      Duration timeout) {
+                                                      Duration timeout, net::LevelRange levels) {
   if (!location.valid()) co_return location_too_long();
   const Instant deadline = env_.now() + timeout;
   std::optional<Version> maintenance_as_of;
@@ -254,7 +256,7 @@ Task<Result<MembershipDecision>> DecisionStore::admit(NodeId id, NodeLocation lo
     decision->capacity = capacity;
     return true;
   };
-  auto deciding = decide({id}, std::move(change), deadline - env_.now(), maintenance_as_of);
+  auto deciding = decide({id}, std::move(change), deadline - env_.now(), maintenance_as_of, levels);
   CO_ASSIGN_OR_RETURN(auto decided, co_await std::move(deciding));
   co_return decided.front();
 }
@@ -321,6 +323,20 @@ Task<Result<net::ClusterSettings>> DecisionStore::change_settings(net::ChangeSet
   }
   if (env_.now() >= deadline) co_return Code::timed_out;
   co_return Error(Code::busy, "too many concurrent changes of the settings");
+}
+
+Task<Result<net::ClusterSettings>> DecisionStore::raise_level(const ClusterDecisions& checked, net::FormatLevel level,
+                                                              Duration timeout) {
+  net::ClusterSettings settings = *checked.settings;
+  settings.format_level = level;
+  ++settings.version;
+  Batch batch;
+  // Of this decision and the admission of a node, the later one fails its condition.
+  expect_version(batch, latest_name(), checked.as_of);
+  put_decision(batch, settings_name(), settings);
+  CO_ASSIGN_OR_RETURN(const bool done, co_await try_decision(records_, std::move(batch), timeout));
+  if (!done) co_return decided_meanwhile();
+  co_return settings;
 }
 
 Task<Status> DecisionStore::add_secret_request(Batch& batch, Duration timeout) {

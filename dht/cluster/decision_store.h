@@ -67,7 +67,9 @@ class DecisionStore {
 
   // Admits a node that has proven a join token. No effect if it is a member already. `permission_denied`: the node was
   // evicted. A new node of a machine in maintenance is in maintenance, too.
-  Task<Result<MembershipDecision>> admit(NodeId id, NodeLocation location, std::uint64_t capacity, Duration timeout);
+  // `unsupported_version`: the cluster's level is not among the node's.
+  Task<Result<MembershipDecision>> admit(NodeId id, NodeLocation location, std::uint64_t capacity, Duration timeout,
+                                         net::LevelRange levels = net::kProgramLevels);
   // Changes all these members, which must be distinct, or none; returns the decisions in their order.
   // `not_found`: there is no such member. `precondition_failed`: the member was evicted, which is permanent. An
   // eviction also makes a new cluster secret due. `as_of` is for decisions that depend on others: if any decision was
@@ -81,6 +83,9 @@ class DecisionStore {
   // All other settings keep their values. `as_of` as above.
   Task<Result<net::ClusterSettings>> change_settings(net::ChangeSettingsRequest request, Duration timeout,
                                                      std::optional<Version> as_of = std::nullopt);
+  // All members in `checked`, which must have settings, have promised the level. `stale` if anything was decided since.
+  Task<Result<net::ClusterSettings>> raise_level(const ClusterDecisions& checked, net::FormatLevel level,
+                                                 Duration timeout);
   // Makes a new cluster secret due, like an eviction.
   Task<Status> request_secret(Duration timeout);
   // Creates the next key if one is due and no node was evicted since `keys_version`. The caller must ensure that no
@@ -100,7 +105,8 @@ class DecisionStore {
   // there is nothing to change.
   using Change = UniqueFunction<Result<bool>(std::optional<MembershipDecision>&)>;
   Task<Result<std::vector<MembershipDecision>>> decide(std::vector<NodeId> ids, Change change, Duration timeout,
-                                                       std::optional<Version> as_of = std::nullopt);
+                                                       std::optional<Version> as_of = std::nullopt,
+                                                       std::optional<net::LevelRange> admitted = std::nullopt);
 
   Env& env_;
   Records& records_;

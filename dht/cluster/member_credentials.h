@@ -19,6 +19,7 @@ class MemberCredentials final : public net::Credentials {
   // Zero until this node has joined, even if it has a token for a cluster.
   ClusterId cluster() const override { return state_.cluster; }
   std::vector<net::ClusterKey> cluster_keys() const override { return state_.keys; }
+  net::FormatLevel format_level() const override { return state_.settings.format_level; }
   net::MemberStatus member_status(const NodeId& id) const override;
   Task<Result<net::AccessKey>> find_access_key(std::string id) override;
   Task<Result<net::Secret>> find_join_token(std::string id) override;

@@ -15,17 +15,24 @@ KademliaOptions kademlia_options(const MemberDirectory& directory) {
   return {.externally_maintained = true, .admissible = admissible};
 }
 
-net::LocalEndpoint end_of(const NodeState& state, const MembershipOptions& options) {
-  const Address& advertised = options.advertise.host.empty() ? options.listen : options.advertise;
-  return {state.identity, state.boot_epoch, advertised, options.transport};
+void export_levels(Metrics& metrics, const net::NodeLevels& levels) {
+  metrics.gauge("vortex_format_level", "Format level of the cluster").set(levels.current);
+  metrics.gauge("vortex_format_level_stored", "Format level that the data directory requires").set(levels.stored);
+  metrics.gauge("vortex_format_level_newest", "Newest format level of this program").set(levels.supported.newest);
 }
 
 }  // namespace
 
+net::LocalEndpoint endpoint_of(const NodeState& state, const MembershipOptions& options, const Address& advertised) {
+  net::LocalEndpoint endpoint{state.identity, state.boot_epoch, advertised, options.transport};
+  endpoint.levels = options.levels;
+  return endpoint;
+}
+
 Task<Result<std::unique_ptr<Membership>>> Membership::open(Env& env, net::Dispatcher& dispatcher,
                                                            MembershipOptions options) {
   NodeStore store(env, options.directory, options.cipher);
-  CO_ASSIGN_OR_RETURN(NodeState state, co_await store.open());
+  CO_ASSIGN_OR_RETURN(NodeState state, co_await store.open(options.levels));
   co_return std::unique_ptr<Membership>(new Membership(env, dispatcher, std::move(options), std::move(state)));
 }
 
@@ -35,9 +42,12 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
       state_(std::move(state)),
       store_(env, options_.directory, options_.cipher),
       credentials_(state_, directory_, options_.peers_secret),
-      handshaker_(env.random(), end_of(state_, options_), credentials_, net::PresentedCredential()),
-      quiet_handshaker_(env.random(), {.identity = state_.identity, .transport = options_.transport}, credentials_,
-                        net::PresentedCredential()),
+      handshaker_(env.random(),
+                  endpoint_of(state_, options_, options_.advertise.host.empty() ? options_.listen : options_.advertise),
+                  credentials_, net::PresentedCredential()),
+      quiet_handshaker_(env.random(),
+                        {.identity = state_.identity, .transport = options_.transport, .levels = options_.levels},
+                        credentials_, net::PresentedCredential()),
       net_context_(env, dispatcher),
       server_(net_context_, handshaker_),
       peers_(net_context_, handshaker_),
@@ -47,6 +57,7 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
                    {options_.directory, options_.seeds, options_.accept_old_data}),
       absences_(env.clock(), options_.rereplicate_after),
       tasks_(env.loop()) {
+  export_levels(env.metrics(), levels());
   net_context_.limits = options_.connections;
   dispatcher.on<net::Join>(&Membership::serve_join, this);
   dispatcher.on<net::CatchUp>(&Membership::serve_catch_up, this);
@@ -57,7 +68,7 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
   start_check_.serve(dispatcher);
   peers_.on_down([this](const NodeId& id, const Error& error) {
     failure_detector_.connection_down(id);
-    if (error.is(Code::secret_replaced)) catch_up_with(id);
+    if (error.is(Code::secret_replaced) || error.is(Code::unsupported_version)) catch_up_with(id);
     if (error.is(Code::permission_denied)) refused_by(id);
   });
   serve_kademlia(dispatcher, kademlia_);
@@ -91,6 +102,7 @@ Task<Status> Membership::create(net::ClusterSettings settings) {
   state_.keys.push_back({.epoch = 1, .secret = net::Secret::random(env_.random())});
   state_.settings = settings;
   state_.settings.version = 1;
+  state_.settings.format_level = options_.levels.newest;
   set_decision(state_.self, {1, MembershipState::active, options_.capacity, options_.location});
   Status saved = co_await save_state();
   if (!saved.ok()) {
@@ -218,9 +230,20 @@ Task<Status> Membership::save_state() {
   CO_ASSIGN_OR_RETURN(Permit lock, co_await saving_state_.acquire(1));
   if (saved_ >= wanted) co_return Status();
   const std::uint64_t covered = saves_;
+  const net::NodeLevels written = levels();
   CO_RETURN_IF_ERROR(co_await store_.save(state_));
   saved_ = covered;
+  export_levels(env_.metrics(), written);
+  // The upgrade was finished without this disk: it was restored, or was no member then.
+  if (written.current > written.supported.newest)
+    env_.fail_stop(written.supported.check(written.current).error().message());
   co_return Status();
+}
+
+Task<Status> Membership::promise_level(net::FormatLevel level) {
+  CO_RETURN_IF_ERROR(options_.levels.check(level));
+  state_.promised_level = std::max(state_.promised_level, level);
+  co_return co_await save_state();
 }
 
 // Saves a decision about this node, so that it survives restarts.
@@ -241,7 +264,10 @@ void Membership::configure_heartbeats() {
 
 void Membership::apply_settings(const net::ClusterSettings& settings) {
   if (settings.version <= state_.settings.version) return;
+  // A recovery can lose the decision, but not what was written at its level.
+  const net::FormatLevel level = std::max(state_.settings.format_level, settings.format_level);
   state_.settings = settings;
+  state_.settings.format_level = level;
   bool all_to_all = settings.topology == Topology::all_to_all;
   if (all_to_all != (failure_detector_.topology() == Topology::all_to_all)) {
     kademlia_.set_all_to_all(all_to_all);

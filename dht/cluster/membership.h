@@ -52,7 +52,11 @@ struct MembershipOptions {
   const Cipher* cipher = nullptr;
   // Admits any number of nodes, like a join token that is stored nowhere.
   std::optional<net::Secret> peers_secret;
+  net::LevelRange levels = net::kProgramLevels;
 };
+
+// How the node describes itself in handshakes.
+net::LocalEndpoint endpoint_of(const NodeState& state, const MembershipOptions& options, const Address& advertised);
 
 class Membership final : private StartingNode {
  public:
@@ -129,6 +133,10 @@ class Membership final : private StartingNode {
   // Applies and saves those that are newer than the known ones.
   Task<Status> adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys);
 
+  net::NodeLevels levels() const { return {options_.levels, state_.settings.format_level, state_.stored_level()}; }
+  // Programs without this level cannot open the data directory any more. Durable on return.
+  Task<Status> promise_level(net::FormatLevel level);
+
   // Since when a member has been dead; it still counts as absent if it has been back only briefly. Deaths before this
   // node started are known from other members.
   std::optional<Instant> absent_since(const NodeId& member) const { return absences_.dead_since(member); }
@@ -146,7 +154,6 @@ class Membership final : private StartingNode {
   Task<Status> save_state();
   void apply_settings(const net::ClusterSettings& settings);
   Task<void> save_own_decision(Member now);
-  net::LocalEndpoint local_end() const { return {state_.identity, state_.boot_epoch, address(), options_.transport}; }
   void configure_heartbeats();
   Member self_member() const;
   void take_part();

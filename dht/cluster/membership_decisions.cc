@@ -105,7 +105,7 @@ Task<void> Membership::rejoin() {
     const auto retired = co_await decide_state(*this, other.id, MembershipState::left, kDescribeWithin);
     if (!retired.ok()) co_return;
   }
-  auto admitting = decisions_->admit(id(), options_.location, options_.capacity, kDescribeWithin);
+  auto admitting = decisions_->admit(id(), options_.location, options_.capacity, kDescribeWithin, options_.levels);
   auto decision = co_await std::move(admitting);
   if (decision.ok()) {
     env_.log().info("members", "this node rejoined the cluster");

@@ -138,7 +138,7 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
 }
 
 Task<Result<net::AskPeerResponse>> Membership::ask_peer(Address peer, Duration timeout) {
-  net::SecureHandshaker asker(env_.random(), local_end(), credentials_,
+  net::SecureHandshaker asker(env_.random(), endpoint_of(state_, options_, address()), credentials_,
                               peers_credential(*options_.peers_secret, ClusterId()));
   const net::Target target(peer);
   const net::AskPeerRequest request{};
@@ -148,7 +148,7 @@ Task<Result<net::AskPeerResponse>> Membership::ask_peer(Address peer, Duration t
 // Tries the addresses one after the other until the deadline.
 Task<Result<net::JoinResponse>> Membership::ask_to_join(net::JoinToken token, Instant deadline) {
   const bool as_peer = options_.peers_secret == token.secret;
-  net::SecureHandshaker joiner(env_.random(), local_end(), credentials_,
+  net::SecureHandshaker joiner(env_.random(), endpoint_of(state_, options_, address()), credentials_,
                                as_peer ? peers_credential(token.secret, token.cluster) : token.present());
   net::JoinRequest request{.address = address(),
                            .location = options_.location,
@@ -186,10 +186,11 @@ Task<Result<net::Reply<net::Join>>> Membership::serve_join(net::RequestContext c
     co_return Error(Code::busy, "the member directory is full");
   // admit() decides this, but a node that it will refuse should not retire another one.
   if (!request.location.encrypted) CO_RETURN_IF_ERROR(check_unencrypted_allowed(state_.settings));
+  CO_RETURN_IF_ERROR(context.peer->levels.check(state_.settings.format_level));
   CO_RETURN_IF_ERROR(co_await replace_at(env_, state_.identity, *this, request.address, newcomer));
   if (options_.peers_secret)
     CO_RETURN_IF_ERROR(co_await replace_named(env_, state_.identity, *this, request.location, newcomer));
-  auto admitting = decisions_->admit(newcomer, request.location, request.capacity, kDecideWithin);
+  auto admitting = decisions_->admit(newcomer, request.location, request.capacity, kDecideWithin, context.peer->levels);
   CO_ASSIGN_OR_RETURN(MembershipDecision decision, co_await std::move(admitting));
   Member member{.id = newcomer, .address = request.address, .boot_epoch = request.boot_epoch};
   set_decision(member, decision);

@@ -10,7 +10,7 @@ namespace vnetfs::dht {
 namespace {
 constexpr std::size_t kContactsBytesMax = 4 * kMiB;
 // The format of `identity` stands for the whole data directory: it is raised when stored records change.
-constexpr FileFrame kIdentity = {"identity", 0x44495856, 5, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
+constexpr FileFrame kIdentity = {"identity", 0x44495856, 6, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
 constexpr FileFrame kContacts = {"members", 0x424d5856, 3, FileFrame::Layout::to_end, 0};                 // "VXMB"
 
 struct StateFields {
@@ -20,7 +20,8 @@ struct StateFields {
   std::vector<net::ClusterKey> keys;
   net::ClusterSettings settings;
   Member self;
-  VORTEX_FIELDS(key, boot_epoch, cluster, keys, settings, self)
+  net::FormatLevel promised_level = 0;
+  VORTEX_FIELDS(key, boot_epoch, cluster, keys, settings, self, promised_level, kExtensions)
 };
 
 template <class Body>
@@ -48,7 +49,8 @@ Result<StateFields> decode_copies(ByteView file, const Cipher* cipher) {
 }  // namespace
 
 ByteVector encode_state(const NodeState& state, const Cipher* cipher) {
-  StateFields fields{state.identity.to_pem(), state.boot_epoch, state.cluster, state.keys, state.settings, state.self};
+  StateFields fields{state.identity.to_pem(), state.boot_epoch, state.cluster,       state.keys,
+                     state.settings,          state.self,       state.promised_level};
   ByteVector body = encode(fields);
   ByteVector copy = add_frame(kIdentity, body, cipher);
   net::wipe(body);
@@ -65,6 +67,7 @@ Result<NodeState> decode_state(ByteView file, const Cipher* cipher) {
   state.keys = fields.keys;
   state.settings = fields.settings;
   state.self = fields.self;
+  state.promised_level = fields.promised_level;
   return state;
 }
 
@@ -76,7 +79,7 @@ Result<std::vector<Member>> decode_contacts(ByteView file, const Cipher* cipher)
   return decode_framed<std::vector<Member>>(kContacts, file, cipher);
 }
 
-Task<Result<NodeState>> NodeStore::open() {
+Task<Result<NodeState>> NodeStore::open(net::LevelRange levels) {
   CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(directory_));
   auto file = co_await read_file(env_.disk(), path("identity"), kStateCopies * kStateCopyBytes);
   if (!file.ok() && !file.is(Code::not_found)) co_return std::move(file).error();
@@ -89,6 +92,10 @@ Task<Result<NodeState>> NodeStore::open() {
   }
   CO_ASSIGN_OR_RETURN(NodeState state, decode_state(*file, cipher_));
   net::wipe(*file);
+  if (!state.cluster.is_zero()) {
+    CO_RETURN_IF_ERROR(levels.check(state.stored_level()));
+    CO_RETURN_IF_ERROR(levels.check(state.settings.format_level));
+  }
   ++state.boot_epoch;
   CO_RETURN_IF_ERROR(co_await save(state));
   co_return state;

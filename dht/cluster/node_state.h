@@ -2,6 +2,7 @@
 // files `identity` and `members` of the data directory; see docs/formats/node-state.md.
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,10 @@ struct NodeState {
   std::vector<net::ClusterKey> keys;  // newest first
   net::ClusterSettings settings;
   Member self;  // as of the last decision; its boot epoch is outdated
+  // Raised before the level in the settings, so that no member can go back while that is decided.
+  net::FormatLevel promised_level = net::kFirstLevel;
+
+  net::FormatLevel stored_level() const { return std::max(promised_level, settings.format_level); }
 };
 
 // The file `identity` has two equal copies of the state.
@@ -43,7 +48,8 @@ class NodeStore {
 
   // Reads the state, or creates a new identity if there is none, and raises the boot epoch. Durable on return, so that
   // no two starts have the same boot epoch. An existing state is also opened on a full disk.
-  Task<Result<NodeState>> open();
+  // `unsupported_version`, and nothing is written, if a program with these levels must not use the directory.
+  Task<Result<NodeState>> open(net::LevelRange levels = net::kProgramLevels);
   // Needs no free disk space either.
   Task<Status> save(const NodeState& state);
 

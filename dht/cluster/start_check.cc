@@ -193,6 +193,11 @@ Task<void> StartCheck::ask(net::Target whom, Duration timeout, Answers& answers)
   --answers.awaited;
   answers.refused = answers.refused || answer.is(Code::secret_replaced) || answer.is(Code::permission_denied);
   if (answer.is(Code::secret_replaced)) answers.has_newer_secret = whom;
+  if (answer.is(Code::unsupported_version)) {
+    answers.refused = true;
+    // The settings come with the secret, and end this node if its program is too old.
+    if (!answers.has_newer_secret) answers.has_newer_secret = whom;
+  }
   if (answer.is(Code::permission_denied)) node_.refused_by(whom.id);
   if (answer.ok()) {
     answers.missing.erase(whom.id);

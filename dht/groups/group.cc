@@ -58,7 +58,8 @@ Group::Group(GroupContext& shared, GroupId id, ReplicaImage image, std::shared_p
       callers_(shared, raft_) {}
 
 GroupView Group::view() const {
-  GroupView view{.group = id_, .group_epoch = base_.group_epoch, .self = base_.self, .damaged = fenced_};
+  GroupView view{
+      .group = id_, .group_epoch = base_.group_epoch, .self = base_.self, .damaged = fenced_, .stopped = stopped_};
   if (fenced_) return view;
   view.role = raft_.role();
   view.term = raft_.term();
@@ -102,6 +103,13 @@ void Group::fence() {
   fenced_ = true;
   raft_.step_down(context_.env.now());
   context_.schedule(*this);
+}
+
+void Group::stop_at_unknown(const Error& why) {
+  context_.env.log().error("raft", "a replica has stopped at data that this version cannot decode; upgrade this node",
+                           Field("group", id_), Field("applied", raft_.applied_index()), Field("why", why));
+  stopped_ = true;
+  fence();
 }
 
 void Group::step(const raft::Message& message, Instant now) {
@@ -163,12 +171,14 @@ Result<Index> Group::propose(ByteVector command, WaitingCallers::Proposal& propo
 
 void Group::apply(Instant now) {
   std::size_t bytes = 0;
-  while (raft_.applied_index() < raft_.commit()) {
+  while (!stopped_ && raft_.applied_index() < raft_.commit()) {
     Index index = raft_.applied_index() + 1;
     const raft::Entry& entry = raft_.log().at(index);
     ByteVector answer;
     if (entry.kind == raft::EntryKind::command) {
-      answer = instance_->machine->apply(index, entry.data);
+      Result<ByteVector> applied = instance_->machine->apply(index, entry.data);
+      if (!applied.ok()) return stop_at_unknown(applied.error());
+      answer = std::move(*applied);
       bytes += entry.data.size() + sizeof(raft::Entry);
       context_.activity.count(entry.data.size());
       context_.metrics.applied.add();

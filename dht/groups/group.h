@@ -37,6 +37,10 @@ class Group final : public std::enable_shared_from_this<Group> {
   // A later epoch of the group exists: the replica steps down, and ignores messages and timeouts from now on.
   void fence();
   bool fenced() const { return fenced_; }
+  // This program cannot decode what comes next, and skipping it would make the replicas diverge. Fences the replica
+  // until the process ends. Its data stays, so a newer program continues from here.
+  void stop_at_unknown(const Error& why);
+  bool stopped() const { return stopped_; }
   // When it last knew a leader; none if not since it was loaded.
   std::optional<Instant> last_led() const { return last_led_; }
 
@@ -108,7 +112,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   raft::Raft raft_;
   raft::Role last_role_ = raft::Role::follower;
   std::optional<Instant> last_led_;
-  bool fenced_ = false;
+  bool fenced_ = false, stopped_ = false;
   Instant due_{};
   FullDisk disk_;
   WriteQueue writes_;

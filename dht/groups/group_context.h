@@ -52,6 +52,8 @@ struct GroupMetrics {
   Gauge& leading = registry.gauge("vortex_raft_groups_leading", "Raft groups that this node leads");
   Gauge& leaderless = registry.gauge("vortex_raft_groups_leaderless", "Raft groups without a known leader");
   Gauge& damaged = registry.gauge("vortex_raft_groups_damaged", "Replicas with damaged data on disk");
+  Gauge& stopped =
+      registry.gauge("vortex_raft_groups_stopped", "Replicas stopped by data that this version cannot decode");
   Gauge& without_space =
       registry.gauge("vortex_raft_groups_disk_full", "Replicas that cannot write because the disk or the log is full");
   Gauge& lag = registry.gauge("vortex_raft_lag_entries",

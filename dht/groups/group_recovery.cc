@@ -126,11 +126,11 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
   CO_ASSIGN_OR_RETURN(std::shared_ptr<Instance> instance, co_await instances_.create(id));
   Status done;
   if (last != 0) done = co_await copy_state(old, *instance->machine);
-  if (done.ok()) {
-    Index index = start_of(request.recovery.epoch);
-    for (const ByteVector& command : request.commands) instance->machine->apply(++index, command);
-    done = co_await instances_.save_first_checkpoint(*instance);
-  }
+  Index index = start_of(request.recovery.epoch);
+  for (std::size_t i = 0; done.ok() && i < request.commands.size(); ++i)
+    if (const auto applied = instance->machine->apply(++index, request.commands[i]); !applied.ok())
+      done = applied.error();
+  if (done.ok()) done = co_await instances_.save_first_checkpoint(*instance);
   if (!done.ok()) {
     co_await instance->machine->stop();
     co_await instances_.remove(instance->directory);
@@ -164,7 +164,7 @@ Task<Status> GroupRecovery::copy_state(std::shared_ptr<Group> from, StateMachine
     CO_RETURN_IF_ERROR(co_await to.add_piece(format, std::move(piece)));
   }
   CO_RETURN_IF_ERROR(co_await to.pieces_end());
-  for (const raft::Entry& entry : commands) to.apply(entry.index, entry.data);
+  for (const raft::Entry& entry : commands) CO_RETURN_IF_ERROR(to.apply(entry.index, entry.data));
   co_return Status();
 }
 

@@ -200,6 +200,7 @@ Task<void> Host::Impl::run_housekeeping() {
     metrics.leading.set(totals.leading);
     metrics.leaderless.set(totals.leaderless);
     metrics.damaged.set(damaged.all().size());
+    metrics.stopped.set(std::ranges::count_if(replicas.all(), [](const auto& it) { return it.second->stopped(); }));
     metrics.without_space.set(totals.disk_full);
     metrics.lag.set(totals.lag);
     metrics.log_bytes.set(totals.log_bytes);

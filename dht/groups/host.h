@@ -54,6 +54,7 @@ struct GroupView {
   raft::Replica self;
   raft::Role role = raft::Role::follower;
   bool damaged = false;  // its data on disk is damaged, outdated or fenced: inactive until the group replaces it
+  bool stopped = false;  // fenced by Group::stop_at_unknown()
   raft::Term term = 0;
   std::optional<NodeId> leader;
   raft::Configuration configuration;  // the latest, committed or not

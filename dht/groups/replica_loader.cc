@@ -40,7 +40,8 @@ Task<Status> ReplicaLoader::load_one(GroupId id, ReplicaImage image) {
     auto loaded = co_await instances_.load(id, *image.base);
     if (loaded.ok()) {
       instance = std::move(*loaded);
-    } else if (loaded.is(Code::damaged) || loaded.is(Code::not_found) || loaded.is(Code::bad_message)) {
+    } else if (loaded.is(Code::damaged) || loaded.is(Code::not_found) || loaded.is(Code::bad_message) ||
+               loaded.is(Code::unsupported_version)) {
       image.damage = loaded.error().to_string();
     } else {
       co_return std::move(loaded).error();

@@ -41,6 +41,7 @@ Task<void> SnapshotReceiver::fetch_and_install(std::shared_ptr<Group> group, Nod
     std::shared_ptr<Instance> fresh = *instance;
     bool maybe_named = false;
     outcome = co_await fetch(group, from, offer, *fresh->machine);
+    if (outcome.is(Code::unsupported_version) && !group->gone) group->stop_at_unknown(outcome.error());
     if (outcome.ok()) outcome = co_await install(group, from, offer, fresh, maybe_named);
     bool used = group->instance() == fresh;
     // The directory stays if the base record refers to it, even if the replica has advanced beyond the snapshot.
@@ -71,7 +72,7 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
     if (reply.is(Code::cancelled)) co_return Code::cancelled;
     if (!reply.ok()) {
       if (reply.is(Code::not_found) || reply.is(Code::invalid_argument)) co_return std::move(reply).error();
-      if (context_.env.now() >= last + kSnapshotTimeout) co_return std::move(reply).error();
+      if (context_.env.now() >= last + kSnapshotTimeout) co_return Code::timed_out;
       CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
       continue;
     }

@@ -49,9 +49,9 @@ class StateMachine {
 
   // Applies a committed command. Called in the order of the indices, which have gaps, and once for each; after load()
   // or add_piece(), only for later indices than the restored state's. The result must depend on nothing but the state
-  // and the command, and is returned to the proposer if it is on this node. Cannot fail and must not wait. The view is
-  // valid during the call.
-  virtual ByteVector apply(Index index, ByteView command) = 0;
+  // and the command, and is returned to the proposer if it is on this node. Must not wait. The view is valid during the
+  // call. Fails, without a change, only if it cannot decode the command. That stops the replica.
+  virtual Result<ByteVector> apply(Index index, ByteView command) = 0;
 
   // Several frozen states may exist at once, but only one of them is saved at a time.
   virtual std::unique_ptr<FrozenState> freeze() = 0;

@@ -73,6 +73,7 @@ struct Command {
 inline constexpr std::uint8_t kCommandFormat = 1, kAddsDataBit = 0x80;
 ByteVector encode_command(const Command& command);
 Result<Command> decode_command(ByteView bytes);
+using CommandDecoder = Result<Command> (*)(ByteView);
 // invalid_argument or too_large if no partition would execute it. To be checked before it is proposed.
 Status validate(const Batch& batch);
 Status validate(const Command& command);

@@ -232,15 +232,9 @@ Task<void> PartitionMachine::clean_up_epochs() {
   cleaning_up_ = false;
 }
 
-ByteVector PartitionMachine::apply(groups::Index index, ByteView command) {
-  auto decoded = decode_command(command);
-  if (!decoded.ok()) {
-    // Commands are validated before they are proposed. Skipping an invalid one could make the replicas diverge.
-    machines_.env_.fail_stop("partition " + std::to_string(state_.number()) + ", entry " + std::to_string(index) +
-                             ": " + decoded.error().to_string());
-    return ByteVector();
-  }
-  Applied applied = state_.apply(index, std::move(*decoded));
+Result<ByteVector> PartitionMachine::apply(groups::Index index, ByteView command) {
+  ASSIGN_OR_RETURN(Command decoded, machines_.options_.decoder(command));
+  Applied applied = state_.apply(index, std::move(decoded));
   account();
   if (state_.epochs().used()) follow_epochs();
   ApplyResult answer{.outcome = std::move(applied.outcome)};

@@ -32,7 +32,7 @@ class PartitionMachine final : public groups::StateMachine {
   ~PartitionMachine() override;
 
   std::uint32_t format() const override { return state_.epochs().used() ? kStateFormatWithEpochs : kStateFormat; }
-  ByteVector apply(groups::Index index, ByteView command) override;
+  Result<ByteVector> apply(groups::Index index, ByteView command) override;
   std::unique_ptr<groups::FrozenState> freeze() override;
   void checkpointed() override;
   Task<void> checkpoint_failed() override;
@@ -85,6 +85,7 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
     std::size_t memory_max = 4 * kGiB;
     std::size_t open_files_max = 128;
     const Cipher* cipher = nullptr;
+    CommandDecoder decoder = decode_command;
     Options() {}
   };
   explicit PartitionMachineFactory(Env& env, Options options = Options());

@@ -94,7 +94,7 @@ struct ReplicationReport {
   FailureTolerance metadata;     // each keeps a majority of its voters
   FailureTolerance chunks;       // each chunk keeps a copy
   FailureTolerance degraded;     // the same, of chunks that tolerate less than their own number of copies could
-  std::uint64_t unreadable = 0;  // chunk records and references that cannot be read
+  std::uint64_t unreadable = 0;  // records that cannot be read
   VORTEX_FIELDS(node, below_policy, copies_wanted, counted_ms, capacity_given, leaderless, metadata, chunks, degraded,
                 unreadable, kExtensions)
 };

@@ -10,6 +10,7 @@
 #include "base/id.h"
 #include "base/network.h"
 #include "net/messages/bootstrap.h"
+#include "net/messages/levels.h"
 #include "net/messages/location.h"
 #include "net/messages/message_row.h"
 #include "net/messages/secret.h"
@@ -173,8 +174,11 @@ struct ClusterSettings {
   // Fixed when the cluster is created.
   std::uint32_t partitions = 256;
   std::uint32_t replicas = 3;  // copies of chunks in the first policy of the root directory
+
+  FormatLevel format_level = kFirstLevel;  // nothing newer is written or sent; never decreases
   bool operator==(const ClusterSettings&) const = default;
-  VORTEX_FIELDS(version, topology, heartbeat_ms, metadata_replicas, require_encryption, partitions, replicas)
+  VORTEX_FIELDS(version, topology, heartbeat_ms, metadata_replicas, require_encryption, partitions, replicas,
+                format_level, kExtensions)
 };
 
 // Admits a joiner, which has proven a token and its id. It receives the cluster secret and some contacts.

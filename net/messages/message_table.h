@@ -9,6 +9,7 @@
 #include "net/messages/file_system.h"
 #include "net/messages/kademlia.h"
 #include "net/messages/leases.h"
+#include "net/messages/levels.h"
 #include "net/messages/members.h"
 #include "net/messages/mount_reports.h"
 #include "net/messages/old_disks.h"
@@ -25,6 +26,7 @@
   VORTEX_BASIC_MESSAGES(X)         \
   VORTEX_CHUNK_MESSAGES(X)         \
   VORTEX_MEMBERS_MESSAGES(X)       \
+  VORTEX_LEVELS_MESSAGES(X)        \
   VORTEX_OLD_DISKS_MESSAGES(X)     \
   VORTEX_KADEMLIA_MESSAGES(X)      \
   VORTEX_RAFT_MESSAGES(X)          \

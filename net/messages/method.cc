@@ -52,6 +52,10 @@ const MethodInfo* find_method(std::uint16_t number) {
   return &kTable[kIndex[number] - 1];
 }
 
+MethodInfo unlisted_method(std::uint16_t number) {
+  return VORTEX_METHOD_INFO(number, Unknown, kFrameBodyMax, kPayloadMax, kPayloadMax, own, false, member, normal);
+}
+
 std::span<const MethodInfo> all_methods() { return kTable; }
 
 }  // namespace vnetfs::net

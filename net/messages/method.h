@@ -43,6 +43,8 @@ struct MethodInfo {
 
 // Null if there is no such method.
 const MethodInfo* find_method(std::uint16_t number);
+// What holds for any method of another version.
+MethodInfo unlisted_method(std::uint16_t number);
 // In order of their numbers.
 std::span<const MethodInfo> all_methods();
 

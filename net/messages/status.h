@@ -1,6 +1,7 @@
 // The status of nodes, for administrators and for each other.
 #pragma once
 
+#include "net/messages/levels.h"
 #include "net/messages/manager_reports.h"
 #include "net/messages/message_row.h"
 #include "net/messages/old_disks.h"
@@ -20,8 +21,9 @@ struct NodeReport {
   std::uint32_t groups = 0;
   std::uint32_t leads = 0;
   std::uint64_t metadata_bytes = 0;  // memory used by metadata
+  NodeLevels levels;
   VORTEX_FIELDS(id, version, uptime_s, capacity, used, disk_available, chunks, chunks_damaged, groups, leads,
-                metadata_bytes, kExtensions)
+                metadata_bytes, levels, kExtensions)
 };
 
 struct PartitionReplica {
@@ -47,7 +49,8 @@ struct DamagedReplicas {
   NodeId node;
   std::uint32_t count = 0;
   std::vector<std::uint32_t> groups;  // the first of them
-  VORTEX_FIELDS(node, count, groups, kExtensions)
+  std::uint32_t stopped = 0;          // of `count`: intact, but stopped by something that the node cannot decode
+  VORTEX_FIELDS(node, count, groups, stopped, kExtensions)
 };
 
 struct DiskFailure {

@@ -1,7 +1,7 @@
 // All features at once. Mounts, S3, WebDAV and the library use one small tree with a trash, snapshots, versions, a
 // quota, symbolic and hard links, open files, uploads in parts, limited keys and a public bucket. Meanwhile nodes fail
-// and are evicted, the metadata replicas change, a machine is in maintenance, a machine or a zone loses power, and then
-// all of them. Every answer must agree with one model (features_model.h).
+// and are upgraded and evicted, the metadata replicas change, a machine is in maintenance, a machine or a zone loses
+// power, and then all of them. Every answer must agree with one model (features_model.h).
 #include "tests/scenarios/features_cluster.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -64,6 +64,8 @@ bool enter_phase(Run& run, Phases& phases, Phase phase, std::uint64_t steps) {
 }
 
 bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
+  const bool upgrades = run.seed() % 5 == 1;
+  if (upgrades && !cluster.upgrade_nodes(cluster.plan().nodes / 2)) return false;
   FaultInjectorOptions faults;
   for (std::size_t number : cluster.plan().contacts) faults.machines.push_back(run.world().machine(number).name());
   faults.disk_full = 0;  // it would empty the trash
@@ -73,7 +75,7 @@ bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
     if (!cluster.evict_node()) return false;
   if (!cluster.set_metadata_replicas(5) || !enter_phase(run, phases, Phase::steps, 50)) return false;
   run.stop_faults();
-  return cluster.restore_power() && cluster.set_metadata_replicas(3);
+  return cluster.restore_power() && (!upgrades || cluster.finish_upgrade()) && cluster.set_metadata_replicas(3);
 }
 
 bool work_when_spread(Run& run, ZonedCluster& cluster, Phases& phases) {

@@ -2,6 +2,7 @@
 
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
+#include "tests/next/next_level.h"
 #include "tests/scenarios/deep_check.h"
 
 namespace vnetfs::sim::features {
@@ -71,6 +72,13 @@ Task<Status> ask_for_replicas(FullClient& admin, std::uint32_t replicas) {
   net::ChangeSettingsRequest request;
   request.metadata_replicas = replicas;
   CO_RETURN_IF_ERROR(co_await admin.session.ask<net::ChangeSettings>(request, kAdminRequestTimeout));
+  co_return Status();
+}
+
+Task<Status> ask_for_next_level(FullClient& admin) {
+  const net::FinishUpgradeRequest request;
+  CO_ASSIGN_OR_RETURN(const auto done, co_await admin.session.ask<net::FinishUpgrade>(request, kAdminRequestTimeout));
+  if (done.level != next_level::kLevel) co_return violation("the format level was not raised");
   co_return Status();
 }
 
@@ -210,6 +218,20 @@ bool ZonedCluster::set_metadata_replicas(std::uint32_t replicas) {
   if (in_minorities < replicas) return true;
   return administer("changing the metadata replicas",
                     [replicas](FullClient& admin) { return ask_for_replicas(admin, replicas); });
+}
+
+bool ZonedCluster::upgrade_nodes(std::size_t count) {
+  for (std::size_t number : plan_.contacts) {
+    if (count == 0 || !plan_.formats.emplace(number, next_level::formats()).second) continue;
+    --count;
+    restart_node(world_, plan_, number);
+    if (!restore_power()) return false;
+  }
+  return true;
+}
+
+bool ZonedCluster::finish_upgrade() {
+  return upgrade_nodes(plan_.nodes) && administer("finishing the upgrade", ask_for_next_level);
 }
 
 std::string ZonedCluster::any_machine() {

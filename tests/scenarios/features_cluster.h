@@ -26,6 +26,10 @@ class ZonedCluster {
   bool wait_until_spread();
   // Does nothing if one machine would have a majority of them.
   bool set_metadata_replicas(std::uint32_t replicas);
+  // Restarts at most so many nodes with the next version, one after the other.
+  bool upgrade_nodes(std::size_t count);
+  // Upgrades the remaining nodes, and raises the format level.
+  bool finish_upgrade();
   std::string any_machine();
   bool set_maintenance(const std::string& machine, bool maintenance);
   void cut_power_of_machine(const std::string& machine);

@@ -16,6 +16,7 @@ node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   node::NodeOptions options;
   options.data = "data";
   if (plan.raw_devices.contains(number)) options.device = "device";
+  if (plan.formats.contains(number)) options.formats = plan.formats.at(number);
   if (plan.encrypted) options.encryption.keys = simulated_keys();
   options.listen.host = "0.0.0.0";
   options.listen.port = plan.port;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -51,7 +52,8 @@ struct ClusterPlan {
   std::uint64_t capacity = 10 * kGiB;  // for chunks; 0: the whole disk
   // Numbers of the machines whose addresses clients know; if empty, the first `nodes` machines.
   std::set<std::size_t> contacts;
-  std::set<std::size_t> raw_devices;  // numbers of the machines whose chunks are on a raw device
+  std::set<std::size_t> raw_devices;                    // numbers of the machines whose chunks are on a raw device
+  std::map<std::size_t, node::ProgramFormats> formats;  // of the machines that run another version
   EnvWrap wrap;
   bool encrypted = false;
   std::uint16_t port = 7400;

@@ -81,7 +81,7 @@ void HistoryMachine::add(std::uint64_t index, std::uint64_t command) {
   commands_.emplace_back(index, command);
 }
 
-ByteVector HistoryMachine::apply(dht::groups::Index index, ByteView bytes) {
+Result<ByteVector> HistoryMachine::apply(dht::groups::Index index, ByteView bytes) {
   CHECK(index > last_index() && bytes.size() >= 8);
   auto command = load_le<std::uint64_t>(bytes.data());
   add(index, command);

@@ -61,7 +61,7 @@ class HistoryMachine final : public dht::groups::StateMachine {
  public:
   HistoryMachine(Env& env, GroupModel& model) : env_(env), model_(model) {}
   std::uint32_t format() const override { return 1; }
-  ByteVector apply(dht::groups::Index index, ByteView command) override;
+  Result<ByteVector> apply(dht::groups::Index index, ByteView command) override;
   std::unique_ptr<dht::groups::FrozenState> freeze() override;
   void checkpointed() override {}
   Task<Status> load(wal::CheckpointReader& from) override;

@@ -16,7 +16,7 @@ REQUEST, RESPONSE, ERROR, CANCEL, PING, PONG, GOODBYE = range(1, 8)
 # From base/error.h.
 OK, PERMISSION_DENIED, EXPIRED, NOT_FOUND = 0, 16, 17, 18
 TIMED_OUT, BUSY, NOT_LEADER = 3, 4, 32
-POLICY_BYTES = 23
+POLICY_BYTES = 24
 
 XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
 XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
@@ -56,6 +56,7 @@ class Fields:
         self.take(32 + 1 + 8 + 4 + 44)  # id, type, version, links, attributes
         for _ in range(2 * self.number(4)):
             self.sized()  # the name or value of an extended attribute
+        self.take(self.number(1))  # extensions of the attributes
         self.take(8 + 16), self.sized()  # size, ETag, target
         if self.number(1):
             self.take(10), self.take(45 * self.number(4)), self.take(16)  # a manifest

@@ -23,7 +23,7 @@ from s3_client import S3
 FIND_PARTITIONS, CHANGE_FILES, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 130, 138, 139, 140, 143
 RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_STATUS, GET_QUOTAS = 149, 172, 163, 164, 177, 231
 END_SESSION, PIN_OPEN_FILE, READ_CHUNK = 150, 171, 161
-ATTRIBUTES = struct.pack("<I44x", 0o644)
+ATTRIBUTES = struct.pack("<I45x", 0o644)
 # Paths outside /pub, each beside one that does not exist.
 TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/secret/g/x"), ("/pubx", "/puby"),
          ("/secret/loop", "/secret/loox"), ("/secret/back", "/secret/bacx"), ("/pub/out/f", "/pub/out/g"),

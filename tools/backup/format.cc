@@ -55,6 +55,18 @@ Result<Object> unpacked(ByteView body) {
   return object;
 }
 
+// Backups stay readable, so their inodes have a layout of their own.
+struct SavedPolicy : node::FilePolicy {
+  VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max)
+};
+struct SavedInode : node::Inode {
+  static constexpr std::uint8_t kFormat = 3;
+  std::optional<SavedPolicy> saved_policy;
+  VORTEX_FIELDS(id, type, version, links, attributes.mode, attributes.uid, attributes.gid, attributes.accessed,
+                attributes.modified, attributes.changed, attributes.born, attributes.xattrs, size, etag, target,
+                manifest, uploads, saved_policy, device, patched, kExtensions)
+};
+
 bool valid_extent(const Extent& extent) {
   if (extent.length == 0 || extent.length > chunker::kFileSizeMax) return false;
   return extent.chunk.is_zero() || extent.offset + extent.length <= kChunkSizeMax;
@@ -158,8 +170,10 @@ node::Inode portable(node::Inode inode) {
 }
 
 void append_entry(const Entry& entry, ByteVector& page) {
+  SavedInode saved{entry.inode};
+  if (saved.policy) saved.saved_policy = SavedPolicy{*saved.policy};
   Encoder encoder(page);
-  encoder(entry.depth, entry.name, node::encode_record(entry.inode), entry.extent_lists, entry.extents, entry.patches);
+  encoder(entry.depth, entry.name, node::encode_record(saved), entry.extent_lists, entry.extents, entry.patches);
 }
 
 Result<Entry> take_entry(Decoder& page) {
@@ -167,7 +181,9 @@ Result<Entry> take_entry(Decoder& page) {
   ByteVector inode;
   page(entry.depth, entry.name, inode, entry.extent_lists, entry.extents, entry.patches);
   if (!page.ok()) return invalid("truncated entry");
-  ASSIGN_OR_RETURN(entry.inode, node::decode_record<node::Inode>(inode));
+  ASSIGN_OR_RETURN(SavedInode saved, node::decode_record<SavedInode>(inode));
+  saved.policy = saved.saved_policy;
+  entry.inode = std::move(saved);
   RETURN_IF_ERROR(check_entry(entry));
   return entry;
 }

@@ -13,6 +13,7 @@
 #include "tools/commands/redundancy.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/state_json.h"
+#include "tools/commands/upgrade_progress.h"
 #include "tools/commands/work_view.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/remote/failure.h"
@@ -121,6 +122,8 @@ std::string machines_text(const ClusterState& state) {
 json status_with_totals(const ClusterState& state) {
   const net::FailureTolerance tolerates = state.tolerates();
   return {{"cluster_id", state.members.cluster.hex()},
+          {"format_level", state.members.settings.format_level},
+          {"upgrade", UpgradeProgress(state).stage_name()},
           {"machines_total", state.machines().size()},
           {"machines_alive", machines_with(state, is_alive)},
           {"machines_in_maintenance", machines_with(state, &net::Member::maintenance)},
@@ -215,6 +218,8 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   auto show = [&out](const std::string& title, const net::WorkReport& work) {
     if (work.active || work.paused || work.left > 0) out.text(title + work_text(work) + "\n");
   };
+  if (const UpgradeProgress upgrade(state); upgrade.target > upgrade.level)
+    out.text("upgrade     " + upgrade.text + "\n");
   show("repair      ", state.repair);
   show("rebalance   ", state.rebalance);
   if (state.conversion.left > 0) show("conversion  ", state.conversion);

@@ -12,6 +12,7 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor_hardware.h"
 #include "tools/commands/redundancy.h"
+#include "tools/commands/upgrade_progress.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs {
@@ -304,8 +305,8 @@ class Doctor {
   void check_chunks() {
     if (state_.unreadable_records > 0)
       find(Severity::critical,
-           counted(state_.unreadable_records, "record", "records") +
-               " of chunks cannot be read: these chunks may not be repaired, and nodes cannot be evicted safely",
+           counted(state_.unreadable_records, "metadata record", "metadata records") +
+               " cannot be read: files may be inaccessible, chunks not repaired, and evictions unsafe",
            "'vortex doctor --deep' lists the defects; check the disks, and that all nodes run the same version");
     const net::ChunkCounts& counts = state_.counts;
     if (counts.lost > 0)
@@ -397,6 +398,9 @@ class Doctor {
   }
 
   void compare_versions() {
+    using Stage = UpgradeProgress::Stage;
+    if (const UpgradeProgress upgrade(state_); upgrade.stage != Stage::none)
+      find(upgrade.stage == Stage::finishing ? Severity::warning : Severity::note, upgrade.text, upgrade.advice);
     std::map<std::string, std::size_t> versions;
     for (const net::NodeReport& report : state_.nodes) ++versions[report.version];
     if (versions.size() < 2) return;
@@ -410,6 +414,12 @@ class Doctor {
   // These replicas have no votes, so their partitions survive fewer failures.
   void check_old_disks() {
     for (const net::DamagedReplicas& damaged : state_.damaged) {
+      if (damaged.stopped > 0)
+        find(Severity::critical,
+             name_of_id(damaged.node) + " has stopped " +
+                 counted(damaged.stopped, "metadata replica", "metadata replicas") + " at data that it cannot decode",
+             "restart it with the newest version that runs in the cluster; its log has the details");
+      if (damaged.stopped == damaged.count) continue;
       std::string partitions;
       for (std::uint32_t group : damaged.groups) partitions += (partitions.empty() ? "" : ", ") + std::to_string(group);
       if (damaged.count > damaged.groups.size()) partitions += ", …";

@@ -47,6 +47,7 @@ std::vector<NodeView> node_views(const ClusterState& state) {
     view.leads = report.leads;
     view.uptime_s = report.uptime_s;
     view.version = report.version;
+    view.level_newest = report.levels.supported.newest;
   }
   return views;
 }

@@ -40,6 +40,7 @@ nlohmann::json node_json(const NodeView& node) {
           {"used", node.used},
           {"leads", node.leads},
           {"uptime_s", node.uptime_s},
+          {"level_newest", node.level_newest},
           {"version", node.version}};
 }
 

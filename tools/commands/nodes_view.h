@@ -24,6 +24,7 @@ struct NodeView {
   std::uint64_t leads = 0;  // partitions
   std::uint64_t uptime_s = 0;
   std::string version;
+  std::uint16_t level_newest = 0;
 };
 
 // Sorted by zone, machine and disk, and followed by a line with totals.

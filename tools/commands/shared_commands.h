@@ -17,6 +17,7 @@ std::vector<cli::Command> policy_commands();
 std::vector<cli::Command> removal_commands();
 std::vector<cli::Command> repair_commands();
 std::vector<cli::Command> settings_commands();
+std::vector<cli::Command> upgrade_commands();
 cli::Command where_command();
 
 }  // namespace vnetfs

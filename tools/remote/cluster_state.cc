@@ -210,6 +210,8 @@ std::string ClusterState::problem() const {
     return counted(short_of_replicas, "partition has", "partitions have") + " too few replicas";
   // The leaders of their partitions may still take these replicas for voters.
   if (!waiting.empty()) return counted(waiting.size(), "node does", "nodes do") + " not take part yet";
+  if (std::ranges::any_of(damaged, &net::DamagedReplicas::stopped))
+    return "metadata replicas have stopped at data that they cannot decode";
   if (!damaged.empty())
     return counted(damaged.size(), "node has", "nodes have") + " outdated or damaged metadata replicas";
   if (nodes.size() < nodes_total) return "not all nodes respond";
@@ -224,7 +226,8 @@ std::string ClusterState::problem() const {
   if (partitions_unscanned > 0)
     return counted(partitions_unscanned, "partition is", "partitions are") + " not scanned yet";
   if (totals_hidden) return "an access key that may not read everything (r:/) is not told whether chunks are missing";
-  if (unreadable_records > 0) return counted(unreadable_records, "record", "records") + " of chunks cannot be read";
+  if (unreadable_records > 0)
+    return counted(unreadable_records, "metadata record", "metadata records") + " cannot be read";
   if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
   if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
   if (counts.converting > 0) return counted(counts.converting, "chunk is", "chunks are") + " being converted";

@@ -38,7 +38,8 @@ Result<int> run_service(NodeSettings settings, const std::vector<std::string>& a
 
 }  // namespace
 
-int run_node_program(const std::vector<std::string>& arguments, std::ostream& out, std::ostream& err) {
+int run_node_program(const std::vector<std::string>& arguments, std::ostream& out, std::ostream& err,
+                     const node::ProgramFormats& formats) {
   auto fail = [&err](const Error& error) {
     err << "vortex-node: " << error.message() << std::endl;
     return code_info(error.code()).exit_status;
@@ -69,6 +70,7 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     err << "vortex-node: ignoring " << name << ": there is no such setting" << std::endl;
   if (const Status read = read_founding_variables(settings->node); !read.ok()) return fail(read.error());
   if (settings->check) return 0;
+  settings->node.formats = formats;
   const Result<int> status = run_service(std::move(*settings), arguments, out, err);
   return status.ok() ? *status : fail(status.error());
 }

@@ -42,7 +42,7 @@ std::vector<cli::Command> commands() {
   for (auto family :
        {transfer_commands, list_commands, file_commands, attribute_commands, mount_commands, cluster_commands,
         nodes_commands, repair_commands, policy_commands, policy_apply_commands, quota_commands, removal_commands,
-        settings_commands, access_commands, snapshot_commands, trash_commands, dev_commands})
+        settings_commands, upgrade_commands, access_commands, snapshot_commands, trash_commands, dev_commands})
     std::ranges::move(family(), std::back_inserter(all));
   std::ranges::move(backup::backup_commands(), std::back_inserter(all));
   all.push_back(salvage::salvage_command());

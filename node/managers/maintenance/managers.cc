@@ -124,7 +124,7 @@ void publish_tolerance(Metrics& metrics, const net::ReplicationReport& report, b
                one_label("domain", domain))
         .set(failures);
   metrics
-      .gauge("vortex_chunk_records_unreadable", "Unreadable records of chunks, in the partitions that this node leads")
+      .gauge("vortex_chunk_records_unreadable", "Unreadable metadata records, in the partitions that this node leads")
       .set(report.unreadable);
 }
 

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "dht/partition/limits.h"
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/readable.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/tree_types.h"
 #include "node/server/scan/led_records.h"
@@ -20,12 +21,14 @@ bool may_be_listed(ByteView name) {
   return name_in(name, RecordKind::entry) || name_in(name, RecordKind::header) || name_in(name, RecordKind::trash);
 }
 
-void add_file_record(dht::Record record, net::ListFileRecordsResponse& response) {
+Status add_file_record(dht::Record record, net::ListFileRecordsResponse& response) {
+  RETURN_IF_ERROR(check_readable(record));
   std::optional<FileRecord> found = FileRecord::of(std::move(record));
-  if (!found) return;
+  if (!found) return Status();
   const std::uint32_t links = found->is_inode_record() ? found->inode->links : 0;
   dht::Key& key = found->record.key;
   response.files.push_back({found->file, found->inode.has_value(), links, key.partition_key, std::move(key.name)});
+  return Status();
 }
 
 constexpr Duration kCensusTimeout = seconds(10);
@@ -73,7 +76,8 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
   CO_RETURN_IF_ERROR(co_await metadata.host().read_barrier(request.partition, env.now() + kCensusTimeout));
   net::ListFileRecordsResponse response;
   std::vector<dht::Key> on_disk;
-  VisitRecord gather = [&response, &on_disk](const dht::PackedRecord& packed) {
+  Status added;
+  VisitRecord gather = [&response, &on_disk, &added](const dht::PackedRecord& packed) {
     if (!may_be_listed(packed.key().name)) return true;
     dht::Record record{.key = packed.key().copy()};
     response.more = response.files.size() + on_disk.size() >= kFileRecordsInResponse;
@@ -84,17 +88,18 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
       on_disk.push_back(std::move(record.key));
     } else {
       record.value = to_vector(packed.value());
-      add_file_record(std::move(record), response);
+      added = add_file_record(std::move(record), response);
     }
-    return !response.more;
+    return added.ok() && !response.more;
   };
   const HostRecords led(metadata.host());
   if (led.state(request.partition) == nullptr) co_return Code::not_leader;
   dht::Key from{request.partition_key, std::move(request.name)};
   CO_RETURN_IF_ERROR(co_await walk_records(env, led, request.partition, std::move(from), gather));
+  CO_RETURN_IF_ERROR(std::move(added));
   for (dht::Key& key : on_disk) {
     CO_ASSIGN_OR_RETURN(auto record, co_await metadata.records().get(std::move(key), kCensusTimeout));
-    if (record) add_file_record(std::move(*record), response);
+    if (record) CO_RETURN_IF_ERROR(add_file_record(std::move(*record), response));
   }
   co_return response;
 }

@@ -10,6 +10,7 @@
 #include "dht/records_client/epoch_records.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/file_census.h"
+#include "node/model/schema/readable.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/snapshot_reference.h"
 #include "node/model/schema/trash.h"
@@ -43,6 +44,7 @@ std::optional<Inode> chunked_file_in_trash(ByteView value) {
 // Whether the record may depend on records in other partitions.
 bool depends_on_others(const dht::PackedRecord& record) {
   const dht::KeyView key = record.key();
+  if (!record.in_file() && !check_readable(key.partition_key, key.name, record.value()).ok()) return true;
   for (const RecordKind kind : {RecordKind::fork, RecordKind::snapshot, RecordKind::release})
     if (name_in(key.name, kind)) return true;
   if (name_in(key.name, RecordKind::header)) {
@@ -128,8 +130,8 @@ class SnapshotRestorer {
         for (int side = 0; side < 2 && name_in(record.key, RecordKind::fork); ++side)
           parts_.push_back(PartToRead{next.directory, next.part.child_of(side)});
         if (!name_in(record.key, RecordKind::entry)) continue;
-        auto entry = decode_entry(record.value);
-        if (entry.ok()) CO_RETURN_IF_ERROR(co_await read_entry(std::move(*entry), counts));
+        CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.value));
+        CO_RETURN_IF_ERROR(co_await read_entry(std::move(entry), counts));
       }
       from = std::move(page.next);
     }
@@ -142,8 +144,7 @@ class SnapshotRestorer {
       auto record = co_await then_.get(key_of(entry.id, RecordKind::header), kCheckTimeout);
       if (!record.ok() && !record.is(Code::expired)) co_return record.error();
       if (!record.ok() || !*record) co_return Status();
-      auto inode = decode_record<Inode>((*record)->value);
-      if (inode.ok()) entry.inode = std::move(*inode);
+      CO_ASSIGN_OR_RETURN(entry.inode, decode_record<Inode>((*record)->value));
     }
     if (!entry.inode) co_return Status();
     co_return co_await references_.restore(snapshot_, *entry.inode, counts);
@@ -292,6 +293,8 @@ Task<void> RecoveryCheck::restore_key(dht::Key key, bool orphans, net::RestoredR
 }
 
 Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts) {
+  // If the check ended without this record, the chunks that it needs could be erased.
+  CO_RETURN_IF_ERROR(check_readable(record));
   DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
   if (name_in(record.key, RecordKind::entry)) {
     const auto entry = decode_entry(record.value);

@@ -4,6 +4,7 @@
 
 #include "net/typed_handlers.h"
 #include "node/model/schema/quota.h"
+#include "node/model/schema/readable.h"
 #include "node/server/quotas/ancestry.h"
 #include "node/server/service/handlers.h"
 #include "node/server/service/response_memory.h"
@@ -16,7 +17,7 @@ constexpr std::uint32_t kTrashItemsAtOnce = 1000, kTrashBytesAtOnce = 256 * kKiB
 // Allows for clocks that run at different speeds.
 constexpr Duration kPolicyKnownAfter = TrashPolicies::kCached * 5 / 4;
 
-// Nothing if the record cannot be read; the deep check reports that.
+// Nothing if the record cannot be read.
 std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record& record) {
   const std::optional<TrashLabel> label = trash_label_in(record.key.name);
   auto trashed = decode_record<TrashRecord>(record.value);
@@ -136,6 +137,7 @@ Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, Tras
     for (dht::Record& record : page.records) {
       after.name = record.key.name;
       std::optional<net::TrashItem> item = item_of(after.partition, record);
+      if (!item) CO_RETURN_IF_ERROR(check_readable(record));
       if (!item || !is_at(path, below, item->path)) continue;
       bytes += record.key.name.size() + record.value.size();
       found.listed.items.push_back(std::move(*item));

@@ -55,8 +55,10 @@ bool is_credential_id(std::string_view name) {
 
 template <class T>
 Result<T> read_value(ByteView bytes) {
-  auto value = decode<T>(bytes);
-  if (!value.ok() || value->format != kRecordFormat)
+  T value{};
+  Decoder decoder(bytes);
+  decoder.get(value);
+  if (!decoder.finish_extensible().ok() || value.format != kRecordFormat)
     return Error(Code::damaged, "the record of an access key or join token is damaged");
   return value;
 }

@@ -45,7 +45,7 @@ struct Attributes {
   FileTime accessed = 0, modified = 0, changed = 0, born = 0;
   std::vector<Xattr> xattrs;  // sorted by name
   bool operator==(const Attributes&) const = default;
-  VORTEX_FIELDS(mode, uid, gid, accessed, modified, changed, born, xattrs)
+  VORTEX_FIELDS(mode, uid, gid, accessed, modified, changed, born, xattrs, kExtensions)
 };
 
 // When an inode would refer to more uploads than this, all its chunks are referenced anew under a single one.

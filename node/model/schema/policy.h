@@ -35,7 +35,7 @@ struct FilePolicy {
   Protection protection() const { return {copies(), chunks.code}; }
 
   bool operator==(const FilePolicy&) const = default;
-  VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max)
+  VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max, kExtensions)
 };
 
 // Fails with `bad_config`, naming the setting and its valid values.

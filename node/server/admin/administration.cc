@@ -4,6 +4,7 @@
 #include "net/channel.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_key.h"
+#include "node/server/admin/upgrades.h"
 #include "node/server/scan/led_records.h"
 
 namespace vnetfs::node {
@@ -147,6 +148,7 @@ Task<Status> Administration::answer(net::RevokeTokenRequest request, Duration ti
 }
 
 void Administration::serve(net::Dispatcher& dispatcher) {
+  serve_upgrades(env_, dispatcher, membership_, decisions_);
   dispatcher.on<net::CreateToken, net::ListTokens, net::RevokeToken, net::CreateKey, net::ListKeys, net::RevokeKey,
                 net::ReplaceSecret, net::ReadRecords>([this](net::RequestContext context, auto request) {
     return answer(std::move(request), context.deadline - env_.now());

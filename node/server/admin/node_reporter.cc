@@ -43,7 +43,7 @@ net::ListMembersResponse NodeReporter::members() const {
 }
 
 net::NodeReport NodeReporter::report() const {
-  net::NodeReport report{.id = membership_.id(), .version = version_};
+  net::NodeReport report{.id = membership_.id(), .version = version_, .levels = membership_.levels()};
   report.uptime_s = static_cast<std::uint64_t>(to_seconds(env_.now() - started_));
   if (auto self = membership_.directory().find(membership_.id())) report.capacity = self->capacity;
   wal::values::ValueStoreStats stats = chunks_.stats();
@@ -86,6 +86,7 @@ void NodeReporter::report_old_disks(net::StatusReport& response) const {
     auto view = metadata_.host().view(group);
     if (!view || !view->damaged) continue;
     ++damaged.count;
+    if (view->stopped) ++damaged.stopped;
     if (damaged.groups.size() < kDamagedGroupsNamed) damaged.groups.push_back(group);
   }
   if (damaged.count > 0) response.damaged.push_back(std::move(damaged));

@@ -26,10 +26,12 @@ constexpr std::size_t kAnnounceFanOut = 3;
 // Ring topology: nodes nearest to the partition that are informed.
 constexpr std::size_t kAnnounceNearest = 8;
 
-dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max, const Cipher* cipher) {
+dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max, const Cipher* cipher,
+                                                    dht::CommandDecoder decoder) {
   dht::PartitionMachineFactory::Options options;
   options.memory_max = memory_max;
   options.cipher = cipher;
+  options.decoder = decoder;
   return options;
 }
 
@@ -41,11 +43,12 @@ bool is_seen_by_clients(const dht::Key& key) {
 }
 }  // namespace
 
-Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher)
+Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher,
+                   dht::CommandDecoder decoder)
     : env_(env),
       membership_(membership),
       memory_max_(memory_max),
-      machines_(env, machines_with(memory_max, cipher)),
+      machines_(env, machines_with(memory_max, cipher, decoder)),
       nearest_(env, membership),
       port_(
           env, membership.peers(), table_, [this](const NodeId& id) { return address_of(id); },
@@ -74,8 +77,8 @@ std::vector<net::Target> Metadata::random_members() const {
 Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher& dispatcher,
                                                        dht::Membership& membership, std::string directory,
                                                        const DiskMonitor& disk, std::size_t memory_max,
-                                                       const Cipher* cipher) {
-  auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, memory_max, cipher));
+                                                       const Cipher* cipher, dht::CommandDecoder decoder) {
+  auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, memory_max, cipher, decoder));
   Metadata* self = metadata.get();
   auto address_of = [self](const NodeId& id) { return self->address_of(id); };
   dht::groups::HostOptions options{

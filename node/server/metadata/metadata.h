@@ -35,7 +35,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   static Task<Result<std::unique_ptr<Metadata>>> open(Env& env, net::Dispatcher& dispatcher,
                                                       dht::Membership& membership, std::string directory,
                                                       const DiskMonitor& disk, std::size_t memory_max,
-                                                      const Cipher* cipher);
+                                                      const Cipher* cipher, dht::CommandDecoder decoder);
   ~Metadata() override;
 
   // Creates the partitions of a new cluster, with this node as only member. Skips those that exist.
@@ -75,7 +75,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   std::uint32_t partitions_near(const Id& partition_key);
 
  private:
-  Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher);
+  Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher,
+           dht::CommandDecoder decoder);
   void open_leases(net::Dispatcher& dispatcher, dht::AddressOf address_of);
   std::optional<Address> address_of(const NodeId& id) const;
   std::vector<net::Target> random_members() const;

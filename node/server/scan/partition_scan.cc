@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/schema/last_batch.h"
+#include "node/model/schema/readable.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "node/model/schema/write_lease.h"
@@ -45,6 +46,7 @@ class PartitionScanner {
     const dht::KeyView key = record.key();
     if (key.name.empty()) return;
     if (open_ && key.partition_key != chunk_) close();
+    if (!record.in_file() && !has_known_format(key.partition_key, key.name, record.value())) ++found_.counts.unreadable;
     // Large values of uploads and releases are not in memory; the garbage collector reads these.
     switch (static_cast<RecordKind>(key.name.front())) {
       case RecordKind::header:
@@ -231,7 +233,10 @@ class PartitionScanner {
     Duration age = options_.upload_silence;
     if (!record.in_file()) {
       auto upload = decode_record<Upload>(record.value());
-      if (!upload.ok()) return;
+      if (!upload.ok()) {
+        ++found_.counts.unreadable;
+        return;
+      }
       if (upload->state != UploadState::open) age = options_.follow_up;
     }
     if (unchanged_for(record.version(), age)) note(Kind::upload, key, found_.garbage.uploads, stale);

@@ -84,7 +84,7 @@ struct ReplicationCounts : net::ChunkCounts {
   std::size_t copies_wanted = 0;      // the highest number of copies that a chunk should have
   std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
   std::uint64_t bytes_to_encode = 0;  // all copies that shards are about to replace
-  std::uint64_t unreadable = 0;       // chunk records and references
+  std::uint64_t unreadable = 0;       // records
   net::FailureTolerance tolerance;
   net::FailureTolerance degraded;  // of chunks that tolerate less than their own number of copies could
   void add(const ReplicationCounts& other);

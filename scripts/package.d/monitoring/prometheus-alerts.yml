@@ -47,6 +47,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} chunks have no copy, so some files are unreadable; run 'vortex doctor'"
+      - alert: VortexMetadataUnreadable
+        expr: sum(vortex_raft_groups_stopped) > 0 or sum(vortex_chunk_records_unreadable) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A node cannot decode some metadata; run 'vortex doctor'"
       - alert: VortexChunksEndangered
         expr: sum(vortex_chunks_endangered) > 0
         for: 15m

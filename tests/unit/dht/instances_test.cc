@@ -16,7 +16,7 @@ class EmptyMachine final : public StateMachine {
  public:
   explicit EmptyMachine(int& running) : running_(running) { ++running_; }
   std::uint32_t format() const override { return 1; }
-  ByteVector apply(Index, ByteView) override { return {}; }
+  Result<ByteVector> apply(Index, ByteView) override { return ByteVector(); }
   std::unique_ptr<FrozenState> freeze() override { return nullptr; }
   void checkpointed() override {}
   Task<Status> load(wal::CheckpointReader&) override { co_return Status(); }

@@ -23,9 +23,10 @@ class FrozenCount final : public FrozenState {
 class CountingMachine final : public StateMachine {
  public:
   std::uint32_t format() const override { return 1; }
-  ByteVector apply(Index, ByteView) override {
+  Result<ByteVector> apply(Index, ByteView command) override {
+    if (command.size() == unknown_size) return Code::unsupported_version;
     ++count;
-    return {};
+    return ByteVector();
   }
   std::unique_ptr<FrozenState> freeze() override { return std::make_unique<FrozenCount>(count); }
   void checkpointed() override {}
@@ -43,6 +44,7 @@ class CountingMachine final : public StateMachine {
   Task<void> stop() override { co_return; }
 
   std::uint64_t count = 0;
+  std::optional<std::size_t> unknown_size;
 };
 
 NodeId rig_node() {
@@ -65,7 +67,9 @@ HostOptions rig_options(const RigSurroundings& surroundings) {
 }  // namespace
 
 std::unique_ptr<StateMachine> RigSurroundings::make(GroupId, std::string) {
-  return std::make_unique<CountingMachine>();
+  auto machine = std::make_unique<CountingMachine>();
+  machine->unknown_size = unknown_size;
+  return machine;
 }
 
 ReplicaRig::ReplicaRig(Env& e)

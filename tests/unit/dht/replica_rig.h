@@ -30,7 +30,8 @@ class RigSurroundings : public StateMachineFactory, public raft::NodeLiveness, p
   void left(GroupId group) override { removed_groups.push_back(group); }
 
   std::vector<GroupId> removed_groups;
-  bool nearly_full = false;  // the disk
+  std::optional<std::size_t> unknown_size;  // new state machines cannot decode commands of this size
+  bool nearly_full = false;                 // the disk
 };
 
 // The addresses of other nodes are unknown, so all calls to them fail.

@@ -254,7 +254,7 @@ Task<Status> keep_large_values(Env& env) {
   auto& machine = static_cast<PartitionMachine&>(*made);
   Version index = 0;
   auto apply = [&machine, &index](Command command) {
-    auto answer = decode<ApplyResult>(machine.apply(++index, encode_command(command)));
+    auto answer = decode<ApplyResult>(*machine.apply(++index, encode_command(command)));
     return answer->outcome.kind;
   };
   Command open;

@@ -30,7 +30,7 @@ struct Replica {
   Replica(Env& env, const std::string& directory) : machines(env), machine(machines.make(3, directory)) {}
   PartitionMachine& get() { return static_cast<PartitionMachine&>(*machine); }
   Outcome apply(Version index, const Command& command) {
-    auto answer = decode<ApplyResult>(machine->apply(index, encode_command(command)));
+    auto answer = decode<ApplyResult>(*machine->apply(index, encode_command(command)));
     return answer->outcome;
   }
 };

@@ -137,12 +137,15 @@ TEST_CASE("a handler's error reaches the caller with code, text and retry hint")
   EXPECT_EQ(reply.error().retry_after_ms(), 120);
 }
 
+VORTEX_MESSAGE_TAG(2000, LaterEcho, EchoRequest, EchoResponse, kFrameBodyMax, 0, 0, frame, true, client, normal)
+
 TEST_CASE("an unknown method and one that the caller may not use are answered with an error") {
   PipeWorld world;
   Dispatcher dispatcher;
   ChannelPair pair(world, dispatcher);
   auto reply = world.run(pair.client->call<Echo>(echo_request("?")));
   EXPECT(reply.is(Code::unknown_method));
+  EXPECT(world.run(pair.client->call<LaterEcho>(echo_request(std::string(200'000, '?')))).is(Code::unknown_method));
   EXPECT(pair.client->open());
   EXPECT(may_call(Role::member, Caller::client));
   EXPECT(may_call(Role::client, Caller::admin, true));

@@ -121,8 +121,9 @@ TEST_CASE("headers with valid checksums but invalid fields are refused") {
   EXPECT(load_changed([](FrameHeader& h) { h.version = 0; }).is(Code::unsupported_version));
   EXPECT(load_changed([](FrameHeader& h) { h.kind = Kind(0); }).is(Code::bad_message));
   EXPECT(load_changed([](FrameHeader& h) { h.kind = Kind(kKindMax + 1); }).is(Code::bad_message));
-  EXPECT(load_changed([](FrameHeader& h) { h.method = 1000; }).is(Code::unknown_method));
-  EXPECT(load_changed([](FrameHeader& h) { h.method = 0xffff; }).is(Code::unknown_method));
+  EXPECT(load_changed([](FrameHeader& h) { h.method = 1000; }).ok());
+  EXPECT(load_changed([](FrameHeader& h) { h.method = 0xffff; }).ok());
+  EXPECT(load_changed([](FrameHeader& h) { h.method = 1000, h.body_length = kFrameBodyMax + 1; }).is(Code::too_large));
   EXPECT(load_changed([](FrameHeader& h) { h.flags = 2; }).is(Code::bad_message));
   EXPECT(load_changed([](FrameHeader& h) { h.reserved = 1; }).is(Code::bad_message));
   EXPECT(load_changed([](FrameHeader& h) { h.request_id = 0; }).is(Code::bad_message));
@@ -145,7 +146,7 @@ TEST_CASE("headers with valid checksums but invalid fields are refused") {
   EXPECT(as(Kind::error, nothing).ok());
   EXPECT(as(Kind::error, [](FrameHeader& h) { h.body_length = kErrorBodyMax + 1; }).is(Code::too_large));
   EXPECT(as(Kind::error, [](FrameHeader& h) { h.payload_length = 1; }).is(Code::bad_message));
-  EXPECT(as(Kind::error, no_method).is(Code::unknown_method));
+  EXPECT(as(Kind::error, no_method).is(Code::bad_message));
   EXPECT(as(Kind::cancel, no_method).ok());
   EXPECT(as(Kind::cancel, nothing).is(Code::bad_message));
   EXPECT(as(Kind::ping, no_method).ok());

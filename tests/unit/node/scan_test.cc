@@ -5,6 +5,7 @@
 #include "node/managers/inventory/inventory.h"
 #include "node/managers/recovery/surveyor.h"
 #include "node/managers/removal/removal_check.h"
+#include "node/model/schema/readable.h"
 #include "node/server/scan/tolerance.h"
 #include "tests/unit/node/file_rig.h"
 
@@ -112,6 +113,21 @@ TEST_CASE("a chunk record that cannot be read or decoded is reported, and its co
     EXPECT_EQ(records.scan().counts.unreadable, 1);
     EXPECT_EQ(records.check_removal(1).unreadable, 1);
     EXPECT(records.compare(1, {records.chunk}).unexpected.empty());
+  }
+}
+
+TEST_CASE("entries and headers are readable with unknown extensions, but not with an unknown format") {
+  dht::Record entry{entry_key(kRootDirectory, "a"), 1, encode_record(entry_with(Inode()))};
+  dht::Record header{key_of(kRootDirectory, RecordKind::header), 1, encode_record(DirectoryHeader{kRootDirectory})};
+  entry.value.pop_back();  // its empty extensions
+  for (dht::Record record : {entry, header}) {
+    record.value.push_back(1);
+    EXPECT(check_readable(record).is(Code::damaged));
+    record.value.push_back(7);
+    EXPECT(check_readable(record).ok());
+    EXPECT(has_known_format(kRootDirectory, record.key.name, record.value));
+    record.value.front() = 99;
+    EXPECT(!has_known_format(kRootDirectory, record.key.name, record.value));
   }
 }
 

@@ -200,10 +200,25 @@ TEST_CASE("data that would not survive what the policy intends is reported") {
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of 1 more disk now: some metadata", ""));
 }
 
+TEST_CASE("the doctor follows an upgrade, and reports replicas that have stopped") {
+  remote::ClusterState state = well(3);
+  state.nodes[0].levels.supported.newest = 2;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::note, "1 of 3 nodes", "upgrade status"));
+  for (net::NodeReport& node : state.nodes) node.levels.supported.newest = 2;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::note, "all nodes", "upgrade finish"));
+  state.nodes[1].levels.stored = 2;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "cannot go back", "upgrade finish"));
+  state.members.settings.format_level = 2;
+  EXPECT(diagnose(state, {}).empty());
+  state.damaged.push_back({.node = state.nodes[0].id, .count = 1, .groups = {3}, .stopped = 1});
+  EXPECT(!state.healthy());
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "cannot decode", "newest version"));
+}
+
 TEST_CASE("a cluster is not healthy while replicas are misplaced or records cannot be read") {
   remote::ClusterState state = well(4);
   state.unreadable_records = 1;
-  EXPECT_EQ(state.problem(), "1 record of chunks cannot be read");
+  EXPECT_EQ(state.problem(), "1 metadata record cannot be read");
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "cannot be read", "--deep"));
   state.partitions_misplaced = 2;
   EXPECT_EQ(state.problem(), "2 partitions have misplaced replicas");

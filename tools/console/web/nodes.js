@@ -146,6 +146,7 @@ function details(node, whole) {
     node.responds && ['Partitions', `${node.partitions}, leads ${node.leads}`],
     node.responds && ['Up for', duration(node.uptime_s)],
     node.responds && ['Version', node.version],
+    node.responds && ['Newest format level', node.level_newest],
   ])}${actions(node, whole)}</div>`;
 }
 
