@@ -262,23 +262,20 @@ void Membership::configure_heartbeats() {
   failure_detector_.set_versions(state_.settings.version, key_epoch());
 }
 
-void Membership::apply_settings(const net::ClusterSettings& settings) {
-  if (settings.version <= state_.settings.version) return;
-  // A recovery can lose the decision, but not what was written at its level.
-  const net::FormatLevel level = std::max(state_.settings.format_level, settings.format_level);
-  state_.settings = settings;
-  state_.settings.format_level = level;
-  bool all_to_all = settings.topology == Topology::all_to_all;
-  if (all_to_all != (failure_detector_.topology() == Topology::all_to_all)) {
-    kademlia_.set_all_to_all(all_to_all);
-    fill_routes();
-  }
-  configure_heartbeats();
-}
-
 Task<Status> Membership::adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys) {
   const auto known = std::pair(state_.settings.version, key_epoch());
-  apply_settings(settings);
+  if (settings.version > state_.settings.version) {
+    // A recovery can lose the decision, but not what was written at its level.
+    const net::FormatLevel level = std::max(state_.settings.format_level, settings.format_level);
+    state_.settings = settings;
+    state_.settings.format_level = level;
+    bool all_to_all = settings.topology == Topology::all_to_all;
+    if (all_to_all != (failure_detector_.topology() == Topology::all_to_all)) {
+      kademlia_.set_all_to_all(all_to_all);
+      fill_routes();
+    }
+    configure_heartbeats();
+  }
   if (!keys.empty() && keys.size() <= net::kClusterKeysMax && keys.front().epoch > key_epoch()) {
     // The evictions must be saved before the new secret. A newer one may arrive meanwhile.
     CO_RETURN_IF_ERROR(co_await remember_contacts());

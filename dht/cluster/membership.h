@@ -152,8 +152,8 @@ class Membership final : private StartingNode {
   Status begin(bool confirmed);
   void on_member_change(const Member& now, const MemberChange& change);
   Task<Status> save_state();
-  void apply_settings(const net::ClusterSettings& settings);
   Task<void> save_own_decision(Member now);
+  net::LocalEndpoint local_end() const { return endpoint_of(state_, options_, address()); }
   void configure_heartbeats();
   Member self_member() const;
   void take_part();

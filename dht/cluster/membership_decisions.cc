@@ -65,8 +65,7 @@ Task<Result<net::ClusterSettings>> Membership::change_settings(net::ChangeSettin
   if (!started_ || !decisions_) co_return not_begun();
   auto changing = decisions_->change_settings(request, timeout, as_of);
   CO_ASSIGN_OR_RETURN(net::ClusterSettings settings, co_await std::move(changing));
-  apply_settings(settings);
-  CO_RETURN_IF_ERROR(co_await save_state());
+  CO_RETURN_IF_ERROR(co_await adopt(settings, state_.keys));
   co_return settings;
 }
 

@@ -138,7 +138,7 @@ Task<Status> Membership::join(net::JoinToken token, Duration timeout) {
 }
 
 Task<Result<net::AskPeerResponse>> Membership::ask_peer(Address peer, Duration timeout) {
-  net::SecureHandshaker asker(env_.random(), endpoint_of(state_, options_, address()), credentials_,
+  net::SecureHandshaker asker(env_.random(), local_end(), credentials_,
                               peers_credential(*options_.peers_secret, ClusterId()));
   const net::Target target(peer);
   const net::AskPeerRequest request{};
@@ -148,7 +148,7 @@ Task<Result<net::AskPeerResponse>> Membership::ask_peer(Address peer, Duration t
 // Tries the addresses one after the other until the deadline.
 Task<Result<net::JoinResponse>> Membership::ask_to_join(net::JoinToken token, Instant deadline) {
   const bool as_peer = options_.peers_secret == token.secret;
-  net::SecureHandshaker joiner(env_.random(), endpoint_of(state_, options_, address()), credentials_,
+  net::SecureHandshaker joiner(env_.random(), local_end(), credentials_,
                                as_peer ? peers_credential(token.secret, token.cluster) : token.present());
   net::JoinRequest request{.address = address(),
                            .location = options_.location,

@@ -207,8 +207,7 @@ Task<void> Membership::catch_up(net::Target from) {
 // applied and saved before the new secret, which evicted nodes must not obtain.
 Task<Status> Membership::fetch_secret(net::Target from) {
   net::PresentedCredential presented{.credential_kind = net::CredentialKind::identity, .cluster = state_.cluster};
-  net::SecureHandshaker handshaker(env_.random(), endpoint_of(state_, options_, address()), credentials_,
-                                   std::move(presented));
+  net::SecureHandshaker handshaker(env_.random(), local_end(), credentials_, std::move(presented));
   Instant deadline = env_.now() + kMemberCallTimeout;
   net::CatchUpRequest request;
   std::optional<net::CatchUpResponse> first;
