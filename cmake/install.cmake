@@ -62,4 +62,5 @@ install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/vortex-node.service DESTINAT
 install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/mnt-vortex.mount DESTINATION lib/systemd/system)
 install(FILES ${CMAKE_SOURCE_DIR}/scripts/package.d/node.json DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/scripts/package.d/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/vortex)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/scripts/package.d/shares DESTINATION ${CMAKE_INSTALL_DATADIR}/vortex)
 include(package)

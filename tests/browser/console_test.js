@@ -199,6 +199,20 @@ const STEPS = {
     await health('Healthy');
   },
 
+  async 'a machine with several disks shows their encryption'() {
+    const rows = await page.evaluate(async () => {
+      const {state, update} = await import(new URL('state.js', document.querySelector('script[type=module]').src));
+      const {overview} = state;
+      const joined = overview.nodes.map((node, i) => ({...node, machine: i < 2 ? 'a' : 'b', encrypted: i < 3}));
+      update({overview: {...overview, nodes: joined}});
+      await null;  // the page is drawn in a microtask
+      const text = document.querySelector('.nodes').textContent;
+      update({overview});
+      return text;
+    });
+    assert.match(rows, /2 nodes · encrypted.*3 nodes · 1 encrypted/s);
+  },
+
   async 'the maintenance of a machine is started and stopped'() {
     await nodeRow(3).getByRole('button').click();
     await button('Start maintenance…').click();

@@ -23,7 +23,7 @@ constexpr std::uint64_t kLargestEvery = 1000;
 // Heartbeats would take most of the processor time of clusters with more disks.
 constexpr std::size_t kAllToAllDisksMax = 10, kFastHeartbeatDisksMax = 50;
 constexpr std::size_t kFilesAroundChange = 4, kFilesAfterLoss = 16;
-constexpr Duration kClientEndsWithin = seconds(240), kGossipTime = seconds(2);
+constexpr Duration kClientEndsWithin = seconds(240), kGossipTime = seconds(2), kVotesMoveWithin = seconds(5);
 
 struct MachineShape {
   std::size_t zone = 0, disks = 1;
@@ -221,6 +221,11 @@ class Story {
     if (!start_load() || (!dice_.one_in(3) && !move_data())) return;
     const Nodes all = fleet().all(), nodes = fleet().around(*all[dice_.below(all.size())], kMachine);
     if (!lose(nodes) || !perform(await_repair) || !perform(await_true_tolerance)) return;
+    if (machines_ == kCopies && !shared_.codable_files) {
+      // The ring then has only two machines, and offers the votes of the third to their other disks.
+      world_.run_for(shape_.rereplicate_after + kVotesMoveWithin);
+      if (!perform(check_majorities)) return;
+    }
     if (join(nodes) && settle() && perform(fetch_all_files)) run_.measure("files", shared_.files.size());
   }
 
@@ -309,6 +314,7 @@ class CodingStory : Story {
     if (shared_.first_stripe && can_hold(fleet(), shared_.code) && dice_.one_in(2)) {
       if (!damage_stripe()) return;
       if (shared_.code.parity > 1) return rebuild_beside_wrong_shard();
+      if (!falsify(static_cast<int>(dice_.below(shared_.code.data + 1u))) || !scrub()) return;
     }
     destroy_machine();
   }
@@ -379,17 +385,23 @@ class CodingStory : Story {
     return perform(fetch_all_files) && settle();
   }
 
+  bool falsify(int index) {
+    shared_.falsified_shard = index;
+    run_.measure("wrong_shards", 1);
+    const Status planted =
+        falsify_shard(holder_of_shard(index), first_chunk(), node::shard_form(shared_.first_stripe->layout, index));
+    return run_.expect(planted.ok(), FailureKind::liveness, "cannot falsify a shard") && perform(check_when_healthy);
+  }
+
+  // One pass must lead to the replacement of the falsified shard.
+  bool scrub() { return perform(start_scrub) && perform(await_conversion) && settle(); }
+
   // The first parity shard is wrong, so a lost data shard must be made from the second one.
   void rebuild_beside_wrong_shard() {
-    const int parity = shared_.falsified_shard = shared_.code.data;
-    const Status planted =
-        falsify_shard(holder_of_shard(parity), first_chunk(), node::shard_form(shared_.first_stripe->layout, parity));
-    if (!run_.expect(planted.ok(), FailureKind::liveness, "cannot falsify a shard") || !perform(check_when_healthy))
-      return;
-    run_.measure("wrong_shards", 1);
+    if (!falsify(shared_.code.data)) return;
     const Nodes lost = fleet().around(holder_of_shard(0), kDisk);
     fleet().switch_off(lost);
-    if (join(lost) && perform(check_when_healthy) && perform(await_conversion)) perform(fetch_all_files);
+    if (join(lost) && perform(check_when_healthy) && perform(await_conversion) && perform(fetch_all_files)) scrub();
   }
 
   // It is emptied the moment that the cluster has let it go.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "net/messages/read_records.h"
+#include "net/messages/repair.h"
 #include "node/model/access/access_registry.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
@@ -197,6 +198,23 @@ Task<Status> try_true_tolerance(remote::Remote& at, Shared& shared) {
   co_return compare_tolerance(survey, state.tolerates(), Code::busy);
 }
 
+Task<Status> try_majorities(remote::Remote& at, Shared& shared) {
+  CO_ASSIGN_OR_RETURN(const auto state, co_await remote::read_cluster_state(at));
+  CO_ASSIGN_OR_RETURN(const Survey survey, co_await survey_all(at, shared, state));
+  for (const Copies& copies : survey)
+    if (!copies.is_chunk && per_domain(copies.running, kMachine).at(0) >= copies.needed)
+      co_return Error(Code::damaged, "one machine has a majority: " + copies.describe());
+  co_return Status();
+}
+
+Task<Status> try_scrub(remote::Remote& at, Shared& shared) {
+  net::ControlManagersRequest request{.what = net::ManagerCommand::start_scrub};
+  request.everywhere = shared.scrub_started = true;
+  CO_ASSIGN_OR_RETURN(const auto started, co_await at.session.ask<net::ControlManagers>(request, kRequestTimeout));
+  if (started.nodes < shared.fleet.active().size()) co_return Error(Code::busy, "a node does not scrub");
+  co_return Status();
+}
+
 Task<Status> try_token(remote::Remote& at, Shared& shared) {
   net::CreateTokenRequest request;
   request.uses = node::kTokenUsesMax;
@@ -263,6 +281,8 @@ Task<Status> evict_nodes(remote::Remote& at, Shared& shared) {
 Task<Status> change_policy(remote::Remote& at, Shared& shared) { return keep_trying(try_policy, at, shared); }
 Task<Status> await_conversion(remote::Remote& at, Shared& shared) { return keep_trying(try_converted, at, shared); }
 Task<Status> check_when_healthy(remote::Remote& at, Shared& shared) { return keep_trying(try_healthy, at, shared); }
+Task<Status> start_scrub(remote::Remote& at, Shared& shared) { return keep_trying(try_scrub, at, shared); }
+Task<Status> check_majorities(remote::Remote& at, Shared& shared) { return keep_trying(try_majorities, at, shared); }
 Task<Status> await_repair(remote::Remote& at, Shared& shared) { return keep_trying(try_repaired, at, shared); }
 Task<Status> await_true_tolerance(remote::Remote& at, Shared& shared) {
   return keep_trying(try_true_tolerance, at, shared);

@@ -30,7 +30,8 @@ struct Shared {
   chunker::CodePolicy code;
   std::string policy_path = "/";
   std::optional<node::Stripe> first_stripe;  // of the first file, at the last check
-  int falsified_shard = -1;                  // of that stripe; it stays wrong unless repair happens to read it
+  int falsified_shard = -1;                  // of that stripe; it may stay wrong until a scrub
+  bool scrub_started = false;
 };
 
 // Runs a client that is connected. An error is a broken guarantee.
@@ -45,6 +46,7 @@ Task<Status> create_token(remote::Remote& at, Shared& shared);
 Task<Status> drain_nodes(remote::Remote& at, Shared& shared);
 // The same nodes, as soon as the cluster permits it.
 Task<Status> evict_nodes(remote::Remote& at, Shared& shared);
+Task<Status> start_scrub(remote::Remote& at, Shared& shared);
 // See machines_shards.h.
 Task<Status> change_policy(remote::Remote& at, Shared& shared);
 Task<Status> await_conversion(remote::Remote& at, Shared& shared);
@@ -53,6 +55,8 @@ Task<Status> await_conversion(remote::Remote& at, Shared& shared);
 Task<Status> check_when_healthy(remote::Remote& at, Shared& shared);
 // While nodes are off: waits until everything is on as many running machines as possible.
 Task<Status> await_repair(remote::Remote& at, Shared& shared);
+// While one of three machines is off: neither of the others may have the majority of a partition.
+Task<Status> check_majorities(remote::Remote& at, Shared& shared);
 // While nodes are off: waits until the cluster reports what it really tolerates.
 Task<Status> await_true_tolerance(remote::Remote& at, Shared& shared);
 

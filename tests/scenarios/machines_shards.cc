@@ -9,8 +9,8 @@ namespace vnetfs::sim::failure_domains {
 
 namespace {
 
-Task<Status> compare_shards(remote::Remote& at, ByteView content, node::Stripe stripe, int except) {
-  const auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(content), {chunker::Compression::lz4});
+Task<Status> compare_shards(remote::Remote& at, const Shared& shared, std::size_t file, node::Stripe stripe) {
+  const auto chunk = chunker::pack(chunker::ChunkBuffer::copy_of(shared.files[file]), {chunker::Compression::lz4});
   const std::vector<Buffer> shards = chunker::make_shards(stripe.layout.code, chunk.id, chunk.stored);
   std::set<int> indexes;
   for (const node::Holder& holder : stripe.shards) {
@@ -18,8 +18,10 @@ Task<Status> compare_shards(remote::Remote& at, ByteView content, node::Stripe s
         co_await at.holders.get_shard(holder.node, chunk.id, holder.shard, 0, kChunkStoredMax, kRequestTimeout);
     if (!held.ok()) co_return Error(Code::busy, "cannot read a shard: " + held.error().to_string());
     const int index = node::shard_index(holder.shard);
-    if (index != except && !equal(held->bytes, shards[static_cast<std::size_t>(index)]))
-      co_return Error(Code::damaged, "shard " + std::to_string(index) + " of " + chunk.id.short_hex() + " is wrong");
+    const bool falsified = file == 0 && index == shared.falsified_shard;
+    if ((!falsified || shared.scrub_started) && !equal(held->bytes, shards[static_cast<std::size_t>(index)]))
+      co_return Error(falsified ? Code::busy : Code::damaged,
+                      "shard " + std::to_string(index) + " of " + chunk.id.short_hex() + " is wrong");
     indexes.insert(index);
   }
   if (indexes.size() < shards.size()) co_return Error(Code::busy, "a shard of " + chunk.id.short_hex() + " is missing");
@@ -89,8 +91,7 @@ Task<Status> try_converted(remote::Remote& at, Shared& shared) {
       co_return Error(Code::busy, directory + " has the code " + to_string(code) + " and " +
                                       std::to_string(record->holders.size()) + " copies, not " +
                                       to_string(shared.code));
-    const int except = number == 0 ? shared.falsified_shard : -1;
-    if (record->stripe) CO_RETURN_IF_ERROR(co_await compare_shards(at, shared.files[number], *record->stripe, except));
+    if (record->stripe) CO_RETURN_IF_ERROR(co_await compare_shards(at, shared, number, *record->stripe));
   }
   co_return Status();
 }

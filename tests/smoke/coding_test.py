@@ -108,6 +108,9 @@ def without_a_machine(cluster):
     cluster.wait_healthy()
     cluster.run("dev", "kill", "--machine", "3")
     cluster.check_files("without a machine")
+    until("where does not mark the dead third of the holders",
+          lambda: all(3 * len(chunk["dead_holders"]) == len(chunk["shards"]) for chunk in cluster.chunks("/coded/large")))
+    until("where does not print the mark", lambda: b"(dead)" in cluster.run("where", "/coded/large"))
     cluster.store("/coded/degraded", os.urandom(MIB))
     expect(cluster.chunks("/coded/degraded")[0]["copies"] >= 2, "a store without enough disks makes copies")
     until("status does not warn", lambda: "erasure code" in str(cluster.json("status")["warnings"]))

@@ -89,6 +89,7 @@ def convert(cluster, machines, key):
             must(secrets_in(plain) == SECRETS, f"the search misses {SECRETS - secrets_in(plain)} on a plain disk")
             shutil.copytree(plain, machine.data)
             machine.refuses("--allow-unencrypted", "--encryption-key", key)
+            machine.refuses("--allow-unencrypted", "--encryption-key", key, "--check")
             machine.start("--encryption-key", key, "--allow-unencrypted")
             machine.stop()
             shutil.rmtree(machine.data)
@@ -109,6 +110,10 @@ def rotate(cluster, machines, old, new):
         machine.refuses("no key was given")
         machine.refuses("wrong encryption key", "--encryption-key", new)
         machine.refuses("exit status 3", "--encryption-key-command", "exit 3", status=1)
+        machine.refuses("no key was given", "--check")
+        machine.refuses("wrong encryption key", "--encryption-key", new, "--check")
+        for flags in (["--check-syntax"], ["--check", "--encryption-key", new, "--old-encryption-key", old]):
+            subprocess.run([*machine.command, *flags], timeout=WAIT_SECONDS, check=True)
         must(digests(machine.disks) == before, "a wrong key has changed the disk")
         machine.start("--encryption-key-command", f"cat {new}", "--old-encryption-key", old)
         machine.stop()

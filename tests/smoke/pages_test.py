@@ -62,6 +62,7 @@ def main(programs):
     for words in (("help", "trash"), ("trash", "--help")):
         shown = run(f"{programs}/vortex", *words)
         expect("trash restore" in shown and "mkdir" not in shown, f"the commands of a group: {shown}")
+    expect("restarts a killed node" in run(f"{programs}/vortex", "help", "dev", "kill"), "what follows the death of one disk")
 
 
 if __name__ == "__main__":

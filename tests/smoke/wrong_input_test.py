@@ -87,6 +87,7 @@ def paths(table, cluster):
     table.expect(2, "policy", "set", "/full", "colour=red", says="unknown setting 'colour'")
     table.expect(2, "policy", "set", "/full", "replcas=2", says="did you mean 'replicas'?")
     table.expect(2, "policy", "set", "/full", "code=14+3", says="code")
+    table.expect(2, "policy", "set", "/full", "code=1+2", says="saves no space")
     table.expect(2, "policy", "set", "/full", "inline-max=1MiB", says="64KiB")
     table.expect(3, "xattr", "remove", "/full/file", "user.no", says="/full/file")
     for command in ("drain", "evict"):

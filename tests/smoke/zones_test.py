@@ -42,6 +42,18 @@ def store_and_fetch(cluster, directory, contents):
         expect(cluster.run("cat", path) == content, f"{path} is what was stored")
 
 
+def code_that_needs_a_zone(cluster):
+    cluster.run("mkdir", "/coded")
+    cluster.run("policy", "set", "/coded", "code=2+1")
+    try:
+        cluster.run("policy", "set", "/coded", "code=3+1")
+    except CommandFailed as failure:
+        expect("failure of a zone" in str(failure), failure)
+    expect(cluster.json("policy", "get", "/coded")["code"] == "2+1", "a code that depends on one zone is refused")
+    forced = cluster.json("policy", "set", "/coded", "code=3+1", "--force")
+    expect(forced["code"] == "3+1" and "failure of a zone" in str(forced["warnings"]), forced)
+
+
 def lose_zone(cluster):
     zone_of = {node["id"]: node["zone"] for node in cluster.json("nodes")["nodes"]}
     for partition in cluster.json("partitions")["partitions"]:
@@ -108,6 +120,7 @@ def main(programs):
     cluster.up[2:2] = ["--zones", "3"]
     with cluster:
         cluster.wait_healthy()
+        code_that_needs_a_zone(cluster)
         lose_zone(cluster)
         fill_memory(cluster)
         wrong_addresses(cluster, programs)

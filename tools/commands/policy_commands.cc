@@ -145,10 +145,19 @@ void show_code(const FilePolicy& policy, const net::ListMembersResponse& members
   for (const std::string& warning : warnings) out.warn(warning);
 }
 
-Status check_new_code(const FilePolicy& policy, const net::ListMembersResponse& members, cli::Output& out) {
-  if (!policy.chunks.code.coded()) return Status();
+Status check_new_code(const FilePolicy& policy, const net::ListMembersResponse& members, bool force, cli::Output& out) {
+  const chunker::CodePolicy code = policy.chunks.code;
+  if (!code.coded()) return Status();
+  if (code.data == 1)
+    return Error(Code::bad_config,
+                 "code=" + chunker::to_string(code) +
+                     " saves no space, since each shard is as large as a copy; use code=none and set replicas");
   const Result<CodeForecast> forecast = forecast_code(members, policy);
-  if (forecast.ok()) return Status();
+  if (forecast.ok()) {
+    if (force || forecast->spans_zones.ok()) return Status();
+    out.hint("--force sets it anyway: then files can be unavailable while a zone is down");
+    return forecast->spans_zones;
+  }
   out.hint("add disks or machines, or choose another code: three machines need one disk each for 2+1, and two for 4+2");
   return forecast.error();
 }
@@ -186,7 +195,7 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
   const bool new_code = policy.chunks.code != inode.policy.value_or(FilePolicy()).chunks.code;
   if (new_code) {
     CO_RETURN_IF_ERROR(co_await at.session.refresh(at.timeout));
-    CO_RETURN_IF_ERROR(check_new_code(policy, at.session.members(), out));
+    CO_RETURN_IF_ERROR(check_new_code(policy, at.session.members(), invocation.has("--force"), out));
   }
   CO_RETURN_IF_ERROR(co_await retention.apply(at, path));
   if (!others) co_return co_await policy_get(at, invocation, out);
@@ -248,7 +257,7 @@ std::vector<cli::Command> policy_commands() {
                              remote::with_files(policy_get)));
   all.push_back(cli::declare(
       "Administration", "policy set", "PATH NAME=VALUE...", "change the storage policy of a directory",
-      remote::with_files(policy_set), {},
+      remote::with_files(policy_set), {{"--force", "", "set a code even if it does not survive the failure of a zone"}},
       "The policy applies to new files in the directory and is inherited by new subdirectories.\n"
       "\n"
       "replicas=3           number of copies\n"

@@ -73,8 +73,10 @@ Result<CodeForecast> forecast_code(const net::ListMembersResponse& members, cons
                                                 counted(code.parity, "shard", "shards") + " of a chunk");
   if (!survives_as_much(forecast.metadata, forecast.chunks))
     forecast.warnings.push_back(weaker_metadata_warning(members, forecast.chunks));
-  if (ring.zones() > 1 && forecast.chunks.zones == 0)
+  if (ring.zones() > 1 && forecast.chunks.zones == 0) {
     forecast.warnings.push_back(name + " does not survive the failure of a zone; use more parity shards or more zones");
+    forecast.spans_zones = Error(Code::precondition_failed, forecast.warnings.back());
+  }
   if (policy.chunks.cut.average < node::kCodedBytesMin)
     forecast.warnings.push_back("chunks below " + format_size(node::kCodedBytesMin) +
                                 " are not coded; set a larger chunk size");

@@ -17,6 +17,7 @@ net::FailureTolerance majority_tolerance(const net::ListMembersResponse& members
 struct CodeForecast {
   net::FailureTolerance chunks, metadata;
   std::vector<std::string> warnings;
+  Status spans_zones;  // `precondition_failed` if the chunks depend on one of several zones; also among the warnings
 };
 // For a policy with a code. `precondition_failed` if there are too few disks, or if there are several machines and the
 // chunks would not survive the failure of one.

@@ -54,22 +54,30 @@ std::string name_list(const std::vector<NodeId>& nodes, const remote::NodeNames&
 }
 
 // Adds the holders to `entry`, first those of copies and then those of shards by index, and returns them as text.
-std::string describe_holders(node::ChunkRecord record, const remote::NodeNames& names, json& entry) {
+std::string describe_holders(node::ChunkRecord record, const std::vector<net::Member>& members,
+                             const remote::NodeNames& names, json& entry) {
   if (record.stripe) std::ranges::stable_sort(record.stripe->shards, {}, &node::Holder::shard);
-  std::vector<NodeId> holders;
+  std::vector<NodeId> holders, dead;
   json shards = json::array();
   std::string text;
   for (const node::Holder& holder : record.all_holders()) {
     holders.push_back(holder.node);
     text += " " + names(holder.node);
-    if (!node::is_shard(holder.shard)) continue;
-    const int index = node::shard_index(holder.shard);
-    shards.push_back({{"index", index}, {"node", holder.node.hex()}, {"name", names(holder.node)}});
-    text += "#" + std::to_string(index);
+    if (node::is_shard(holder.shard)) {
+      const int index = node::shard_index(holder.shard);
+      shards.push_back({{"index", index}, {"node", holder.node.hex()}, {"name", names(holder.node)}});
+      text += "#" + std::to_string(index);
+    }
+    const auto member = std::ranges::find(members, holder.node, &net::Member::id);
+    if (member == members.end() || member->health == net::Health::dead) {
+      dead.push_back(holder.node);
+      text += "(dead)";
+    }
   }
   const std::string code = chunker::to_string(record.stripe ? record.stripe->layout.code : chunker::CodePolicy());
   entry["holders"] = json_list(holders, &NodeId::hex);
   entry["holder_names"] = json_list(holders, std::cref(names));
+  entry["dead_holders"] = json_list(dead, &NodeId::hex);
   entry["copies"] = record.holders.size();
   entry["shards"] = shards;
   entry["code"] = code;
@@ -109,7 +117,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
         continue;
       }
       const node::ChunkRecord record = records[next++].value_or(node::ChunkRecord());
-      const std::string holders = describe_holders(record, names, entry);
+      const std::string holders = describe_holders(record, from.session.members().members, names, entry);
       std::vector<NodeId> owners = from.session.ring().owners(placed.extent.chunk, owners_wanted(record));
       entry["chunk"] = placed.extent.chunk.hex();
       entry["owner_names"] = json_list(owners, std::cref(names));
@@ -165,7 +173,8 @@ cli::Command where_command() {
       "Monitoring", "where", "PATH", "show where a file is stored", remote::with_cluster(where),
       {{"--count", "N", "show only the first N chunks"}},
       "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders)\n"
-      "and those that should have one (owners). NODE#2 holds shard 2 of an erasure-coded chunk.");
+      "and those that should have one (owners). NODE#2 holds shard 2 of an erasure-coded chunk. A holder that is down\n"
+      "is marked with (dead).");
 }
 
 }  // namespace vnetfs

@@ -50,7 +50,7 @@ std::vector<Offered> offered_commands() {
           {"mkdir", Effect::files, {"--parents"}},
           {"mv", Effect::files, {"--no-clobber"}},
           {"rm", Effect::files, {"--recursive"}},
-          {"policy set", Effect::files},
+          {"policy set", Effect::files, {"--force"}},
           {"trash restore", Effect::files, {"--since", "--id", "--to"}},
           {"trash empty", Effect::files},
           {"drain", Effect::cluster, {"--force"}},

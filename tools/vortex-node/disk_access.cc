@@ -123,6 +123,11 @@ std::string DiskFacts::node_directory(std::size_t part) const {
   return part == 0 ? directory : directory + "/part-" + std::to_string(part + 1);
 }
 
+bool is_raw_device(const std::string& path) {
+  std::error_code error;
+  return (is_within(path, "/dev") && !is_within(path, "/dev/shm")) || fs::is_block_file(path, error);
+}
+
 Error not_mounted(const std::string& path, const std::string& evidence) {
   return Error(Code::io_error, "the disk of " + path + " is not mounted: " + evidence +
                                    ". Mount it, or append \",mounted=no\" in \"data\" to use the directory as it is");
@@ -155,8 +160,7 @@ DiskList read_disk_list(const std::string& directory) {
 
 Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state_dir, const UserKeys& keys) {
   DiskFacts facts{.directory = disk.path};
-  std::error_code error;
-  if (fs::is_block_file(disk.path, error) || (is_within(disk.path, "/dev") && !is_within(disk.path, "/dev/shm"))) {
+  if (is_raw_device(disk.path)) {
     ASSIGN_OR_RETURN(const Id id, read_device_id(disk.path));
     facts.device = disk.path;
     facts.inode = id.hex();

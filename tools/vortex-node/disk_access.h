@@ -33,6 +33,7 @@ struct DiskFacts {
   NLOHMANN_DEFINE_TYPE_INTRUSIVE(DiskFacts, directory, device, inode, mount_point, bytes, label, members, cluster, list)
 };
 
+bool is_raw_device(const std::string& path);
 // Changes nothing. Fails for a new disk whose file system is in /etc/fstab but is not mounted, and for an
 // encrypted one that none of the keys opens.
 Result<DiskFacts> inspect_disk(const DiskSetting& disk, const std::string& state_dir, const UserKeys& keys = {});

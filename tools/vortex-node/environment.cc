@@ -58,7 +58,7 @@ Result<std::vector<std::string>> read_setting_variables(Settings& settings) {
     if (equals != std::string_view::npos) variables.emplace(entry.substr(0, equals), entry.substr(equals + 1));
   }
   // These options are commands, and build scripts tend to set the first one.
-  for (const char* name : {"VERSION", "HELP", "CHECK"}) variables.erase(prefix + name);
+  for (const char* name : {"VERSION", "HELP", "CHECK", "CHECK_SYNTAX"}) variables.erase(prefix + name);
   ASSIGN_OR_RETURN(std::vector<std::string> unknown, settings.read_environment(variables, prefix));
   // Kubernetes sets such variables for a service whose name begins with vortex-node.
   std::erase_if(unknown, [](const std::string& name) {

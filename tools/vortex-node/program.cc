@@ -36,6 +36,22 @@ Result<int> run_service(NodeSettings settings, const std::vector<std::string>& a
   return run_node_process(std::move(settings), logs, nullptr, out, err);
 }
 
+// A disk that cannot be read is no error of the settings: the machine starts without it.
+Status check_encryption_keys(NodeSettings& settings, std::ostream& err) {
+  RETURN_IF_ERROR(load_encryption_keys(settings));
+  const node::EncryptionOptions& encryption = settings.node.encryption;
+  for (const DiskSetting& disk : settings.disks) {
+    const auto facts = inspect_disk(disk, settings.state_dir_or_default(), encryption.keys);
+    if (facts.is(Code::bad_config)) return facts.error();
+    if (!facts.ok())
+      err << "vortex-node: " << disk.path << " was not checked: " << facts.error().message() << std::endl;
+    if (!facts.ok() || facts->cluster.empty() || encryption.keys.empty() || encryption.allow_unencrypted) continue;
+    ASSIGN_OR_RETURN(const auto cipher, cipher_of_directory(facts->directory, encryption.keys));
+    if (!cipher) return Error(Code::bad_config, disk.path + " is not encrypted; --allow-unencrypted runs it as it is");
+  }
+  return Status();
+}
+
 }  // namespace
 
 int run_node_program(const std::vector<std::string>& arguments, std::ostream& out, std::ostream& err,
@@ -69,8 +85,12 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
   for (const std::string& name : settings->unknown_variables)
     err << "vortex-node: ignoring " << name << ": there is no such setting" << std::endl;
   if (const Status read = read_founding_variables(settings->node); !read.ok()) return fail(read.error());
-  if (settings->check) return 0;
   settings->node.formats = formats;
+  if (settings->check_syntax) return 0;
+  if (settings->check) {
+    const Status checked = check_encryption_keys(*settings, err);
+    return checked.ok() ? 0 : fail(checked.error());
+  }
   const Result<int> status = run_service(std::move(*settings), arguments, out, err);
   return status.ok() ? *status : fail(status.error());
 }

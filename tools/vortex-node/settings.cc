@@ -6,7 +6,7 @@
 
 #include "base/real/host.h"
 #include "tools/cli/text.h"
-#include "tools/vortex-node/disk_list.h"
+#include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/environment.h"
 
 namespace vnetfs {
@@ -66,7 +66,8 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
       {{"debug", LogLevel::debug}, {"info", LogLevel::info}, {"warn", LogLevel::warn}, {"error", LogLevel::error}},
       "minimum level to log");
   settings.flag("log-json", unparsed.log_json, "log one JSON object per line");
-  settings.flag("check", into.check, "check the settings and exit; does not read the encryption key");
+  settings.flag("check", into.check, "check the settings and whether the encryption key opens the disks, and exit");
+  settings.flag("check-syntax", into.check_syntax, "check the settings without reading keys or disks, and exit");
   settings.flag("version", into.version, "print the version and exit");
   settings.flag("help", into.help, "print this help and exit");
 }
@@ -91,8 +92,9 @@ void NodeSettings::use_disk(const DiskSetting& disk) {
 }
 
 bool NodeSettings::is_on_disks(const std::string& path) const {
-  return std::ranges::any_of(disks, [normal = normal_path(path)](const DiskSetting& disk) {
-    return is_within(normal, disk.path) || (!disk.meta_dir.empty() && is_within(normal, disk.meta_dir));
+  return std::ranges::any_of(disks, [this, normal = normal_path(path)](const DiskSetting& disk) {
+    return is_within(normal, disk.path) || (!disk.meta_dir.empty() && is_within(normal, disk.meta_dir)) ||
+           (is_within(normal, state_dir_or_default()) && is_raw_device(disk.path));
   });
 }
 

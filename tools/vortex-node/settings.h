@@ -32,13 +32,14 @@ struct NodeSettings {
   bool standalone = false;
   bool creates_if_empty = false;  // standalone, and no other setting names a cluster
   std::vector<std::string> unknown_variables;
-  bool check = false;
+  bool check = false, check_syntax = false;
   bool help = false;
   bool version = false;
 
   // Enters the options of the disk into `node`.
   void use_disk(const DiskSetting& disk);
-  // Whether the path is in one of the data directories or metadata directories.
+  // Whether the path is in one of the data directories or metadata directories. The state directory is the
+  // metadata directory of raw devices.
   bool is_on_disks(const std::string& path) const;
   std::string node_name() const { return node.location.machine + "/" + node.location.disk; }
   std::string state_dir_or_default() const { return state_dir.empty() ? "/var/lib/vortex" : state_dir; }

@@ -90,7 +90,8 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   if (::access(directory.c_str(), W_OK) != 0)
     return Error(Code::io_error, "cannot write to " + directory + ": " + std::strerror(errno) + ". Run setup as root");
   nlohmann::json config = nlohmann::json::parse(settings.given_json);
-  for (const char* once : {"create", "check", "config", "new-root-key", "accept-old-data"}) config.erase(once);
+  for (const char* once : {"create", "check", "check-syntax", "config", "new-root-key", "accept-old-data"})
+    config.erase(once);
   for (const nlohmann::json& disk : config["data"])
     if (!disk.get<std::string>().starts_with('/'))
       return Error(Code::bad_config, "setting \"data\": use absolute paths");
@@ -113,8 +114,8 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   if (encrypted)
     out << "\nThe user vortex must be able to obtain the encryption key. Keep a copy: the data is lost without it.\n";
   if (settings.node.create && sealed)
-    out << "\nIt creates the cluster. 'vortex-node unseal' then prints join.token.sealed and root.key.sealed of the\n"
-        << "data directory. Save the latter as " << key_directory << "/root.key, readable only for root.\n";
+    out << "\nIt creates the cluster. 'vortex-node unseal' then prints join.token.sealed and root.key.sealed; the log\n"
+        << "has their paths. Save the latter as " << key_directory << "/root.key, readable only for root.\n";
   else if (settings.node.create)
     out << "\nIt creates the cluster, and writes the token for the other machines to " << state
         << "/join.token\nand the access key with all rights to " << state << "/root.key.\n";

@@ -151,7 +151,12 @@ std::vector<cli::Command> dev_commands() {
   };
   auto node_command = [](const char* name, const char* summary, NodeAction action) {
     return cli::declare("Test cluster", name, "[NODE]", summary, std::bind_front(act_on_node, action),
-                        {kDirectory, {"--machine", "I", "all nodes of the machine with this number or name"}});
+                        {kDirectory, {"--machine", "I", "all nodes of the machine with this number or name"}},
+                        action == &Cluster::kill
+                            ? "NODE is a number from 'vortex dev status'. A machine with several disks restarts a "
+                              "killed node by itself;\n"
+                              "with --machine, its nodes stay down until 'vortex dev start'."
+                            : "NODE is a number from 'vortex dev status'. Machines with several disks need --machine.");
   };
   const cli::Command start = cli::declare(
       "Test cluster", "dev up", "[-- NODE_OPTIONS...]", "start a test cluster on this machine", up,
@@ -170,9 +175,9 @@ std::vector<cli::Command> dev_commands() {
       "Options after -- are passed to every vortex-node.");
   return {start,
           dev_command("dev status", "list the nodes of the test cluster", dev_status),
-          node_command("dev kill", "kill a local node with SIGKILL", &Cluster::kill),
-          node_command("dev stop", "stop a local node gracefully", &Cluster::stop),
-          node_command("dev start", "start a stopped local node", &Cluster::start),
+          node_command("dev kill", "kill a local node or machine with SIGKILL", &Cluster::kill),
+          node_command("dev stop", "stop a local node or machine gracefully", &Cluster::stop),
+          node_command("dev start", "start a stopped local node or machine", &Cluster::start),
           dev_command("dev add", "add a local node, or a machine with its disks", add),
           dev_command("dev down", "stop the test cluster and delete its data", down)};
 }

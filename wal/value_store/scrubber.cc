@@ -29,7 +29,7 @@ class Scrub {
       ++report_.segments;
     }
     CO_RETURN_IF_ERROR(std::move(failure));
-    report_.damaged = core_.damage_count - damage_count;
+    report_.damaged += core_.damage_count - damage_count;
     co_return report_;
   }
 
@@ -41,6 +41,7 @@ class Scrub {
   }
   Task<Status> read_segment(std::shared_ptr<Segment> segment, std::uint64_t begin);
   Task<Status> verify_record(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item);
+  Task<Status> cross_check(Id id, std::uint16_t form);
   Task<bool> still_unreadable(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, ScanItem item);
 
   StoreCore& core_;
@@ -97,12 +98,24 @@ Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScann
            options_.matches_id(header.id, header.form, plain);
   };
   bool right = co_await core_.env.pool().run(work);
-  if (right) co_return Status();
+  if (right) co_return co_await cross_check(header.id, header.form);
   CO_ASSIGN_OR_RETURN(KeyLock lock, co_await core_.locks.acquire(header.id));
   Location now = core_.catalog.find(header.id);
   if (!now || !now.same_record(location)) co_return Status();
   Status quarantined = co_await quarantine(core_, header.id, now, "content does not match its id");
   (void)quarantined;  // the damage has been reported in any case
+  co_return Status();
+}
+
+Task<Status> Scrub::cross_check(Id id, std::uint16_t form) {
+  if (!options_.cross_check) co_return Status();
+  const auto damaged = co_await options_.cross_check(id, form);
+  if (damaged.is(Code::cancelled)) co_return Code::cancelled;
+  if (damaged.ok()) {
+    report_.damaged += *damaged;
+  } else {
+    ++report_.failed_cross_checks;
+  }
   co_return Status();
 }
 

@@ -23,12 +23,16 @@ struct ScrubOptions {
   // Returns whether a value matches its id. Called on the pool for every value with valid checksums. A value that does
   // not match is quarantined.
   std::function<bool(const Id&, std::uint16_t form, ByteView value)> matches_id;
+  // Checks a value that matches its id against data elsewhere, and returns how much damage that has found. After an
+  // error the scrub goes on.
+  std::function<Task<Result<std::size_t>>(Id, std::uint16_t form)> cross_check;
 
   ScrubOptions() {}
 };
 
 struct ScrubReport {
   std::uint64_t segments = 0, bytes = 0, values = 0, damaged = 0;
+  std::uint64_t failed_cross_checks = 0;
 };
 
 // Returns when all segments have been read, or `cancelled`.

@@ -11,6 +11,7 @@
 #include "net/messages/status.h"
 #include "net/typed_handlers.h"
 #include "node/managers/recovery/shard_finder.h"
+#include "node/managers/replication/stripe_scrub.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/scan/tolerance.h"
@@ -217,11 +218,6 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
     events_.add("missing", "node " + placement_.name(node) + " has lost its copy of chunk " + chunk.short_hex());
     scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
   };
-  scrub_.on_pass = [this](const net::ScrubWork& state) {
-    if (state.damaged > 0)
-      events_.add("scrub",
-                  std::to_string(state.values) + " chunks read, " + std::to_string(state.damaged) + " damaged");
-  };
   files_.chunk_service().drains = [&membership] {
     return membership.directory().membership_state(membership.id()) == dht::MembershipState::draining;
   };
@@ -246,10 +242,22 @@ void Managers::start() {
   repair_.start();
   files_.chunk_service().on_durable = [this](const ChunkId& chunk) { inventory_.expected(chunk); };
   inventory_.start();
-  scrub_.start();
+  start_scrub();
   tasks_.spawn(follow_settings());
   tasks_.spawn(watch_disk());
   tasks_.spawn(watch_leaders());
+}
+
+void Managers::start_scrub() {
+  const StripeScrub stripes(env_, membership_.id(), files_.chunk_records(), placement_, files_.holders(),
+                            [this](std::string text) { events_.add("damage", std::move(text)); });
+  scrub_.check_stripe = std::bind_front(&StripeScrub::check, stripes);
+  scrub_.on_pass = [this](const net::ScrubWork& state) {
+    if (state.damaged > 0)
+      events_.add("scrub",
+                  std::to_string(state.values) + " chunks read, " + std::to_string(state.damaged) + " damaged");
+  };
+  scrub_.start();
 }
 
 Task<void> Managers::stop() {

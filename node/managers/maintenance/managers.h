@@ -67,6 +67,7 @@ class Managers {
 
  private:
   void serve(net::Dispatcher& dispatcher);
+  void start_scrub();
   net::MaintenanceReport report() const;
   // Without the partitions that have no leader.
   net::ReplicationReport replication_report() const;

@@ -62,12 +62,16 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
     moved_ = true;
   };
   options.matches_id = is_chunk;
+  options.cross_check = check_stripe;
   state_.active = true;
   auto report = co_await store_.scrub(std::move(options));
   state_.active = false;
   if (!report.ok() && !report.is(Code::cancelled))
     env_.log().warn("scrub", "some chunks could not be verified", Field("error", report.error()));
   if (!report.ok()) co_return report.error();
+  if (report->failed_cross_checks > 0)
+    env_.log().warn("scrub", "some shards could not be compared with their stripes; the next pass tries again",
+                    Field("shards", report->failed_cross_checks));
   state_.bytes = report->bytes;
   state_.values = report->values;
   state_.damaged = report->damaged;

@@ -24,6 +24,7 @@ class ScrubLoop {
   void ask();
   const net::ScrubWork& state() const { return state_; }
   std::function<void(const net::ScrubWork&)> on_pass;
+  decltype(wal::values::ScrubOptions::cross_check) check_stripe;
 
  private:
   Task<void> run();

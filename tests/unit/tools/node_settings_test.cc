@@ -30,6 +30,15 @@ std::string scratch(const std::string& name) {
 
 }  // namespace
 
+TEST_CASE("with a raw device, the state directory is no place for plain keys") {
+  auto raw =
+      read_node_settings({"--data", "/d", "--data", "/dev/sdx", "--state-dir", "/s", "--encryption-key", "/s/k"});
+  EXPECT(raw->is_on_disks("/s"));
+  EXPECT(!raw->is_on_disks("/etc/vortex"));
+  EXPECT(load_encryption_keys(*raw).error().message().ends_with("move it to another disk"));
+  EXPECT(!read_node_settings({"--data", "/dev/shm/d", "--state-dir", "/s"})->is_on_disks("/s"));
+}
+
 TEST_CASE("command-line flags and the configuration file use the same names") {
   auto settings = read_node_settings({"--data", "/d", "--create", "--listen", "127.0.0.1:1", "--zone=rack-7",
                                       "--capacity", "2TiB", "--topology", "ring", "--heartbeat", "100ms"});

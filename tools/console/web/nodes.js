@@ -164,9 +164,14 @@ function row(subject, {open, about, gauge, content}) {
   </li>`;
 }
 
+function encryption(nodes) {
+  const count = nodes.filter(node => node.encrypted).length;
+  return count === nodes.length ? 'encrypted' : count && `${count} encrypted`;
+}
+
 const nodeRow = (node, whole) => row(node, {
   open: node.id === state.node,
-  about: [node.address, node.class, node.encrypted && 'encrypted'].filter(Boolean).join(' · '),
+  about: [node.address, node.class, encryption([node])].filter(Boolean).join(' · '),
   gauge: hasTotals(node) ? meter(fill(node)) : nothing, content: () => details(node, whole),
 });
 
@@ -177,7 +182,8 @@ function machineRow(machine) {
   const {nodes} = machine;
   return nodes.length === 1 ? nodeRow(nodes[0], true) : row(machine, {
     open: machine.id === state.machine,
-    about: `${nodes[0].address.replace(/:\d+$/, '')} · ${counted(nodes.length, 'node')}`,
+    about: [nodes[0].address.replace(/:\d+$/, ''), counted(nodes.length, 'node'), encryption(nodes)]
+      .filter(Boolean).join(' · '),
     gauge: html`<span class="bays" aria-hidden="true">${nodes.map(bay)}</span>`,
     content: () => html`<div class="details">${actions(machine, true)}</div>
       <ul class="disks">${nodes.map(node => nodeRow(node, false))}</ul>`,
