@@ -25,6 +25,9 @@ Task<Status> compare_shards(remote::Remote& at, const Shared& shared, std::size_
     indexes.insert(index);
   }
   if (indexes.size() < shards.size()) co_return Error(Code::busy, "a shard of " + chunk.id.short_hex() + " is missing");
+  // Two overlapping repairs may both rebuild a shard. Later steps rely on its holder, so one must be dropped first.
+  if (stripe.shards.size() > shards.size())
+    co_return Error(Code::busy, "a shard of " + chunk.id.short_hex() + " is there twice");
   co_return Status();
 }
 

@@ -31,7 +31,8 @@ Task<Status> read_numbered(FullClient& client, std::uint64_t number) {
 }
 
 Task<Status> store_and_read(FullClient& client, Clients& clients) {
-  for (; !clients.verify; ++clients.files) {
+  while (!clients.verify) {
+    CO_RETURN_IF_ERROR(co_await sleep_for(client.env, milliseconds(200)));
     std::vector<node::FileChange> files(1);
     files[0].path = "/" + std::to_string(clients.files);
     std::get<node::op::Store>(files[0].operation).content = encode(clients.files);
@@ -39,9 +40,10 @@ Task<Status> store_and_read(FullClient& client, Clients& clients) {
     Instant moved{};
     CO_ASSIGN_OR_RETURN(const auto stored,
                         co_await node::store_with_retries(client.env, client.files, std::move(files), kWithin, moved));
+    // Content is kept in the metadata only once that has its replicas.
+    if (clients.files == 0 && stored.front().is(Code::too_large)) continue;
     if (!stored.front().ok()) co_return stored.front().error();
-    CO_RETURN_IF_ERROR(co_await read_numbered(client, client.env.random().below(clients.files + 1)));
-    CO_RETURN_IF_ERROR(co_await sleep_for(client.env, milliseconds(200)));
+    CO_RETURN_IF_ERROR(co_await read_numbered(client, client.env.random().below(++clients.files)));
   }
   for (std::uint64_t number = 0; number < clients.files; ++number)
     CO_RETURN_IF_ERROR(co_await read_numbered(client, number));
