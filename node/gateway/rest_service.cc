@@ -253,9 +253,13 @@ Task<Result<RestService::Authenticated>> RestService::authenticate(HttpConnectio
   const auto credentials = credentials_in(http.request());
   if (!credentials) co_return Code::permission_denied;
   auto key = co_await keys_.find(credentials->id, http.stream().peer().host);
-  const bool wrong = key.is(Code::not_found) || (key.ok() && !prove(*credentials, *key));
-  if (wrong) co_return Code::permission_denied;
+  if (key.is(Code::not_found)) co_return Code::permission_denied;
   if (!key.ok()) co_return key.error();
+  Status proven;
+  if (!prove(*credentials, *key)) proven = Code::unauthenticated;
+  if (!credentials->secret) proven = keys_.limit_attempts(*key, http.stream().peer().host, std::move(proven));
+  if (proven.is(Code::unauthenticated)) co_return Code::permission_denied;
+  if (!proven.ok()) co_return proven.error();
   Authenticated caller{credentials->id, std::move(*key)};
   co_return caller;
 }

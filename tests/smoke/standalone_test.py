@@ -91,6 +91,17 @@ def check_credentials(server):
         assert text not in server.log(), server.log()
 
 
+def check_guessing(server):
+    """All interfaces share one limit, behind which the right secret looks like a wrong one."""
+    def attempts(secret):
+        return [S3(server.http, NAME, secret).ask("GET", "/photos/a").status,
+                server.status_with("Basic", NAME, secret, "PROPFIND", "/photos/"),
+                server.status_with("Login", NAME, secret, "POST", "/_/api/session")]
+    until("guesses are not limited", lambda: attempts("wrong") + attempts(SECRET) == [503] * 6)
+    key = pathlib.Path(server.disks[0], "root.key").read_text(encoding="utf-8").strip()
+    assert server.status_with("Basic", "", key, "PROPFIND", "/photos/") == 207
+
+
 def check_probes(server):
     s3 = S3(server.http, NAME, SECRET)
     for probe in ("live", "ready", "cluster", "cluster/read"):
@@ -115,6 +126,7 @@ def chosen_key_and_growth(cleanup, port):
     assert seconds <= 1 or "--strict" not in sys.argv
     check_credentials(first)
     check_probes(first)
+    check_guessing(first)
     first.vortex("wait", "healthy")
     status = first.vortex("status")
     assert "does not survive" in status and "copies are required" not in status, status
@@ -151,9 +163,19 @@ def generated_key_and_several_disks(cleanup, port):
     server.refuses("has belonged to a cluster")
 
 
+def growth_by_peers(cleanup, port):
+    secret = cleanup.enter_context(tempfile.NamedTemporaryFile(buffering=0))
+    secret.write(b"s" * 32)
+    first, second = (Server(cleanup, port + number, VORTEX_NODE_CLUSTER_SECRET_FILE=secret.name) for number in (0, 1))
+    first.start(VORTEX_NODE_PARTITIONS="4")
+    second.start(VORTEX_NODE_PEERS=f"127.0.0.1:{port},127.0.0.1:{port + 1}")
+    until("the peer gets no key", pathlib.Path(second.disks[0], "root.key").exists)
+    assert f"root of m{port + 1}" in second.vortex("key", "list")
+
+
 def main():
     port = reserve_ports()
-    for test in (chosen_key_and_growth, generated_key_and_several_disks):
+    for test in (chosen_key_and_growth, generated_key_and_several_disks, growth_by_peers):
         with contextlib.ExitStack() as cleanup:
             test(cleanup, port)
 

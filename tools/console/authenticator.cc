@@ -112,9 +112,12 @@ Task<Result<Viewer>> Authenticator::check_login(std::string_view credentials, st
   std::string_view password = as_text(decoded);
   Viewer viewer{.key_id = std::string(gateway::take_until(password, ':'))};
   if (!node::check_login_name(viewer.key_id).ok() || password.empty()) co_return wrong;
-  auto found = co_await look_up(std::move(viewer), std::move(peer));
-  if (!found.ok() && !found.is(Code::unauthenticated)) co_return found;
-  if (!found.ok() || !equal_constant_time(as_bytes(password), as_bytes(found->key.login.password))) co_return wrong;
+  auto found = co_await look_up(std::move(viewer), peer);
+  if (found.is(Code::unauthenticated)) co_return wrong;
+  if (!found.ok()) co_return found;
+  Status proven;
+  if (!equal_constant_time(as_bytes(password), as_bytes(found->key.login.password))) proven = wrong;
+  CO_RETURN_IF_ERROR(keys_.limit_attempts(found->key, peer, std::move(proven)));
   found->key_id = node::AccessKeyText::id_of(found->key.secret);
   co_return found;
 }

@@ -18,7 +18,9 @@ std::string local_key_file(const NodeSettings& settings, const node::Node& node)
   const std::string suffix = node.is_encrypted() ? kSealedSuffix : "";
   const std::string own = settings.node.data + "/root.key" + suffix, exported = settings.state_dir + "/root.key";
   if (!settings.state_dir.empty() && ::access(exported.c_str(), R_OK) == 0) return exported;
-  return ::access(own.c_str(), R_OK) == 0 ? own : settings.node.data + "/recovery.key" + suffix;
+  // A peer writes its key in the background, after it has started.
+  const bool coming = !settings.node.peers.list.empty() && settings.node.peers.keeps_root_key;
+  return coming || ::access(own.c_str(), R_OK) == 0 ? own : settings.node.data + "/recovery.key" + suffix;
 }
 
 Task<Result<net::Login>> read_root_login(node::Node& node) {

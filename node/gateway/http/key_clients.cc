@@ -12,6 +12,8 @@ constexpr std::size_t kLookupsAtOnce = 32;
 constexpr unsigned kGuessesMax = 32;
 constexpr Duration kGuessesWithin = seconds(60);
 constexpr std::size_t kGuessersMax = 1024;
+// Attempts are not limited from this length on: behind a proxy, the limit lets one client lock out the others.
+constexpr std::size_t kLongPasswordBytes = 32;
 // Each client has connections to all nodes.
 constexpr std::size_t kClientsMax = 64;
 constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
@@ -31,15 +33,20 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, node
       lookups_(env.loop(), kLookupsAtOnce),
       known_(kKnownMax),
       guesses_(kGuessersMax),
+      wrong_passwords_(kGuessersMax),
       disconnecting_(env.loop()) {}
 
-bool KeyClients::may_guess(const std::string& peer) {
-  const Instant now = env_.now();
-  Guesses& guesses = guesses_[peer];
-  if (guesses.count == 0 || now - guesses.since >= kGuessesWithin) guesses = {.count = 0, .since = now};
-  if (guesses.count >= kGuessesMax) return false;
-  ++guesses.count;
+bool KeyClients::Guesses::admit(Instant now, unsigned more) {
+  if (count == 0 || now - since >= kGuessesWithin) *this = {.count = 0, .since = now};
+  if (count >= kGuessesMax) return false;
+  count += more;
   return true;
+}
+
+Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome) {
+  if (key.login.password.empty() || key.login.password.size() >= kLongPasswordBytes) return outcome;
+  if (wrong_passwords_[peer].admit(env_.now(), outcome.is(Code::unauthenticated) ? 1 : 0)) return outcome;
+  return Error(Code::busy, "too many requests with a wrong secret key came from this address; try again in a minute");
 }
 
 Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
@@ -51,7 +58,7 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
   const Known* known = known_.find(id);
   if (known && env_.now() - known->found < kKnownFor) co_return known->key;
   if (known) co_return co_await look_up(std::move(id));
-  if (!may_guess(peer))
+  if (!guesses_[peer].admit(env_.now(), 1))
     co_return Error(Code::busy, "too many requests with unknown access keys came from this address; try again");
   guessed_.insert(id);
   auto key = co_await look_up(id);

@@ -44,6 +44,9 @@ class KeyClients {
 
   // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.
   Task<Result<net::AccessKey>> find(std::string id, std::string peer);
+  // Returns `outcome`, the result of checking a password or a signature of `key`. A short password can be guessed, so
+  // after too many `unauthenticated` outcomes from `peer`, the result is `busy` for the right password too.
+  Status limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome);
   // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
 
@@ -52,13 +55,12 @@ class KeyClients {
     net::AccessKey key;
     Instant found;
   };
-  // Lookups for one address of keys that were not known, except those that were found.
   struct Guesses {
     unsigned count = 0;
     Instant since;
+    // Adds `more`, unless there were too many recently.
+    bool admit(Instant now, unsigned more);
   };
-  // Counts a lookup. False if there were too many.
-  bool may_guess(const std::string& peer);
   Task<Result<net::AccessKey>> look_up(std::string id);
   Status make_space();
   Task<void> disconnect(std::shared_ptr<KeyClient> client);
@@ -71,7 +73,8 @@ class KeyClients {
   std::set<std::string> guessed_;  // unknown ids that are being looked up
   Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;
-  LruCache<std::string, Guesses> guesses_;  // by address
+  LruCache<std::string, Guesses> guesses_;          // by address: lookups of unknown ids, except those that were found
+  LruCache<std::string, Guesses> wrong_passwords_;  // by address
   std::map<std::string, std::shared_ptr<KeyClient>> clients_;
   TaskGroup disconnecting_;
 };

@@ -82,6 +82,7 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
 }
 
 Reply refuse_signature(const Error& error, bool presigned) {
+  if (error.is(Code::busy)) return refuse(s3::kSlowDown, error);
   if (error.is(Code::invalid_argument)) return refuse(s3::kAuthorizationMalformed, error);
   if (error.is(Code::unauthenticated)) return refuse(s3::kSignatureDoesNotMatch, error);
   if (error.is(Code::expired) && !presigned) return refuse(s3::kRequestTimeTooSkewed, error);
@@ -167,6 +168,7 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   const DerivedKey derived = derive(signature->key, key, signature->scope);
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify(request, *signature, derived.signing, now_s);
+  valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
   http.set_authenticated(signature->key, is_administrator(key));
   http.add_request_headers(headers_in_query(request));
@@ -187,7 +189,8 @@ Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
   // They are signed as headers.
   if (signature->presigned) http.add_request_headers(headers_in_query(request));
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
-  const Status valid = verify_v2(request, *signature, node::s3_secret_of(key), bucket_of_host(request, domain_), now_s);
+  Status valid = verify_v2(request, *signature, node::s3_secret_of(key), bucket_of_host(request, domain_), now_s);
+  valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
   http.set_authenticated(signature->key, is_administrator(key));
   Handler handler = operation_for(request, object_in(request, domain_));
@@ -207,7 +210,9 @@ Task<Reply> S3Service::answer_form(HttpConnection& http) {
   const std::string id = form.signer();
   if (id.empty()) co_return refuse(s3::kAccessDenied, "the form is not signed");
   CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(id, http.stream().peer().host), s3::kInvalidAccessKeyId);
-  const Status valid = form.verify(node::s3_secret_of(key));
+  Status valid = form.verify(node::s3_secret_of(key));
+  valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
+  if (valid.is(Code::busy)) co_return refuse(s3::kSlowDown, valid.error());
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
   if (!valid.ok()) co_return refuse(s3::kInvalidArgument, valid.error());
   http.set_authenticated(id, is_administrator(key));
