@@ -21,10 +21,12 @@ class Pod:
         self.volume = platform.directory / machine.name
         self.log = platform.directory / f"{machine.name}.log"
         self.arguments, self.process = [], None
+        self.keeps_address = False
         self.environment = {"PATH": os.environ["PATH"]}
 
     def start(self, *more):
-        self.machine.address = f"10.77.0.{next(self.platform.addresses)}"
+        if not self.keeps_address:
+            self.machine.address = f"10.77.0.{next(self.platform.addresses)}"
         self.machine.run("ip", "addr", "flush", "dev", "net")
         self.machine.run("ip", "addr", "add", f"{self.machine.address}/24", "dev", "net")
         with open(self.log, "w") as log:

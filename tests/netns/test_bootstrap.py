@@ -72,6 +72,7 @@ def lose_all_but_one(platform, a, b, c):
     b.kill()
     a.lose_volume()
     c.lose_volume()
+    a.keeps_address = True  # the recovery must not take it for the old member
     start(a, c)
     expect_waiting(a, "waiting for b:7400")
     start(b)

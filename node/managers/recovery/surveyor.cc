@@ -10,6 +10,7 @@
 #include "dht/partition/partition.h"
 #include "dht/raft/types.h"
 #include "net/messages/recovery.h"
+#include "net/tls_stream.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/recovery_watch.h"
 #include "node/server/scan/partition_scan.h"
@@ -21,6 +22,15 @@ namespace {
 constexpr Duration kSurveyWithin = seconds(20);
 // For members that are dead as far as this node knows, or that it knows nothing about since its start.
 constexpr Duration kConnectWithin = seconds(2);
+
+// A machine that has lost its disk may wait at its old address, with a new identity, until it can join.
+Task<bool> leads_to_other_node(Env& env, std::unique_ptr<Connection> connection, NodeId member) {
+  const net::TlsContext context = net::TlsContext::anonymous();
+  net::TlsStream stream(context, std::move(connection), net::TlsSide::client);
+  const Status proven = co_await with_timeout<void>(env, kConnectWithin, stream.handshake());
+  stream.close();
+  co_return proven.ok() && stream.peer_id().value_or(member) != member;
+}
 
 // Values in files are not copied, since no command reads them.
 void copy_partition(const dht::Partition& from, dht::Partition& to) {
@@ -147,7 +157,9 @@ Task<void> Surveyor::examine(net::AbsentNode& absent, const Survey& survey) {
   if (replaced) co_return;
   auto connecting = env_.network().connect(absent.address);
   auto connection = co_await with_timeout<std::unique_ptr<Connection>>(env_, kConnectWithin, std::move(connecting));
-  if (connection.ok()) absent.why = "a process at its address accepts connections, but does not respond";
+  if (!connection.ok()) co_return;
+  replaced = co_await leads_to_other_node(env_, std::move(*connection), absent.node);
+  if (!replaced) absent.why = "a process at its address accepts connections, but does not respond";
 }
 
 Task<Result<Survey>> Surveyor::survey(std::vector<std::uint32_t> partitions) {
