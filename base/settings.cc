@@ -105,7 +105,8 @@ void Settings::size(std::string name, std::uint64_t& value, std::uint64_t least,
 void Settings::address(std::string name, Address& value, std::string help) {
   std::string initial = value.host.empty() ? "" : value.to_string();
   auto parse = [&value](const std::string& given) -> Status {
-    ASSIGN_OR_RETURN(value, Address::parse(given));
+    const bool only_port = given.rfind(':') == 0;
+    ASSIGN_OR_RETURN(value, Address::parse(only_port ? "0.0.0.0" + given : given));
     return Status();
   };
   add({std::move(name), "HOST:PORT", std::move(initial), std::move(help), Kind::text, std::move(parse)});

@@ -460,8 +460,9 @@ Task<Result<net::JoinToken>> Node::Parts::token() {
   // A mistyped token must not appear in logs.
   const std::string name = options.join.find('/') == std::string::npos ? "" : " " + options.join;
   if (!text.ok())
-    co_return Error(Code::bad_config,
-                    "setting \"join\": cannot read the token file" + name + ": " + code_info(text.error().code()).text);
+    co_return Error(Code::bad_config, "setting \"join\": cannot read the token file" + name + ": " +
+                                          code_info(text.error().code()).text +
+                                          ". 'vortex token create --command' on a member prints how to join");
   co_return net::JoinToken::parse(as_text(*text));
 }
 

@@ -168,6 +168,8 @@ Status validate(const NodeOptions& options) {
     return wrong("rereplicate-after", "must be at least ten times \"heartbeat\"");
   if (!options.advertise.host.empty() && options.advertise.port == 0)
     return wrong("advertise", "the port must not be 0");
+  if (options.advertise.host == "0.0.0.0")
+    return wrong("advertise", "name the host at which other nodes reach this one");
   return Status();
 }
 

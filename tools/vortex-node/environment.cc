@@ -64,6 +64,8 @@ Result<std::vector<std::string>> read_setting_variables(Settings& settings) {
   std::erase_if(unknown, [](const std::string& name) {
     return name.find("_PORT") != std::string::npos || name.ends_with("_SERVICE_HOST");
   });
+  for (const char* name : {"MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"})
+    if (variables.contains(name)) unknown.emplace_back(name);
   return unknown;
 }
 

@@ -83,7 +83,7 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
     return 0;
   }
   for (const std::string& name : settings->unknown_variables)
-    err << "vortex-node: ignoring " << name << ": there is no such setting" << std::endl;
+    err << "vortex-node: ignoring " << name << ": there is no such setting; see 'vortex-node --help'" << std::endl;
   if (const Status read = read_founding_variables(settings->node); !read.ok()) return fail(read.error());
   settings->node.formats = formats;
   if (settings->check_syntax) return 0;

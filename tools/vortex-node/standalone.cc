@@ -76,6 +76,9 @@ Task<std::string> describe_server(const NodeSettings& settings, node::Node& node
   if (node.member_count() > own_nodes)
     co_return text + "\nThe cluster has other members. Replace --standalone with --http " + settings.http.to_string() +
         ",\nso that an empty disk is an error instead of a new cluster.\n";
+  if (node.address().is_loopback())
+    text += "\nOther machines cannot reach " + node.address().to_string() +
+            ": set --listen or --advertise before you add one.\n";
   text += "\nAll data is on this machine, and does not survive its loss. To add a machine, run there";
   Result<std::string> token = Code::not_found;
   if (shows_secrets) token = co_await node.read_credential("join.token");

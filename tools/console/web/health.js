@@ -53,7 +53,7 @@ export function health() {
   if (problem && (status.repair || status.nodes_alive < nodes.length))
     return say('busy', 'Recovering', `${capital(problem)}.`);
   const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;
-  return say('good', 'Healthy', status.repair ? `${up}, and every chunk has all its copies.` : `${up}.`);
+  return say('good', 'Healthy', status.repair && nodes.length > 1 ? `${up}, and every chunk has all its copies.` : `${up}.`);
 }
 
 // What the console can do in place of a command that a finding suggests: {label, run}.
