@@ -183,7 +183,7 @@ Status MachineDisks::check_mounted(const MachineDisk& disk, const ListedDisk& li
   const std::string &path = disk.setting.path, &point = disk.facts.mount_point;
   if (!disk.facts.is_new() || !disk.setting.check_mount || point.empty() || point == listed.mount_point)
     return Status();
-  if (is_within(listed.mount_point, point))
+  if (!listed.mount_point.empty() && is_within(listed.mount_point, point))
     return not_mounted(path, "it was mounted at " + listed.mount_point + " before");
   if (path == settings_.state_dir_or_default()) return Status();
   if (point == "/" && (is_within(path, "/mnt") || is_within(path, "/media")))
