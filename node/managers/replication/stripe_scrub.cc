@@ -65,7 +65,12 @@ Task<Result<std::size_t>> StripeScrub::compare(ChunkId chunk, Stripe available) 
   }
   if (found.distinct() < found.layout.code.data) co_return Error(Code::unreachable, "too few shards can be read");
   auto work = [chunk, found, shards] { return wrong_shards(chunk, found, shards); };
-  const auto wrong = co_await env_.pool().run(std::move(work));
+  auto wrong = co_await env_.pool().run(work);
+  // The fault may be in this node's memory, so only what fails twice is erased.
+  if (wrong.ok() && !wrong->empty()) {
+    const auto again = co_await env_.pool().run(work);
+    if (!again.ok() || *again != *wrong) co_return Error(Code::failed, "two comparisons of the same shards differ");
+  }
   if (!wrong.ok()) {
     on_damage_("the available shards do not yield chunk " + chunk.short_hex() + "; 'vortex verify' names its files");
     co_return std::size_t(1);
