@@ -40,6 +40,7 @@ foreach(name node/options tools/vortex-node/disk_list tools/vortex-node/disk_set
   target_sources(machine_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/${name}.cc)
 endforeach()
 target_link_libraries(machine_fuzz PRIVATE nlohmann_json::nlohmann_json)
+target_sources(handles_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/handle_table.cc)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
 foreach(name salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)

@@ -54,6 +54,12 @@ class HandleBucket {
     std::copy(bytes_.begin() + end, bytes_.begin() + used_, bytes_.begin() + at);
     used_ -= end - at;
   }
+  // False if it had no entry.
+  bool forget(std::uint64_t number) {
+    const std::size_t before = used_;
+    while (const auto at = find(number)) remove(*at);
+    return used_ < before;
+  }
   bool fits(const std::string& name) const { return used_ + kNameAt + name.size() <= kSize; }
   void add(std::uint64_t number, const HandleTable::Location& location) {
     CHECK(!location.name.empty() && location.name.size() <= UINT8_MAX);
@@ -105,21 +111,22 @@ Result<HandleTable::Location> HandleTable::find(std::uint64_t number) const {
 
 Status HandleTable::set(std::uint64_t number, const std::optional<Location>& location) {
   HandleBucket bucket;
-  for (unsigned level = 0; level < kHandleLevels; ++level) {
+  // The new entry is written before the old one is removed, so that a failure in between leaves one.
+  unsigned written = kHandleLevels;
+  if (const auto old = find(number); old.ok() && location == *old) return Status();
+  for (unsigned level = 0; location && written == kHandleLevels; ++level) {
     RETURN_IF_ERROR(bucket.read(file_, level, number));
-    const auto at = bucket.find(number);
-    if (!at) continue;
-    if (location == bucket.location(*at)) return Status();
-    bucket.remove(*at);
+    bucket.forget(number);
+    if (!bucket.fits(location->name) && level + 1 < kHandleLevels) continue;
+    bucket.add(number, *location);
     RETURN_IF_ERROR(bucket.write(file_));
+    written = level;
   }
-  if (!location) return Status();
   for (unsigned level = 0; level < kHandleLevels; ++level) {
     RETURN_IF_ERROR(bucket.read(file_, level, number));
-    if (bucket.fits(location->name)) break;
+    if (level != written && bucket.forget(number)) RETURN_IF_ERROR(bucket.write(file_));
   }
-  bucket.add(number, *location);
-  return bucket.write(file_);
+  return Status();
 }
 
 }  // namespace vnetfs::mount
