@@ -62,6 +62,14 @@ Status add_directory(const std::string& directory, Sources& sources, DamageList&
   return lock_against_nodes(directory, sources);
 }
 
+// Intact records of another version would be reported as lost, or read without their new fields.
+bool is_of_other_version(const Result<dht::NodeState>& state) {
+  if (!state.ok()) return state.is(Code::unsupported_version);
+  if (state->cluster.is_zero()) return false;
+  return !net::kProgramLevels.check(state->stored_level()).ok() ||
+         !net::kProgramLevels.check(state->settings.format_level).ok();
+}
+
 }  // namespace
 
 const Cipher* Ciphers::of(const std::string& path) const {
@@ -96,6 +104,10 @@ Result<Sources> find_sources(const std::vector<std::string>& directories, Damage
     if (!is_there(identity)) continue;
     auto state = dht::decode_state(read_range(identity, 0, dht::kStateCopies * dht::kStateCopyBytes),
                                    sources.ciphers.of(identity));
+    if (is_of_other_version(state))
+      return Error(
+          Code::unsupported_version,
+          directory + " has the formats of another version; use 'vortex salvage' of the version that wrote it");
     if (!state.ok()) damage.add(identity, state.error());
     if (!state.ok() || state->cluster.is_zero()) continue;
     if (first && first->first != state->cluster)

@@ -1,5 +1,9 @@
 #include <filesystem>
+#include <fstream>
 
+#include "base/endian.h"
+#include "base/hash.h"
+#include "dht/cluster/node_state.h"
 #include "dht/partition/state_stream.h"
 #include "node/model/schema/keys.h"
 #include "tests/unit/base/real_world.h"
@@ -7,6 +11,7 @@
 #include "tools/cli/event_loop.h"
 #include "tools/salvage/partition_replay.h"
 #include "tools/salvage/salvage_command.h"
+#include "tools/salvage/sources.h"
 #include "wal/checkpoint.h"
 
 namespace vnetfs::salvage {
@@ -154,6 +159,33 @@ TEST_CASE("salvage does not take a replica without data for an empty partition")
   const CommandResult result = listed_after(commands);
   EXPECT_EQ(result.json.at("partitions_incomplete").size(), 1);
 }
+
+Result<Sources> sources_with_identity(const ByteVector& copy) {
+  TestDirectory directory;
+  std::filesystem::create_directory(directory / "chunks");
+  std::ofstream(directory / "identity") << std::string(copy.begin(), copy.end());
+  DamageList damage;
+  return find_sources({directory.path()}, damage, UserKeys());
+}
+
+Task<void> offer_disks_of_other_versions(Env& env) {
+  dht::NodeState state(net::Identity::generate(env.random()));
+  state.cluster.bytes[0] = 1;
+  ByteVector file = dht::encode_state(state);
+  EXPECT(sources_with_identity(file).ok());
+
+  --file[4];  // the format; with a wrong checksum, this is only damage
+  EXPECT(sources_with_identity(file).ok());
+  const std::size_t covered = file.size() - sizeof(std::uint64_t);
+  store_le(file.data() + covered, xxh3(ByteView(file).first(covered)));
+  EXPECT(sources_with_identity(file).is(Code::unsupported_version));
+
+  state.promised_level = net::kProgramLevels.newest + 1;
+  EXPECT(sources_with_identity(dht::encode_state(state)).is(Code::unsupported_version));
+  co_return;
+}
+
+TEST_CASE("salvage refuses the disks of older and newer versions") { in_real_world(offer_disks_of_other_versions); }
 
 Paths whole_after(const Commands& commands) {
   const CommandResult result = listed_after(commands);
