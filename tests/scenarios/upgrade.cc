@@ -1,7 +1,6 @@
 // Nodes change between two versions while a client stores and reads files, none of which may fail. An older or a dead
 // member prevents finishing. Then finishing races with a join, a downgrade or a power cut. Afterwards the older
 // version is refused, also on a disk from before.
-#include "node/client/remote/store_with_retries.h"
 #include "tests/next/next_level.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -25,24 +24,21 @@ struct Clients {
 };
 
 Task<Status> read_numbered(FullClient& client, std::uint64_t number) {
-  CO_ASSIGN_OR_RETURN(const auto opened, co_await client.files.open("/" + std::to_string(number), kWithin));
-  if (opened.content != encode(number)) co_return Error(Code::damaged, "wrong content");
+  node::MemorySink sink;
+  const node::FetchOptions options;
+  CO_RETURN_IF_ERROR(co_await client.fetcher.fetch("/" + std::to_string(number), sink, options));
+  if (sink.take() != encode(number)) co_return Error(Code::damaged, "wrong content");
   co_return Status();
 }
 
 Task<Status> store_and_read(FullClient& client, Clients& clients) {
   while (!clients.verify) {
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, milliseconds(200)));
-    std::vector<node::FileChange> files(1);
-    files[0].path = "/" + std::to_string(clients.files);
-    std::get<node::op::Store>(files[0].operation).content = encode(clients.files);
-    files[0].options = client.names.change(kWithin);
-    Instant moved{};
-    CO_ASSIGN_OR_RETURN(const auto stored,
-                        co_await node::store_with_retries(client.env, client.files, std::move(files), kWithin, moved));
-    // Content is kept in the metadata only once that has its replicas.
-    if (clients.files == 0 && stored.front().is(Code::too_large)) continue;
-    if (!stored.front().ok()) co_return stored.front().error();
+    const ByteVector content = encode(clients.files);
+    node::MemorySource source(content);
+    node::StoreOptions options;
+    options.change = client.names.change(kWithin);
+    CO_RETURN_IF_ERROR(co_await client.storer.store("/" + std::to_string(clients.files), source, options));
     CO_RETURN_IF_ERROR(co_await read_numbered(client, client.env.random().below(++clients.files)));
   }
   for (std::uint64_t number = 0; number < clients.files; ++number)
