@@ -91,14 +91,15 @@ Error file_too_large() {
   return to_public(vnetfs::Error(vnetfs::Code::too_large, "the file would exceed the maximum file size"));
 }
 
-}  // namespace
-
-template <class T, class Function, class... Args>
-Result<T> File::call(Function function, Args... args) {
-  if (!link_) return to_public(vnetfs::Error(vnetfs::Code::closed, "the file has been closed"));
-  return link_->call<T>(
-      [&](node::ProgramSession& session) { return function(session.files(), session.file(number_), args...); });
+// Not a member of File, since the shared library exports those.
+template <class T, class Link, class Function, class... Args>
+Result<T> call_file(const Link& link, std::uint64_t file, Function function, Args... args) {
+  if (!link) return to_public(vnetfs::Error(vnetfs::Code::closed, "the file has been closed"));
+  return link->template call<T>(
+      [&](node::ProgramSession& session) { return function(session.files(), session.file(file), args...); });
 }
+
+}  // namespace
 
 File::File(std::shared_ptr<Session::Link> link, std::uint64_t number) : link_(std::move(link)), number_(number) {}
 
@@ -110,49 +111,55 @@ Status File::close() {
   return link->call<void>([this](node::ProgramSession& session) { return session.close(number_); });
 }
 
-Result<FileInfo> File::stat() { return call<FileInfo>(stat_open); }
+Result<FileInfo> File::stat() { return call_file<FileInfo>(link_, number_, stat_open); }
 
 Result<std::size_t> File::read_at(std::uint64_t offset, std::span<std::byte> into) {
-  return call<std::size_t>(read_open, offset, into);
+  return call_file<std::size_t>(link_, number_, read_open, offset, into);
 }
 
 Status File::write_at(std::uint64_t offset, std::span<const std::byte> bytes) {
   if (!fits_file(offset, bytes.size())) return file_too_large();
-  return call<void>(write_open, offset, view_of(bytes));
+  return call_file<void>(link_, number_, write_open, offset, view_of(bytes));
 }
 
-Status File::append(std::span<const std::byte> bytes) { return call<void>(write_open, std::nullopt, view_of(bytes)); }
+Status File::append(std::span<const std::byte> bytes) {
+  return call_file<void>(link_, number_, write_open, std::nullopt, view_of(bytes));
+}
 
 Status File::resize(std::uint64_t size) {
   if (!fits_file(0, size)) return file_too_large();
-  return call<void>([size](OpenFiles& files, OpenFiles::Use& use) { return files.resize(use.inode(), size); });
+  return call_file<void>(link_, number_,
+                         [size](OpenFiles& files, OpenFiles::Use& use) { return files.resize(use.inode(), size); });
 }
 
 Status File::allocate(std::uint64_t size) {
   if (!fits_file(0, size)) return file_too_large();
-  return call<void>(allocate_open, size);
+  return call_file<void>(link_, number_, allocate_open, size);
 }
 
-Status File::punch_hole(Range range) { return call<void>(punch_open, range); }
+Status File::punch_hole(Range range) { return call_file<void>(link_, number_, punch_open, range); }
 
-Result<FoundOffset> File::seek(std::uint64_t offset, Seek what) { return call<FoundOffset>(seek_open, offset, what); }
+Result<FoundOffset> File::seek(std::uint64_t offset, Seek what) {
+  return call_file<FoundOffset>(link_, number_, seek_open, offset, what);
+}
 
 Status File::sync() {
-  return call<void>([](OpenFiles& files, OpenFiles::Use& use) { return files.sync(use); });
+  return call_file<void>(link_, number_, [](OpenFiles& files, OpenFiles::Use& use) { return files.sync(use); });
 }
 
 Status File::lock(LockMode mode, Range range) {
-  const Result<bool> locked = call<bool>(lock_open, lock_of(number_, range, mode), true);
+  const Result<bool> locked = call_file<bool>(link_, number_, lock_open, lock_of(number_, range, mode), true);
   return locked ? Status() : Status(locked.error());
 }
 
 Result<bool> File::try_lock(LockMode mode, Range range) {
-  return call<bool>(lock_open, lock_of(number_, range, mode), false);
+  return call_file<bool>(link_, number_, lock_open, lock_of(number_, range, mode), false);
 }
 
 Status File::unlock(Range range) {
   const node::AdvisoryLock lock = lock_of(number_, range, LockMode::shared);
-  return call<void>([lock](OpenFiles& files, OpenFiles::Use& use) { return files.locks().unlock(use, lock); });
+  return call_file<void>(link_, number_,
+                         [lock](OpenFiles& files, OpenFiles::Use& use) { return files.locks().unlock(use, lock); });
 }
 
 }  // namespace vortex

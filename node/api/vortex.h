@@ -397,8 +397,6 @@ class File {
  private:
   friend class Session;
   File(std::shared_ptr<Session::Link> link, std::uint64_t number);
-  template <class T, class Function, class... Args>
-  Result<T> call(Function function, Args... args);
   std::shared_ptr<Session::Link> link_;
   std::uint64_t number_;
 };
