@@ -2,12 +2,12 @@
 """Benchmark: 4+2 beside three copies on the same cluster, and an encrypted cluster beside a plain one.
 
 usage: coding_figures.py PROGRAMS [--only speed,degraded,rebuild,encryption] [--mib N] [--rounds N] [--folder DIR]
-                                  [--transport tls|plain]
+                                  [--transport tls|plain] [--disk-mb-s N]
 
 Figures are medians; the two sides take turns. Degraded fetches lack one of six machines, then two, and are compared with
-copies while all are alive. A rebuild reads four bytes for each one that it writes. On one host the bottleneck is the
-processors: the rate at which they transfer and verify chunks is taken from the repair of copies in an equal cluster, and
-from a fetch. The disks are in /dev/shm by default.
+copies while all are alive. A rebuild reads four bytes for each one that it writes. On one host its bottleneck is the
+processors, unless --disk-mb-s limits what each node reads; that needs root, the blkio controller, and --folder on a disk.
+The disks are in /dev/shm by default.
 """
 
 import argparse
@@ -25,6 +25,7 @@ from sample_tree import MIB, expect
 SECTIONS = ("speed", "degraded", "rebuild", "encryption")
 DATA_SHARDS = 4
 DIRECTORIES = ("/coded", "/copies")
+BLKIO = Path("/sys/fs/cgroup/blkio")
 
 
 @contextlib.contextmanager
@@ -108,45 +109,65 @@ def degraded(options):
             show(f"the same with {dead} dead (copies now: {now:.0f})", coded, copies, 0.6)
 
 
-def copied_bytes(cluster):
-    texts = (cluster.run("--connect", cluster.address(node), "metrics") for node in range(1, 8))
-    return sum(float(line.split()[-1]) for text in texts for line in text.splitlines() if line.startswith(b"vortex_background_copied_bytes"))
+def segments(cluster):
+    return list(Path(cluster.data).glob("node-[1-7]/chunks/segment-*"))
+
+
+def busy_seconds():
+    user, nice, system, _, _, hard, soft = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return (user + nice + system + hard + soft) / os.sysconf("SC_CLK_TCK")
+
+
+@contextlib.contextmanager
+def slow_disks(cluster, mb_s):
+    """Limits the rate at which each of the first seven nodes reads."""
+    nodes = cluster.json("dev", "status")["nodes"][:7] if mb_s else []
+    groups, device = [BLKIO / f"vortex-{node['pid']}" for node in nodes], os.stat(cluster.data).st_dev
+    try:
+        for group, node in zip(groups, nodes):
+            group.mkdir()
+            (group / "blkio.throttle.read_bps_device").write_text(f"{os.major(device)}:{os.minor(device)} {mb_s * 10**6}")
+            (group / "cgroup.procs").write_text(str(node["pid"]))
+        yield
+    finally:
+        for group in filter(Path.exists, groups):
+            for pid in (group / "cgroup.procs").read_text().split():
+                (BLKIO / "cgroup.procs").write_text(pid)
+            group.rmdir()
 
 
 def repair_rate(options, directory):
-    """MB/s that the repair of one of eight machines reads, and those of a fetch."""
-    with running(options, 8, ("--rereplicate-after", "3s")) as cluster:
-        fill(cluster, directory, 3 * options.mib)
-        (fetched,) = in_turns(options, lambda at: fetch(cluster, at), (directory,))
-        victim = next(node for node in cluster.json("nodes")["nodes"] if node["address"] == cluster.address(8))
-        cluster.run("repair", "pause")
-        cluster.run("rebalance", "pause")
-        kill(cluster, 8)
+    """MB/s that the repair of one of eight machines reads from a cold cache, and the % of the processors that it uses."""
+    with running(options, 8, ("--rereplicate-after", "3s")) as cluster, slow_disks(cluster, options.disk_mb_s):
+        fill(cluster, directory, 8 * options.mib)
+        lost = next(node["used"] for node in cluster.json("nodes")["nodes"] if node["address"] == cluster.address(8))
+        for segment in segments(cluster):
+            with segment.open() as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
-        def settled(*counts):
-            status = cluster.json("status")
-            return not any(status[name] for name in ("partitions_not_counted", "partitions_short_of_members", *counts))
-
-        until("the machine is not given up", lambda: all(victim["id"] not in chunk["owners"] for chunk in cluster.chunks(directory + "/file")))
-        until("its replicas are not replaced", settled)
-        total = victim["used"] * (DATA_SHARDS if directory == "/coded" else 1)
-        before = copied_bytes(cluster)
-        cluster.run("repair", "resume")
+        def stored():
+            return sum(segment.stat().st_size for segment in segments(cluster))
 
         def reach(share):
-            until("the repair stalls", lambda: copied_bytes(cluster) - before >= share * total)
-            return copied_bytes(cluster), time.monotonic()
+            until("the repair stalls", lambda: stored() - before >= share * lost)
+            return stored(), busy_seconds(), time.monotonic()
 
-        # The managers resume one by one, and the counts in the status lag.
-        (first, began), (last, ended) = reach(0.1), reach(0.8)
-        until("the repair does not end", lambda: settled("chunks_underreplicated"))
-        return (last - first) / 1e6 / (ended - began), fetched
+        before = stored()
+        cluster.run("dev", "kill", "8")
+        first, last = reach(0.01), reach(0.95)
+        written, busy, seconds = (end - begin for begin, end in zip(first, last))
+        until("the repair does not end", lambda: cluster.json("status")["chunks_underreplicated"] == 0)
+        return written * (DATA_SHARDS if directory == "/coded" else 1) / 1e6 / seconds, 100 * busy / seconds / os.cpu_count()
 
 
 def rebuild(options):
-    (rebuilt, _), (copied, fetched) = (repair_rate(options, directory) for directory in DIRECTORIES)
-    show("MB/s transferred: rebuild, repair of copies", rebuilt, copied, 0.7)
-    show("MB/s transferred: rebuild, fetch of copies", rebuilt, fetched, 0.7)
+    runs = [[repair_rate(options, directory) for directory in DIRECTORIES] for _ in range(options.rounds)]
+    (rebuilt, busy), (copied, _) = (map(statistics.median, zip(*side)) for side in zip(*runs))
+    show("MB/s read: rebuild, repair of copies", rebuilt, copied, 0.7)
+    if options.disk_mb_s:
+        show("MB/s read: rebuild, limit of the seven disks", rebuilt, 7 * options.disk_mb_s, 0.7)
+    else:
+        show("% of the processors: rebuild, all", busy, 100, 0.7)
 
 
 def encryption(options):
@@ -163,6 +184,7 @@ def main():
     parser.add_argument("--mib", type=int, default=192)
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--folder")
+    parser.add_argument("--disk-mb-s", type=int)
     parser.add_argument("--transport", choices=("tls", "plain"), default="tls")
     options = parser.parse_args()
     if not set(options.only) <= set(SECTIONS):
