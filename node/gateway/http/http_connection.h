@@ -16,6 +16,7 @@ class HttpConnection {
   HttpConnection(Env& env, std::unique_ptr<Connection> stream, bool uses_tls = false);
   ~HttpConnection();
 
+  Env& env() const { return env_; }
   // Waits for the next request. Fails with `end_of_stream` or `closed` when there is none, and with `bad_message` or
   // `too_large` if the client should be told so.
   Task<Status> receive();

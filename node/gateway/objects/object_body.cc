@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/pool.h"
 #include "node/gateway/http/uri.h"
 
 namespace vnetfs::gateway {
@@ -10,6 +11,8 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kDecodeBuffer = 256 * kKiB;
+// Hashing this much takes longer than handing it to another thread.
+constexpr std::size_t kPooledHashMin = 128 * kKiB;
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr std::size_t kSha256Digits = 64;
 
@@ -86,10 +89,14 @@ Task<Result<node::Piece>> ObjectBody::read(MutableBytes into) {
   }
   const ByteView bytes = into.first(piece.bytes);
   length_ += bytes.size();
-  md5_digest_->update(bytes);
-  if (sha256_) sha256_->update(bytes);
-  if (checksum_) checksum_->update(bytes);
-  co_return piece;
+  auto hash = [this, bytes, piece] {
+    md5_digest_->update(bytes);
+    if (sha256_) sha256_->update(bytes);
+    if (checksum_) checksum_->update(bytes);
+    return piece;
+  };
+  if (bytes.size() < kPooledHashMin) co_return hash();
+  co_return co_await connection_.env().pool().run(hash);
 }
 
 Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes into) {
