@@ -137,6 +137,14 @@ std::set<std::string> Server::keys() const {
   return keys;
 }
 
+std::optional<PeerInfo> Server::client_with(const std::string& access_key) const {
+  for (const Channel* channel : channels_) {
+    const PeerInfo& peer = channel->peer();
+    if (peer.role == Role::client && peer.credential == access_key && !peer.unconfirmed && channel->open()) return peer;
+  }
+  return std::nullopt;
+}
+
 std::set<std::string> Server::unconfirmed_keys() const {
   std::set<std::string> keys;
   for (const Channel* channel : channels_)

@@ -30,6 +30,8 @@ class Server {
   std::size_t handshakes() const { return handshakes_.size(); }
   // The ids of the access keys of all connected clients.
   std::set<std::string> keys() const;
+  // The peer of some open connection with this access key, once the key is confirmed.
+  std::optional<PeerInfo> client_with(const std::string& access_key) const;
   // Closes the connections of a peer that is no longer welcome, including those whose handshake is in progress. Record
   // the decision first: later handshakes are accepted.
   void close_channels(const NodeId& id, const Error& reason);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/deadline.h"
 #include "base/log.h"
 #include "dht/cluster/bootstrap.h"
 #include "net/basic_service.h"
@@ -576,7 +577,16 @@ Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::s
 }
 Task<Result<net::EncodedChunk>> Node::encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
   parts_->files->chunk_service().throttle().clients().received.add(stored.size());
-  return parts_->files->holders().own_encoder(std::move(request), std::move(stored), timeout);
+  return parts_->files->holders().own.encode(std::move(request), std::move(stored), timeout);
+}
+Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::ReadChunkRequest request,
+                                                          Duration timeout) {
+  // Revoking a key closes its connections.
+  const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
+  if (!client) co_return Code::unreachable;
+  ChunkService& service = parts_->files->chunk_service();
+  const net::RequestContext context(nullptr, &*client, service.env().now() + timeout, 0, Buffer());
+  co_return co_await with_deadline(service.env(), context.deadline, service.read(context, std::move(request)));
 }
 const std::string& Node::waits_for() const { return parts_->membership->start_check().reason(); }
 

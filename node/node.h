@@ -12,6 +12,10 @@
 namespace vnetfs::net {
 struct EncodeChunkRequest;
 struct EncodedChunk;
+struct ReadChunk;
+struct ReadChunkRequest;
+template <class Method>
+struct Reply;
 }  // namespace vnetfs::net
 
 namespace vnetfs::node {
@@ -59,6 +63,8 @@ class Node {
   Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
   Task<Result<net::EncodedChunk>> encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout);
+  // Serves the request as if a client had sent it with this access key. `unreachable` if no such client is connected.
+  Task<Result<net::Reply<net::ReadChunk>>> read_chunk(std::string key, net::ReadChunkRequest request, Duration timeout);
   // Whether the cluster admits only nodes that encrypt their disks.
   bool requires_encryption() const;
 

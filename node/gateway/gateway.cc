@@ -16,6 +16,7 @@ Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.
 Gateway::Gateway(Env& env, node::Node& node, GatewayOptions options)
     : env_(env),
       node_(node),
+      node_id_(node.id()),
       options_(std::move(options)),
       started_(env.loop()),
       ended_(env.loop()),
@@ -55,6 +56,17 @@ Task<void> Gateway::stop() {
   co_await lookups_.stop();
 }
 
+node::OwnNode Gateway::own_node(const std::string& key) {
+  node::OwnNode own{.id = node_id_};
+  own.encode = [this](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
+    return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(request, stored, timeout); });
+  };
+  own.read = [this, key](net::ReadChunkRequest request, Duration timeout) {
+    return ask_node<net::Reply<net::ReadChunk>>([=, this] { return node_.read_chunk(key, request, timeout); });
+  };
+  return own;
+}
+
 Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   Env& env = thread_.env();
   node::SessionOptions cluster;
@@ -67,10 +79,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   auto find_file = [this](std::string path) {
     return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
   };
-  auto encoder = [this](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
-    return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(request, stored, timeout); });
-  };
-  KeyClients keys(env, find, std::move(cluster), encoder);
+  KeyClients keys(env, find, std::move(cluster), std::bind_front(&Gateway::own_node, this));
   auto is_encrypted = [this] { return ask_node<bool>([this] { return requires_encryption(node_); }); };
   BucketCache buckets(env, find_file, is_encrypted);
   auto list_root = [this](std::string after) {

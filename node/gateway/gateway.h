@@ -11,6 +11,10 @@
 #include "node/gateway/http/node_pages.h"
 #include "node/node.h"
 
+namespace vnetfs::node {
+struct OwnNode;
+}
+
 namespace vnetfs::gateway {
 
 class HttpServer;
@@ -46,6 +50,7 @@ class Gateway {
 
  private:
   Result<std::shared_ptr<const TlsCertificate>> load_certificate() const;
+  node::OwnNode own_node(const std::string& key);
   Task<int> run(std::shared_ptr<const TlsCertificate> certificate);
   // Asks the node, from the gateway's thread.
   template <class T>
@@ -57,6 +62,7 @@ class Gateway {
 
   Env& env_;
   node::Node& node_;
+  const NodeId node_id_;
   const GatewayOptions options_;
   PendingResult<Address> started_;
   WaitPoint ended_;

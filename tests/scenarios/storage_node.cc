@@ -66,7 +66,7 @@ Task<Status> StorageNode::open() {
   NodeId self = end_.facts.id(number_);
   chunk_service_ = std::make_unique<node::ChunkService>(env_, self, *store_, sealer_);
   holders_.all = std::make_unique<node::MemberHolders>(self, *store_, *chunk_service_, end_.holders);
-  holders_.own_encoder = holders_.all->own_encoder;
+  holders_.own = holders_.all->own;
   holders_.all->encoder().serve(end_.dispatcher);
   chunk_service_->serve(end_.dispatcher);
   file_service_.serve(end_.dispatcher);

@@ -5,10 +5,12 @@ usage: http_options_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
 import base64
+import contextlib
 import email.utils
 import gzip
 import hashlib
 import hmac
+import http.client
 import json
 import os
 import sys
@@ -114,6 +116,32 @@ def downloads(cluster, s3):
     for coding, decode in (("br", bytes), ("gzip", gzip.decompress)):
         body = s3.send("GET", "/site/sparse.txt", {}, {"Accept-Encoding": coding, **password(s3)}, None).body
         expect(decode(body) == bytes(3_000_000) + b"end", f"a file with a hole, for a client that accepts {coding}")
+
+
+def own_chunks(cluster, s3):
+    """The gateway reads from its own node without a connection, and with the same checks."""
+    def sent():
+        (line,) = (line for line in cluster.run("metrics").splitlines() if line.startswith(b"vortex_net_sent_bytes_total"))
+        return float(line.split()[-1])
+
+    content = os.urandom(48 << 20)  # more than the gateway reads ahead
+    put(s3, "/site/large", content)
+    downloads_of = {}
+    for rule in ("r:/site", "rwa:/"):
+        made = cluster.json("key", "create", rule)
+        reader, before = S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"]), sent()
+        expect(reader.ask("GET", "/site/large").body == content, f"the object, with {rule}")
+        expect(sent() - before < 1 << 20, f"no chunk on a connection, with {rule}")
+        reader.connection.request("GET", reader.presigned("GET", "/site/large"))
+        downloads_of[reader] = reader.connection.getresponse()
+        expect(downloads_of[reader].read(1) == content[:1], "the download begins")
+        cluster.run("key", "revoke", made["id"])
+    for reader, download in downloads_of.items():
+        other = S3(s3.address, reader.key, reader.secret)
+        until("the revoked key is accepted", lambda: other.ask("HEAD", "/site/large").status != 200)
+        with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+            download.read()
+            expect(False, "revoking the key ends the download")
 
 
 def refusals(_cluster, s3):
@@ -290,8 +318,8 @@ def main(programs):
         s3 = S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"])
         put(s3, "/site")
         put(s3, "/site/o", b"12345")
-        for part in (long_listings, signatures, signed_trailers, forms, downloads, refusals, hidden_objects, versioned_objects,
-                     public_objects, cors, lifecycle, webdav, many_keys):
+        for part in (long_listings, signatures, signed_trailers, forms, downloads, own_chunks, refusals, hidden_objects,
+                     versioned_objects, public_objects, cors, lifecycle, webdav, many_keys):
             part(cluster, s3)
     print("the options of S3, WebDAV and plain HTTP work")
 

@@ -129,8 +129,9 @@ void ChunkSources::choose_sources(Race& race) {
   // Any member can read a part, and finds the holders itself. An owner probably has the chunk.
   const std::size_t count = wanted.part_of ? 2 * options_.copies : options_.copies;
   std::vector<NodeId> owners = holders_.owners(wanted.part_of.value_or(wanted.range.chunk), count);
-  // Fastest node first; nodes without measurements in the ring's order.
-  auto quicker = [this](const NodeId& a, const NodeId& b) { return times_.hedge_delay(a) < times_.hedge_delay(b); };
+  // Fastest node first. Among equals, the own node, and then the ring's order.
+  auto cost = [this](const NodeId& node) { return std::pair(times_.hedge_delay(node), node != holders_.own.id); };
+  auto quicker = [&cost](const NodeId& a, const NodeId& b) { return cost(a) < cost(b); };
   std::stable_sort(owners.data(), owners.data() + std::min(owners.size(), options_.copies), quicker);
   race.sources.assign(owners.begin(), owners.end());
   if (wanted.part_of) return;

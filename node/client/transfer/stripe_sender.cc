@@ -55,7 +55,7 @@ Task<Result<net::EncodedChunk>> StripeSender::find_or_send(net::EncodeChunkReque
   auto found = co_await ask(request, Buffer());
   if (found.ok()) stats_.copies_found += found->receipts.size();
   // A gateway also codes for limited keys, since its clients do not see how a chunk was stored.
-  const bool sends = found.is(Code::not_found) || (found.is(Code::permission_denied) && holders_.own_encoder);
+  const bool sends = found.is(Code::not_found) || (found.is(Code::permission_denied) && holders_.own.encode);
   if (!sends) co_return found;
   CO_ASSIGN_OR_RETURN(net::EncodedChunk encoded, co_await ask(std::move(request), stored));
   stats_.copies_sent += encoded.receipts.size();
@@ -69,8 +69,8 @@ Task<Result<net::EncodedChunk>> StripeSender::ask(net::EncodeChunkRequest reques
   Backoff backoff(env_, env_.now() + kBusyEncoderAwaited, kBusyEncoderPause, 4 * kBusyEncoderPause);
   while (true) {
     Result<net::EncodedChunk> encoded = Code::busy;
-    if (holders_.own_encoder && !request.existing) {
-      encoded = co_await holders_.own_encoder(request, stored, options_.put_timeout);
+    if (holders_.own.encode && !request.existing) {
+      encoded = co_await holders_.own.encode(request, stored, options_.put_timeout);
     } else {
       encoded = co_await holders_.encode(request.targets.front(), request, stored, options_.put_timeout);
     }

@@ -25,11 +25,11 @@ bool is_administrator(const net::AccessKey& key) { return key.rights && key.righ
 KeyClient::KeyClient(Env& env, node::SessionOptions options)
     : parts(env, std::move(options), kRequestTimeout), connecting(env.loop(), 1), used(env.now()) {}
 
-KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, node::OwnEncoder encoder)
+KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node)
     : env_(env),
       find_(std::move(find)),
       common_(std::move(common)),
-      encoder_(std::move(encoder)),
+      own_node_(std::move(own_node)),
       lookups_(env.loop(), kLookupsAtOnce),
       known_(kKnownMax),
       guesses_(kGuessersMax),
@@ -104,7 +104,7 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net:
     node::SessionOptions options = common_;
     options.key.secret = secret;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
-    clients_[id]->parts.holders.own_encoder = encoder_;
+    if (own_node_) clients_[id]->parts.holders.own = own_node_(id);
     clients_[id]->parts.administrator = administrator;
   }
   std::shared_ptr<KeyClient> client = clients_[id];

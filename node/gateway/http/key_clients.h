@@ -32,8 +32,10 @@ class KeyClients {
  public:
   // `not_found` if the key does not exist or was revoked.
   using FindKey = std::function<Task<Result<net::AccessKey>>(std::string id)>;
+  // For the client of one key.
+  using MakeOwnNode = std::function<node::OwnNode(const std::string& id)>;
   // `common`: how to reach the cluster. The secret of its key is replaced.
-  KeyClients(Env& env, FindKey find, node::SessionOptions common, node::OwnEncoder encoder = nullptr);
+  KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node = nullptr);
   // All clients must have been returned.
   Task<void> stop();
 
@@ -68,7 +70,7 @@ class KeyClients {
   Env& env_;
   const FindKey find_;
   const node::SessionOptions common_;
-  const node::OwnEncoder encoder_;
+  const MakeOwnNode own_node_;
   Semaphore lookups_;
   std::set<std::string> guessed_;  // unknown ids that are being looked up
   Event guess_ended_{env_.loop()};

@@ -7,8 +7,10 @@
 #include "base/bytes.h"
 #include "base/task.h"
 #include "base/time.h"
+#include "net/call.h"
 #include "net/messages/location.h"
 #include "node/model/protocol/chunk_messages.h"
+#include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/stripe_cache.h"
 #include "node/model/protocol/token_cache.h"
 #include "node/model/schema/receipt.h"
@@ -22,8 +24,14 @@ struct HeldBytes {
   CopyNumber number;
 };
 
-// Encodes a chunk on the node of this process. The caller has computed the id from the bytes; it is not verified again.
-using OwnEncoder = std::function<Task<Result<net::EncodedChunk>>(net::EncodeChunkRequest, Buffer, Duration timeout)>;
+// The node of this process, which a member or a gateway reaches without a connection.
+struct OwnNode {
+  NodeId id;  // zero in other programs, which have none of the functions
+  // The caller has computed the id from the bytes; it is not verified again.
+  std::function<Task<Result<net::EncodedChunk>>(net::EncodeChunkRequest, Buffer, Duration timeout)> encode;
+  // Of a gateway. `unreachable` if the request must be sent over a connection.
+  std::function<Task<Result<net::Reply<net::ReadChunk>>>(net::ReadChunkRequest, Duration timeout)> read;
+};
 
 class ChunkHolders {
  public:
@@ -72,8 +80,8 @@ class ChunkHolders {
   virtual Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) = 0;
 
   StripeCache stripes;
-  OwnEncoder own_encoder;  // of members and gateways
-  Instant copies_until;    // after a failure, uploads do not code their chunks before this time
+  OwnNode own;
+  Instant copies_until;  // after a failure, uploads do not code their chunks before this time
 };
 
 // Has the holder verify its copy against the chunk id and make it durable.

@@ -6,9 +6,7 @@
 #include "chunker/unpack.h"
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_messages.h"
-#include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/schema/chunk_record.h"
-#include "node/server/service/response_memory.h"
 
 namespace vnetfs::node {
 
@@ -293,6 +291,12 @@ Task<Status> ChunkService::check_successor(const Receipt& receipt) {
   co_return Status();
 }
 
+Task<Result<net::Reply<net::ReadChunk>>> ChunkService::read(net::RequestContext context,
+                                                            net::ReadChunkRequest request) {
+  if (!request.token) return node::get(*this, store_, std::move(context), std::move(request));
+  return node::read(*this, store_, responses_, std::move(context), std::move(request));
+}
+
 Task<Result<Chunk>> ChunkService::get_to_copy(ChunkId chunk) {
   if (throttle_.waiting() >= kCopiesWaitingMax)
     co_return Error(Code::busy, "too many replication reads are waiting for clients on this node");
@@ -342,11 +346,7 @@ void ChunkService::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::PutChunk>(node::put, std::ref(*this));
   dispatcher.on<net::TouchChunk>(node::touch, std::ref(*this));
   dispatcher.on<net::SyncChunks>(node::sync, std::ref(*this));
-  auto memory = std::make_shared<ResponseMemory>(env_.loop());
-  dispatcher.on<net::ReadChunk>([this, memory](net::RequestContext context, net::ReadChunkRequest request) {
-    if (!request.token) return node::get(*this, store_, std::move(context), std::move(request));
-    return read(*this, store_, *memory, std::move(context), std::move(request));
-  });
+  dispatcher.on<net::ReadChunk>(&ChunkService::read, this);
   dispatcher.on<net::EraseChunk>(
       [this](net::RequestContext, net::EraseChunkRequest request) { return erase(store_, std::move(request)); });
 }

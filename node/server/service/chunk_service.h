@@ -6,9 +6,11 @@
 #include "base/env.h"
 #include "net/dispatcher.h"
 #include "node/model/access/chunk_tokens.h"
+#include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/receipt.h"
 #include "node/server/disks/chunk_store.h"
+#include "node/server/service/response_memory.h"
 #include "node/server/throttle/copy_throttle.h"
 
 namespace vnetfs::node {
@@ -49,6 +51,8 @@ class ChunkService {
   Task<Result<Receipt>> put_checked(ChunkId chunk, Buffer stored, std::uint16_t form);
   Task<Result<std::vector<Receipt>>> sync(std::vector<Receipt> staged);
 
+  // Checks the rights of the peer, or its token. The context needs no channel.
+  Task<Result<net::Reply<net::ReadChunk>>> read(net::RequestContext context, net::ReadChunkRequest request);
   // Reads a chunk for replication to another node, throttled while clients are active. `busy` when too many such reads
   // are waiting.
   Task<Result<Chunk>> get_to_copy(ChunkId chunk);
@@ -79,6 +83,7 @@ class ChunkService {
   const ReceiptSealer& sealer_;
   const ChunkAccess access_;
   CopyThrottle throttle_;
+  ResponseMemory responses_{env_.loop()};
 };
 
 }  // namespace vnetfs::node
