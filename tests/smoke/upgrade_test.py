@@ -102,10 +102,16 @@ def upgrade(cluster, old, new, balancer, loads):
                        stdout=subprocess.DEVNULL)
         cluster.wait_healthy()
 
+    def run_node(programs, *flags):
+        return subprocess.run([programs + "/vortex-node", *cluster.location(2), "--listen", cluster.address(2), *flags],
+                              env=cluster.environment, capture_output=True, timeout=WAIT_SECONDS, check=False)
+
     def old_program_is_refused():
-        ended = subprocess.run([old + "/vortex-node", *cluster.location(2), "--listen", cluster.address(2)],
-                               env=cluster.environment, capture_output=True, timeout=WAIT_SECONDS, check=False)
-        expect(ended.returncode != 0 and b"needs format level 2" in ended.stderr, f"a refusal, not {ended}")
+        started, checked = run_node(old), run_node(old, "--check")
+        for ended in (started, checked):
+            expect(ended.returncode != 0 and b"needs format level 2" in ended.stderr, f"a refusal, not {ended}")
+        expect(checked.returncode == started.returncode, "--check has the exit status of a start")
+        expect(run_node(new, "--check").returncode == 0, "--check accepts the new program")
 
     for index in NODES:
         install(index, new)
@@ -113,6 +119,7 @@ def upgrade(cluster, old, new, balancer, loads):
             expect_stage(cluster, "rolling", 1)
             expect_refusal(cluster, "does not support format level 2")
     expect_stage(cluster, "ready", 1)
+    expect(run_node(old, "--check").returncode == 0, "--check allows going back")
     install(1, old, lambda: expect_refusal(cluster, "it is dead"))
     for index in NODES[1:]:
         install(index, old)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <ostream>
 
+#include "dht/cluster/node_state.h"
+#include "tools/cli/text.h"
 #include "tools/cli/version.h"
 #include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/device.h"
@@ -36,8 +38,20 @@ Result<int> run_service(NodeSettings settings, const std::vector<std::string>& a
   return run_node_process(std::move(settings), logs, nullptr, out, err);
 }
 
+// Fails for a data directory that a start would refuse because another version wrote it. Damage is left to the start.
+Status check_formats(const std::string& directory, const node::NodeOptions& options) {
+  const auto cipher = cipher_of_directory(directory, options.encryption.keys);
+  const auto identity = cli::read_text_file(directory + "/identity");
+  if (!cipher.ok() || !identity.ok()) return Status();
+  const auto state = dht::decode_state(as_bytes(*identity), cipher->get());
+  if (state.is(Code::unsupported_version)) return state.error();
+  if (!state.ok() || state->cluster.is_zero()) return Status();
+  RETURN_IF_ERROR(options.formats.levels.check(state->stored_level()));
+  return options.formats.levels.check(state->settings.format_level);
+}
+
 // A disk that cannot be read is no error of the settings: the machine starts without it.
-Status check_encryption_keys(NodeSettings& settings, std::ostream& err) {
+Status check_disks(NodeSettings& settings, std::ostream& err) {
   RETURN_IF_ERROR(load_encryption_keys(settings));
   const node::EncryptionOptions& encryption = settings.node.encryption;
   for (const DiskSetting& disk : settings.disks) {
@@ -45,6 +59,10 @@ Status check_encryption_keys(NodeSettings& settings, std::ostream& err) {
     if (facts.is(Code::bad_config)) return facts.error();
     if (!facts.ok())
       err << "vortex-node: " << disk.path << " was not checked: " << facts.error().message() << std::endl;
+    for (std::size_t part = 0; facts.ok() && part < facts->label.nodes; ++part) {
+      Status usable = check_formats(facts->node_directory(part), settings.node);
+      if (!usable.ok()) return std::move(usable).error().with_context(facts->node_directory(part));
+    }
     if (!facts.ok() || facts->cluster.empty() || encryption.keys.empty() || encryption.allow_unencrypted) continue;
     ASSIGN_OR_RETURN(const auto cipher, cipher_of_directory(facts->directory, encryption.keys));
     if (!cipher) return Error(Code::bad_config, disk.path + " is not encrypted; --allow-unencrypted runs it as it is");
@@ -88,7 +106,7 @@ int run_node_program(const std::vector<std::string>& arguments, std::ostream& ou
   settings->node.formats = formats;
   if (settings->check_syntax) return 0;
   if (settings->check) {
-    const Status checked = check_encryption_keys(*settings, err);
+    const Status checked = check_disks(*settings, err);
     return checked.ok() ? 0 : fail(checked.error());
   }
   const Result<int> status = run_service(std::move(*settings), arguments, out, err);

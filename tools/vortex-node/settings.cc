@@ -66,7 +66,7 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
       {{"debug", LogLevel::debug}, {"info", LogLevel::info}, {"warn", LogLevel::warn}, {"error", LogLevel::error}},
       "minimum level to log");
   settings.flag("log-json", unparsed.log_json, "log one JSON object per line");
-  settings.flag("check", into.check, "check the settings and whether the encryption key opens the disks, and exit");
+  settings.flag("check", into.check, "check the settings, the encryption key and the disks' format levels, and exit");
   settings.flag("check-syntax", into.check_syntax, "check the settings without reading keys or disks, and exit");
   settings.flag("version", into.version, "print the version and exit");
   settings.flag("help", into.help, "print this help and exit");
