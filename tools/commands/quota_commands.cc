@@ -1,5 +1,6 @@
 #include "tools/commands/quota_commands.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
@@ -91,6 +92,9 @@ Task<Status> quota_get(Remote& from, const cli::Invocation& invocation, cli::Out
 Task<Status> quota_list(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await node::list_quotas(from.files, from.timeout));
   print_quotas(quotas, out);
+  // The list has only directories that the key may read.
+  if (!std::ranges::all_of(quotas, &net::QuotaReport::counted))
+    out.warn("a usage is unknown because records cannot be read; 'vortex doctor --deep' finds them");
   co_return Status();
 }
 

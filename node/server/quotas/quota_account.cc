@@ -51,8 +51,11 @@ void QuotaAccount::begin_count() {
 }
 
 void QuotaAccount::end_count(const CountedUsage& counted, Instant now) {
+  if (counted.unreadable > unreadable_) hidden_ = last_ + being_counted_ - counted.usage;
+  if (counted.unreadable == 0) hidden_ = TreeUsage();
+  unreadable_ = counted.unreadable;
   previous_ = count_number_ == 0 ? counted.usage : last_;
-  last_ = counted.usage;
+  last_ = counted.usage + hidden_;
   changed_ = changed_ - being_counted_;
   count_number_ = counts_begun_;
   const Duration pause = std::max(kPausePerRecord * static_cast<Duration::rep>(counted.work), kCountPauseMin);

@@ -43,6 +43,8 @@ class QuotaAccount {
   // No count should begin before this time.
   Instant pause_until() const { return pause_until_; }
   const TreeUsage& usage() const { return last_; }
+  // False if the last count met unreadable records, so that the usage is only an estimate.
+  bool is_complete() const { return unreadable_ == 0; }
   // The lower of the last two counts.
   TreeUsage least_usage() const;
 
@@ -53,7 +55,8 @@ class QuotaAccount {
   TreeUsage changing_;       // added by changes in progress
   TreeUsage changed_;        // by changes that ended since the last count began
   TreeUsage being_counted_;  // the part of `changed_` that the count in progress contains
-  std::uint64_t counts_begun_ = 0, count_number_ = 0;
+  TreeUsage hidden_;         // the part of `last_` that vanished when records became unreadable
+  std::uint64_t counts_begun_ = 0, count_number_ = 0, unreadable_ = 0;
   bool large_ = false;
   Instant valid_until_{}, pause_until_{};
 };

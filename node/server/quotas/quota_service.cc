@@ -38,11 +38,13 @@ Task<Result<std::optional<net::QuotaReport>>> QuotaService::report(const Caller&
   quota->path = path->to_string();
   quota->bytes_max = limit->second.bytes;
   quota->files_max = limit->second.files;
-  quota->counted = caller.may(Permission::read, *path);
-  if (!quota->counted) co_return quota;
-  CO_ASSIGN_OR_RETURN(const TreeUsage usage, co_await quotas_.usage(directory, recent, deadline));
-  quota->bytes = usage.bytes;
-  quota->files = usage.files;
+  if (!caller.may(Permission::read, *path)) co_return quota;
+  const auto usage = co_await quotas_.usage(directory, recent, deadline);
+  if (usage.is(Code::damaged)) co_return quota;
+  if (!usage.ok()) co_return usage.error();
+  quota->counted = true;
+  quota->bytes = usage->bytes;
+  quota->files = usage->files;
   co_return quota;
 }
 
@@ -85,7 +87,7 @@ Task<Result<net::ListQuotasResponse>> QuotaService::answer(net::RequestContext c
     if (next == limits.end()) break;
     response.next = next->first;
     CO_ASSIGN_OR_RETURN(auto quota, co_await report(caller, *response.next, false, deadline));
-    if (quota && quota->counted) response.quotas.push_back(std::move(*quota));
+    if (quota && caller.rights->allow(Permission::read, quota->path)) response.quotas.push_back(std::move(*quota));
   }
   co_return response;
 }

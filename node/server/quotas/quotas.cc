@@ -12,6 +12,10 @@ namespace {
 constexpr Duration kCountTimeout = std::chrono::hours(1);
 constexpr Duration kPauseAfterFailure = milliseconds(200);
 
+Error unknown_usage() {
+  return Error(Code::damaged, "the usage for a quota is unknown: records cannot be read (see 'vortex doctor --deep')");
+}
+
 bool has(const std::vector<Id>& directories, const Id& id) {
   return std::ranges::find(directories, id) != directories.end();
 }
@@ -109,6 +113,7 @@ Task<Result<TreeUsage>> Quotas::usage_of(NamedUsage named, Instant deadline) {
   if (counted.is(Code::timed_out))
     co_return Error(Code::busy, "what is moved under a quota must be counted, which takes longer than the timeout");
   if (!counted.ok()) co_return counted.error();
+  if (counted->unreadable > 0) co_return unknown_usage();
   co_return named.known + counted->usage;
 }
 
@@ -172,6 +177,7 @@ Task<Result<TreeUsage>> Quotas::usage(Id directory, bool recent, Instant deadlin
   const std::uint64_t arrived = account->state.counts_begun();
   while (!account->state.counted_since(arrived) && !(recent && account->state.is_valid(env_.now())))
     CO_RETURN_IF_ERROR(co_await wait_for_count(account, deadline));
+  if (!account->state.is_complete()) co_return unknown_usage();
   co_return account->state.usage();
 }
 

@@ -31,7 +31,8 @@ class Quotas final : public QuotaGuard {
 
   // The directories whose quotas apply in this one, the nearest first.
   Task<Result<std::vector<Id>>> above(Id directory, Ancestry::Read read, Duration timeout);
-  // The usage of a directory with a quota. `recent`: it may be some seconds old.
+  // The usage of a directory with a quota. `recent`: it may be some seconds old. `damaged` if a record in the
+  // tree is unreadable.
   Task<Result<TreeUsage>> usage(Id directory, bool recent, Instant deadline);
 
   QuotaTable& table() { return table_; }

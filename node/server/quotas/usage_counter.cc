@@ -20,7 +20,7 @@ constexpr Duration kStepTimeout = seconds(10), kLeaderTimeout = seconds(1);
 
 // Adds the records of a page to the sums, and returns the directories and parts that they name. A record that cannot be
 // decoded must not prevent all changes below a quota.
-std::vector<Id> count_page(const dht::Page& page, net::CountUsageResponse& sums) {
+std::vector<Id> count_page(const dht::Page& page, net::CountUsageResponse& sums, std::uint64_t& unreadable) {
   std::vector<Id> below;
   TreeUsage usage{sums.bytes, sums.files};
   auto marks_directory = [](const dht::Record& record) {
@@ -29,15 +29,18 @@ std::vector<Id> count_page(const dht::Page& page, net::CountUsageResponse& sums)
   for (const dht::Record& record : page.records) {
     if (name_in(record.key, RecordKind::entry)) {
       auto entry = decode_entry(record.value);
+      if (!entry.ok()) ++unreadable;
       usage = usage + TreeUsage{entry.ok() && entry->inode ? entry->inode->size : 0, 1};
       if (entry.ok() && entry->kind == EntryKind::directory) below.push_back(entry->id);
       if (entry.ok() && entry->kind == EntryKind::linked) sums.linked.push_back(entry->id);
     } else if (name_in(record.key, RecordKind::fork)) {
       auto fork = decode_record<PartFork>(record.value);
+      if (!fork.ok()) ++unreadable;
       for (int side = 0; fork.ok() && side < 2; ++side)
         below.push_back(partition_key_of(fork->directory, fork->part.child_of(side)));
     } else if (name_in(record.key, RecordKind::header) && std::ranges::none_of(page.records, marks_directory)) {
       auto inode = decode_record<Inode>(record.value);
+      if (!inode.ok()) ++unreadable;
       if (inode.ok()) usage = usage + TreeUsage{inode->size, 0};
     }
   }
@@ -55,6 +58,14 @@ std::optional<NodeId> UsageCounter::leader_of(const Id& partition_key) const {
 }
 
 Task<Result<net::CountUsageResponse>> UsageCounter::step(net::CountUsageRequest request, Duration timeout) {
+  std::uint64_t unreadable = 0;
+  auto sums = co_await read_step(std::move(request), timeout, unreadable);
+  if (unreadable > 0) co_return Error(Code::damaged, "a record cannot be decoded");
+  co_return sums;
+}
+
+Task<Result<net::CountUsageResponse>> UsageCounter::read_step(net::CountUsageRequest request, Duration timeout,
+                                                              std::uint64_t& unreadable) {
   const Instant deadline = env_.now() + timeout;
   net::CountUsageResponse sums;
   std::vector<net::UsageSource> here = std::move(request.sources), elsewhere;
@@ -68,7 +79,7 @@ Task<Result<net::CountUsageResponse>> UsageCounter::step(net::CountUsageRequest 
     // Depth first, which limits the number of sources that wait.
     if (!page.next.empty()) here.push_back(net::UsageSource{source.partition_key, page.next});
     const std::optional<NodeId> leader = leader_of(source.partition_key);
-    for (const Id& key : count_page(page, sums))
+    for (const Id& key : count_page(page, sums, unreadable))
       (leader_of(key) == leader ? here : elsewhere).push_back(net::UsageSource{key});
   }
   sums.rest = std::move(here);
@@ -77,12 +88,12 @@ Task<Result<net::CountUsageResponse>> UsageCounter::step(net::CountUsageRequest 
 }
 
 Task<void> UsageCounter::step_at(std::optional<NodeId> leader, net::CountUsageRequest request, Duration timeout,
-                                 Result<net::CountUsageResponse>& out) {
+                                 Result<net::CountUsageResponse>& out, std::uint64_t& unreadable) {
   if (leader && !leaders_->is_self(*leader)) {
     out = co_await leaders_->ask(*leader, request, std::min(timeout / 2, kLeaderTimeout));
     if (out.ok() || out.is(Code::cancelled)) co_return;
   }
-  out = co_await step(std::move(request), timeout);
+  out = co_await read_step(std::move(request), timeout, unreadable);
 }
 
 Task<Result<CountedUsage>> UsageCounter::count(Id id, Instant deadline) {
@@ -99,8 +110,10 @@ Task<Result<CountedUsage>> UsageCounter::count(Id id, Instant deadline) {
     waiting.resize(left);
     std::list<Result<net::CountUsageResponse>> responses;
     TaskGroup steps(env_.loop());
-    for (auto& [leader, request] : requests)
-      steps.spawn(step_at(leader, std::move(request), timeout, responses.emplace_back(Code::cancelled)));
+    for (auto& [leader, request] : requests) {
+      Result<net::CountUsageResponse>& response = responses.emplace_back(Code::cancelled);
+      steps.spawn(step_at(leader, std::move(request), timeout, response, counted.unreadable));
+    }
     co_await join_or_cancel(steps);
     for (Result<net::CountUsageResponse>& sums : responses) {
       if (!sums.ok()) co_return sums.error();

@@ -25,7 +25,8 @@ class CountingLeaders {
 
 struct CountedUsage {
   TreeUsage usage;
-  std::uint64_t work = 0;  // about the number of records that were read
+  std::uint64_t work = 0;        // about the number of records that were read
+  std::uint64_t unreadable = 0;  // records; `usage` lacks their sizes and all that is below them
 };
 
 class UsageCounter {
@@ -43,12 +44,15 @@ class UsageCounter {
   // all changes that were complete before. What is moved within the tree meanwhile may be missed or counted twice.
   Task<Result<CountedUsage>> count(Id id, Instant deadline);
   // Counts some of the sources, and of what is below them in partitions with the same leader. Correct on any node.
+  // `damaged` at an unreadable record; the node that counts then repeats the step itself.
   Task<Result<net::CountUsageResponse>> step(net::CountUsageRequest request, Duration timeout);
 
  private:
+  Task<Result<net::CountUsageResponse>> read_step(net::CountUsageRequest request, Duration timeout,
+                                                  std::uint64_t& unreadable);
   std::optional<NodeId> leader_of(const Id& partition_key) const;
   Task<void> step_at(std::optional<NodeId> leader, net::CountUsageRequest request, Duration timeout,
-                     Result<net::CountUsageResponse>& out);
+                     Result<net::CountUsageResponse>& out, std::uint64_t& unreadable);
 
   Env& env_;
   dht::Records& records_;

@@ -3,6 +3,7 @@
 
 #include <list>
 
+#include "node/model/schema/keys.h"
 #include "node/model/schema/posix_acl.h"
 #include "tests/unit/node/tree_rig.h"
 
@@ -128,6 +129,45 @@ TEST_CASE("a quota refuses what exceeds it, but not shrinking, and removed files
   rig.limit("/q", 1024, kUnlimited);
   REQUIRE(rig.base.unlink("/q/in/a").ok());
   EXPECT(rig.put("/q/c", 600).ok());
+}
+
+TEST_CASE("an unreadable entry makes the usage unknown, and frees no space") {
+  QuotaRig rig;
+  rig.nodes.emplace_back(rig.base);
+  Quotas& quotas = rig.nodes.back().quotas;
+  Namespace& names = rig.nodes.back().names;
+  rig.limit("/q", 1000, kUnlimited);
+  const Id directory = rig.base.stat("/q")->id;
+  auto usage = [&] {
+    return rig.base.run([&](Env& env) { return quotas.usage(directory, false, env.now() + seconds(9)); });
+  };
+  auto put = [&](const std::string& path, std::size_t size) {
+    const NewContent content = NewContent::of(ByteVector(size));
+    return rig.base.run([&](Env&) { return names.put(rig.caller, path, content, Attributes(), Change()); });
+  };
+  auto write = [&](const dht::Key& key, const ByteVector& value) {
+    const dht::Batch batch{.writes = {{key, value}}};
+    REQUIRE(rig.base.run([&](Env&) { return rig.base.records.commit(batch, seconds(1)); }).ok());
+  };
+  REQUIRE((put("/q/in/a", 600).ok() && put("/q/b", 300).ok() && rig.mkdir("/free/d").ok()));
+  const dht::Key key = entry_key(directory, "in");
+  const auto intact = rig.base.run([&](Env&) { return rig.base.records.get(key, seconds(1)); });
+  REQUIRE((intact.ok() && intact->has_value()));
+
+  write(key, ByteVector(3, 0xee));
+  EXPECT(usage().is(Code::damaged));
+  EXPECT(put("/q/c", 200).is(Code::no_space));
+  REQUIRE(rig.base.unlink("/q/b").ok());
+  EXPECT(put("/q/c", 200).ok());
+  const net::CountUsageRequest request{{net::UsageSource{directory}}};
+  EXPECT(rig.base.run([&](Env&) { return quotas.counter().step(request, seconds(1)); }).is(Code::damaged));
+
+  write(entry_key(rig.base.stat("/free/d")->id, "x"), ByteVector(3, 0xee));
+  EXPECT(rig.rename("/free/d", "/q/d").is(Code::damaged));
+
+  write(key, (*intact)->value);
+  const auto repaired = usage();
+  EXPECT((repaired.ok() && repaired->bytes == 800));
 }
 
 TEST_CASE("nested quotas all apply, and follow their directories") {
