@@ -15,6 +15,7 @@
 #include "node/server/admin/administration.h"
 #include "node/server/admin/founding.h"
 #include "node/server/admin/history_service.h"
+#include "node/server/admin/machine_keys.h"
 #include "node/server/admin/machine_tokens.h"
 #include "node/server/admin/node_reporter.h"
 #include "node/server/disks/chunk_store.h"
@@ -68,7 +69,7 @@ struct Node::Parts {
   Task<Status> found();
   Task<Status> create_root_key();
   Task<Status> provide_recovery_key();
-  Task<void> provide_root_key();
+  void maintain_machine_keys();
   Task<Result<net::JoinToken>> token();
   std::uint64_t capacity() const;
   Task<Status> open_directory();
@@ -335,8 +336,7 @@ Task<Status> Node::Parts::begin() {
     retention->start();
   });
   if (bootstrap) bootstrap->admit_peers();
-  if (!options.peers.list.empty() && options.peers.keeps_root_key && !options.new_root_key)
-    membership->when_taking_part([this] { providing.spawn(provide_root_key()); });
+  membership->when_taking_part([this] { maintain_machine_keys(); });
   revoked_key_monitor->start();
   history->start();
   // A node must be able to start on a full disk.
@@ -404,22 +404,13 @@ Task<Status> Node::Parts::create_root_key() {
   co_return co_await write_credential(kRootKey, root.to_text() + "\n");
 }
 
-// The first root key of a cluster that formed unattended may be lost with its disk, so each machine gets its own.
-Task<void> Node::Parts::provide_root_key() {
-  const std::string label = "root of " + options.location.machine;
-  AccessKeyText root{.cluster = membership->cluster()};
-  const auto saved = co_await read_credential(kRootKey);
-  while (saved.is(Code::not_found)) {
-    auto secret = co_await registry->access().create_key(Rights::everything().rules(), label, kFoundingTimeout);
-    if (secret.ok()) {
-      root.secret = *secret;
-      const Status written = co_await write_credential(kRootKey, root.to_text() + "\n");
-      if (!written.ok()) env.log().warn("node", "cannot write the root key", Field("error", written.error()));
-      co_return;
-    }
-    const Status slept = co_await sleep_for(env, kLookupTimeout);
-    if (!slept.ok()) co_return;
-  }
+void Node::Parts::maintain_machine_keys() {
+  auto in_charge = [this] { return metadata->duty() != dht::DecisionDuty::none; };
+  providing.spawn(revoke_keys_of_former_members(env, *membership, registry->access(), in_charge));
+  if (!options.keeps_root_key() || options.new_root_key) return;
+  const MachineKeyFile file{[this] { return read_credential(kRootKey); },
+                            [this](std::string text) { return write_credential(kRootKey, std::move(text)); }};
+  providing.spawn(keep_machine_key(env, *membership, registry->access(), options.location.machine, file));
 }
 
 // An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.

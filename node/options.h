@@ -29,7 +29,6 @@ struct PeerOptions {
   std::string secret_file;
   std::optional<net::Secret> secret;  // the program reads it from the file
   bool may_have_cluster = false;      // on another disk of the machine
-  bool keeps_root_key = true;         // one node of each machine does
   std::function<void(const std::string& reason)> on_waiting;
 };
 
@@ -52,6 +51,9 @@ struct NodeOptions {
 
   // Create an access key with all rights and write it to the data directory: for administrators without a valid key.
   bool new_root_key = false;
+  // The machine keeps a valid key with all rights, in the data directory of its first node. A list of peers implies it.
+  bool local_admin = false;
+  bool first_of_machine = true;
 
   // Use the metadata on this disk although it was restored to an earlier state, if most nodes have old disks.
   bool accept_old_data = false;
@@ -88,6 +90,7 @@ struct NodeOptions {
   net::ConnectionLimits connections;
 
   NodeOptions();
+  bool keeps_root_key() const { return first_of_machine && (local_admin || !peers.list.empty()); }
   std::string chunk_path() const { return device.empty() ? data + "/chunks" : device; }
   std::string metadata_path() const { return meta_dir.empty() ? data + "/meta" : meta_dir; }
 };

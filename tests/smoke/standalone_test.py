@@ -67,6 +67,10 @@ class Server:
         return subprocess.check_output([f"{PROGRAMS}/vortex", "--timeout", str(WAIT_SECONDS), *words],
                                        env=self.variables, encoding="utf-8")
 
+    def accepts(self, *words):
+        return subprocess.run([f"{PROGRAMS}/vortex", *words], env=self.variables, capture_output=True,
+                              check=False).returncode == 0
+
     def unsigned(self, method, path, query=None, headers=None):
         return S3(self.http, "", "").send(method, path, query or {}, headers or {}, b"")
 
@@ -137,6 +141,8 @@ def chosen_key_and_growth(cleanup, port):
     assert "3 of 3 alive" in others[0].vortex("status")
     first.process.kill()
     others[0].serves_content(NAME, SECRET)
+    for number, other in enumerate(others, 1):
+        assert "photos" in other.vortex("ls", "/") and f"root of m{port + number}" in other.vortex("key", "list")
     others[1].process.kill()
     until("a minority is ready", lambda: others[0].unsigned("GET", "/minio/health/cluster").status == 503)
     assert others[0].unsigned("GET", "/minio/health/live").status == 200
@@ -173,9 +179,53 @@ def growth_by_peers(cleanup, port):
     assert f"root of m{port + 1}" in second.vortex("key", "list")
 
 
+def keys_of_machines(cleanup, port):
+    first = Server(cleanup, port).start(VORTEX_NODE_PARTITIONS="4")
+    token = first.vortex("token", "create", "--uses", "3").strip()
+    (first.directory / "encryption.key").write_bytes(os.urandom(32))
+    encrypted = Server(cleanup, port + 1, VORTEX_NODE_JOIN=token)
+    encrypted.start(VORTEX_NODE_ENCRYPTION_KEY=f"{first.directory}/encryption.key")
+    third = Server(cleanup, port + 2, VORTEX_NODE_JOIN=token).start()
+
+    def keys_of(number):
+        keys = json.loads(first.vortex("--json", "key", "list"))["keys"]
+        return {key["id"] for key in keys if key["label"] == f"root of m{port + number}"}
+
+    def expect_new_key(known):
+        until("the machine has not just one new key", lambda: len(now := keys_of(2)) == 1 and not now & known)
+        until("vortex does not work there", lambda: third.accepts("key", "list"))
+        first.vortex("wait", "healthy")
+        return known | keys_of(2)
+
+    known = expect_new_key(set())
+    until("the encrypted machine gets no key", pathlib.Path(encrypted.disks[0], "root.key.sealed").exists)
+    assert keys_of(1) and not pathlib.Path(encrypted.disks[0], "root.key").exists()
+
+    third.stop()
+    os.rename(third.disks[0], third.directory / "old")
+    third.start()
+    known = expect_new_key(known)
+    assert not first.accepts("--key", f"{third.directory}/old/root.key", "ls", "/")
+
+    third.stop()
+    shutil.rmtree(third.disks[0])
+    os.rename(third.directory / "old", third.disks[0])
+    third.start()
+    known = expect_new_key(known)
+
+    os.remove(f"{third.disks[0]}/root.key")
+    expect_new_key(known)
+
+    encrypted.stop()
+    nodes = json.loads(first.vortex("--json", "nodes"))["nodes"]
+    first.vortex("evict", "--force", next(node["id"] for node in nodes if node["machine"] == f"m{port + 1}"))
+    until("the key of an evicted machine stays valid", lambda: not keys_of(1))
+    assert keys_of(2)
+
+
 def main():
     port = reserve_ports()
-    for test in (chosen_key_and_growth, generated_key_and_several_disks, growth_by_peers):
+    for test in (chosen_key_and_growth, generated_key_and_several_disks, growth_by_peers, keys_of_machines):
         with contextlib.ExitStack() as cleanup:
             test(cleanup, port)
 

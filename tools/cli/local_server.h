@@ -19,7 +19,7 @@ inline std::optional<std::string> local_server_config(const Environment& environ
 
 // What to run on a new machine.
 inline std::string join_command(const std::string& token) {
-  return "vortex-node --data vortex-data --http 0.0.0.0:9000 --join " + token;
+  return "vortex-node --data vortex-data --http 0.0.0.0:9000 --local-admin --join " + token;
 }
 
 }  // namespace vnetfs::cli

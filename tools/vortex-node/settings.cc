@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "base/real/host.h"
+#include "tools/cli/connection.h"
 #include "tools/cli/text.h"
 #include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/environment.h"
@@ -42,6 +43,8 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
                 ",mounted=no");
   settings.flag("standalone", into.standalone,
                 "serve S3 and the console; on empty disks, create a cluster unless there is one to join");
+  settings.flag("local-admin", into.node.local_admin,
+                "keep a root key for vortex on this machine; implied by --standalone and VORTEX_NODE_DATA");
   std::vector<std::pair<std::string, std::size_t>> counts = {{"auto", 0}};
   for (std::size_t count = 1; count <= kNodesPerDiskMax; ++count) counts.emplace_back(std::to_string(count), count);
   settings.choice("nodes-per-disk", into.nodes_per_disk, counts, "divide each new disk among nodes, to use more cores");
@@ -125,6 +128,7 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   if (!into.state_dir.empty()) into.state_dir = normal_path(into.state_dir);
   if (unparsed.log_json) into.log_format = LogFormat::json;
   if (into.standalone) apply_standalone(into);
+  if (into.standalone || cli::process_environment()("VORTEX_NODE_DATA")) into.node.local_admin = true;
   RETURN_IF_ERROR(node::validate(into.node));
   if (into.http_certificate.empty() != into.http_key.empty())
     return Error(Code::bad_config, "settings \"http-cert\" and \"http-key\" must be given together");

@@ -13,13 +13,13 @@ namespace vnetfs {
 
 namespace {
 
-// A node that has joined with a token has only its recovery key, which is enough for diagnostics.
+// A node without a root key has its recovery key, which is enough for diagnostics.
 std::string local_key_file(const NodeSettings& settings, const node::Node& node) {
   const std::string suffix = node.is_encrypted() ? kSealedSuffix : "";
   const std::string own = settings.node.data + "/root.key" + suffix, exported = settings.state_dir + "/root.key";
   if (!settings.state_dir.empty() && ::access(exported.c_str(), R_OK) == 0) return exported;
-  // A peer writes its key in the background, after it has started.
-  const bool coming = !settings.node.peers.list.empty() && settings.node.peers.keeps_root_key;
+  // The node writes its key in the background, after it has started.
+  const bool coming = settings.node.keeps_root_key();
   return coming || ::access(own.c_str(), R_OK) == 0 ? own : settings.node.data + "/recovery.key" + suffix;
 }
 
@@ -43,9 +43,8 @@ Task<std::string> describe_root_key(const NodeSettings& settings, node::Node& no
 }  // namespace
 
 void leave_client_config(Log& log, const NodeSettings& settings, const node::Node& node) {
-  const cli::Environment environment = cli::process_environment();
-  const auto path = cli::local_server_config(environment);
-  if (!path || (!settings.standalone && !environment("VORTEX_NODE_DATA"))) return;
+  const auto path = cli::local_server_config(cli::process_environment());
+  if (!path || !settings.node.local_admin) return;
   Address address = local_address(settings.node.listen);
   if (address.port == 0) address.port = node.address().port;
   nlohmann::json config = {{"connect", address.to_string()}, {"key", local_key_file(settings, node)}};

@@ -243,7 +243,7 @@ class Supervisor {
     own.node.new_root_key = std::exchange(new_root_key_, false);
     auto is_unknown = [](const MachineDisk& other) { return other.failure.has_value(); };
     own.node.peers.may_have_cluster = disks_.has_cluster() || std::ranges::any_of(disks_.all(), is_unknown);
-    own.node.peers.keeps_root_key = part == 0 && disk.setting.path == settings_.disks.front().path;
+    own.node.first_of_machine = part == 0 && disk.setting.path == settings_.disks.front().path;
     const std::string spare = spare_token_for(node);
     if (create_ && !own.node.create && !node.member && join.empty() && spare.empty())
       return Error(Code::bad_config,

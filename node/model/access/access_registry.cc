@@ -23,7 +23,8 @@ struct KeyRecord {
   std::int64_t created_ns = 0;
   Id handle_secret;
   net::Login login;
-  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login)
+  std::optional<NodeId> holder;  // of a machine's key
+  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login, holder)
 };
 
 struct TokenRecord {
@@ -154,6 +155,22 @@ Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rul
   co_return record.secret;
 }
 
+Task<Result<net::Secret>> AccessRegistry::create_machine_key(NodeId holder, std::string label, Duration timeout) {
+  const Instant deadline = env_.now() + timeout;
+  CO_ASSIGN_OR_RETURN(const std::vector<AccessKeyInfo> existing, co_await keys(timeout));
+  const KeyRecord record{.secret = net::Secret::random(env_.random()),
+                         .label = std::move(label),
+                         .rules = Rights::everything().rules(),
+                         .created_ns = wall_now(),
+                         .handle_secret = env_.random().id(),
+                         .holder = holder};
+  dht::Batch batch{.writes = writes_of_key(record)};
+  for (const AccessKeyInfo& key : existing)
+    if (key.holder == holder) batch.writes.push_back({.key = access_key_key(key.id)});
+  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), deadline - env_.now()));
+  co_return record.secret;
+}
+
 Task<Status> AccessRegistry::add_root_key(net::Secret secret, net::Login login, Duration timeout) {
   const KeyRecord record{kRecordFormat,      secret,          "root", Rights::everything().rules(), wall_now(),
                          env_.random().id(), std::move(login)};
@@ -175,8 +192,8 @@ Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) 
   std::vector<AccessKeyInfo> keys;
   for (const dht::Record& each : records) {
     CO_ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(each.value));
-    keys.push_back(
-        {std::string(as_text(each.key.name)), std::move(record.label), std::move(record.rules), record.created_ns});
+    keys.push_back({std::string(as_text(each.key.name)), std::move(record.label), std::move(record.rules),
+                    record.created_ns, record.holder});
   }
   co_return keys;
 }

@@ -25,7 +25,8 @@ struct AccessKeyInfo {
   std::string id;
   std::string label;
   std::vector<AccessRule> rules;
-  std::int64_t created_ns = 0;  // wall time
+  std::int64_t created_ns = 0;   // wall time
+  std::optional<NodeId> holder;  // of a machine's key
 };
 
 struct JoinTokenInfo {
@@ -44,6 +45,8 @@ class AccessRegistry {
 
   // Generates the secret. This is the only time that it is returned for display.
   Task<Result<net::Secret>> create_key(std::vector<AccessRule> rules, std::string label, Duration timeout);
+  // A key with all rights for the disk of this node. It replaces the node's earlier one.
+  Task<Result<net::Secret>> create_machine_key(NodeId holder, std::string label, Duration timeout);
   // Stores the first key of a cluster, which has all rights. Can be repeated.
   Task<Status> add_root_key(net::Secret secret, net::Login login, Duration timeout);
   // The id of the key whose login has this name, or else the name itself, which may be an id.

@@ -1,0 +1,28 @@
+// Access keys with all rights that machines keep on their disks. Each is valid while its node is a member
+// (docs/design/bootstrap.md). Both functions run until they are cancelled.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "base/env.h"
+#include "dht/cluster/membership.h"
+#include "node/model/access/access_registry.h"
+
+namespace vnetfs::node {
+
+struct MachineKeyFile {
+  std::function<Task<Result<std::string>>()> read;
+  std::function<Task<Status>(std::string text)> write;
+};
+
+// Writes a new key whenever the file is missing or its key was revoked.
+Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistry& registry, std::string machine,
+                            MachineKeyFile file);
+
+// Revokes the keys of nodes that have left or were evicted, except for the last administration key. `in_charge` selects
+// one node to do so; it is harmless if there are several.
+Task<void> revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
+                                         std::function<bool()> in_charge);
+
+}  // namespace vnetfs::node
