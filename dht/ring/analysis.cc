@@ -130,6 +130,9 @@ RingPreview preview_bytes(const Ring& before, const Ring& after, std::size_t cop
   std::vector<std::string> now = placement_warnings(before, copies);
   for (std::string& warning : placement_warnings(after, copies))
     if (std::find(now.begin(), now.end(), warning) == now.end()) result.warnings.push_back(std::move(warning));
+  if (after.machines() < std::min(copies, before.machines()) || after.disks() < std::min(copies, before.disks()))
+    result.warnings.push_back("Too few machines or disks would remain for " + std::to_string(copies) +
+                              " copies. Add another one first.");
   return result;
 }
 

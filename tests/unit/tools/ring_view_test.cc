@@ -191,6 +191,8 @@ TEST_CASE("a preview shows how much data would move between which nodes") {
   EXPECT(has(text, view.nodes[0].name));
   EXPECT_EQ(preview_json(preview).at("moves").size(), 3);
   EXPECT(has(preview_text(dht::preview_bytes(before, before, 3, view.stored), view), "no data would move"));
+  preview = dht::preview_bytes(before, dht::without_node(before, view.nodes[0].id), 3, view.stored);
+  EXPECT(has(preview_text(preview, view), "Too few machines or disks would remain for 3 copies"));
 }
 
 TEST_CASE("nodes are ordered by zone and address, and counted by health") {
