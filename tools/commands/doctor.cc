@@ -153,7 +153,15 @@ class Doctor {
   // Eviction needs a leader in every partition.
   std::string removal_of(const Subject& subject) const {
     if (state_.without_leader > 0) return "remove it when all partitions have a leader again";
-    return "remove it permanently: vortex evict " + subject.argument;
+    std::set<std::uint64_t> all, others;
+    for (const Member& member : state_.members.members) {
+      if (member.state != MembershipState::active) continue;
+      all.insert(member.domains().machine);
+      if (std::ranges::count(subject.nodes, member.id, &Member::id) == 0) others.insert(member.domains().machine);
+    }
+    const bool needed = others.size() < std::min<std::size_t>(all.size(), state_.members.settings.replicas);
+    return std::string(needed ? "add a machine and then " : "") + "remove it permanently: vortex evict " +
+           subject.argument;
   }
 
   void check_health() {
@@ -471,7 +479,7 @@ class Doctor {
           too_few_disks(),
           "only " + counted(storing, "disk stores", "disks store") + " data, but " + std::to_string(settings.replicas) +
               " copies are required",
-          "add a node: run 'vortex token create > FILE', then 'vortex-node --data DIR --join FILE' on another machine");
+          "add a node: on another machine, run what 'vortex token create --command' prints");
     if (state_.nodes_total > kAllToAllMax && settings.topology == net::Topology::all_to_all)
       find(Severity::warning,
            std::to_string(state_.nodes_total) + " nodes use the all-to-all topology, which is made for up to " +

@@ -88,7 +88,8 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
     return Error(Code::exists,
                  file.string() + " exists: edit it and run 'systemctl reload vortex-node', or remove it first");
   if (::access(directory.c_str(), W_OK) != 0)
-    return Error(Code::io_error, "cannot write to " + directory + ": " + std::strerror(errno) + ". Run setup as root");
+    return Error(Code::io_error, "cannot write to " + directory + ": " + std::strerror(errno) +
+                                     ". Install the package, and run setup as root");
   nlohmann::json config = nlohmann::json::parse(settings.given_json);
   for (const char* once : {"create", "check", "check-syntax", "config", "new-root-key", "accept-old-data"})
     config.erase(once);

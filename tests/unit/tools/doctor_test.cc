@@ -241,6 +241,15 @@ TEST_CASE("whatever makes stores fail for lack of space is critical") {
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "the cluster is full: 2 of 3 nodes", "remove files"));
 }
 
+TEST_CASE("a dead machine that is needed for all copies should be replaced before it is evicted") {
+  for (const std::size_t count : {3u, 4u}) {
+    remote::ClusterState state = well(count);
+    state.members.members.back().health = net::Health::dead;
+    state.nodes.pop_back();
+    EXPECT_EQ(says(diagnose(state, {}), Finding::Severity::critical, "is dead", "add a machine and then"), count == 3);
+  }
+}
+
 TEST_CASE("without a majority, eviction is not suggested") {
   remote::ClusterState state = well(3);
   state.members.members[1].health = state.members.members[2].health = net::Health::dead;
