@@ -336,7 +336,7 @@ Task<Status> Node::Parts::begin() {
     retention->start();
   });
   if (bootstrap) bootstrap->admit_peers();
-  membership->when_taking_part([this] { maintain_machine_keys(); });
+  maintain_machine_keys();
   revoked_key_monitor->start();
   history->start();
   // A node must be able to start on a full disk.
@@ -410,7 +410,7 @@ void Node::Parts::maintain_machine_keys() {
   if (!options.keeps_root_key() || options.new_root_key) return;
   const MachineKeyFile file{[this] { return read_credential(kRootKey); },
                             [this](std::string text) { return write_credential(kRootKey, std::move(text)); }};
-  providing.spawn(keep_machine_key(env, *membership, registry->access(), options.location.machine, file));
+  providing.spawn(keep_machine_key(env, *membership, *registry, options.location.machine, file));
 }
 
 // An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.

@@ -67,9 +67,12 @@ class Server:
         return subprocess.check_output([f"{PROGRAMS}/vortex", "--timeout", str(WAIT_SECONDS), *words],
                                        env=self.variables, encoding="utf-8")
 
+    def attempt(self, *words):
+        return subprocess.run([f"{PROGRAMS}/vortex", *words], env=self.variables, capture_output=True, encoding="utf-8",
+                              check=False)
+
     def accepts(self, *words):
-        return subprocess.run([f"{PROGRAMS}/vortex", *words], env=self.variables, capture_output=True,
-                              check=False).returncode == 0
+        return self.attempt(*words).returncode == 0
 
     def unsigned(self, method, path, query=None, headers=None):
         return S3(self.http, "", "").send(method, path, query or {}, headers or {}, b"")
@@ -213,7 +216,7 @@ def keys_of_machines(cleanup, port):
     third.start()
     known = expect_new_key(known)
 
-    os.remove(f"{third.disks[0]}/root.key")
+    pathlib.Path(third.disks[0], "root.key").write_text("")
     expect_new_key(known)
 
     encrypted.stop()
@@ -221,6 +224,13 @@ def keys_of_machines(cleanup, port):
     first.vortex("evict", "--force", next(node["id"] for node in nodes if node["machine"] == f"m{port + 1}"))
     until("the key of an evicted machine stays valid", lambda: not keys_of(1))
     assert keys_of(2)
+
+    for server in (first, third):
+        server.process.kill()
+        server.process.wait()
+    third.start()
+    until("no diagnostics on the first machine that returns", lambda: "critical:" in third.attempt("doctor").stdout)
+    assert not third.accepts("--timeout", "1", "key", "list")
 
 
 def main():

@@ -475,11 +475,10 @@ class Doctor {
       if (member.state == MembershipState::active && !lost(member.id)) disks.insert(member.domains().disk);
     const std::size_t storing = disks.size();
     if (storing < settings.replicas)
-      find(
-          too_few_disks(),
-          "only " + counted(storing, "disk stores", "disks store") + " data, but " + std::to_string(settings.replicas) +
-              " copies are required",
-          "add a node: on another machine, run what 'vortex token create --command' prints");
+      find(too_few_disks(),
+           "only " + counted(storing, "disk stores", "disks store") + " data, but " +
+               std::to_string(settings.replicas) + " copies are required",
+           "add a node: on another machine, run what 'vortex token create --command' prints");
     if (state_.nodes_total > kAllToAllMax && settings.topology == net::Topology::all_to_all)
       find(Severity::warning,
            std::to_string(state_.nodes_total) + " nodes use the all-to-all topology, which is made for up to " +

@@ -240,7 +240,7 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
   if (created) co_await export_credential(env.log(), settings, *running.node, "join.token");
   if (created && settings.standalone)
     env.log().warn("node", "found no data, and created a new cluster", Field("directory", settings.node.data));
-  if (!supervision || supervision->slot == 0) leave_client_config(env.log(), settings, *running.node);
+  leave_client_config(env.log(), settings, *running.node);
   running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
   if (running.gateway) {

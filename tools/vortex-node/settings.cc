@@ -128,7 +128,8 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   if (!into.state_dir.empty()) into.state_dir = normal_path(into.state_dir);
   if (unparsed.log_json) into.log_format = LogFormat::json;
   if (into.standalone) apply_standalone(into);
-  if (into.standalone || cli::process_environment()("VORTEX_NODE_DATA")) into.node.local_admin = true;
+  if (!settings.given("local-admin"))
+    into.node.local_admin = into.standalone || cli::process_environment()("VORTEX_NODE_DATA");
   RETURN_IF_ERROR(node::validate(into.node));
   if (into.http_certificate.empty() != into.http_key.empty())
     return Error(Code::bad_config, "settings \"http-cert\" and \"http-key\" must be given together");

@@ -13,14 +13,11 @@ namespace vnetfs {
 
 namespace {
 
-// A node without a root key has its recovery key, which is enough for diagnostics.
+// The node writes its key in the background, after it has started. `vortex` cannot read a sealed one.
 std::string local_key_file(const NodeSettings& settings, const node::Node& node) {
   const std::string suffix = node.is_encrypted() ? kSealedSuffix : "";
   const std::string own = settings.node.data + "/root.key" + suffix, exported = settings.state_dir + "/root.key";
-  if (!settings.state_dir.empty() && ::access(exported.c_str(), R_OK) == 0) return exported;
-  // The node writes its key in the background, after it has started.
-  const bool coming = settings.node.keeps_root_key();
-  return coming || ::access(own.c_str(), R_OK) == 0 ? own : settings.node.data + "/recovery.key" + suffix;
+  return node.is_encrypted() && !settings.state_dir.empty() && ::access(exported.c_str(), R_OK) == 0 ? exported : own;
 }
 
 Task<Result<net::Login>> read_root_login(node::Node& node) {
@@ -44,7 +41,7 @@ Task<std::string> describe_root_key(const NodeSettings& settings, node::Node& no
 
 void leave_client_config(Log& log, const NodeSettings& settings, const node::Node& node) {
   const auto path = cli::local_server_config(cli::process_environment());
-  if (!path || !settings.node.local_admin) return;
+  if (!path || !settings.node.local_admin || !settings.node.first_of_machine) return;
   Address address = local_address(settings.node.listen);
   if (address.port == 0) address.port = node.address().port;
   nlohmann::json config = {{"connect", address.to_string()}, {"key", local_key_file(settings, node)}};

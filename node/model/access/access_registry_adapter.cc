@@ -10,6 +10,16 @@ namespace {
 constexpr Duration kAdapterTimeout = seconds(5);
 // After this time, the client is admitted for diagnostics if its key is known here.
 constexpr Duration kKeyTimeout = seconds(1);
+// Otherwise the lookup continues, and ends while the client still waits for the reason.
+constexpr Duration kUnknownKeyTimeout = seconds(3);
+
+net::AccessKey for_diagnostics(const net::Secret& secret) {
+  net::AccessKey key;
+  key.secret = secret;
+  key.unconfirmed = true;
+  key.rights = std::make_shared<const Rights>(Rights::everything().rules(), "recovery");
+  return key;
+}
 
 }  // namespace
 
@@ -37,9 +47,7 @@ Result<net::AccessKey> AccessRegistryAdapter::recall(const std::string& id) cons
 
 void AccessRegistryAdapter::set_recovery_key(const net::Secret& secret) {
   recovery_key_id_ = AccessKeyText::id_of(secret);
-  recovery_key_.secret = secret;
-  recovery_key_.unconfirmed = true;
-  recovery_key_.rights = std::make_shared<const Rights>(Rights::everything().rules(), "recovery");
+  recovery_key_ = for_diagnostics(secret);
 }
 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string id) {
@@ -49,7 +57,9 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
   if (unreadable) {
     auto recalled = recall(id);
     if (recalled.ok()) co_return recalled;
-    found = co_await registry_.find_key(id, kAdapterTimeout - kKeyTimeout);
+    // After a restart without a majority, the replica lacks what is only in its log.
+    if (machine_key_ && id == AccessKeyText::id_of(*machine_key_)) co_return for_diagnostics(*machine_key_);
+    found = co_await registry_.find_key(id, kUnknownKeyTimeout);
   }
   if (found.ok()) known_.remember(id, *found);
   if (found.is(Code::not_found)) known_.forget(id);

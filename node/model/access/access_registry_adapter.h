@@ -19,6 +19,9 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   // Sets the key that only this node accepts. It has all rights but stays unconfirmed, so it can be used for nothing
   // but diagnostics and recovery.
   void set_recovery_key(const net::Secret& secret);
+  // Sets the key that this machine keeps beside the recovery key. While the records cannot be read, it serves like
+  // that.
+  void set_machine_key(const net::Secret& secret) { machine_key_ = secret; }
   // Empty if there is none.
   const std::string& recovery_key_id() const { return recovery_key_id_; }
 
@@ -38,6 +41,7 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   KnownKeys known_;
   std::string recovery_key_id_;
   net::AccessKey recovery_key_;
+  std::optional<net::Secret> machine_key_;
 };
 
 }  // namespace vnetfs::node

@@ -16,23 +16,31 @@ bool is_former_member(dht::Membership& membership, const NodeId& id) {
   return member && !dht::is_member(member->state);
 }
 
-// A file that cannot be read or understood is not overwritten.
-Task<Status> provide_machine_key(Env& env, dht::Membership& membership, AccessRegistry& registry, std::string label,
-                                 const MachineKeyFile& file) {
-  const auto saved = co_await file.read();
-  if (!saved.is(Code::not_found)) {
-    if (!saved.ok()) co_return saved.error();
-    CO_ASSIGN_OR_RETURN(const AccessKeyText old, AccessKeyText::parse(*saved));
-    const auto found = co_await registry.find_key(old.id(), kMachineKeyTimeout);
-    if (found.ok()) co_return Status();
-    if (!found.is(Code::not_found)) co_return found.error();
-  }
+// `not_found` if the machine needs a new key.
+Task<Status> check_machine_key(AccessRegistryAdapter& registry, const MachineKeyFile& file) {
+  CO_ASSIGN_OR_RETURN(const std::string saved, co_await file.read());
+  const auto key = AccessKeyText::parse(saved);
+  if (!key.ok()) co_return Code::not_found;
+  registry.set_machine_key(key->secret);
+  CO_RETURN_IF_ERROR(co_await registry.access().find_key(key->id(), kMachineKeyTimeout));
+  co_return Status();
+}
+
+Task<Status> replace_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry,
+                                 std::string label, const MachineKeyFile& file) {
   AccessKeyText key{.cluster = membership.cluster()};
-  CO_ASSIGN_OR_RETURN(key.secret, co_await registry.create_machine_key(membership.id(), label, kMachineKeyTimeout));
-  const Status written = co_await file.write(key.to_text() + "\n");
-  if (written.ok()) env.log().info("node", "created the root key of this machine", Field("key", key.id()));
-  if (!written.ok()) env.log().warn("node", "cannot write the root key", Field("error", written.error()));
-  co_return written;
+  CO_ASSIGN_OR_RETURN(key.secret,
+                      co_await registry.access().create_machine_key(membership.id(), label, kMachineKeyTimeout));
+  registry.set_machine_key(key.secret);
+  while (true) {
+    const Status written = co_await file.write(key.to_text() + "\n");
+    if (written.ok()) break;
+    if (written.is(Code::cancelled)) co_return written;
+    env.log().warn("node", "cannot write the root key", Field("error", written.error()));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, kOwnKeyCheckEvery));
+  }
+  env.log().info("node", "created the root key of this machine", Field("key", key.id()));
+  co_return Status();
 }
 
 Task<Status> revoke_abandoned_keys(Env& env, dht::Membership& membership, AccessRegistry& registry) {
@@ -47,12 +55,13 @@ Task<Status> revoke_abandoned_keys(Env& env, dht::Membership& membership, Access
 
 }  // namespace
 
-Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistry& registry, std::string machine,
+Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
                             MachineKeyFile file) {
   Status status;
   while (!status.is(Code::cancelled)) {
-    if (!is_former_member(membership, membership.id()))
-      status = co_await provide_machine_key(env, membership, registry, "root of " + machine, file);
+    status = co_await check_machine_key(registry, file);
+    if (status.is(Code::not_found) && membership.takes_part() && !is_former_member(membership, membership.id()))
+      status = co_await replace_machine_key(env, membership, registry, "root of " + machine, file);
     if (!status.is(Code::cancelled)) status = co_await sleep_for(env, kOwnKeyCheckEvery);
   }
 }
@@ -61,7 +70,8 @@ Task<void> revoke_keys_of_former_members(Env& env, dht::Membership& membership, 
                                          std::function<bool()> in_charge) {
   Status status;
   while (!status.is(Code::cancelled)) {
-    if (membership.directory().size() > membership.directory().member_count() && in_charge())
+    const dht::MemberDirectory& nodes = membership.directory();
+    if (membership.takes_part() && nodes.size() > nodes.member_count() && in_charge())
       status = co_await revoke_abandoned_keys(env, membership, registry);
     if (!status.is(Code::cancelled)) status = co_await sleep_for(env, kFormerMembersCheckEvery);
   }

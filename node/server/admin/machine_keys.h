@@ -7,7 +7,7 @@
 
 #include "base/env.h"
 #include "dht/cluster/membership.h"
-#include "node/model/access/access_registry.h"
+#include "node/model/access/access_registry_adapter.h"
 
 namespace vnetfs::node {
 
@@ -16,8 +16,8 @@ struct MachineKeyFile {
   std::function<Task<Status>(std::string text)> write;
 };
 
-// Writes a new key whenever the file is missing or its key was revoked.
-Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistry& registry, std::string machine,
+// Writes a new key whenever the file is missing or has no key, or its key was revoked.
+Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
                             MachineKeyFile file);
 
 // Revokes the keys of nodes that have left or were evicted, except for the last administration key. `in_charge` selects
