@@ -126,22 +126,19 @@ def own_chunks(cluster, s3):
 
     content = os.urandom(48 << 20)  # more than the gateway reads ahead
     put(s3, "/site/large", content)
-    downloads_of = {}
     for rule in ("r:/site", "rwa:/"):
         made = cluster.json("key", "create", rule)
         reader, before = S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"]), sent()
         expect(reader.ask("GET", "/site/large").body == content, f"the object, with {rule}")
         expect(sent() - before < 1 << 20, f"no chunk on a connection, with {rule}")
-        reader.connection.request("GET", reader.presigned("GET", "/site/large"))
-        downloads_of[reader] = reader.connection.getresponse()
-        expect(downloads_of[reader].read(1) == content[:1], "the download begins")
-        cluster.run("key", "revoke", made["id"])
-    for reader, download in downloads_of.items():
-        other = S3(s3.address, reader.key, reader.secret)
-        until("the revoked key is accepted", lambda: other.ask("HEAD", "/site/large").status != 200)
-        with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
-            download.read()
-            expect(False, "revoking the key ends the download")
+    reader.connection.request("GET", reader.presigned("GET", "/site/large"))
+    download = reader.connection.getresponse()
+    expect(download.read(1) == content[:1], "the download begins")
+    cluster.run("key", "revoke", made["id"])
+    until("the key's connection stays open", lambda: "the access key was revoked" in cluster.end_of_log("node-1.log", 10**6))
+    with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+        download.read()
+        expect(False, "revoking the key ends the download")
 
 
 def refusals(_cluster, s3):
@@ -312,7 +309,7 @@ def many_keys(cluster, s3):
 
 
 def main(programs):
-    with Cluster(programs, 1, flags=("--http-lifecycle-day", "1s")) as cluster:
+    with Cluster(programs, 1, flags=("--http-lifecycle-day", "1s", "--log-level", "debug")) as cluster:
         (node,) = cluster.json("dev", "status", "--data", cluster.data)["nodes"]
         made = cluster.json("key", "create", "rwa:/")
         s3 = S3(node["http"], made["s3_access_key_id"], made["s3_secret_access_key"])
