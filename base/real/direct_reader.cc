@@ -38,7 +38,7 @@ DirectReader::~DirectReader() {
 // A read with RWF_NOWAIT would start readahead.
 bool DirectReader::is_cached(std::uint64_t offset) const {
   const auto page = static_cast<std::size_t>(::getpagesize());
-  void* mapped = ::mmap(nullptr, page, PROT_NONE, MAP_SHARED, descriptor_, static_cast<off_t>(offset / page * page));
+  void* mapped = ::mmap(nullptr, page, PROT_READ, MAP_SHARED, descriptor_, static_cast<off_t>(offset / page * page));
   if (mapped == MAP_FAILED) return false;
   unsigned char state = 0;
   ::mincore(mapped, page, &state);
