@@ -52,6 +52,10 @@ Task<Result<node::OpenedFile>> ObjectWriter::open(std::string path, Duration tim
   return files_.open(std::move(path), timeout);
 }
 
+Task<Result<node::OpenedFile>> ObjectWriter::open_again(std::string path, ChunkId refused, Duration timeout) {
+  return files_.open_again(std::move(path), refused, timeout);
+}
+
 Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, node::Attributes& attributes, Send send) {
   target_->begin_commit();
   while (true) {

@@ -49,6 +49,7 @@ class ObjectWriter final : public node::MetadataClient {
   Task<Result<node::Inode>> join(std::string path, std::vector<node::SourceRange> ranges, node::StoreOptions options);
 
   Task<Result<node::OpenedFile>> open(std::string path, Duration timeout) override;
+  Task<Result<node::OpenedFile>> open_again(std::string path, ChunkId refused, Duration timeout) override;
   Task<Result<node::Inode>> store_small(std::string path, ByteVector content, node::Attributes attributes,
                                         node::Change change) override;
   Task<Result<node::OpenedUpload>> open_upload(std::string path, std::uint8_t replicas, Duration timeout) override;
