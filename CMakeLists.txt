@@ -35,7 +35,7 @@ vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::XXHAS
 # Without optimization, or with a check of every vector, erasure coding would dominate the time of tests.
 set_source_files_properties(chunker/galois.cc PROPERTIES COMPILE_OPTIONS "-O2;-fno-sanitize=undefined"
                             SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
-vortex_module(dht PUBLIC vortex_net vortex_wal)
+vortex_module(dht PUBLIC vortex_net vortex_wal PRIVATE PkgConfig::LZ4)
 vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohmann_json
               EXCEPT gateway
               UNITS "api mount remote transfer" "namespace quotas references metadata scan"

@@ -67,9 +67,9 @@ struct Write {
 struct Batch {
   std::vector<Condition> conditions;
   std::vector<Write> writes;
-  // Adds files or data of clients. Such batches are refused with `metadata_full` or `no_space` while the memory or the
-  // disks of the partition's nodes are nearly full, so that there is space for all others: those that remove data,
-  // repair it or change the cluster. Not a field of the encoding (see encode_command).
+  // Adds files or data of clients. Such batches are refused with `no_space` while the disks of the partition's nodes
+  // are nearly full, so that there is space for all others: those that remove data, repair it or change the cluster.
+  // Not a field of the encoding (see encode_command).
   bool adds_data = false;
   VORTEX_FIELDS(conditions, writes)
 };

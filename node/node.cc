@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include <algorithm>
+#include "node/model/schema/summary.h"
 
 #include "base/deadline.h"
 #include "base/log.h"
@@ -74,6 +75,9 @@ struct Node::Parts {
   std::uint64_t capacity() const;
   Task<Status> open_directory();
   Task<Status> open_device();
+  std::uint64_t stored_bytes() const {
+    return (chunks ? chunks->stats().stored_bytes : 0) + (metadata ? metadata->usage().bytes : 0);
+  }
   DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
   Task<Status> open_membership();
   Task<Status> open_chunks();
@@ -134,6 +138,7 @@ Task<Status> Node::Parts::open_directory() {
                       co_await open_node_cipher(env, options.data, options.metadata_path(), options.encryption));
   env.metrics().gauge("vortex_node_encrypted", "1 if this node encrypts its disk").set(cipher ? 1 : 0);
   data_disk = std::make_unique<DiskMonitor>(env, options.data, "chunks/STORE");
+  data_disk->stored = [this] { return stored_bytes(); };
   co_return co_await data_disk->open();
 }
 
@@ -153,6 +158,8 @@ Task<Status> Node::Parts::open() {
   });
   TreeOptions tree;
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
+  tree.parts_if_busy = [this](const Id& partition_key) { return metadata->parts_if_busy(partition_key); };
+  tree.committed = [this](const Id& partition_key, dht::Version version) { metadata->note(partition_key, version); };
   tree.paths = &metadata->paths();
   tree.trash.partitions = [this] { return metadata->table().partitions(); };
   tree.trash.kept = options.trash;
@@ -181,8 +188,7 @@ Task<Status> Node::Parts::open() {
   inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, inventory.period);
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, manager_options);
-  retention =
-      std::make_unique<Retention>(env, dispatcher, *membership, *metadata, *files, *managers, options.metadata_memory);
+  retention = std::make_unique<Retention>(env, dispatcher, *metadata, *files, *managers);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
   auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
   recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
@@ -246,6 +252,7 @@ Task<Status> Node::Parts::open_chunks() {
   std::uint64_t size = chunk_disk().space().total;
   if (options.capacity > 0) size = std::min(size, options.capacity);
   chunk_options.segment_bytes = std::clamp(size / kSegmentsMin, kSegmentBytesMin, chunk_options.segment_bytes);
+  chunk_options.index_bytes_max = options.metadata_memory;
   chunk_options.matches_id = is_chunk;
   chunk_options.on_damage = [this](const wal::values::Damage& damage) {
     if (managers) managers->damaged(damage);
@@ -262,12 +269,17 @@ Task<Status> Node::Parts::open_metadata() {
   CO_ASSIGN_OR_RETURN(meta_lock, co_await env.disk().lock(std::move(meta_lock_path)));
   if (!options.meta_dir.empty()) {
     meta_disk = std::make_unique<DiskMonitor>(env, meta, "starts");
+    meta_disk->stored = data_disk->stored;
     CO_RETURN_IF_ERROR(co_await meta_disk->open());
   }
   DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
-  CO_ASSIGN_OR_RETURN(
-      metadata, co_await Metadata::open(env, dispatcher, *membership, meta, disk, options.metadata_memory, cipher.get(),
-                                        options.formats.decoder));
+  dht::PartitionMachineFactory::Options tables;
+  tables.memory = options.metadata_memory;
+  tables.open_files_max = options.metadata_files_max;
+  tables.cipher = cipher.get();
+  tables.decoder = options.formats.decoder;
+  tables.summarizer = kSummarizer;
+  CO_ASSIGN_OR_RETURN(metadata, co_await Metadata::open(env, dispatcher, *membership, meta, disk, tables));
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   if (options.formats.extend) extension.spawn(options.formats.extend(env, dispatcher, *membership, *metadata));
   co_return Status();
@@ -287,7 +299,7 @@ void Node::Parts::serve_sessions() {
 
 bool Node::Parts::has_space() const {
   const DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
-  return disk.available() > 2 * disk.margins().chunks && metadata->memory() < options.metadata_memory / 10 * 9;
+  return disk.available() > 2 * disk.margins().chunks;
 }
 
 Quotas* Node::Parts::open_quotas() {

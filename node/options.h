@@ -67,9 +67,9 @@ struct NodeOptions {
   PeerOptions peers;
   net::NodeLocation location;
   std::uint64_t capacity = 0;  // bytes for chunks; 0: the size of the disk
-  // Memory for metadata records. When it is full, writes of metadata to partitions led by this node fail with "metadata
-  // full"; reads and removals still work.
-  std::uint64_t metadata_memory = 4 * kGiB;
+  // For the buffers and the cache of metadata tables, and how many of their files stay open.
+  std::uint64_t metadata_memory = 1 * kGiB;
+  std::size_t metadata_files_max = 512;
 
   // Settings of a new cluster.
   std::uint32_t partitions = 256;

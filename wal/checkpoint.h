@@ -15,7 +15,7 @@
 namespace vnetfs::wal {
 
 // Size of a block including its header, and of one write.
-inline constexpr std::size_t kCheckpointBlock = 64 * kKiB;
+inline constexpr std::size_t kCheckpointBlock = 4 * kKiB;
 inline constexpr std::size_t kCheckpointWrite = 1 * kMiB;
 static_assert(kCheckpointWrite % kCheckpointBlock == 0);
 

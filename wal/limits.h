@@ -11,12 +11,12 @@ namespace vnetfs::wal {
 // Groups begin and end at multiples of this size, the unit of disk writes.
 inline constexpr std::size_t kBlock = 4096;
 
-inline constexpr std::size_t kSegmentBytesDefault = 16 * kMiB;
+inline constexpr std::size_t kSegmentBytesDefault = 4 * kMiB;
 inline constexpr std::size_t kSegmentBytesMin = 64 * kKiB;
 inline constexpr std::size_t kSegmentBytesMax = 1 * kGiB;
 
 // Maximum size of a group. Two buffers of this size are allocated. A batch is never split.
-inline constexpr std::size_t kGroupBytesDefault = 4 * kMiB;
+inline constexpr std::size_t kGroupBytesDefault = 2 * kMiB;
 inline constexpr std::size_t kGroupBytesMin = 16 * kKiB;
 inline constexpr std::size_t kGroupBytesMax = 64 * kMiB;
 
@@ -32,18 +32,17 @@ inline constexpr std::uint32_t kSegmentNumberMax = 0xFFFF'FFF0;
 // A larger distance between the oldest and the newest segment is treated as damage.
 inline constexpr std::uint32_t kSegmentSpanMax = 1024 * 1024;
 inline constexpr std::size_t kLiveSegmentsMaxMax = kSegmentSpanMax / 2;
-inline constexpr std::size_t kLiveSegmentsMaxDefault = 256;
+inline constexpr std::size_t kLiveSegmentsMaxDefault = 512;
 inline constexpr std::size_t kSparesMinDefault = 1;
-inline constexpr std::size_t kSparesMaxDefault = 4;
+inline constexpr std::size_t kSparesMaxDefault = 16;
 // Callers that wait for space.
 inline constexpr std::size_t kAppendQueueMax = 64 * 1024;
 // Bytes zeroed at a time while a segment is created; bytes read at a time during recovery.
 inline constexpr std::size_t kPrepareStep = 1 * kMiB;
 inline constexpr std::size_t kReadWindow = 1 * kMiB;
 
-static_assert(kSegmentBytesDefault >= 4 * kGroupBytesDefault,
-              "little space is lost where the last group does not fit a segment");
-static_assert(kGroupBytesDefault >= 2 * kWalRecordMax - kBlock, "any record fits into a group with an owner table");
+static_assert(kSegmentBytesDefault >= 2 * kGroupBytesDefault, "any group fits a segment beside its reserve");
+static_assert(kGroupBytesDefault / 4 * 3 >= kFrameBodyMax + 64 * kKiB, "the body of any request fits a batch");
 static_assert(kReserveBlocksMin * kBlock <= kSegmentBytesMin / 4, "the reserve is a small part of a segment");
 static_assert(kPrepareStep % kBlock == 0 && kReadWindow % kBlock == 0);
 

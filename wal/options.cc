@@ -19,8 +19,8 @@ Status Options::check() const {
   if (outside(group_bytes, kGroupBytesMin, kGroupBytesMax) || group_bytes % kBlock != 0)
     return Error(Code::bad_config, "wal: group_bytes must be a multiple of 4096 from " +
                                        std::to_string(kGroupBytesMin) + " to " + std::to_string(kGroupBytesMax));
-  if (group_bytes > segment_bytes / 4)
-    return Error(Code::bad_config, "wal: group_bytes must be at most a quarter of segment_bytes");
+  if (group_bytes > segment_bytes / 2)
+    return Error(Code::bad_config, "wal: group_bytes must be at most half of segment_bytes");
   if (outside(live_segments_max, 2, kLiveSegmentsMaxMax))
     return Error(Code::bad_config, "wal: live_segments_max must be from 2 to " + std::to_string(kLiveSegmentsMaxMax));
   if (spares_min < 1 || spares_max < spares_min)

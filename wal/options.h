@@ -15,7 +15,7 @@ namespace vnetfs::wal {
 
 struct Options {
   std::size_t segment_bytes = kSegmentBytesDefault;
-  // At most a quarter of a segment.
+  // At most half of a segment.
   std::size_t group_bytes = kGroupBytesDefault;
   // With more segments in use, appends wait until owners truncate.
   std::size_t live_segments_max = kLiveSegmentsMaxDefault;

@@ -24,11 +24,9 @@ Task<void> BaseWriter::clean_up(std::shared_ptr<Group> group, Base previous) {
     Status cut = co_await context_.log->truncate(owner_of(group->id()), from);
     if (!cut.ok()) co_return;
   }
-  const std::string directory = instances_.directory_of(group->id(), previous.instance);
-  if (previous.checkpoint != 0 && (previous.checkpoint != now.checkpoint || previous.instance != now.instance))
-    (void)(co_await context_.env.disk().remove(directory + "/state-" + std::to_string(previous.checkpoint))).ok();
-  if (previous.instance != now.instance && group->instance()->number != previous.instance)
-    co_await instances_.remove(directory);
+  if (previous.checkpoint == 0 || previous.checkpoint == now.checkpoint) co_return;
+  const std::shared_ptr<Instance> instance = group->instance();
+  co_await instance->remove_checkpoint(context_.env, previous.checkpoint);
 }
 
 }  // namespace vnetfs::dht::groups

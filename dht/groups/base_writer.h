@@ -4,7 +4,6 @@
 #include <memory>
 
 #include "dht/groups/group.h"
-#include "dht/groups/instances.h"
 
 namespace vnetfs::dht::groups {
 
@@ -12,16 +11,15 @@ namespace vnetfs::dht::groups {
 // deleted only when the next one is durable.
 class BaseWriter {
  public:
-  BaseWriter(GroupContext& context, Instances& instances) : context_(context), instances_(instances) {}
+  explicit BaseWriter(GroupContext& context) : context_(context) {}
 
   // Writes the record after all other records of the group, and returns its position.
   Task<Result<wal::Lsn>> write(std::shared_ptr<Group> group, Base base);
-  // Truncates the log, and removes files that only the previous base record refers to.
+  // Truncates the log, and removes the checkpoint of the previous base record.
   Task<void> clean_up(std::shared_ptr<Group> group, Base previous);
 
  private:
   GroupContext& context_;
-  Instances& instances_;
 };
 
 }  // namespace vnetfs::dht::groups

@@ -31,20 +31,17 @@ Task<void> Checkpointer::work() {
 Task<void> Checkpointer::checkpoint(std::shared_ptr<Group> group) {
   Base base = group->base();
   const raft::Raft& raft = group->raft();
-  // The state and the configuration must be as of the same index.
   bool well = true;
-  bool ready = !group->gone && raft.applied_index() == raft.commit() && raft.commit() >= base.index;
+  const bool ready = !group->gone && raft.applied_index() >= base.index;
   if (ready) {
-    bool moved = raft.applied_index() > base.index;
-    base.index = raft.applied_index();
-    // If no entry was applied since, the existing file stays valid. After a late snapshot it may belong to another
-    // instance.
-    if (moved) {
+    // If nothing has changed since, the existing file stays valid.
+    const bool changed = raft.applied_index() > base.index || group->machine().wants_checkpoint();
+    if (raft.applied_index() > base.index) {
+      base.index = raft.applied_index();
       base.term = *raft.log().term_at(base.index);
-      base.configuration = raft.committed_configuration();
-      base.instance = group->instance()->number;
+      base.configuration = raft.configuration_at(base.index);
     }
-    Status saved = co_await save(group, base, moved);
+    Status saved = co_await save(group, base, changed);
     well = saved.ok() || saved.is(Code::superseded);
     if (!well && !saved.is(Code::cancelled))
       context_.env.log().warn("raft", "cannot write a checkpoint", Field("group", group->id()),
@@ -57,40 +54,26 @@ Task<void> Checkpointer::checkpoint(std::shared_ptr<Group> group) {
 }
 
 Task<Status> Checkpointer::save(std::shared_ptr<Group> group, Base base, bool file_needed) {
-  Base before = group->base();
+  const Base before = group->base();
   std::shared_ptr<Instance> instance = group->instance();
   if (file_needed) {
-    ++base.checkpoint;
-    CO_RETURN_IF_ERROR(co_await save_state(instance, base.checkpoint));
+    base.checkpoint = group->next_checkpoint();
+    CO_ASSIGN_OR_RETURN(const std::uint64_t bytes,
+                        co_await instance->save(context_.env, base.checkpoint, context_.options.wal.cipher));
+    context_.metrics.checkpoints.add();
+    context_.metrics.checkpoint_bytes.add(bytes);
   }
   while (group->base_writing) CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kStatePollPeriod));
-  // A snapshot was installed in the meantime.
-  if (group->gone || group->instance() != instance || group->base().index > base.index) co_return Code::superseded;
+  // A snapshot was saved in the meantime.
+  if (group->gone || group->base().checkpoint != before.checkpoint) {
+    if (file_needed && !group->gone) co_await instance->remove_checkpoint(context_.env, base.checkpoint);
+    co_return Code::superseded;
+  }
   base.discard = false;
   CO_ASSIGN_OR_RETURN(wal::Lsn lsn, co_await bases_.write(group, base));
   group->checkpointed(base, lsn);
   if (file_needed) instance->machine->checkpointed();
   co_await bases_.clean_up(group, before);
-  co_return Status();
-}
-
-Task<Status> Checkpointer::save_state(std::shared_ptr<Instance> instance, std::uint64_t number) {
-  std::unique_ptr<FrozenState> frozen = instance->machine->freeze();
-  std::string name = "state-" + std::to_string(number);
-  CO_ASSIGN_OR_RETURN(auto writer,
-                      co_await wal::CheckpointWriter::create(context_.env, instance->directory, name,
-                                                             instance->machine->format(), context_.options.wal.cipher));
-  Status saved = co_await frozen->save(*writer);
-  if (saved.ok()) saved = co_await writer->finish();
-  if (saved.is(Code::cancelled)) co_return saved;
-  if (!saved.ok()) {
-    // On a full disk, everything else needs the space.
-    co_await writer->abandon();
-    co_await instance->machine->checkpoint_failed();
-    co_return saved;
-  }
-  context_.metrics.checkpoints.add();
-  context_.metrics.checkpoint_bytes.add(writer->bytes());
   co_return Status();
 }
 

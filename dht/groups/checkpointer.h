@@ -24,7 +24,6 @@ class Checkpointer {
   Task<void> work();
   Task<void> checkpoint(std::shared_ptr<Group> group);
   Task<Status> save(std::shared_ptr<Group> group, Base base, bool file_needed);
-  Task<Status> save_state(std::shared_ptr<Instance> instance, std::uint64_t number);
 
   GroupContext& context_;
   BaseWriter& bases_;

@@ -20,6 +20,7 @@ constexpr std::size_t kStateShareWhenQuiet = 4;
 // more.
 constexpr std::size_t kLogBytesWhenQuietAndShort = 256;
 constexpr std::size_t kStateShareWhenShort = 64;
+constexpr std::size_t kAppliedTermsMax = 16;
 // A fenced replica has no timeouts.
 constexpr Duration kFencedPeriod = std::chrono::hours(1);
 
@@ -57,15 +58,17 @@ Group::Group(GroupContext& shared, GroupId id, ReplicaImage image, std::shared_p
       writes_(shared, *this, disk_, std::move(image.positions), raft_.log().bytes()),
       callers_(shared, raft_) {}
 
-GroupView Group::view() const {
+GroupView Group::view(WithMembers members) const {
   GroupView view{
       .group = id_, .group_epoch = base_.group_epoch, .self = base_.self, .damaged = fenced_, .stopped = stopped_};
   if (fenced_) return view;
   view.role = raft_.role();
   view.term = raft_.term();
   if (auto leader = raft_.leader()) view.leader = leader->node;
-  view.configuration = raft_.configuration();
-  view.decided = raft_.committed_configuration();
+  if (members == WithMembers::yes) {
+    view.configuration = raft_.configuration();
+    view.decided = raft_.configuration_at(raft_.commit());
+  }
   view.commit = raft_.commit();
   view.applied = raft_.applied_index();
   view.log_bytes = raft_.log().bytes();
@@ -121,7 +124,7 @@ void Group::step(const raft::Message& message, Instant now) {
 // Only leaders know which removals are committed.
 void Group::dismiss_removed(const raft::Replica& replica) {
   const raft::Configuration& configuration = raft_.configuration();
-  if (raft_.decides() && configuration == raft_.committed_configuration() && !configuration.joint() &&
+  if (raft_.decides() && configuration == raft_.configuration_at(raft_.commit()) && !configuration.joint() &&
       !configuration.contains(replica))
     context_.dismiss(*this, replica);
 }
@@ -171,12 +174,13 @@ Result<Index> Group::propose(ByteVector command, WaitingCallers::Proposal& propo
 
 void Group::apply(Instant now) {
   std::size_t bytes = 0;
-  while (!stopped_ && raft_.applied_index() < raft_.commit()) {
+  while (!stopped_ && !preparing && raft_.applied_index() < raft_.commit()) {
     Index index = raft_.applied_index() + 1;
     const raft::Entry& entry = raft_.log().at(index);
     ByteVector answer;
     if (entry.kind == raft::EntryKind::command) {
       Result<ByteVector> applied = instance_->machine->apply(index, entry.data);
+      if (applied.is(Code::busy)) return context_.want_prepare(*this);
       if (!applied.ok()) return stop_at_unknown(applied.error());
       answer = std::move(*applied);
       bytes += entry.data.size() + sizeof(raft::Entry);
@@ -184,11 +188,18 @@ void Group::apply(Instant now) {
       context_.metrics.applied.add();
     }
     raft_.applied(index);
+    note_applied(index, entry.term);
     callers_.applied(index, entry.term, std::move(answer), now);
     if (bytes < kApplyBytes) continue;
     context_.schedule(*this);
     return;
   }
+}
+
+void Group::note_applied(Index index, raft::Term term) {
+  if (applied_terms_.back().term != term) applied_terms_.push_back({term});
+  applied_terms_.back().index = index;
+  if (applied_terms_.size() > kAppliedTermsMax) applied_terms_.erase(applied_terms_.begin());
 }
 
 void Group::transfer_if_full(Instant now) {
@@ -215,7 +226,9 @@ bool Group::wants_checkpoint() const {
     threshold = std::max(kLogBytesWhenQuiet, instance_->machine->memory_bytes() / kStateShareWhenQuiet);
   }
   threshold = std::min(threshold, kLogBytesBeforeCheckpoint);
-  return !gone && writes_.unsaved_bytes() >= threshold && raft_.applied_index() > base_.index;
+  if (gone || raft_.applied_index() < base_.index) return false;
+  return (writes_.unsaved_bytes() >= threshold && raft_.applied_index() > base_.index) ||
+         instance_->machine->wants_checkpoint();
 }
 
 // Releases the memory of applied entries, which are still on disk. Some entries stay, so that members that are slightly
@@ -257,6 +270,7 @@ bool Group::installed(const Base& base, std::shared_ptr<Instance> instance, cons
   if (base.index <= raft_.commit() || term < raft_.term()) return false;
   instance_ = std::move(instance);
   raft_.restored_snapshot(base.index, base.term, base.configuration, leader, term, context_.env.now());
+  note_applied(base.index, base.term);
   writes_.saved();
   return true;
 }
@@ -287,7 +301,7 @@ void Group::note_leadership(Instant now) {
 
 // The listener hears of a leadership only when the leader can serve reads, and of its end before the next one begins.
 void Group::report_changes(GroupListener& listener) {
-  const bool ready = raft_.decides() && raft_.applied_index() == raft_.commit();
+  const bool ready = raft_.serves();
   if (reported_.leads && (!raft_.is_leader() || raft_.term() != reported_.term)) {
     reported_.leads = false;
     listener.leadership(id_, false, reported_.term);

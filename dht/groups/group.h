@@ -23,7 +23,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   const Base& base() const { return base_; }
   const std::shared_ptr<Instance>& instance() const { return instance_; }
   StateMachine& machine() const { return *instance_->machine; }
-  GroupView view() const;
+  GroupView view(WithMembers members = WithMembers::yes) const;
 
   // Does everything that is due: completed writes, timers, messages, new writes, committed commands, waiting callers.
   void work(Instant now);
@@ -48,7 +48,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   // The result is stored in the proposal, unless it is withdrawn before.
   Result<Index> propose(ByteVector command, WaitingCallers::Proposal& proposal);
   WaitingCallers& callers() { return callers_; }
-  bool may_read_now(Instant now) const { return raft_.applied_index() == raft_.commit() && raft_.has_lease(now); }
+  bool may_read_now(Instant now) const { return raft_.serves() && raft_.has_lease(now); }
   // The replica is being removed: discards writes that the log has not accepted yet.
   void abandon();
 
@@ -73,6 +73,10 @@ class Group final : public std::enable_shared_from_this<Group> {
     return !undecided || undecided->segment() > segment;
   }
   bool wants_checkpoint() const;
+  // For the file of a checkpoint. A snapshot may be saved while a checkpoint is being written.
+  std::uint64_t next_checkpoint() { return ++checkpoints_; }
+  // The latest terms of which entries were applied, each with the last such entry.
+  const std::vector<net::TermEnd>& applied_terms() const { return applied_terms_; }
   // Written to the log since the last checkpoint.
   std::size_t unsaved_bytes() const { return writes_.unsaved_bytes(); }
   // Was the last write refused for lack of space?
@@ -85,6 +89,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   std::optional<Instant> timer;  // GroupScheduler
   bool checkpointing = false;    // Checkpointer: a checkpoint is pending
   std::uint64_t installing = 0;  // SnapshotReceiver: the snapshot that is being received; 0: none
+  bool preparing = false;        // StateKeeper: the state machine is reading what the next command needs
   bool base_writing = false;     // BaseWriter: a base record is being written; only one at a time
   bool gone = false;             // Replicas: the replica was removed; no further work
   // As leader: members whose replica is missing or has lost entries.
@@ -96,6 +101,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   void take_output();
   void take(raft::Ready ready);
   void apply(Instant now);
+  void note_applied(Index index, raft::Term term);
   void trim_log();
   // As leader: up to which index memory may be released although this member may need later entries.
   Index spared_by(const raft::Replica& member) const;
@@ -114,6 +120,8 @@ class Group final : public std::enable_shared_from_this<Group> {
   std::optional<Instant> last_led_;
   bool fenced_ = false, stopped_ = false;
   Instant due_{};
+  std::uint64_t checkpoints_ = base_.checkpoint;
+  std::vector<net::TermEnd> applied_terms_{{base_.term, base_.index}};
   FullDisk disk_;
   WriteQueue writes_;
   WaitingCallers callers_;

@@ -67,6 +67,11 @@ struct Instance {
   std::uint64_t number = 0;
   std::string directory;
   std::unique_ptr<StateMachine> machine;
+
+  std::string checkpoint_path(std::uint64_t checkpoint) const;
+  // Writes the state, as it is at the call, as the checkpoint with this number. Returns the size of its file.
+  Task<Result<std::uint64_t>> save(Env& env, std::uint64_t checkpoint, const Cipher* cipher) const;
+  Task<void> remove_checkpoint(Env& env, std::uint64_t checkpoint) const;
 };
 
 class GroupContext {
@@ -86,6 +91,8 @@ class GroupContext {
   virtual void replica_missing(const NodeId& node, GroupId id, std::uint64_t generation) = 0;
   // Schedules a call of the group's work().
   virtual void schedule(Group& group) = 0;
+  // The state machine cannot apply the next command without the disk.
+  virtual void want_prepare(Group& group) = 0;
   virtual void want_checkpoint(Group& group) = 0;
   virtual void want_snapshot(Group& group, const raft::Replica& to) = 0;
   // The last index of the snapshot that is being sent to this replica; 0: none.

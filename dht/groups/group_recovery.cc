@@ -25,6 +25,16 @@ Base first_base_of(const net::RebuildPartitionRequest& request, Base base) {
   return base;
 }
 
+Task<Status> apply_waiting(StateMachine& machine, Index index, raft::Content command) {
+  Result<ByteVector> applied = machine.apply(index, command);
+  if (applied.is(Code::busy)) {
+    CO_RETURN_IF_ERROR(co_await machine.prepare(index, std::vector<raft::Content>(1, command)));
+    applied = machine.apply(index, command);
+  }
+  CO_RETURN_IF_ERROR(applied);
+  co_return Status();
+}
+
 }  // namespace
 
 void GroupRecovery::loaded() {
@@ -128,9 +138,11 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
   if (last != 0) done = co_await copy_state(old, *instance->machine);
   Index index = start_of(request.recovery.epoch);
   for (std::size_t i = 0; done.ok() && i < request.commands.size(); ++i)
-    if (const auto applied = instance->machine->apply(++index, request.commands[i]); !applied.ok())
-      done = applied.error();
-  if (done.ok()) done = co_await instances_.save_first_checkpoint(*instance);
+    done = co_await apply_waiting(*instance->machine, ++index, request.commands[i]);
+  if (done.ok()) {
+    const auto saved = co_await instance->save(context_.env, 1, context_.options.wal.cipher);
+    if (!saved.ok()) done = saved.error();
+  }
   if (!done.ok()) {
     co_await instance->machine->stop();
     co_await instances_.remove(instance->directory);
@@ -157,14 +169,14 @@ Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
 Task<Status> GroupRecovery::copy_state(std::shared_ptr<Group> from, StateMachine& to) {
   const std::vector<raft::Entry> commands = unapplied(from->id());
   const std::uint32_t format = from->machine().format();
-  const std::unique_ptr<FrozenState> frozen = from->machine().freeze();
+  const std::unique_ptr<SnapshotSource> source = from->machine().snapshot();
   while (true) {
-    CO_ASSIGN_OR_RETURN(ByteVector piece, co_await frozen->next_piece());
+    CO_ASSIGN_OR_RETURN(ByteVector piece, co_await source->next_piece(0));
     if (piece.empty()) break;
     CO_RETURN_IF_ERROR(co_await to.add_piece(format, std::move(piece)));
   }
   CO_RETURN_IF_ERROR(co_await to.pieces_end());
-  for (const raft::Entry& entry : commands) CO_RETURN_IF_ERROR(to.apply(entry.index, entry.data));
+  for (const raft::Entry& entry : commands) CO_RETURN_IF_ERROR(co_await apply_waiting(to, entry.index, entry.data));
   co_return Status();
 }
 

@@ -17,6 +17,7 @@
 #include "dht/groups/replica_loader.h"
 #include "dht/groups/replica_requests.h"
 #include "dht/groups/snapshot_receiver.h"
+#include "dht/groups/state_keeper.h"
 #include "dht/groups/term_exchange.h"
 
 namespace vnetfs::dht::groups {
@@ -24,6 +25,8 @@ namespace vnetfs::dht::groups {
 namespace {
 // Space in a batch besides one command: headers and a hard state.
 constexpr std::size_t kBatchSpare = 4 * kKiB;
+// Of the largest state.
+constexpr std::size_t kRewritesAtOnce = 2;
 constexpr Duration kHousekeepingPeriod = milliseconds(500);
 // While writes wait for space in the log.
 constexpr Duration kCongestedPeriod = milliseconds(50);
@@ -40,8 +43,9 @@ struct ReplicaTotals {
   raft::Index lag = 0;         // of the slowest member of any group that this node leads
   std::size_t log_bytes = 0;   // in memory
   std::size_t state_bytes = 0;
-  std::size_t unsaved_bytes = 0;        // written to the log since the last checkpoints
-  std::size_t largest_saved_state = 0;  // approximate size of the largest checkpoint
+  std::size_t unsaved_bytes = 0;    // written to the log since the last checkpoints
+  std::size_t largest_rewrite = 0;  // of a saved state
+  std::size_t damaged_states = 0;
 };
 
 ReplicaTotals count_replicas(const Replicas& replicas) {
@@ -52,10 +56,10 @@ ReplicaTotals count_replicas(const Replicas& replicas) {
     totals.disk_full += group->disk_full();
     totals.lag = std::max(totals.lag, group->lag());
     totals.log_bytes += group->raft().log().bytes();
-    const std::size_t state = group->machine().memory_bytes(), unsaved = group->unsaved_bytes();
-    totals.state_bytes += state;
-    totals.unsaved_bytes += unsaved;
-    totals.largest_saved_state = std::max(totals.largest_saved_state, state - std::min(state, unsaved));
+    totals.state_bytes += group->machine().memory_bytes();
+    totals.unsaved_bytes += group->unsaved_bytes();
+    totals.largest_rewrite = std::max(totals.largest_rewrite, group->machine().rewrite_bytes());
+    totals.damaged_states += group->machine().damage().has_value();
   }
   return totals;
 }
@@ -82,6 +86,7 @@ class Host::Impl final : public GroupContext {
     terms.replica_missing(node, id, generation);
   }
   void schedule(Group& group) override { scheduler.schedule(group); }
+  void want_prepare(Group& group) override { states.prepare(group); }
   void want_checkpoint(Group& group) override { checkpointer.request(group); }
   void want_snapshot(Group& group, const raft::Replica& to) override { snapshot_sender.send(group, to); }
   raft::Index sending(const Group& group, const raft::Replica& to) const override {
@@ -97,7 +102,8 @@ class Host::Impl final : public GroupContext {
   SnapshotSender snapshot_sender{*this, transport};
   DamagedReplicas damaged{*this, instances};
   Replicas replicas{*this, scheduler, instances, snapshot_sender, damaged};
-  BaseWriter bases{*this, instances};
+  StateKeeper states{*this, replicas, transport};
+  BaseWriter bases{*this};
   Checkpointer checkpointer{*this, bases};
   LogSpace log_space{*this, replicas, damaged};
   SnapshotReceiver snapshot_receiver{*this, transport, instances, bases};
@@ -158,6 +164,7 @@ Task<void> Host::Impl::stop() {
   co_await transport.stop();
   co_await tasks_.stop();
   co_await recovery.stop();
+  co_await states.stop();
   co_await checkpointer.stop();
   co_await snapshot_receiver.stop();
   co_await removal_notices.stop();
@@ -196,10 +203,11 @@ Task<void> Host::Impl::run_housekeeping() {
     snapshot_sender.check(env.now());
     const ReplicaTotals totals = count_replicas(replicas);
     apply_limits(totals);
+    states.maintain(env.now());
     metrics.groups.set(replicas.all().size());
     metrics.leading.set(totals.leading);
     metrics.leaderless.set(totals.leaderless);
-    metrics.damaged.set(damaged.all().size());
+    metrics.damaged.set(damaged.all().size() + totals.damaged_states);
     metrics.stopped.set(std::ranges::count_if(replicas.all(), [](const auto& it) { return it.second->stopped(); }));
     metrics.without_space.set(totals.disk_full);
     metrics.lag.set(totals.lag);
@@ -221,7 +229,7 @@ Task<void> Host::Impl::keep_marks() {
 
 // Divides memory and disk space among the groups.
 void Host::Impl::apply_limits(const ReplicaTotals& totals) {
-  checkpoint_needs = totals.unsaved_bytes + kCheckpointsAtOnce * totals.largest_saved_state;
+  checkpoint_needs = totals.unsaved_bytes + kRewritesAtOnce * totals.largest_rewrite;
   const std::size_t share =
       std::clamp(kLogTailsBytes / std::max<std::size_t>(replicas.all().size(), 1), kLogTailBytesMin, kLogTailBytesMax);
   const bool hardly = env.buggify("groups: hardly a tail of the log");
@@ -343,6 +351,10 @@ void Host::Impl::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::OfferSnapshot>([this](net::RequestContext& context, net::OfferSnapshotRequest& request) {
     return snapshot_receiver.on_offer(context.peer->id, std::move(request));
   });
+  dispatcher.on<net::ReportDamagedReplica>([this](net::RequestContext& context, net::ReplicaId& replica) {
+    states.on_damage(context.peer->id, replica);
+    return Status();
+  });
   dispatcher.on<net::FetchSnapshotPiece>([this](net::RequestContext, net::FetchSnapshotPieceRequest request) {
     return snapshot_sender.next_piece(std::move(request));
   });
@@ -388,8 +400,8 @@ std::vector<GroupId> Host::led() const {
   return ids;
 }
 
-std::optional<GroupView> Host::view(GroupId id) const {
-  if (auto group = impl_->find(id)) return group->view();
+std::optional<GroupView> Host::view(GroupId id, WithMembers members) const {
+  if (auto group = impl_->find(id)) return group->view(members);
   const DamagedReplica* damaged = impl_->damaged.find(id);
   if (!damaged) return std::nullopt;
   return GroupView{.group = id, .group_epoch = damaged->group_epoch, .self = damaged->self, .damaged = true};
@@ -404,7 +416,8 @@ std::optional<Host::Leading> Host::leading(GroupId id) const {
   auto at = impl_->replicas.all().find(id);
   if (at == impl_->replicas.all().end() || !at->second->raft().is_leader()) return std::nullopt;
   const raft::Raft& raft = at->second->raft();
-  return Leading{raft.term(), raft.leader_since(), raft.log().last_index(), raft.applied_index()};
+  return Leading{raft.term(), raft.leader_since(), raft.log().last_index(), raft.applied_index(),
+                 raft.configuration().voters.size() == 1};
 }
 
 Task<Result<ByteVector>> Host::propose(GroupId group, ByteVector command, Instant deadline) {

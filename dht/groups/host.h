@@ -25,7 +25,7 @@ struct HostOptions {
   Duration election_timeout = seconds(1);
   Duration lease = milliseconds(900);  // promised by acknowledged heartbeats; below election_timeout
   // A group is checkpointed when its log has grown by this size, and by the size of its state.
-  std::size_t checkpoint_bytes = 8 * kMiB;
+  std::size_t checkpoint_bytes = 32 * kMiB;
   wal::Options wal;  // its cipher encrypts the other files in the directory too
   // Whether the disk is nearly full. If so, this node receives no leaderships, and counts as full in has_space(). May
   // be empty.
@@ -65,6 +65,9 @@ struct GroupView {
   std::size_t state_bytes = 0;
 };
 
+// Copying the configurations is most of the cost of a view.
+enum class WithMembers : std::uint8_t { no, yes };
+
 class GroupRecovery;
 class OldDiskRecovery;
 class TermExchange;
@@ -101,15 +104,16 @@ class Host {
   Task<Status> create(std::vector<GroupId> groups);
 
   std::vector<GroupId> groups() const;
-  std::optional<GroupView> view(GroupId group) const;
+  std::optional<GroupView> view(GroupId group, WithMembers members = WithMembers::yes) const;
   // Groups that this node leads, as far as it knows, sorted.
   std::vector<GroupId> led() const;
   // What this node knows about a group that it leads, or believes to lead; none otherwise.
   struct Leading {
     raft::Term term = 0;
-    Instant since;      // when it was elected
-    Index last = 0;     // the end of its log
-    Index applied = 0;  // in its state machine
+    Instant since;       // when it was elected
+    Index last = 0;      // the end of its log
+    Index applied = 0;   // in its state machine
+    bool alone = false;  // there is no other voter
   };
   std::optional<Leading> leading(GroupId group) const;
   // Null if this node has no replica or a damaged one. Valid until the caller's next wait.

@@ -21,7 +21,29 @@ std::optional<std::pair<GroupId, std::uint64_t>> parse_instance(std::string_view
   return found;
 }
 
+std::string checkpoint_name(std::uint64_t checkpoint) { return "state-" + std::to_string(checkpoint); }
+
 }  // namespace
+
+std::string Instance::checkpoint_path(std::uint64_t checkpoint) const {
+  return directory + "/" + checkpoint_name(checkpoint);
+}
+
+Task<Result<std::uint64_t>> Instance::save(Env& env, std::uint64_t checkpoint, const Cipher* cipher) const {
+  const std::unique_ptr<FrozenState> frozen = machine->freeze();
+  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env, directory, checkpoint_name(checkpoint),
+                                                                          machine->format(), cipher));
+  Status saved = co_await frozen->save(*writer);
+  if (saved.ok()) saved = co_await writer->finish();
+  if (saved.ok()) co_return writer->bytes();
+  // On a full disk, everything else needs the space.
+  if (!saved.is(Code::cancelled)) co_await writer->abandon();
+  co_return saved.error();
+}
+
+Task<void> Instance::remove_checkpoint(Env& env, std::uint64_t checkpoint) const {
+  (void)(co_await env.disk().remove(checkpoint_path(checkpoint))).ok();
+}
 
 Task<Status> Instances::open() {
   CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(root_));
@@ -44,8 +66,7 @@ Task<Result<std::shared_ptr<Instance>>> Instances::load(GroupId id, const Base& 
     if (base.index != 0) co_return Error(Code::damaged, "the checkpoint of a replica is missing");
     co_return instance;
   }
-  std::string path = instance->directory + "/state-" + std::to_string(base.checkpoint);
-  auto reader = co_await wal::CheckpointReader::open(env_, path, cipher_);
+  auto reader = co_await wal::CheckpointReader::open(env_, instance->checkpoint_path(base.checkpoint), cipher_);
   Status loaded = reader.ok() ? Status() : Status(reader.error());
   if (loaded.ok()) loaded = co_await instance->machine->load(**reader);
   if (loaded.ok()) co_return instance;
@@ -72,12 +93,10 @@ Task<Result<std::vector<std::shared_ptr<Instance>>>> Instances::create_all(std::
   co_return created;
 }
 
-Task<Status> Instances::save_first_checkpoint(Instance& instance) {
-  const std::unique_ptr<FrozenState> frozen = instance.machine->freeze();
-  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env_, instance.directory, "state-1",
-                                                                          instance.machine->format(), cipher_));
-  CO_RETURN_IF_ERROR(co_await frozen->save(*writer));
-  co_return co_await writer->finish();
+std::shared_ptr<Instance> Instances::successor_of(GroupId id, const Instance& instance) {
+  std::unique_ptr<StateMachine> machine = instance.machine->successor();
+  if (!machine) machine = machines_.make(id, instance.directory);
+  return std::make_shared<Instance>(Instance{instance.number, instance.directory, std::move(machine)});
 }
 
 Task<void> Instances::retire(std::shared_ptr<Instance> instance) {

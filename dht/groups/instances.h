@@ -34,8 +34,8 @@ class Instances {
   // With one sync for all of them.
   Task<Result<std::vector<std::shared_ptr<Instance>>>> create_all(std::span<const GroupId> ids);
 
-  // Writes the state of a new instance as checkpoint 1.
-  Task<Status> save_first_checkpoint(Instance& instance);
+  // In the same directory, for a snapshot.
+  std::shared_ptr<Instance> successor_of(GroupId id, const Instance& instance);
   // Stops the state machine when nothing else refers to the instance.
   Task<void> retire(std::shared_ptr<Instance> instance);
   // Stops those that were still in use.

@@ -51,13 +51,15 @@ inline constexpr std::size_t kSnapshotsInMax = 2;
 // Both sides give up a snapshot without progress after this time.
 inline constexpr Duration kSnapshotTimeout = seconds(4);
 inline constexpr Duration kPieceTimeout = seconds(3);
-inline constexpr std::size_t kCheckpointsAtOnce = 2;
+inline constexpr std::size_t kCheckpointsAtOnce = 4;
 // A period is quiet if there are fewer commands than this, and fewer bytes of commands.
 inline constexpr Duration kQuietPeriod = seconds(10);
 inline constexpr std::size_t kQuietCommands = 100, kQuietBytes = 1 * kMiB;
 
 // Size of the commands that are applied before other tasks run.
 inline constexpr std::size_t kApplyBytes = 1 * kMiB;
+// When a command needs the disk, so many of the next ones are prepared with it.
+inline constexpr std::size_t kPreparedCommandsMax = 64;
 // Timers are rounded up to a multiple of this, so that many groups are handled at once.
 inline constexpr Duration kTimerStep = milliseconds(10);
 // Timers at least this far away, as those of idle groups, are rounded up to a larger multiple.

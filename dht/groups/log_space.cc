@@ -10,9 +10,9 @@ constexpr std::size_t kOwnersAtOnce = 64;
 // be written: a fraction of the states, most of which would be written soon anyway, and some records of each group.
 constexpr std::size_t kStateShare = 4;
 constexpr std::size_t kBytesPerGroup = 16 * kKiB;
-// In busy periods the log is truncated if it has at least this many segments and the gain is this many times the cost.
-// Reusing segments saves the cost of creating them.
-constexpr std::size_t kBusySegments = 16, kBusyGain = 8;
+// In busy periods the log is truncated at this size, which limits the time that a start takes; or at this fraction of
+// its limit. Reusing segments saves the cost of creating them.
+constexpr std::size_t kBusyBytes = 128 * kMiB, kBusyShare = 4;
 }  // namespace
 
 bool LogSpace::worth_truncating(std::size_t state_bytes) const {
@@ -20,7 +20,7 @@ bool LogSpace::worth_truncating(std::size_t state_bytes) const {
   const std::size_t segments = context_.log->live_segments() - 1;
   const std::size_t gain = segments * context_.options.wal.segment_bytes;
   const bool eager = context_.activity.quiet() || context_.short_of_disk;
-  return eager ? gain > costs : segments >= kBusySegments && gain > kBusyGain * costs;
+  return eager ? gain > costs : gain >= kBusyBytes || segments * kBusyShare >= context_.options.wal.live_segments_max;
 }
 
 void LogSpace::release(std::size_t state_bytes) {

@@ -35,7 +35,7 @@ Task<Status> MemberChanges::add_learner(GroupId id, NodeId node, Instant deadlin
   if (!group) co_return Code::not_found;
   if (!group->raft().is_leader()) co_return Code::not_leader;
   raft::Configuration configuration = group->raft().configuration();
-  if (configuration.joint() || group->raft().committed_configuration() != configuration)
+  if (configuration.joint() || group->raft().configuration_at(group->raft().commit()) != configuration)
     co_return Error(Code::busy, "another membership change is in progress");
   for (const raft::Replica& member : configuration.members())
     if (member.node == node) co_return Error(Code::exists, "the node is already a member of the group");

@@ -32,13 +32,7 @@ Status take_entry(ReplicaImage& image, const wal::StoredRecord& record) {
   }
   if (image.base && entry.index <= image.base->index) return Status();
   while (!image.entries.empty() && image.entries.back().index >= entry.index) image.entries.pop_back();
-  Index expected = entry.index;
-  if (!image.entries.empty()) {
-    expected = image.entries.back().index + 1;
-  } else if (image.base) {
-    expected = image.base->index + 1;
-  }
-  if (entry.index != expected) return malformed("missing entries");
+  if (!image.entries.empty() && entry.index != image.entries.back().index + 1) return malformed("missing entries");
   image.positions.wrote(entry.index, entry.index, record.lsn);
   image.entries.push_back(std::move(entry));
   return Status();
@@ -51,8 +45,6 @@ Status take_base(ReplicaImage& image, const wal::StoredRecord& record) {
     image.positions.clear();
   }
   while (!image.entries.empty() && image.entries.front().index <= base.index) image.entries.pop_front();
-  if (!image.entries.empty() && image.entries.front().index != base.index + 1)
-    return malformed("missing entries after a checkpoint");
   image.positions.forget_to(base.index);
   // Nothing of a previous replica on this node remains valid.
   if (image.base && image.base->self != base.self) image.hard_state = raft::HardState();

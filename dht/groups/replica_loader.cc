@@ -34,6 +34,9 @@ Task<Status> ReplicaLoader::load() {
 Task<Status> ReplicaLoader::load_one(GroupId id, ReplicaImage image) {
   if (image.base) instances_.used(image.base->instance);
   if (!image.base && image.damage.empty()) image.damage = "the base record is missing";
+  // Only the last base record counts: the log may have been truncated behind the entries that follow an earlier one.
+  if (image.damage.empty() && !image.entries.empty() && image.entries.front().index != image.base->index + 1)
+    image.damage = "entries after its checkpoint are missing";
   if (image.damage.empty() && context_.starts.given_up(image.base_position)) image.damage = kOldDisk;
   std::shared_ptr<Instance> instance;
   if (image.damage.empty()) {
@@ -90,8 +93,9 @@ Task<Status> ReplicaLoader::remove_old_checkpoints(const Group& group, std::stri
   CO_RETURN_IF_ERROR(co_await wal::remove_unfinished_checkpoints(context_.env, directory));
   std::string current = "state-" + std::to_string(group.base().checkpoint);
   CO_ASSIGN_OR_RETURN(auto files, co_await context_.env.disk().list(directory));
+  // Without a checkpoint, the state machine does not look at its files.
   for (const DirectoryEntry& file : files)
-    if (file.name.starts_with("state-") && file.name != current)
+    if ((file.name.starts_with("state-") && file.name != current) || group.base().checkpoint == 0)
       CO_RETURN_IF_ERROR(co_await context_.env.disk().remove(directory + "/" + file.name));
   co_return Status();
 }

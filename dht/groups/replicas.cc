@@ -28,7 +28,7 @@ void Replicas::add(GroupId id, ReplicaImage image, std::shared_ptr<Instance> ins
 void Replicas::replace(GroupId id, ReplicaImage image, std::shared_ptr<Instance> instance) {
   if (auto old = find(id)) {
     detach(*old);
-    tasks_.spawn(delete_files(old->instance(), instances_.directory_of(id, old->base().instance)));
+    tasks_.spawn(delete_files(old->instance()));
   }
   add(id, std::move(image), std::move(instance), context_.env.now());
 }
@@ -89,12 +89,10 @@ Task<Status> Replicas::remove(GroupId id) {
   if (!dropped.ok()) tasks_.spawn(discard_records(id, context_.log->end()));
   while (group->checkpointing || group->installing)
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kStatePollPeriod));
-  // A late snapshot may have a directory as well.
-  std::string named = instances_.directory_of(id, group->base().instance);
   std::shared_ptr<Instance> instance = group->instance();
   group.reset();
   if (context_.listener) context_.listener->left(id);
-  tasks_.spawn(delete_files(std::move(instance), std::move(named)));
+  tasks_.spawn(delete_files(std::move(instance)));
   co_return dropped;
 }
 
@@ -108,11 +106,10 @@ Task<void> Replicas::discard_records(GroupId id, wal::Lsn end) {
   }
 }
 
-Task<void> Replicas::delete_files(std::shared_ptr<Instance> instance, std::string other_directory) {
+Task<void> Replicas::delete_files(std::shared_ptr<Instance> instance) {
   std::string directory = instance->directory;
   co_await instances_.retire(std::move(instance));
   co_await instances_.remove(std::move(directory));
-  co_await instances_.remove(std::move(other_directory));
 }
 
 void Replicas::set_aside(std::shared_ptr<Group> group) {

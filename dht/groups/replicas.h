@@ -51,7 +51,7 @@ class Replicas {
  private:
   void detach(Group& group);
   Task<void> discard_records(GroupId id, wal::Lsn end);
-  Task<void> delete_files(std::shared_ptr<Instance> instance, std::string other_directory);
+  Task<void> delete_files(std::shared_ptr<Instance> instance);
   Task<void> record_diverged(GroupId id, std::shared_ptr<Instance> instance);
 
   GroupContext& context_;

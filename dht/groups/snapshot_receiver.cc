@@ -1,5 +1,6 @@
 #include "dht/groups/snapshot_receiver.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "net/channel.h"
@@ -8,6 +9,13 @@ namespace vnetfs::dht::groups {
 
 namespace {
 constexpr Duration kFetchPause = milliseconds(100);
+
+// If most members were restored from old disks, the group has continued without entries that this replica has applied.
+bool may_keep_state(const Group& group, const net::OfferSnapshotRequest& offer) {
+  const net::TermEnd own = group.applied_terms().back();
+  auto includes_own = [own](const net::TermEnd& end) { return end.term == own.term && end.index >= own.index; };
+  return !group.machine().damage() && std::ranges::any_of(offer.terms, includes_own);
+}
 }  // namespace
 
 Result<net::OfferSnapshotResponse> SnapshotReceiver::on_offer(const NodeId& from, net::OfferSnapshotRequest request) {
@@ -23,6 +31,7 @@ Result<net::OfferSnapshotResponse> SnapshotReceiver::on_offer(const NodeId& from
   context_.schedule(*group);
   net::OfferSnapshotResponse response;
   if (request.index <= raft.commit()) return response;
+  for (const net::TermEnd& end : request.terms) raft.learn_commit(std::min(end.index, request.index - 1), end.term);
   response.wanted = true;
   if (group->installing == request.snapshot) return response;
   if (group->installing != 0 || receiving_ >= kSnapshotsInMax)
@@ -35,24 +44,17 @@ Result<net::OfferSnapshotResponse> SnapshotReceiver::on_offer(const NodeId& from
 
 Task<void> SnapshotReceiver::fetch_and_install(std::shared_ptr<Group> group, NodeId from,
                                                net::OfferSnapshotRequest offer) {
-  auto instance = co_await instances_.create(group->id());
+  // The more of its log the replica has applied, the less it needs.
   Status outcome;
-  if (instance.ok()) {
-    std::shared_ptr<Instance> fresh = *instance;
-    bool maybe_named = false;
-    outcome = co_await fetch(group, from, offer, *fresh->machine);
-    if (outcome.is(Code::unsupported_version) && !group->gone) group->stop_at_unknown(outcome.error());
-    if (outcome.ok()) outcome = co_await install(group, from, offer, fresh, maybe_named);
-    bool used = group->instance() == fresh;
-    // The directory stays if the base record refers to it, even if the replica has advanced beyond the snapshot.
-    bool named = maybe_named || group->base().instance == fresh->number;
-    std::string directory = fresh->directory;
-    (*instance).reset();
-    if (!used) co_await instances_.retire(std::move(fresh));
-    if (!used && !named) co_await instances_.remove(std::move(directory));
-  } else {
-    outcome = instance.error();
-  }
+  const raft::Raft& raft = group->raft();
+  while (outcome.ok() && raft.applied_index() < raft.commit() && !group->gone && !group->fenced() &&
+         !group->machine().damage())
+    outcome = co_await sleep_for(context_.env, kStatePollPeriod);
+  std::shared_ptr<Instance> successor = instances_.successor_of(group->id(), *group->instance());
+  if (outcome.ok()) outcome = co_await fetch(group, from, offer, *successor->machine);
+  if (outcome.is(Code::unsupported_version) && !group->gone) group->stop_at_unknown(outcome.error());
+  if (outcome.ok()) outcome = co_await install(group, from, offer, successor);
+  if (group->instance() != successor) co_await instances_.retire(std::move(successor));
   if (outcome.ok()) context_.metrics.snapshots_in.add();
   if (!outcome.ok()) context_.metrics.snapshot_failures.add();
   group->installing = 0;
@@ -63,6 +65,7 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
                                      StateMachine& machine) {
   Instant last = context_.env.now();
   net::FetchSnapshotPieceRequest request{.snapshot = offer.snapshot};
+  if (may_keep_state(*group, offer)) request.settled = machine.settled();
   while (true) {
     // A new leader offers its own snapshot, and a replica that has caught up needs none.
     if (group->gone || group->raft().term() != offer.term || group->raft().commit() >= offer.index)
@@ -87,31 +90,32 @@ Task<Status> SnapshotReceiver::fetch(std::shared_ptr<Group> group, NodeId from, 
 }
 
 Task<Status> SnapshotReceiver::install(std::shared_ptr<Group> group, const NodeId& from,
-                                       const net::OfferSnapshotRequest& offer, std::shared_ptr<Instance> instance,
-                                       bool& maybe_named) {
-  CO_RETURN_IF_ERROR(co_await instances_.save_first_checkpoint(*instance));
+                                       const net::OfferSnapshotRequest& offer, std::shared_ptr<Instance> instance) {
+  const std::uint64_t checkpoint = group->next_checkpoint();
+  CO_RETURN_IF_ERROR(co_await instance->save(context_.env, checkpoint, context_.options.wal.cipher));
   const raft::Raft& raft = group->raft();
   auto is_stale = [&] { return group->gone || raft.term() != offer.term || raft.commit() >= offer.index; };
   // If the log is full, checkpoints must make space for the pending writes first.
   while (!is_stale() && (group->base_writing || group->has_pending_writes()))
     CO_RETURN_IF_ERROR(co_await sleep_for(context_.env, kFetchPause));
-  if (is_stale()) co_return Code::superseded;
-  Base before = group->base();
+  if (is_stale()) {
+    co_await instance->remove_checkpoint(context_.env, checkpoint);
+    co_return Code::superseded;
+  }
+  const Base before = group->base();
   Base base{.group_epoch = before.group_epoch,
             .self = before.self,
             .index = offer.index,
             .term = offer.index_term,
             .configuration = decode<raft::Configuration>(offer.configuration).value(),
             .instance = instance->number,
-            .checkpoint = 1};
+            .checkpoint = checkpoint};
   base.discard = !(raft.log().has(base.index) && raft.log().term_at(base.index) == base.term);
   std::shared_ptr<Instance> old = group->instance();
-  auto lsn = co_await bases_.write(group, base);
-  // A record whose write was cancelled or failed may still be in the log; the next start removes unused directories.
-  maybe_named = !lsn.ok();
-  if (!lsn.ok()) co_return std::move(lsn).error();
-  bool used = group->installed(base, instance, raft::Replica{from, offer.from_generation}, offer.term, *lsn);
-  if (used) instance->machine->checkpointed();
+  // A record whose write was cancelled or failed may still be in the log, so its files stay.
+  CO_ASSIGN_OR_RETURN(const wal::Lsn lsn, co_await bases_.write(group, base));
+  const bool used = group->installed(base, instance, raft::Replica{from, offer.from_generation}, offer.term, lsn);
+  instance->machine->checkpointed();
   context_.schedule(*group);
   if (used) co_await instances_.retire(std::move(old));
   old.reset();

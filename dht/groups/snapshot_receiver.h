@@ -6,12 +6,13 @@
 
 #include "base/task_group.h"
 #include "dht/groups/base_writer.h"
+#include "dht/groups/instances.h"
 #include "net/dispatcher.h"
 #include "net/messages/raft.h"
 
 namespace vnetfs::dht::groups {
 
-// A snapshot is read into a new state machine, which replaces the replica's when the snapshot is durable. Until then
+// A snapshot is read into a successor of the replica's state machine, which it replaces when it is durable. Until then
 // the replica works with its old state. A group receives one snapshot at a time (Group::installing), and a node at most
 // kSnapshotsInMax.
 class SnapshotReceiver {
@@ -27,9 +28,8 @@ class SnapshotReceiver {
   Task<void> fetch_and_install(std::shared_ptr<Group> group, NodeId from, net::OfferSnapshotRequest offer);
   Task<Status> fetch(std::shared_ptr<Group> group, NodeId from, const net::OfferSnapshotRequest& offer,
                      StateMachine& machine);
-  // Sets `maybe_named` if it is unknown whether the log refers to the instance.
   Task<Status> install(std::shared_ptr<Group> group, const NodeId& from, const net::OfferSnapshotRequest& offer,
-                       std::shared_ptr<Instance> instance, bool& maybe_named);
+                       std::shared_ptr<Instance> instance);
 
   GroupContext& context_;
   RaftTransport& transport_;

@@ -39,17 +39,17 @@ Task<void> SnapshotSender::offer(std::shared_ptr<Transfer> transfer) {
   net::OfferSnapshotRequest& request = transfer->offer;
   Status outcome = Code::busy;
   auto group = context_.find(transfer->group);
-  bool ready = group && group->raft().is_leader() && transfers_.size() < kSnapshotsOutMax &&
-               group->raft().applied_index() == group->raft().commit();
+  bool ready = group && group->raft().is_leader() && transfers_.size() < kSnapshotsOutMax;
   auto target = transport_.target(transfer->to.node);
   if (ready && target.ok()) {
     const raft::Raft& raft = group->raft();
     transfer->index = request.index = raft.applied_index();
     request.index_term = *raft.log().term_at(transfer->index);
-    request.configuration = encode(raft.committed_configuration());
+    request.configuration = encode(raft.configuration_at(transfer->index));
+    request.terms = group->applied_terms();
     transfer->instance = group->instance();
     request.format = transfer->instance->machine->format();
-    transfer->state = transfer->instance->machine->freeze();
+    transfer->state = transfer->instance->machine->snapshot();
     transfers_[transfer->name] = transfer;
     group.reset();
     auto wanted = co_await ask_whether_wanted(transfer);
@@ -128,7 +128,7 @@ Task<Result<net::Reply<net::FetchSnapshotPiece>>> SnapshotSender::next_piece(net
   }
   if (!again && !transfer->ended) {
     transfer->busy = true;
-    auto piece = co_await transfer->state->next_piece();
+    auto piece = co_await transfer->state->next_piece(request.settled);
     transfer->busy = false;
     transfer->touched = context_.env.now();
     if (!piece.ok()) {

@@ -36,10 +36,10 @@ class SnapshotSender {
     raft::Term term = 0;  // in which this node leads
     Index index = 0;
     std::shared_ptr<Instance> instance;
-    std::unique_ptr<FrozenState> state;  // destroyed before the instance
-    std::uint64_t pieces = 0;            // created so far
-    Buffer last;                         // the latest one, which may be requested again
-    bool busy = false;                   // a coroutine is using it
+    std::unique_ptr<SnapshotSource> state;  // destroyed before the instance
+    std::uint64_t pieces = 0;               // created so far
+    Buffer last;                            // the latest one, which may be requested again
+    bool busy = false;                      // a coroutine is using it
     bool ended = false;
     Instant touched;
     net::OfferSnapshotRequest offer;

@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -23,20 +25,25 @@ inline constexpr std::size_t kSnapshotPieceMax = 1 * kMiB;
 inline constexpr std::size_t kCommandMax = kFrameBodyMax + 32 * kKiB;
 static_assert(kCommandMax + 64 <= kWalRecordMax);
 
-// The state at one moment, while further commands are applied to the state machine (by copy-on-write, for example). It
-// is destroyed before the state machine. Only one of the two functions is used.
+// The following two hold the state at one moment, while further commands are applied to the state machine. They are
+// destroyed before it.
+
+// For the next start of this replica.
 class FrozenState {
  public:
   virtual ~FrozenState() = default;
-
-  // For another replica: returns the next piece, of at most kSnapshotPieceMax; an empty one at the end. The pieces in
-  // order are the complete state, including what the state machine keeps in its own files. After an error no more
-  // pieces are requested.
-  virtual Task<Result<ByteVector>> next_piece() = 0;
-
-  // For the next start of this replica: writes the state, which may refer to the state machine's own files. These must
-  // be durable on return. The host completes the checkpoint and then calls StateMachine::checkpointed().
+  // Writes the state, which may refer to the state machine's own files. Their content must be durable on return. The
+  // host completes the checkpoint, which syncs the directory, and then calls StateMachine::checkpointed().
   virtual Task<Status> save(wal::CheckpointWriter& to) = 0;
+};
+
+// For another replica.
+class SnapshotSource {
+ public:
+  virtual ~SnapshotSource() = default;
+  // Returns the next piece, of at most kSnapshotPieceMax; an empty one at the end. `settled` is that of the state
+  // machine that receives them. After an error no more pieces are requested.
+  virtual Task<Result<ByteVector>> next_piece(Index settled) = 0;
 };
 
 class StateMachine {
@@ -47,27 +54,44 @@ class StateMachine {
   // `unsupported_version`.
   virtual std::uint32_t format() const = 0;
 
-  // Applies a committed command. Called in the order of the indices, which have gaps, and once for each; after load()
-  // or add_piece(), only for later indices than the restored state's. The result must depend on nothing but the state
-  // and the command, and is returned to the proposer if it is on this node. Must not wait. The view is valid during the
-  // call. Fails, without a change, only if it cannot decode the command. That stops the replica.
+  // Applies a committed command. Called in the order of the indices, which have gaps; after load() or add_piece(), only
+  // for later indices than the restored state's. The result must depend on nothing but the state and the command, and
+  // is returned to the proposer if it is on this node. Must not wait. The view is valid during the call. After an error
+  // nothing has changed. `busy`: prepare() must be called first. Any other error means that the command cannot be
+  // decoded, and stops the replica.
   virtual Result<ByteVector> apply(Index index, ByteView command) = 0;
+  // Reads from disk what apply() needs for the first of these commands, which has this index. The others will follow
+  // it. No command is applied meanwhile.
+  virtual Task<Status> prepare(Index, std::vector<raft::Content>) { co_return Status(); }
 
-  // Several frozen states may exist at once, but only one of them is saved at a time.
+  // Only one exists at a time.
   virtual std::unique_ptr<FrozenState> freeze() = 0;
   // The next start will load the state that was saved last. Files that only earlier states refer to may be deleted.
   virtual void checkpointed() = 0;
-  // The last save() was in vain: frees the space of what it has written to own files.
-  virtual Task<void> checkpoint_failed() { co_return; }
-
+  // For reasons of its own, however short the log is.
+  virtual bool wants_checkpoint() const { return false; }
   // Called on a new state machine, before any command. After an error the state machine is discarded.
   virtual Task<Status> load(wal::CheckpointReader& from) = 0;
+
+  virtual std::unique_ptr<SnapshotSource> snapshot() = 0;
+  // A state machine in the same directory that receives a snapshot and then replaces this one, which continues until
+  // then. Null if a new one from the factory will do.
+  virtual std::unique_ptr<StateMachine> successor() const { return nullptr; }
+  // A snapshot may leave out what the state has had since this index or longer.
+  virtual Index settled() const { return 0; }
+  // Called on a successor or a new state machine, before any command. After an error the state machine is discarded.
   virtual Task<Status> add_piece(std::uint32_t format, ByteVector piece) = 0;
   // All pieces were added.
   virtual Task<Status> pieces_end() = 0;
 
-  // Memory used by the state.
+  // Called periodically, for background work. As far as is known, all members of the group have the log up to
+  // `members_have`. `eager`: the node has little to do, or little disk space.
+  virtual void maintain(Index /*members_have*/, bool /*eager*/) {}
+  // Set if a part of the state cannot be read. The group then replaces the replica, if it can.
+  virtual std::optional<Error> damage() const { return std::nullopt; }
   virtual std::size_t memory_bytes() const = 0;
+  // The disk space that it may need to write its saved state anew.
+  virtual std::uint64_t rewrite_bytes() const { return memory_bytes(); }
   // Cancels and joins all its tasks. Nothing is called afterwards.
   virtual Task<void> stop() = 0;
 };
@@ -76,8 +100,8 @@ class StateMachineFactory {
  public:
   virtual ~StateMachineFactory() = default;
   // Creates an empty state machine. `directory` exists and is reserved for its files; it must have no subdirectories.
-  // It is empty unless load() follows: then it contains the files of the saved state. The host removes directories that
-  // are not needed any more.
+  // It has no such files unless load() follows: then it contains those of the saved state, and perhaps later ones. The
+  // host removes directories that are not needed any more.
   virtual std::unique_ptr<StateMachine> make(GroupId group, std::string directory) = 0;
 };
 

@@ -84,7 +84,8 @@ LeaseServer::Leadership* LeaseServer::leadership(PartitionNumber partition) {
   entry->number = ++last_leadership_;
   entry->term = leading->term;
   entry->since = leading->since;
-  entry->begun = entry->marking = entry->marker_doubtful = false;
+  entry->begun = entry->marking = false;
+  entry->marker = Marker::absent;
   entry->released_until = Instant();
   entry->table = LeaseTable(options_.pauses);
   entry->changed.notify_all();
@@ -97,12 +98,15 @@ Task<Status> LeaseServer::begin(PartitionNumber partition, Instant deadline) {
   if (!before || before->begun) co_return Status();
   const std::uint64_t number = before->number;
   Status current = co_await host_.read_barrier(partition, deadline);
-  if (current.is(Code::cancelled)) co_return current;
+  Result<PackedRecordPtr> found = PackedRecordPtr();
+  if (current.ok()) found = co_await read_marker(partition);
+  if (current.is(Code::cancelled) || found.is(Code::cancelled)) co_return Code::cancelled;
   Leadership* now = leadership(partition);
   if (!now || now->number != number || now->begun) co_return Status();
   if (!current.ok()) co_return not_admitted("the leader does not know all earlier changes yet");
   now->begun = true;
-  now->opens_at = marker(partition) ? now->since + kLeaseEnd : now->since;
+  if (!found.ok() || *found) now->marker = Marker::possible;
+  now->opens_at = now->marker == Marker::possible ? now->since + kLeaseEnd : now->since;
   now->last_lease = env_.now();
   co_return Status();
 }
@@ -235,10 +239,11 @@ Task<Status> LeaseServer::ask_back(LeaseHolder holder, net::RecallLeasesRequest 
 }
 
 Task<Status> LeaseServer::release(PartitionNumber partition, Instant deadline) {
-  if (!leadership(partition) || !marker(partition)) co_return Status();
+  const Leadership* const before = leadership(partition);
+  if (!before || (before->begun && before->marker == Marker::absent)) co_return Status();
   CO_RETURN_IF_ERROR(co_await begin(partition, deadline));
   Leadership* now = leadership(partition);
-  if (!now || !now->begun || now->marking) co_return Status();
+  if (!now || !now->begun || now->marking || now->marker == Marker::absent) co_return Status();
   const std::uint64_t number = now->number;
   now->released_until = env_.now() + kTransferTime;
   recall(partition, *now, now->table.leased());
@@ -249,10 +254,9 @@ Task<Status> LeaseServer::release(PartitionNumber partition, Instant deadline) {
     if (!woken) co_return Code::cancelled;
   }
   if (leadership(partition) != now || now->number != number || now->marking) co_return Status();
-  const PackedRecordPtr record = marker(partition);
-  if (!record || blocked_until(*now, now->table.leased())) co_return Status();
+  if (now->marker == Marker::absent || blocked_until(*now, now->table.leased())) co_return Status();
   now->marking = true;
-  co_await unmark(partition, number, record->version());
+  co_await unmark(partition, number);
   co_return Status();
 }
 
@@ -294,7 +298,7 @@ LeaseAnswer LeaseServer::grant(PartitionNumber partition, const Id& key, const L
   if (!host_.may_read_now(partition)) return LeaseAnswer::later;
   if (now->marking) return LeaseAnswer::later;
   if (env_.now() < now->released_until) return LeaseAnswer::refused;
-  if (!now->begun || !marked(partition, *now)) {
+  if (!now->begun || now->marker != Marker::written) {
     now->marking = true;
     tasks_.spawn(mark(partition, now->number));
     return LeaseAnswer::later;
@@ -334,41 +338,43 @@ Key LeaseServer::marker_key(PartitionNumber partition) {
              .name = to_vector(as_bytes(kMarkerName))};
 }
 
-PackedRecordPtr LeaseServer::marker(PartitionNumber partition) {
+Task<Result<PackedRecordPtr>> LeaseServer::read_marker(PartitionNumber partition) {
   const auto* machine = static_cast<const PartitionMachine*>(host_.machine(partition));
-  return machine->state().get(marker_key(partition)).record;
+  if (!machine) co_return Code::not_leader;
+  co_return co_await read_record(machine->state().records().view(), marker_key(partition));
 }
 
-// The marker must be of this term: an earlier leader's attempt to remove its own marker may still take effect.
-bool LeaseServer::marked(PartitionNumber partition, const Leadership& leadership) {
-  if (leadership.marker_doubtful) return false;
-  const PackedRecordPtr record = marker(partition);
-  if (!record) return false;
-  const auto term = decode<raft::Term>(record->value());
-  return term.ok() && *term == leadership.term;
-}
-
+// Each leader writes the marker anew: an earlier attempt to remove it may still take effect.
 Task<void> LeaseServer::mark(PartitionNumber partition, std::uint64_t number) {
   Status begun = co_await begin(partition, env_.now() + kMarkerTimeout);
   Leadership& now = *leaderships_.at(partition);
-  if (begun.ok() && now.number == number && now.begun && !marked(partition, now)) {
+  if (begun.ok() && now.number == number && now.begun) {
+    now.marker = Marker::possible;
     Batch batch;
     batch.writes.push_back({.key = marker_key(partition), .value = encode(now.term)});
     auto written = co_await records_.commit(std::move(batch), kMarkerTimeout);
-    if (now.number == number && written.ok()) now.marker_doubtful = false;
+    if (now.number == number && written.ok()) now.marker = Marker::written;
   }
   if (now.number == number) now.marking = false;
 }
 
-// Only this version of the marker is removed, whenever that happens: a later one may be needed.
-Task<void> LeaseServer::unmark(PartitionNumber partition, std::uint64_t number, Version version) {
-  Batch batch;
-  batch.conditions.push_back(Condition{.key = marker_key(partition), .version = version});
-  batch.writes.push_back(Write{.key = marker_key(partition)});
-  auto removed = co_await records_.commit(std::move(batch), kMarkerTimeout);
+// Only this version of the marker is removed, whenever that happens: a later one may be needed. The version must be
+// read during this leadership.
+Task<void> LeaseServer::unmark(PartitionNumber partition, std::uint64_t number) {
   Leadership& now = *leaderships_.at(partition);
+  Result<PackedRecordPtr> found = Code::not_leader;
+  if (leadership(partition) && now.number == number) found = co_await read_marker(partition);
+  bool removed = found.ok() && !*found;
+  if (found.ok() && *found) {
+    if (now.number == number) now.marker = Marker::possible;
+    Batch batch;
+    batch.conditions.push_back(Condition{.key = marker_key(partition), .version = (*found)->version()});
+    batch.writes.push_back(Write{.key = marker_key(partition)});
+    const auto committed = co_await records_.commit(std::move(batch), kMarkerTimeout);
+    removed = committed.ok() && committed->done;
+  }
   if (now.number != number) co_return;
-  now.marker_doubtful = !removed.ok();
+  if (removed) now.marker = Marker::absent;
   now.marking = false;
 }
 
@@ -396,10 +402,9 @@ void LeaseServer::sweep(PartitionNumber partition) {
   if (now->table.leases() > 0) now->last_lease = env_.now();
   const bool idle = env_.now() >= std::max(now->opens_at, now->last_lease + options_.marker_idle);
   if (!now->begun || now->marking || !idle || !host_.may_read_now(partition)) return;
-  const PackedRecordPtr record = marker(partition);
-  if (!record) return;
+  if (now->marker == Marker::absent) return;
   now->marking = true;
-  tasks_.spawn(unmark(partition, now->number, record->version()));
+  tasks_.spawn(unmark(partition, now->number));
 }
 
 }  // namespace vnetfs::dht

@@ -59,17 +59,22 @@ class LeaseServer final : public WriteAdmission {
                                                 Instant deadline) override;
 
  private:
+  enum class Marker : std::uint8_t {
+    absent,
+    possible,  // it may exist, but may also be removed by an earlier attempt
+    written,   // during this leadership
+  };
   // The time during which this node leads a partition in one term.
   struct Leadership {
     explicit Leadership(Loop& loop) : changed(loop) {}
     std::uint64_t number = 0;  // unique on this node; 0 when it has ended
     raft::Term term = 0;
     Instant since;
-    bool begun = false;            // everything from before this term is applied, and `opens_at` is known
-    Instant opens_at;              // leases of earlier leaders have ended
-    bool marking = false;          // the marker is being written or removed: no leases are granted
-    bool marker_doubtful = false;  // it may still be removed by an earlier attempt
-    Instant released_until;        // no leases are granted before
+    bool begun = false;    // everything from before this term is applied, and `opens_at` is known
+    Instant opens_at;      // leases of earlier leaders have ended
+    bool marking = false;  // the marker is being written or removed: no leases are granted
+    Marker marker = Marker::absent;
+    Instant released_until;  // no leases are granted before
     Instant last_lease;
     LeaseTable table;
     Event changed;  // leases were returned, or another leadership has begun
@@ -98,10 +103,9 @@ class LeaseServer final : public WriteAdmission {
 
   // The marker is a record in the partition itself, so that it is in every snapshot and on every replica.
   Key marker_key(PartitionNumber partition);
-  PackedRecordPtr marker(PartitionNumber partition);
-  bool marked(PartitionNumber partition, const Leadership& leadership);
+  Task<Result<PackedRecordPtr>> read_marker(PartitionNumber partition);
   Task<void> mark(PartitionNumber partition, std::uint64_t leadership);
-  Task<void> unmark(PartitionNumber partition, std::uint64_t leadership, Version version);
+  Task<void> unmark(PartitionNumber partition, std::uint64_t leadership);
 
   Task<void> run();
   void sweep(PartitionNumber partition);

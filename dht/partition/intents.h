@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "dht/partition/command.h"
-#include "dht/partition/record_map.h"
 
 namespace vnetfs::dht {
 

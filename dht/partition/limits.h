@@ -2,11 +2,10 @@
 #pragma once
 
 #include "base/limits.h"
+#include "dht/tables/limits.h"
 
 namespace vnetfs::dht {
 
-inline constexpr std::size_t kRecordNameMax = 1024;
-static_assert(kRecordNameMax >= 4 * kNameMax);
 // Limits of one batch: encoded size, and number of conditions and of writes.
 inline constexpr std::size_t kBatchBytesMax = kFrameBodyMax - 16 * kKiB;
 inline constexpr std::size_t kBatchItemsMax = 4096;

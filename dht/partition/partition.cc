@@ -2,197 +2,212 @@
 
 #include <algorithm>
 
+#include "base/check.h"
 #include "dht/partition/limits.h"
+#include "dht/partition/readers.h"
 
 namespace vnetfs::dht {
 
 namespace {
 
-Applied applied(OutcomeKind kind, Version version = 0) { return {.outcome = {.kind = kind, .version = version}}; }
+Outcome outcome(OutcomeKind kind, Version version = 0) { return {.kind = kind, .version = version}; }
 
 }  // namespace
 
-Applied Partition::apply(Version index, Command command) {
+Partition Partition::copy() const {
+  Partition other(number_, summarizer_);
+  CHECK(other.decode_head(encode_head()));
+  other.records_ = records_;
+  return other;
+}
+
+Outcome Partition::apply(Version index, Command command) {
+  CHECK(records_.view().tables->empty());
+  PriorReader reader(*this, command);
+  while (!reader.ready()) continue;
+  return apply(index, std::move(command), reader.take());
+}
+
+Outcome Partition::apply(Version index, Command command, const Prior& prior) {
+  applied_ = index;
   switch (command.kind) {
     case CommandKind::open_session:
       for (std::uint64_t gone : sessions_.open(index)) release(gone, UINT64_MAX);
-      return applied(OutcomeKind::done, index);
+      return outcome(OutcomeKind::done, index);
     case CommandKind::close_session:
       if (sessions_.close(command.operation.session)) release(command.operation.session, UINT64_MAX);
-      return applied(OutcomeKind::done);
+      return outcome(OutcomeKind::done);
     case CommandKind::batch:
-      return batch(index, command);
+      return batch(command, prior);
     case CommandKind::prepare:
-      return prepare(index, command);
+      return prepare(command, prior);
     case CommandKind::decide:
-      return decide(command);
+      return decide(command, prior);
     case CommandKind::resolve:
-      return resolve(command);
+      return resolve(command, prior);
     case CommandKind::finish:
       return finish(command);
     case CommandKind::pause:
       return pause(command.epoch);
     case CommandKind::resume:
       epochs_.resume(command.epoch);
-      return applied(OutcomeKind::done);
+      return outcome(OutcomeKind::done);
     case CommandKind::keep:
-      return keep(index, command.epoch);
+      return keep(command.epoch);
     case CommandKind::forget:
+      if (epochs_.position_of(command.epoch)) note_all_changed();
       epochs_.forget(command.epoch);
-      return applied(OutcomeKind::done);
+      return outcome(OutcomeKind::done);
   }
-  return applied(OutcomeKind::invalid);
+  return outcome(OutcomeKind::invalid);
 }
 
-std::optional<Applied> Partition::earlier_outcome(const Command& command) {
+std::optional<Outcome> Partition::earlier_outcome(const Command& command) {
   std::optional<Outcome> earlier = sessions_.lookup(command.operation, command.acknowledged);
   release(command.operation.session, sessions_.acknowledged(command.operation.session));
-  if (!earlier) return std::nullopt;
-  return Applied{.outcome = std::move(*earlier)};
+  return earlier;
 }
 
-Applied Partition::batch(Version index, const Command& command) {
+Outcome Partition::batch(const Command& command, const Prior& prior) {
   if (auto before = earlier_outcome(command)) return std::move(*before);
-  if (epochs_.paused_for() != 0) return applied(OutcomeKind::busy);
-  if (auto rejection = check_batch(command, TransactionId())) return std::move(*rejection);
-  write(index, command.batch.writes);
-  sessions_.remember(command.operation, index);
-  return applied(OutcomeKind::done, index);
+  if (epochs_.paused_for() != 0) return outcome(OutcomeKind::busy);
+  if (auto rejection = check_batch(command, TransactionId(), prior)) return std::move(*rejection);
+  write(applied_, command.batch.writes, prior);
+  sessions_.remember(command.operation, applied_);
+  return outcome(OutcomeKind::done, applied_);
 }
 
-Applied Partition::prepare(Version index, Command& command) {
+Outcome Partition::prepare(Command& command, const Prior& prior) {
   if (auto before = earlier_outcome(command)) return std::move(*before);
   const bool home = command.transaction.home == number_;
-  if (home && command.transaction.operation != command.operation) return applied(OutcomeKind::invalid);
-  if (intents_.holds(command.transaction)) return applied(OutcomeKind::invalid);
-  if (epochs_.paused_for() != 0) return applied(OutcomeKind::busy);
+  if (home && command.transaction.operation != command.operation) return outcome(OutcomeKind::invalid);
+  if (intents_.holds(command.transaction)) return outcome(OutcomeKind::invalid);
+  if (epochs_.paused_for() != 0) return outcome(OutcomeKind::busy);
   if (intents_.size() >= kTransactionsMax || (home && transaction_records_.size() >= kTransactionsMax))
-    return applied(OutcomeKind::busy);
-  if (auto rejection = check_batch(command, command.transaction)) return std::move(*rejection);
-  intents_.add(command.transaction, Intents::Prepared{index, std::move(command.batch)});
+    return outcome(OutcomeKind::busy);
+  if (auto rejection = check_batch(command, command.transaction, prior)) return std::move(*rejection);
+  intents_.add(command.transaction, Intents::Prepared{applied_, std::move(command.batch)});
   if (home) transaction_records_.begin(command.operation, std::move(command.participants));
-  sessions_.remember(command.operation, index);
-  return applied(OutcomeKind::done, index);
+  sessions_.remember(command.operation, applied_);
+  return outcome(OutcomeKind::done, applied_);
 }
 
-Applied Partition::decide(const Command& command) {
+Outcome Partition::decide(const Command& command, const Prior& prior) {
   const TransactionId& transaction = command.transaction;
-  if (transaction.home != number_) return applied(OutcomeKind::invalid);
-  Applied result = applied(OutcomeKind::transaction_state);
-  result.outcome.state = transaction_records_.decide(transaction.operation, command.commit);
-  if (result.outcome.state != TransactionState::absent) {
-    result.outcome.participants = transaction_records_.find(transaction.operation)->participants;
-    resolve_here(transaction, result.outcome.state == TransactionState::committed);
+  if (transaction.home != number_) return outcome(OutcomeKind::invalid);
+  Outcome result = outcome(OutcomeKind::transaction_state);
+  result.state = transaction_records_.decide(transaction.operation, command.commit);
+  if (result.state != TransactionState::absent) {
+    result.participants = transaction_records_.find(transaction.operation)->participants;
+    resolve_here(transaction, result.state == TransactionState::committed, prior);
   }
   return result;
 }
 
-Applied Partition::resolve(const Command& command) {
+Outcome Partition::resolve(const Command& command, const Prior& prior) {
   // At home only the transaction's record decides.
-  if (command.transaction.home == number_) return applied(OutcomeKind::invalid);
-  resolve_here(command.transaction, command.commit);
-  return applied(OutcomeKind::done);
+  if (command.transaction.home == number_) return outcome(OutcomeKind::invalid);
+  resolve_here(command.transaction, command.commit, prior);
+  return outcome(OutcomeKind::done);
 }
 
-Applied Partition::finish(const Command& command) {
+Outcome Partition::finish(const Command& command) {
   const OperationId operation = command.transaction.operation;
-  if (command.transaction.home != number_) return applied(OutcomeKind::invalid);
+  if (command.transaction.home != number_) return outcome(OutcomeKind::invalid);
   transaction_records_.finish(operation);
   release(operation.session,
           sessions_.known(operation.session) ? sessions_.acknowledged(operation.session) : UINT64_MAX);
-  return applied(OutcomeKind::done);
+  return outcome(OutcomeKind::done);
 }
 
 // `blocked` until the transactions that were prepared before the pause are resolved. From then on, nothing changes.
-Applied Partition::pause(SnapshotEpoch epoch) {
-  if (epochs_.full()) return applied(OutcomeKind::busy);
-  if (!epochs_.pause(epoch)) return applied(OutcomeKind::without_effect);
-  if (intents_.empty()) return applied(OutcomeKind::done);
-  Applied result = applied(OutcomeKind::blocked);
+Outcome Partition::pause(SnapshotEpoch epoch) {
+  if (epochs_.full()) return outcome(OutcomeKind::busy);
+  if (!epochs_.pause(epoch)) return outcome(OutcomeKind::without_effect);
+  if (intents_.empty()) return outcome(OutcomeKind::done);
+  Outcome result = outcome(OutcomeKind::blocked);
   for (const auto& [transaction, prepared] : intents_.prepared()) {
-    if (result.outcome.transactions.size() == kBlockersMax) break;
-    result.outcome.transactions.push_back(transaction);
+    if (result.transactions.size() == kBlockersMax) break;
+    result.transactions.push_back(transaction);
   }
   return result;
 }
 
 // Every record of the epoch has a version below its position, and every later one above it: the version of what a
 // transaction writes is the index of its preparation.
-Applied Partition::keep(Version index, SnapshotEpoch epoch) {
+Outcome Partition::keep(SnapshotEpoch epoch) {
   const bool drained = epochs_.paused_for() != epoch || intents_.empty();
-  if (!drained || !epochs_.keep(epoch, index)) return applied(OutcomeKind::without_effect);
-  return applied(OutcomeKind::done, index);
+  if (!drained || !epochs_.keep(epoch, applied_)) return outcome(OutcomeKind::without_effect);
+  records_.preserve();
+  return outcome(OutcomeKind::done, applied_);
 }
 
 // A blocked operation may be retried under its number; a refused one is complete.
-std::optional<Applied> Partition::check_batch(const Command& command, const TransactionId& own) {
+std::optional<Outcome> Partition::check_batch(const Command& command, const TransactionId& own, const Prior& prior) {
   std::vector<TransactionId> blockers = intents_.blocking(command.batch, own);
-  if (!blockers.empty()) return Applied{.outcome = {.kind = OutcomeKind::blocked, .transactions = std::move(blockers)}};
-  for (std::uint32_t i = 0; i < command.batch.conditions.size(); ++i) {
-    bool met = false;
-    const PackedRecord* found = find_violation(command.batch.conditions[i], met);
-    if (met) continue;
-    sessions_.remember(command.operation, 0);
-    return Applied{.outcome = {.kind = OutcomeKind::condition_failed, .failed = i}, .found = PackedRecordPtr(found)};
-  }
-  return std::nullopt;
+  if (!blockers.empty()) return Outcome{.kind = OutcomeKind::blocked, .transactions = std::move(blockers)};
+  if (!prior.failed) return std::nullopt;
+  sessions_.remember(command.operation, 0);
+  Outcome refused{.kind = OutcomeKind::condition_failed, .failed = *prior.failed};
+  if (const PackedRecord* found = prior.found.get())
+    refused.found = Record{found->key().copy(), found->version(), to_vector(found->value())};
+  return refused;
 }
 
-const PackedRecord* Partition::find_violation(const Condition& condition, bool& met) const {
-  if (!is_range(condition.must)) {
-    const PackedRecord* record = records_.find(condition.key);
-    const Version version = record ? record->version() : 0;
-    met = condition.must == Must::exist ? record != nullptr : version == condition.version;
-    return record;
-  }
-  const PackedRecord* first = nullptr;
-  auto examine = [&first, &condition](const PackedRecord& record) {
-    if (is_before(record.key(), condition.key.partition_key, condition.end)) first = &record;
-    return false;
-  };
-  records_.visit(condition.key, examine);
-  if (!first && condition.must == Must::range_unused) first = epochs_.find_used(condition.key, condition.end);
-  met = first == nullptr;
-  return first;
-}
-
-void Partition::write(Version version, const std::vector<Write>& writes) {
-  for (const Write& change : writes) {
-    if (!epochs_.retained().empty())
-      if (const PackedRecord* record = records_.find(change.key)) epochs_.before_change(*record);
-    if (change.value) {
-      records_.put(PackedRecord::make(change.key, version, *change.value, false));
-    } else {
-      records_.erase(change.key);
-    }
+// The writes of a transaction have the version of its preparation, but a total may have changed since.
+void Partition::write(Version version, const std::vector<Write>& writes, const Prior& prior) {
+  CHECK(prior.replaced.size() == writes.size() + prior.derived.size());
+  auto replaced = prior.replaced.begin();
+  for (const auto& [key, value] : writes) put(key, version, value, replaced++->get());
+  for (const DerivedChange& change : prior.derived) {
+    const PackedRecord* old = replaced++->get();
+    if (change.added != Sums()) put(change.key, applied_, change.value_after(old), old);
   }
 }
 
-void Partition::resolve_here(const TransactionId& transaction, bool commit) {
+void Partition::put(const Key& key, Version version, const std::optional<ByteVector>& value,
+                    const PackedRecord* replaced) {
+  records_.put(value ? PackedRecord::make(key, version, *value, false) : PackedRecord::tombstone(key, version),
+               replaced);
+  changed_sections_[section_of(key.name)] = changed_slices_[key.partition_key.bytes[0]] = applied_;
+}
+
+void Partition::resolve_here(const TransactionId& transaction, bool commit, const Prior& prior) {
   std::optional<Intents::Prepared> prepared = intents_.take(transaction);
-  if (prepared && commit) write(prepared->version, prepared->batch.writes);
+  if (prepared && commit) write(prepared->version, prepared->batch.writes, prior);
 }
 
 void Partition::release(std::uint64_t session, std::uint64_t below) {
   for (const OperationId& operation : transaction_records_.release(session, below))
-    resolve_here(TransactionId{number_, operation}, false);
+    intents_.take(TransactionId{number_, operation});
 }
 
-ReadResult Partition::get(const Key& key) const {
-  ReadResult seen{.record = PackedRecordPtr(records_.find(key)), .writer = intents_.writer(key)};
-  if (seen.writer && seen.writer->home == number_) seen.writer.reset();
-  return seen;
+void Partition::note_all_changed() {
+  changed_sections_.fill(applied_);
+  changed_slices_.fill(applied_);
 }
 
-ScanResult Partition::scan(const Id& partition_key, const ByteVector& from, const ByteVector& end,
-                           ScanLimits limits) const {
-  ScanResult page;
-  records_.visit(KeyView(partition_key, from), [&](const PackedRecord& record) {
-    return is_before(record.key(), partition_key, end) && page.add(record, limits);
-  });
-  intents_.writers(partition_key, from, page.next.empty() ? end : page.next, page.writers);
-  std::erase_if(page.writers, [this](const TransactionId& writer) { return writer.home == number_; });
-  return page;
+std::optional<ReadResult> Partition::get_cached(const Key& key) const {
+  RecordLookup lookup(records_.view(), key);
+  if (!lookup.ready()) return std::nullopt;
+  return ReadResult{lookup.record(), foreign_writer(key)};
+}
+
+std::optional<TransactionId> Partition::foreign_writer(const Key& key) const {
+  const std::optional<TransactionId> writer = intents_.writer(key);
+  return writer && writer->home != number_ ? writer : std::nullopt;
+}
+
+std::vector<TransactionId> Partition::foreign_writers(const Id& partition_key, const ByteVector& from,
+                                                      const ByteVector& end) const {
+  std::vector<TransactionId> writers;
+  if (section_of(from) >= kDerivedSection) {
+    intents_.writers(partition_key, ByteVector(), ByteVector(), writers);
+  } else {
+    intents_.writers(partition_key, from, end, writers);
+  }
+  std::erase_if(writers, [this](const TransactionId& writer) { return writer.home == number_; });
+  return writers;
 }
 
 TransactionState Partition::state_of(const TransactionId& transaction) const {
@@ -200,33 +215,36 @@ TransactionState Partition::state_of(const TransactionId& transaction) const {
   return decision && transaction.home == number_ ? decision->state : TransactionState::absent;
 }
 
-bool Partition::move_value(const KeyView& key, Version version, ByteView location) {
-  const PackedRecord* record = records_.find(key);
-  if (!record || record->version() != version) return epochs_.move_value(key, version, location);
-  records_.put(PackedRecord::make(key, version, location, true));
-  return true;
-}
-
-std::vector<const RecordMap*> Partition::all_records() const {
-  std::vector<const RecordMap*> all(1, &records_);
-  for (const SnapshotEpochs::RetainedEpoch& kept : epochs_.retained()) all.push_back(&kept.changed);
-  return all;
+Version Partition::settled() const {
+  Version version = applied_;
+  for (const auto& [transaction, prepared] : intents_.prepared()) version = std::min(version, prepared.version - 1);
+  return version;
 }
 
 std::size_t Partition::footprint() const {
-  return records_.footprint() + sessions_.footprint() + intents_.footprint() + transaction_records_.size() * 256 +
-         epochs_.footprint();
+  return records_.buffer_bytes() + sessions_.footprint() + intents_.footprint() + transaction_records_.size() * 256;
 }
 
-void Partition::encode_tables(Encoder& out) const {
+ByteVector Partition::encode_head() const {
+  ByteVector head;
+  Encoder out(head);
+  out.put(applied_);
   sessions_.encode(out);
   transaction_records_.encode(out);
+  epochs_.encode(out);
   out.put(static_cast<std::uint32_t>(intents_.size()));
   for (const auto& [transaction, prepared] : intents_.prepared()) out(transaction, prepared);
+  return head;
 }
 
-bool Partition::decode_tables(Decoder& in) {
-  if (!sessions_.decode(in) || !transaction_records_.decode(in)) return false;
+bool Partition::decode_head(ByteView head) {
+  sessions_ = Sessions();
+  transaction_records_ = TransactionRecords();
+  intents_ = Intents();
+  Decoder in(head);
+  in.get(applied_);
+  note_all_changed();
+  if (!sessions_.decode(in) || !transaction_records_.decode(in) || !epochs_.decode(in)) return false;
   std::uint32_t count = 0;
   in.get(count);
   for (std::uint32_t i = 0; i < count && in.ok(); ++i) {
@@ -236,14 +254,7 @@ bool Partition::decode_tables(Decoder& in) {
     if (!in.ok() || intents_.holds(transaction) || !validate(prepared.batch).ok()) return false;
     intents_.add(transaction, std::move(prepared));
   }
-  return in.ok();
-}
-
-bool Partition::restore_record(const KeyView& key, Version version, ByteView value, bool in_file, std::size_t map) {
-  if (key.name.size() > kRecordNameMax || value.size() > kRecordValueMax || version == 0) return false;
-  if (map > 0) return epochs_.restore(map - 1, PackedRecord::make(key, version, value, in_file));
-  records_.put(PackedRecord::make(key, version, value, in_file));
-  return true;
+  return in.finished();
 }
 
 }  // namespace vnetfs::dht

@@ -1,4 +1,4 @@
-// A partition as the state machine of a Raft group: its state, its value files, checkpoints and snapshots.
+// A partition as the state machine of a Raft group: its state, its files, checkpoints and snapshots.
 #pragma once
 
 #include <functional>
@@ -8,108 +8,122 @@
 
 #include "base/env.h"
 #include "base/metrics.h"
-#include "base/task_group.h"
 #include "dht/groups/state_machine.h"
 #include "dht/partition/partition.h"
-#include "dht/partition/state_stream.h"
-#include "dht/partition/value_files.h"
+#include "dht/tables/compactor.h"
 
 namespace vnetfs::dht {
 
-// The result of apply(), returned to the proposer. If `found_in_file`, the found record contains the location of its
-// value instead of the value.
-struct ApplyResult {
-  Outcome outcome;
-  bool found_in_file = false;
-  VORTEX_FIELDS(outcome, found_in_file)
+inline constexpr std::uint32_t kStateFormat = 3;
+
+// The content of a checkpoint.
+struct PartitionManifest {
+  TreeManifest records;
+  ByteVector head;  // Partition::encode_head()
+  VORTEX_FIELDS(records, head)
+};
+
+// Sums over state machines.
+struct MachineTotals {
+  std::uint64_t machines = 0, tables = 0;
+  std::uint64_t memory = 0;  // without the cache
+  std::uint64_t buffer_bytes = 0, retained_bytes = 0;
 };
 
 class PartitionMachineFactory;
+class SnapshotDecoder;
 
+// apply() returns an encoded Outcome.
 class PartitionMachine final : public groups::StateMachine {
  public:
-  PartitionMachine(PartitionMachineFactory& machines, PartitionNumber number, std::string directory);
+  PartitionMachine(PartitionMachineFactory& machines, Partition state, std::shared_ptr<ReplicaFiles> files);
   ~PartitionMachine() override;
 
-  std::uint32_t format() const override { return state_.epochs().used() ? kStateFormatWithEpochs : kStateFormat; }
+  std::uint32_t format() const override { return kStateFormat; }
   Result<ByteVector> apply(groups::Index index, ByteView command) override;
+  Task<Status> prepare(groups::Index index, std::vector<raft::Content> commands) override;
+
   std::unique_ptr<groups::FrozenState> freeze() override;
   void checkpointed() override;
-  Task<void> checkpoint_failed() override;
+  bool wants_checkpoint() const override;
   Task<Status> load(wal::CheckpointReader& from) override;
+
+  std::unique_ptr<groups::SnapshotSource> snapshot() override;
+  std::unique_ptr<groups::StateMachine> successor() const override;
+  groups::Index settled() const override { return state_.settled(); }
   Task<Status> add_piece(std::uint32_t format, ByteVector piece) override;
   Task<Status> pieces_end() override;
-  std::size_t memory_bytes() const override { return memory_; }
-  Task<void> stop() override;
+
+  void maintain(groups::Index members_have, bool eager) override;
+  std::optional<Error> damage() const override { return files_->damage(); }
+  std::size_t memory_bytes() const override { return share_.memory; }
+  std::uint64_t rewrite_bytes() const override;
+  Task<void> stop() override { return compactor_.stop(); }
 
   const Partition& state() const { return state_; }
-  // The record's value, from memory or from a file. `not_found` if the record has changed since. stop() waits for these
-  // reads.
-  Task<Result<ByteVector>> value(PackedRecordPtr record);
-  Task<Result<ByteVector>> value_at(ValueLocation location);
-  const ValueFiles& values() const { return values_; }
+  std::uint64_t disk_bytes() const { return files_->bytes(); }
+  // Checkpoints or merges do not keep up, so that no data should be added now.
+  bool congested() const;
+  bool scrubbing() const { return compactor_.scrubbing(); }
 
  private:
-  friend class FrozenPartition;
-  // A value that a checkpoint moved to another location.
-  struct Moved {
-    Key key;
-    Version version = 0;
-    ValueLocation to;
-  };
-  Task<Status> keep_large(std::vector<StateReader::LargeRecord> records);
-  // Checks that all referenced value files exist.
-  Status check_values() const;
+  class Frozen;
+  Task<Status> prefetch(raft::Content command);
   void account();
-  // Reports a pause, and removes records that only forgotten epochs needed.
-  void follow_epochs();
-  Task<void> clean_up_epochs();
+  void report_pause();
 
   PartitionMachineFactory& machines_;
   Partition state_;
-  ValueFiles values_;
-  std::unique_ptr<StateReader> reader_;  // while a snapshot is being received
-  std::vector<Moved> moved_;             // by the current or latest checkpoint
-  std::size_t memory_ = 0, kept_memory_ = 0;
+  // Shared with a successor.
+  const std::shared_ptr<ReplicaFiles> files_;
+  Compactor compactor_;
+  std::optional<std::pair<groups::Index, Prior>> prepared_;
+  std::optional<Compactor::Flushed> saved_;   // by the checkpoint that is being completed
+  std::unique_ptr<SnapshotDecoder> decoder_;  // while a snapshot is being received
+  MachineTotals share_;
   SnapshotEpoch pause_reported_ = 0;
-  bool cleaning_up_ = false;
-  std::size_t readers_ = 0;
-  WaitPoint* no_readers_ = nullptr;  // stop() waits here
-  TaskGroup tasks_;
+  bool eager_ = false;
 };
 
-// Creates the state machines of a node and accounts for their total memory.
+// Creates the state machines of a node, which share its memory for metadata: a quarter for buffers, the rest as a
+// cache.
 class PartitionMachineFactory final : public groups::StateMachineFactory {
  public:
   struct Options {
-    std::size_t memory_max = 4 * kGiB;
-    std::size_t open_files_max = 128;
+    std::size_t memory = 1 * kGiB;
+    std::size_t open_files_max = 512;
     const Cipher* cipher = nullptr;
     CommandDecoder decoder = decode_command;
+    Summarizer summarizer;
     Options() {}
   };
   explicit PartitionMachineFactory(Env& env, Options options = Options());
   std::unique_ptr<groups::StateMachine> make(groups::GroupId group, std::string directory) override;
 
-  // If true, batches that add data are refused.
-  bool full() const { return memory_ >= options_.memory_max; }
-  // The same: records that are kept for epochs take up their share of the memory.
-  static constexpr std::size_t kKeptShare = 2;
-  bool kept_full() const { return kept_memory_ >= options_.memory_max / kKeptShare; }
   // Called when changes of a partition's records are paused for an epoch, on every replica.
   using OnPause = std::function<void(PartitionNumber, SnapshotEpoch)>;
   void on_pause(OnPause observer) { on_pause_ = std::move(observer); }
-  std::size_t memory() const { return memory_; }
-  Env& env() { return env_; }
+  // Has all replicas verify their files soon.
+  void scrub() {
+    ++store_.scrubs_asked;
+    store_.damaged_replicas = 0;
+  }
+  std::uint64_t damaged_since_scrub() const { return store_.damaged_replicas; }
+  // In use, and the budget.
+  std::size_t memory() const { return totals_.memory + store_.cache.bytes(); }
+  std::size_t memory_max() const { return options_.memory; }
 
  private:
   friend class PartitionMachine;
-  Env& env_;
-  Options options_;
-  OpenFiles open_;
-  std::size_t memory_ = 0, kept_memory_ = 0;
+  void replace_share(MachineTotals& share, const MachineTotals& now);
+  void update_gauges();
+
+  const Options options_;
+  TableStore store_;
+  MachineTotals totals_;
   OnPause on_pause_;
   Gauge& memory_gauge_;
+  Gauge& tables_gauge_;
   Gauge& retained_gauge_;
 };
 

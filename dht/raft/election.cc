@@ -13,24 +13,26 @@ namespace {
 constexpr int kSoonShare = 4;
 // After this many election rounds without a result, the next ones wait for the full timeout.
 constexpr unsigned kQuickRounds = 2;
+
+Duration random_share(Random& random, Duration of) {
+  return Duration(random.below(static_cast<std::uint64_t>(of.count()) + 1));
+}
 }  // namespace
 
-Duration Raft::random_share(Duration of) { return Duration(random_.below(static_cast<std::uint64_t>(of.count()) + 1)); }
-
 void Raft::restart_election_timer(Instant now) {
-  election_wait_ = options_.election_timeout + random_share(options_.election_spread);
+  election_wait_ = options_.election_timeout + random_share(random_, options_.election_spread);
   election_deadline_ = now + election_wait_;
 }
 
 // There is no leader any more, and all replicas learn this at the same time: each waits for a random time.
 void Raft::campaign_soon(Instant now) {
   restart_election_timer(now);
-  election_deadline_ = now + random_share(options_.election_spread / kSoonShare);
+  election_deadline_ = now + random_share(random_, options_.election_spread / kSoonShare);
 }
 
 void Raft::suspect_leader(const NodeId& node) {
   if (role_ != Role::follower || !leader_ || leader_->node != node) return;
-  Duration sooner = options_.election_timeout + random_share(options_.election_spread / kSoonShare);
+  Duration sooner = options_.election_timeout + random_share(random_, options_.election_spread / kSoonShare);
   election_wait_ = std::min(election_wait_, sooner);
 }
 
@@ -89,7 +91,7 @@ void Raft::campaign(bool pre, bool leadership_transfer, Instant now) {
   if (rounds_ <= kQuickRounds) {
     // Retry soon, in case votes are split or a replica is not ready yet.
     Duration least = options_.election_timeout / (8 >> rounds_);
-    election_deadline_ = now + least + random_share(least);
+    election_deadline_ = now + least + random_share(random_, least);
   }
   if (!pre && !may_vote(options_.self, leadership_transfer, now)) return;
   leader_.reset();

@@ -26,9 +26,9 @@ bool Raft::may_campaign() const {
   return false;
 }
 
-const Configuration& Raft::committed_configuration() const {
+const Configuration& Raft::configuration_at(Index index) const {
   auto latest = std::find_if(configurations_.rbegin(), configurations_.rend(),
-                             [this](const auto& entry) { return entry.first <= commit_; });
+                             [index](const auto& entry) { return entry.first <= index; });
   return latest == configurations_.rend() ? configurations_.front().second : latest->second;
 }
 
@@ -36,7 +36,7 @@ Result<Index> Raft::propose_configuration(const Configuration& target) {
   if (role_ != Role::leader) return Code::not_leader;
   if (transfer_target_) return Error(Code::busy, "a leadership transfer is in progress");
   // Until an entry of its own term is committed, a leader may not know a change that a predecessor began.
-  if (!committed_in_term()) return Error(Code::busy, "the leader has not committed an entry in this term yet");
+  if (!decides()) return Error(Code::busy, "the leader has not committed an entry in this term yet");
   if (configuration().joint() || configurations_.back().first > commit_)
     return Error(Code::busy, "another membership change is in progress");
   if (target.joint()) return Error(Code::invalid_argument, "the target must not be a joint configuration");
@@ -109,7 +109,7 @@ Instant Raft::majority_acknowledged(Instant now, const NodeId* without) const {
 }
 
 bool Raft::has_lease(Instant now) const {
-  if (role_ != Role::leader || transfer_begun_ || !committed_in_term()) return false;
+  if (!decides() || transfer_begun_) return false;
   auto trusted = Duration(static_cast<Duration::rep>(static_cast<double>(options_.lease.count()) / kClockRateRatio));
   return now < majority_acknowledged(now) + trusted;
 }
@@ -120,7 +120,7 @@ bool Raft::leads_without(const NodeId& node, Instant since, Instant now) const {
 
 bool Raft::may_read(Instant since, Instant now) const {
   if (has_lease(now)) return true;
-  return role_ == Role::leader && committed_in_term() && majority_acknowledged(now) >= since;
+  return decides() && majority_acknowledged(now) >= since;
 }
 
 }  // namespace vnetfs::dht::raft

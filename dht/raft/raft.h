@@ -70,6 +70,8 @@ class Raft {
   // leader of `term`. Older log entries on its disk are void unless log() keeps them.
   void restored_snapshot(Index index, Term snapshot_term, const Configuration& configuration, const Replica& leader,
                          Term term, Instant now);
+  // As follower: the entry with this index and term is committed, according to a replica that has applied it.
+  void learn_commit(Index index, Term term);
   void snapshot_sent(const Replica& to, Index index);
   void snapshot_failed(const Replica& to);
 
@@ -91,9 +93,11 @@ class Raft {
   const Configuration& configuration() const { return configurations_.back().second; }
   Index configuration_index() const { return configurations_.back().first; }
   // It leads and knows everything that was committed before its term.
-  bool decides() const { return role_ == Role::leader && committed_in_term(); }
-  // The latest configuration whose entry is committed.
-  const Configuration& committed_configuration() const;
+  bool decides() const { return role_ == Role::leader && term_start_ != 0 && commit_ >= term_start_; }
+  // It leads, and has applied everything that was committed before its term.
+  bool serves() const { return role_ == Role::leader && term_start_ != 0 && applied_ >= term_start_; }
+  // The latest configuration up to an entry that the log still has.
+  const Configuration& configuration_at(Index index) const;
   // As leader: the last index that a member has acknowledged; none for other replicas.
   std::optional<Index> match_of(const Replica& replica) const;
   bool transferring() const { return transfer_target_.has_value(); }
@@ -121,7 +125,6 @@ class Raft {
   void send_stepped_down(const Replica& to);
   void note_newer_term(const Message& message);
   void on_still_leading(const Message& message);
-  Duration random_share(Duration of);
   void restart_election_timer(Instant now);
   void campaign_soon(Instant now);
   void check_quorum(Instant now);
@@ -150,7 +153,6 @@ class Raft {
   Instant majority_acknowledged(Instant now, const NodeId* without = nullptr) const;
 
   Message message_to(const Replica& to, MessageKind kind) const;
-  bool committed_in_term() const { return term_start_ != 0 && commit_ >= term_start_; }
 
   const Options options_;
   const NodeLiveness& liveness_;

@@ -223,6 +223,13 @@ void Raft::snapshot_failed(const Replica& to) {
   member->second.probe_from(std::max(member->second.match, log_.base_index()) + 1);
 }
 
+// Entries of one term are from one leader, so a log that ends with an earlier one of them agrees with that replica's.
+void Raft::learn_commit(Index index, Term term) {
+  if (role_ == Role::leader) return;
+  for (Index at = std::min(index, log_.last_index()); at > commit_; --at)
+    if (log_.term_at(at) == term) commit_ = at;
+}
+
 void Raft::restored_snapshot(Index index, Term snapshot_term, const Configuration& configuration, const Replica& leader,
                              Term term, Instant now) {
   if (term < hard_.term || index <= commit_) return;

@@ -61,6 +61,8 @@ class EpochCoordinator {
   // Exists from the beginning of each attempt until `kEpochsApart` after its end. If its coordinator fails, needed()
   // removes it, provided that it is called again and again.
   static Key pending_key();
+  // 0 if not known yet.
+  std::uint32_t partitions() const { return client_.partitions(); }
   // All epochs that are confirmed, or are being kept now. Gives up one whose coordinator has failed.
   Task<Result<std::set<SnapshotEpoch>>> needed(Duration timeout);
 

@@ -57,19 +57,19 @@ std::vector<std::pair<PartitionNumber, SnapshotEpoch>> EpochWatch::kept_here() c
   for (PartitionNumber partition : host_.led()) {
     const SnapshotEpochs* here = epochs(partition);
     if (!here) continue;
-    for (const SnapshotEpochs::RetainedEpoch& kept : here->retained())
-      if (!kept.forgotten) kept_here.emplace_back(partition, kept.id);
+    for (const SnapshotEpochs::RetainedEpoch& kept : here->retained()) kept_here.emplace_back(partition, kept.id);
   }
   return kept_here;
 }
 
-bool EpochWatch::leads_pending() const {
+Task<bool> EpochWatch::leads_pending() const {
   const Key key = EpochCoordinator::pending_key();
-  auto has = [this, &key](PartitionNumber partition) {
-    const auto* machine = static_cast<const PartitionMachine*>(host_.machine(partition));
-    return machine && machine->state().records().find(key) != nullptr;
-  };
-  return std::ranges::any_of(host_.led(), has);
+  if (coordinator_.partitions() == 0) co_return false;
+  const PartitionNumber partition = partition_of(key.partition_key, coordinator_.partitions());
+  if (!host_.leading(partition)) co_return false;
+  const auto* machine = static_cast<const PartitionMachine*>(host_.machine(partition));
+  const auto record = co_await read_record(machine->state().records().view(), key);
+  co_return record.ok() && *record;
 }
 
 Task<void> EpochWatch::run() {
@@ -80,7 +80,8 @@ Task<void> EpochWatch::run() {
     end_pauses(host_.led());
     // Before the records are read: each epoch has a record before any partition keeps it.
     const auto kept = kept_here();
-    if (kept.empty() && !leads_pending()) continue;
+    const bool pending = co_await leads_pending();
+    if (kept.empty() && !pending) continue;
     auto needed = co_await coordinator_.needed(kEpochsPeriod);
     if (needed.is(Code::cancelled)) co_return;
     if (!needed.ok()) continue;

@@ -33,7 +33,7 @@ class EpochWatch {
   Task<void> run();
   std::vector<std::pair<PartitionNumber, SnapshotEpoch>> kept_here() const;
   // Whether this node leads the partition that has the record `pending` now.
-  bool leads_pending() const;
+  Task<bool> leads_pending() const;
   Task<Status> propose(PartitionNumber partition, CommandKind kind, SnapshotEpoch epoch);
 
   Env& env_;

@@ -7,7 +7,7 @@ namespace vnetfs::dht {
 bool was_not_executed(Code code) {
   static constexpr Code kRefusals[] = {Code::busy,           Code::unreachable,      Code::not_leader,
                                        Code::not_found,      Code::invalid_argument, Code::too_large,
-                                       Code::metadata_full,  Code::no_space,         Code::unsupported_version,
+                                       Code::no_space,       Code::damaged,          Code::unsupported_version,
                                        Code::unknown_method, Code::unauthenticated,  Code::permission_denied,
                                        Code::wrong_cluster,  Code::expired};
   return std::ranges::count(kRefusals, code) > 0;

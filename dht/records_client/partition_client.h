@@ -35,7 +35,7 @@ class PartitionClient {
   virtual Task<Result<GetAnswer>> get(PartitionNumber partition, Key key, Instant deadline) = 0;
   virtual Task<Result<ScanAnswer>> scan(PartitionNumber partition, Id partition_key, ByteVector from, ByteVector end,
                                         ScanLimits limits, Instant deadline) = 0;
-  // Records at an epoch; `expired` if it is not kept any more. A page may be empty although more follows.
+  // Records at an epoch; `expired` if it is not kept any more.
   virtual Task<Result<Page>> scan_epoch(PartitionNumber partition, SnapshotEpoch epoch, Id partition_key,
                                         ByteVector from, ByteVector end, ScanLimits limits, Instant deadline) = 0;
   // The command must remain valid until the result is returned.

@@ -1,35 +1,25 @@
 #include "dht/records_client/records_server.h"
 
 #include "dht/partition/limits.h"
+#include "dht/partition/readers.h"
+#include "net/channel.h"
 #include "net/typed_handlers.h"
 
 namespace vnetfs::dht {
 
 namespace {
 
-// If a value is moved while it is read, the record is read again.
-constexpr int kReadTries = 4;
 constexpr std::uint32_t kLocationsMax = 4096;  // per response
 constexpr std::uint32_t kPausedRetryMs = 5;
 
 bool led_elsewhere(const Error& error) { return error.is(Code::not_leader) || error.is(Code::not_found); }
 
-Result<ScanResult> scan_state(const Partition& state, const net::ScanRecordsRequest& request) {
-  ScanLimits limits{.records = request.records_max, .bytes = request.bytes_max};
-  if (!request.epoch) return state.scan(request.partition_key, request.from, request.end, limits);
-  auto then = state.scan_epoch(*request.epoch, request.partition_key, request.from, request.end, limits);
-  if (!then) return Error(Code::expired, "the records of this snapshot have been deleted");
-  return std::move(*then);
-}
-
 }  // namespace
 
-RecordsServer::RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionMachineFactory& machines,
-                             PartitionTable& table, AddressOf address_of)
+RecordsServer::RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionTable& table, AddressOf address_of)
     : env_(env),
       self_(self),
       host_(host),
-      machines_(machines),
       table_(table),
       address_of_(std::move(address_of)),
       gets_(env.metrics().counter("vortex_records_gets_total", "Requests for a single record")),
@@ -38,8 +28,8 @@ RecordsServer::RecordsServer(Env& env, NodeId self, groups::Host& host, Partitio
       commands_(env.metrics().counter("vortex_records_commands_total", "Write commands received for partitions")),
       redirects_(env.metrics().counter("vortex_records_redirects_total",
                                        "Requests redirected to the leader of the partition")),
-      full_(env.metrics().counter("vortex_records_metadata_full_total",
-                                  "Writes rejected because the metadata memory is full")) {}
+      congested_(env.metrics().counter("vortex_records_congested_total",
+                                       "Writes delayed because metadata tables were not written fast enough")) {}
 
 PartitionMachine* RecordsServer::machine(PartitionNumber partition) {
   return static_cast<PartitionMachine*>(host_.machine(partition));
@@ -78,26 +68,30 @@ Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest 
   const PartitionNumber partition = request.partition;
   gets_.add();
   Key key{.partition_key = request.partition_key, .name = std::move(request.name)};
-  for (int tries = 0; tries < kReadTries; ++tries) {
-    net::GetRecordResponse response;
-    if (!host_.may_read_now(partition))
-      CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
-    if (response.redirect) co_return response;
-    PartitionMachine& from = *machine(partition);
-    ReadResult seen = from.state().get(key);
-    if (seen.writer) response.writer = to_name(*seen.writer);
-    if (!seen.record) co_return response;
-    response.version = seen.record->version();
-    if (!seen.record->in_file()) {
-      response.value = to_vector(seen.record->value());
-      co_return response;
-    }
-    auto value = co_await from.value(seen.record);
-    if (value.is(Code::not_found)) continue;
-    CO_ASSIGN_OR_RETURN(response.value, std::move(value));
-    co_return response;
+  net::GetRecordResponse response;
+  if (!host_.may_read_now(partition))
+    CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
+  if (response.redirect) co_return response;
+  const Partition& state = machine(partition)->state();
+  std::optional<ReadResult> seen = state.get_cached(key);
+  if (!seen || (seen->record && seen->record->in_file())) {
+    seen = ReadResult{.writer = state.foreign_writer(key)};
+    auto record = co_await read_record(state.records().view(), std::move(key));
+    if (!record.ok()) co_return read_failure(partition, record.error());
+    seen->record = std::move(*record);
   }
-  co_return Code::busy;
+  if (seen->writer) response.writer = to_name(*seen->writer);
+  if (!seen->record) co_return response;
+  response.version = seen->record->version();
+  response.value = to_vector(seen->record->value());
+  co_return response;
+}
+
+// The replica may have been removed during the read. If it is damaged, another one is about to lead.
+Error RecordsServer::read_failure(PartitionNumber partition, const Error& error) const {
+  const auto view = host_.view(partition);
+  if (error.is(Code::cancelled) || (view && view->configuration.members().size() == 1)) return error;
+  return Error(Code::busy, "cannot read metadata: " + error.to_string()).with_retry_after(net::kBusyRetryMs);
 }
 
 Task<Status> RecordsServer::await_readable(PartitionNumber partition,
@@ -108,68 +102,63 @@ Task<Status> RecordsServer::await_readable(PartitionNumber partition,
   co_return Status();
 }
 
-Task<Result<bool>> RecordsServer::read_values(PartitionNumber partition, const PartitionMachine* source,
-                                              const std::vector<PackedRecordPtr>& records,
-                                              std::vector<net::ScannedRecord>& into) {
-  into.reserve(records.size());
-  for (const PackedRecordPtr& record : records) {
-    net::ScannedRecord& scanned = into.emplace_back();
-    scanned.version = record->version();
-    scanned.name = to_vector(record->key().name);
-    if (!record->in_file()) {
-      scanned.value = to_vector(record->value());
-      continue;
-    }
-    // After each wait the replica may be gone, or have installed a snapshot whose values are elsewhere.
-    PartitionMachine* from = machine(partition);
-    if (!from || from != source) co_return false;
-    auto value = co_await from->value(record);
-    if (value.is(Code::not_found)) co_return false;
-    CO_ASSIGN_OR_RETURN(scanned.value, std::move(value));
-  }
-  scanned_.add(records.size());
-  co_return true;
-}
-
 Task<Result<net::ScanRecordsResponse>> RecordsServer::serve(net::ScanRecordsRequest request, Instant deadline) {
   const PartitionNumber partition = request.partition;
   scans_.add();
-  for (int tries = 0; tries < kReadTries; ++tries) {
-    net::ScanRecordsResponse response;
-    if (!host_.may_read_now(partition))
-      CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
-    if (response.redirect) co_return response;
-    const PartitionMachine* const source = machine(partition);
-    CO_ASSIGN_OR_RETURN(ScanResult page, scan_state(source->state(), request));
-    CO_ASSIGN_OR_RETURN(bool read, co_await read_values(partition, source, page.records, response.records));
-    if (!read) continue;
-    response.next = std::move(page.next);
-    for (const TransactionId& writer : page.writers) response.writers.push_back(to_name(writer));
-    co_return response;
+  net::ScanRecordsResponse response;
+  if (!host_.may_read_now(partition))
+    CO_RETURN_IF_ERROR(co_await await_readable(partition, response.redirect, deadline));
+  if (response.redirect) co_return response;
+  const Partition& state = machine(partition)->state();
+  const std::optional<Version> position = request.epoch ? state.epochs().position_of(*request.epoch) : kPresent;
+  if (!position) co_return Error(Code::expired, "the records of this snapshot have been deleted");
+  const ScanLimits limits{.records = request.records_max, .bytes = request.bytes_max};
+  PageReader reader(state, request.partition_key, request.from, request.end, limits, *position);
+  while (!reader.ready()) {
+    const Status fetched = co_await reader.fetch(env_);
+    if (!fetched.ok()) co_return read_failure(partition, fetched.error());
   }
-  co_return Code::busy;
+  ScanResult page = reader.take();
+  response.records.reserve(page.records.size());
+  for (const PackedRecordPtr& record : page.records)
+    response.records.push_back({record->version(), to_vector(record->key().name), to_vector(record->value())});
+  scanned_.add(page.records.size());
+  response.next = std::move(page.next);
+  for (const TransactionId& writer : page.writers) response.writers.push_back(to_name(writer));
+  co_return response;
 }
 
 Status RecordsServer::check_command(PartitionNumber partition, const Command& command) {
   // Otherwise the client is redirected to the leader, which decides.
   if (!host_.leading(partition)) return Status();
-  const bool adds = command.batch.adds_data || command.kind == CommandKind::pause;
-  if (adds && machines_.kept_full()) {
-    full_.add();
-    return Error(Code::metadata_full,
-                 "snapshots need too many changed metadata records: delete old snapshots ('vortex snapshot list')");
-  }
-  if (command.batch.adds_data && machines_.full()) {
-    full_.add();
-    return Code::metadata_full;
-  }
-  if (command.batch.adds_data && !host_.has_space(partition))
+  if ((command.batch.adds_data || command.kind == CommandKind::pause) && !host_.has_space(partition))
     return Error(Code::no_space, "the disks of the nodes that would store the metadata are nearly full");
+  const PartitionMachine& here = *machine(partition);
+  if (command.batch.adds_data && here.congested()) {
+    congested_.add();
+    return Error(Code::busy, "the disk does not keep up with the metadata").with_retry_after(net::kBusyRetryMs);
+  }
   // The partition would refuse these commands as well, but then they would be in the log.
-  const PartitionMachine* here = has_batch(command.kind) ? machine(partition) : nullptr;
-  if (here && here->state().epochs().paused_for() != 0)
+  if (has_batch(command.kind) && here.state().epochs().paused_for() != 0)
     return Error(Code::busy, "changes are paused for a snapshot").with_retry_after(kPausedRetryMs);
   return Status();
+}
+
+// A command in the log that needs a damaged block would hold up all later ones, until another replica takes over.
+bool RecordsServer::may_be_unreadable(PartitionNumber partition, const Command& command) {
+  const auto leading = host_.leading(partition);
+  if (!leading || !(leading->alone || machine(partition)->damage())) return false;
+  const Partition& state = machine(partition)->state();
+  if (state.records().view().tables->empty()) return false;
+  return command.kind == CommandKind::prepare || !PriorReader(state, command).ready();
+}
+
+Task<Status> RecordsServer::check_readable(PartitionNumber partition, Command command) {
+  const Partition state = machine(partition)->state().copy();
+  if (command.kind == CommandKind::prepare) command.kind = CommandKind::batch;
+  const auto prior = co_await read_prior(env_, state, command);
+  if (!prior.ok()) co_return read_failure(partition, prior.error());
+  co_return Status();
 }
 
 Task<Result<net::ApplyCommandResponse>> RecordsServer::serve(net::ApplyCommandRequest request, Instant deadline) {
@@ -181,6 +170,7 @@ Task<Result<net::ApplyCommandResponse>> RecordsServer::serve(net::ApplyCommandRe
     CO_RETURN_IF_ERROR(validate(command));
     commands_.add();
     CO_RETURN_IF_ERROR(check_command(partition, command));
+    if (may_be_unreadable(partition, command)) CO_RETURN_IF_ERROR(co_await check_readable(partition, command));
     if (admission_ && !admission_->admits(partition, command)) {
       CO_ASSIGN_OR_RETURN(admitted, co_await admission_->admit(partition, command, deadline));
     }
@@ -192,23 +182,8 @@ Task<Result<net::ApplyCommandResponse>> RecordsServer::serve(net::ApplyCommandRe
     response.redirect = redirect(partition);
     co_return response;
   }
-  CO_ASSIGN_OR_RETURN(ApplyResult answer, decode<ApplyResult>(*proposed));
-  if (answer.found_in_file) {
-    CO_ASSIGN_OR_RETURN(answer.outcome, co_await outcome_of(partition, std::move(answer)));
-  }
-  response.outcome = encode(answer.outcome);
+  response.outcome = std::move(*proposed);
   co_return response;
-}
-
-Task<Result<Outcome>> RecordsServer::outcome_of(PartitionNumber partition, ApplyResult answer) {
-  CO_ASSIGN_OR_RETURN(ValueLocation location, decode<ValueLocation>(answer.outcome.found->value));
-  PartitionMachine* from = machine(partition);
-  Result<ByteVector> value = Code::not_found;
-  if (from) value = co_await from->value_at(location);
-  // The record found has changed since. The operation was refused, so the client may retry it under a new number.
-  if (!value.ok()) co_return Outcome{.kind = OutcomeKind::without_effect};
-  answer.outcome.found->value = std::move(*value);
-  co_return std::move(answer.outcome);
 }
 
 Task<Result<net::GetTransactionStateResponse>> RecordsServer::serve(net::GetTransactionStateRequest request,

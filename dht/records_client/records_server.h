@@ -38,8 +38,7 @@ class RecordsServer final : public RecordsService {
  public:
   // All references must outlive this object. `table` is the node's own table; the locations known to its groups are
   // added to it.
-  RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionMachineFactory& machines, PartitionTable& table,
-                AddressOf address_of);
+  RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionTable& table, AddressOf address_of);
 
   // Registers the messages; the dispatcher must not be in use yet.
   void serve_records(net::Dispatcher& dispatcher);
@@ -65,18 +64,16 @@ class RecordsServer final : public RecordsService {
   // Returns when the partition can be read. Sets `redirect` if that is not possible on this node.
   Task<Status> await_readable(PartitionNumber partition, std::optional<net::PartitionLocation>& redirect,
                               Instant deadline);
-  // Reads the values of records of this state. False if one of them was moved, so that the records must be read again.
-  Task<Result<bool>> read_values(PartitionNumber partition, const PartitionMachine* source,
-                                 const std::vector<PackedRecordPtr>& records, std::vector<net::ScannedRecord>& into);
+  bool may_be_unreadable(PartitionNumber partition, const Command& command);
+  Task<Status> check_readable(PartitionNumber partition, Command command);
+  Error read_failure(PartitionNumber partition, const Error& error) const;
   PartitionMachine* machine(PartitionNumber partition);
   net::PartitionLocation redirect(PartitionNumber partition);
   std::optional<net::PartitionLocation> local_location(PartitionNumber partition);
-  Task<Result<Outcome>> outcome_of(PartitionNumber partition, ApplyResult answer);
 
   Env& env_;
   const NodeId self_;
   groups::Host& host_;
-  PartitionMachineFactory& machines_;
   PartitionTable& table_;
   AddressOf address_of_;
   WriteAdmission* admission_ = nullptr;
@@ -86,7 +83,7 @@ class RecordsServer final : public RecordsService {
   Counter& scanned_;
   Counter& commands_;
   Counter& redirects_;
-  Counter& full_;
+  Counter& congested_;
 };
 
 }  // namespace vnetfs::dht

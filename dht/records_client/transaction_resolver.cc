@@ -13,7 +13,7 @@ Task<void> TransactionResolver::stop() {
 }
 
 void TransactionResolver::find_unfinished(PartitionNumber partition, std::set<Unfinished>& into) {
-  auto view = host_.view(partition);
+  auto view = host_.view(partition, groups::WithMembers::no);
   auto* machine = static_cast<PartitionMachine*>(host_.machine(partition));
   if (!view || !machine || view->role != raft::Role::leader) return;
   for (const auto& [operation, decision] : machine->state().transaction_records().all()) {

@@ -55,8 +55,17 @@ struct ListQuotasResponse {
   VORTEX_FIELDS(quotas, next)
 };
 
-// The entries of a directory part from a record's name on, and all that is below them; or the size of a file with an
-// inode record of its own. Without a name, the records tell which of the two it is.
+// Returns what is below a directory, also in a snapshot. A file with several names counts once in `bytes`.
+struct MeasureTreeRequest {
+  std::string path;
+  VORTEX_FIELDS(path)
+};
+struct MeasureTreeResponse {
+  std::uint64_t bytes = 0, files = 0, directories = 0;
+  VORTEX_FIELDS(bytes, files, directories)
+};
+
+// The derived records of a directory part or a file from a name on, and all that is below them.
 struct UsageSource {
   Id partition_key;
   ByteVector from;
@@ -69,10 +78,12 @@ struct CountUsageRequest {
 };
 struct CountUsageResponse {
   std::uint64_t bytes = 0, files = 0;
+  std::uint64_t directories = 0;  // among `files`
   std::uint64_t work = 0;         // records that were read, and some more for each read
   std::vector<UsageSource> rest;  // of the sources, and below them: not counted yet
   std::vector<Id> linked;         // files with inode records, whose sizes are not counted yet
-  VORTEX_FIELDS(bytes, files, work, rest, linked)
+  std::vector<Id> leased;         // files and directories with write leases
+  VORTEX_FIELDS(bytes, files, directories, work, rest, linked, leased)
 };
 
 // Sent to all members after a quota was changed. They respond when they have read it.
@@ -84,7 +95,8 @@ struct AnnounceQuotasRequest : Empty {};
   X(231, GetQuotas,      GetQuotasRequest,      GetQuotasResponse,      kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(232, ListQuotas,     ListQuotasRequest,     ListQuotasResponse,     kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(233, CountUsage,     CountUsageRequest,     CountUsageResponse,     kFrameBodyMax, 0, 0, frame, true, member, normal) \
-  X(234, AnnounceQuotas, AnnounceQuotasRequest, Empty, 1 * kKiB,      0, 0, frame, true, member, normal)
+  X(234, AnnounceQuotas, AnnounceQuotasRequest, Empty, 1 * kKiB,      0, 0, frame, true, member, normal) \
+  X(229, MeasureTree,    MeasureTreeRequest,    MeasureTreeResponse,    64 * kKiB,     0, 0, frame, true, client, normal)
 // clang-format on
 VORTEX_QUOTAS_MESSAGES(VORTEX_MESSAGE_TAG)
 

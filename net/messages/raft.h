@@ -55,6 +55,11 @@ struct RemoveReplicaRequest {
   VORTEX_FIELDS(replica, group_epoch, term, index, configuration)
 };
 
+struct TermEnd {
+  std::uint64_t term = 0, index = 0;
+  VORTEX_FIELDS(term, index)
+};
+
 // A leader offers a snapshot to a replica that can no longer catch up from the log.
 struct OfferSnapshotRequest {
   ReplicaId to;
@@ -66,7 +71,9 @@ struct OfferSnapshotRequest {
   ByteVector configuration;      // configuration as of that entry
   std::uint64_t snapshot = 0;    // id of the snapshot at the leader
   std::uint32_t format = 0;      // format of the pieces
-  VORTEX_FIELDS(to, group_epoch, from_generation, term, index, index_term, configuration, snapshot, format)
+  // The last committed entries of recent terms. The replica applies what it has of them, and then needs less.
+  std::vector<TermEnd> terms;
+  VORTEX_FIELDS(to, group_epoch, from_generation, term, index, index_term, configuration, snapshot, format, terms)
 };
 struct OfferSnapshotResponse {
   bool wanted = false;
@@ -77,8 +84,9 @@ struct OfferSnapshotResponse {
 // snapshot no longer exists.
 struct FetchSnapshotPieceRequest {
   std::uint64_t snapshot = 0;
-  std::uint64_t piece = 0;  // from 0
-  VORTEX_FIELDS(snapshot, piece)
+  std::uint64_t piece = 0;    // from 0
+  std::uint64_t settled = 0;  // the replica has the state up to this index
+  VORTEX_FIELDS(snapshot, piece, settled)
 };
 struct FetchSnapshotPieceResponse {
   bool end = false;  // there are no more pieces; this one does not exist
@@ -92,7 +100,8 @@ struct FetchSnapshotPieceResponse {
   X(98,  CreateReplica,      CreateReplicaRequest,      CreateReplicaResponse,      64 * kKiB, 0,        0,        frame, true, member, normal) \
   X(99,  RemoveReplica,     RemoveReplicaRequest,     Empty,     64 * kKiB, 0,        0,        frame, true, member, normal) \
   X(100, OfferSnapshot,      OfferSnapshotRequest,      OfferSnapshotResponse,      64 * kKiB, 0,        0,        frame, true, member, normal) \
-  X(101, FetchSnapshotPiece, FetchSnapshotPieceRequest, FetchSnapshotPieceResponse, 1 * kKiB,  0,        2 * kMiB, frame, true, member, bulk)
+  X(101, FetchSnapshotPiece, FetchSnapshotPieceRequest, FetchSnapshotPieceResponse, 1 * kKiB,  0,        2 * kMiB, frame, true, member, bulk) \
+  X(102, ReportDamagedReplica, ReplicaId, Empty, 1 * kKiB, 0, 0, frame, true, member, normal)
 // clang-format on
 VORTEX_RAFT_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -60,7 +60,7 @@ struct ScanRecordsRequest {
   Id partition_key;
   ByteVector from, end;
   std::uint32_t records_max = 0, bytes_max = 0;
-  // Reads the records as they were then; `expired` if it was deleted. The page may be empty although more follows.
+  // Reads the records as they were then; `expired` if it was deleted.
   std::optional<std::uint64_t> epoch;
   VORTEX_FIELDS(partition, partition_key, from, end, records_max, bytes_max, epoch)
 };

@@ -61,10 +61,12 @@ struct DiskFailure {
 
 // Of all metadata replicas on a node.
 struct MetadataUsage {
-  std::uint64_t bytes = 0;                   // records and small files
-  std::uint64_t memory = 0, memory_max = 0;  // at the limit, the partitions that the node leads accept no files or data
-  bool snapshots_full = false;               // the same, since records for snapshots take up their share of the memory
-  VORTEX_FIELDS(bytes, memory, memory_max, snapshots_full, kExtensions)
+  std::uint64_t bytes = 0;                   // of their tables, with small files
+  std::uint64_t memory = 0, memory_max = 0;  // buffers and cache, and their budget
+  std::uint64_t records = 0;
+  std::uint32_t damaged = 0;    // replicas with a table that cannot be read
+  std::uint32_t congested = 0;  // replicas whose checkpoints or merges do not keep up
+  VORTEX_FIELDS(bytes, memory, memory_max, records, damaged, congested, kExtensions)
 };
 
 // What holds the chunks, or the metadata, of a node.
@@ -150,9 +152,9 @@ struct StatusReport {
 // Sent to all members, every few seconds while less than a fifth is free, and before the sender ends because of its
 // disk.
 struct AnnounceSpaceRequest {
-  std::optional<std::uint32_t> disk_permille, memory_permille;  // free, for chunks and for metadata
+  std::optional<std::uint32_t> disk_permille;  // free
   std::optional<std::string> disk_failure;
-  VORTEX_FIELDS(disk_permille, memory_permille, disk_failure)
+  VORTEX_FIELDS(disk_permille, disk_failure)
 };
 
 // clang-format off

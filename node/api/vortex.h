@@ -54,7 +54,7 @@ enum class Code : std::uint16_t {
   damaged = 26,
   outcome_unknown = 27,
   no_space = 28,
-  metadata_full = 29,
+  metadata_full = 29,  // not returned any more
   io_error = 30,
   in_use = 31,
   not_leader = 32,

@@ -3,12 +3,13 @@ set(VORTEX_FUZZ_SECONDS 10 CACHE STRING "how long ctest runs each fuzz target")
 
 # Of dht/ and node/, only the parts that parse something: the rest would take longer to compile than everything else.
 set_target_properties(vortex_dht vortex_node PROPERTIES EXCLUDE_FROM_ALL ON)
-file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/dht/members/*.cc ${CMAKE_SOURCE_DIR}/dht/partition/*.cc)
+file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/dht/members/*.cc ${CMAKE_SOURCE_DIR}/dht/partition/*.cc
+     ${CMAKE_SOURCE_DIR}/dht/tables/*.cc)
 foreach(name cluster/node_state groups/recoveries groups/starts ring/spread)
   list(APPEND format_sources ${CMAKE_SOURCE_DIR}/dht/${name}.cc)
 endforeach()
 add_library(vortex_dht_formats STATIC ${format_sources})
-target_link_libraries(vortex_dht_formats PUBLIC vortex_net vortex_wal)
+target_link_libraries(vortex_dht_formats PUBLIC vortex_net vortex_wal PRIVATE PkgConfig::LZ4)
 vortex_precompile(vortex_dht_formats)
 
 file(GLOB format_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/model/schema/*.cc)
@@ -42,7 +43,7 @@ endforeach()
 target_link_libraries(machine_fuzz PRIVATE nlohmann_json::nlohmann_json)
 target_sources(handles_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/handle_table.cc)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
-foreach(name salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
+foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum

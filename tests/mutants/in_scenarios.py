@@ -19,7 +19,8 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "levels": [("upgrade", 6)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],
-             "machines": [("machines", 4)], "coding": [("coding", 4)]}
+             "machines": [("machines", 4)], "coding": [("coding", 4)],
+             "tables": [("damaged-tables", 4), ("records", 4)]}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
 # {name: folder}
 PATCHES = {file[:-6]: folder for folder in SCENARIOS for file in sorted(os.listdir(os.path.join(HERE, folder)))}

@@ -48,8 +48,8 @@ Task<Status> serve_enrol(dht::Membership* membership, node::Metadata* metadata, 
   const auto group = dht::partition_of(dht::DecisionStore::partition_key(), membership->settings().partitions);
   const ByteVector opening = dht::encode_command({.kind = dht::CommandKind::open_session});
   CO_ASSIGN_OR_RETURN(const ByteVector answer, co_await metadata->host().propose(group, opening, context.deadline));
-  CO_ASSIGN_OR_RETURN(const auto opened, decode<dht::ApplyResult>(answer));
-  const ByteVector command = node::encode_record(EnrolCommand{opened.outcome.version, context.peer->id});
+  CO_ASSIGN_OR_RETURN(const auto opened, decode<dht::Outcome>(answer));
+  const ByteVector command = node::encode_record(EnrolCommand{opened.version, context.peer->id});
   CO_RETURN_IF_ERROR(co_await metadata->host().propose(group, command, context.deadline));
   co_return Status();
 }

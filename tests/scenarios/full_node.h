@@ -59,7 +59,7 @@ struct ClusterPlan {
   std::uint16_t port = 7400;
   bool accept_old_data = false;
   Duration trash{0};  // unlike real nodes, none by default
-  std::uint64_t metadata_memory = 4 * kGiB;
+  std::uint64_t metadata_memory = node::NodeOptions().metadata_memory;
   std::vector<net::NodeLocation> locations;  // the same
   Duration rereplicate_after = node::NodeOptions().rereplicate_after;
 };

@@ -89,7 +89,7 @@ Task<Status> survey_chunks(remote::Remote& at, Fleet& fleet, net::PartitionRepor
     CO_ASSIGN_OR_RETURN(const auto reply, co_await at.session.peers().call<net::ReadRecords>(leader, request, options));
     for (const net::ReadRecord& record : reply.response.records) {
       const auto chunk = node::decode_record<node::ChunkRecord>(record.value);
-      if (!node::name_in(record.name, node::RecordKind::header) || !chunk.ok()) continue;
+      if (!node::name_in(record.name, node::RecordKind::chunk) || !chunk.ok()) continue;
       std::vector<NodeId> holders;
       const bool coded = chunk->stripe && chunk->holders.empty();
       const chunker::CodePolicy code = coded ? chunk->stripe->layout.code : chunker::CodePolicy();

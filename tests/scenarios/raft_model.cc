@@ -47,12 +47,12 @@ void GroupModel::read(std::uint64_t index, std::uint64_t seen) {
                                               " misses what was acknowledged at " + std::to_string(seen));
 }
 
-class FrozenHistory final : public dht::groups::FrozenState {
+class FrozenHistory final : public dht::groups::FrozenState, public dht::groups::SnapshotSource {
  public:
   FrozenHistory(Env& env, std::vector<std::pair<std::uint64_t, std::uint64_t>> commands)
       : env_(env), commands_(std::move(commands)) {}
 
-  Task<Result<ByteVector>> next_piece() override {
+  Task<Result<ByteVector>> next_piece(dht::groups::Index) override {
     co_await yield(env_.loop());
     co_return take();
   }
@@ -83,6 +83,7 @@ void HistoryMachine::add(std::uint64_t index, std::uint64_t command) {
 
 Result<ByteVector> HistoryMachine::apply(dht::groups::Index index, ByteView bytes) {
   CHECK(index > last_index() && bytes.size() >= 8);
+  if (index != prepared_ && env_.buggify("history: a command needs the disk")) return Code::busy;
   auto command = load_le<std::uint64_t>(bytes.data());
   add(index, command);
   model_.applied(index, command, history_);
@@ -93,6 +94,17 @@ Result<ByteVector> HistoryMachine::apply(dht::groups::Index index, ByteView byte
 
 std::unique_ptr<dht::groups::FrozenState> HistoryMachine::freeze() {
   return std::make_unique<FrozenHistory>(env_, commands_);
+}
+
+std::unique_ptr<dht::groups::SnapshotSource> HistoryMachine::snapshot() {
+  return std::make_unique<FrozenHistory>(env_, commands_);
+}
+
+// As if the command needed the disk.
+Task<Status> HistoryMachine::prepare(dht::groups::Index index, std::vector<dht::raft::Content>) {
+  CO_RETURN_IF_ERROR(co_await sleep_for(env_, microseconds(env_.random().below(20'000))));
+  prepared_ = index;
+  co_return Status();
 }
 
 Task<Status> HistoryMachine::add_piece(std::uint32_t, ByteVector piece) {

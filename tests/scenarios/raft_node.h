@@ -63,6 +63,8 @@ class HistoryMachine final : public dht::groups::StateMachine {
   std::uint32_t format() const override { return 1; }
   Result<ByteVector> apply(dht::groups::Index index, ByteView command) override;
   std::unique_ptr<dht::groups::FrozenState> freeze() override;
+  std::unique_ptr<dht::groups::SnapshotSource> snapshot() override;
+  Task<Status> prepare(dht::groups::Index index, std::vector<dht::raft::Content> commands) override;
   void checkpointed() override {}
   Task<Status> load(wal::CheckpointReader& from) override;
   Task<Status> add_piece(std::uint32_t format, ByteVector piece) override;
@@ -82,6 +84,7 @@ class HistoryMachine final : public dht::groups::StateMachine {
   GroupModel& model_;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> commands_;  // index, command
   std::uint64_t history_ = 0;
+  dht::groups::Index prepared_ = 0;
   ByteVector loading_;
 };
 

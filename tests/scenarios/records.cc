@@ -2,6 +2,7 @@
 // clients and all kinds of faults. The history must be linearizable and the bank's total must stay the same.
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/records_node.h"
+#include "tests/sim/drive.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
@@ -175,7 +176,29 @@ void start_users(World& world, RecordsSetup& shared, RecordsWorkload& workload, 
   }
 }
 
-void records_on(Run& run, bool moving, bool leases = false, bool epochs = false) {
+// Flips a bit in half of the tables and value files of the machine.
+Task<void> damage_tables(Machine* machine, Dice* dice, std::size_t* flipped) {
+  Disk& disk = machine->env().disk();
+  const auto replicas = co_await disk.list("meta/ck");
+  for (std::size_t i = 0; replicas.ok() && i < replicas->size(); ++i) {
+    const std::string directory = "meta/ck/" + (*replicas)[i].name;
+    const auto files = co_await disk.list(directory);
+    if (!files.ok()) continue;
+    for (const DirectoryEntry& file : *files)
+      if (dht::parse_file_name(file.name) && file.size > 0 && dice->one_in(2))
+        *flipped += machine->drive().flip_bit(directory + "/" + file.name, dice->below(file.size), 0).ok();
+  }
+}
+
+// Always on the same machine, so that each record has intact copies.
+void damage_machine(Run& run, World& world, Dice& dice, std::size_t& flipped, Duration duration) {
+  Machine& victim = world.machine(dice.between(1, 3));
+  for (const Duration end = world.now() + duration; world.now() < end; world.run_for(milliseconds(700)))
+    if (victim.running()) victim.spawn(damage_tables(&victim, &dice, &flipped));
+  run.measure("files damaged", flipped);
+}
+
+void records_on(Run& run, bool moving, bool leases = false, bool epochs = false, bool damage = false) {
   WorldOptions options;
   options.clock_ratio_max = 1.25;
   options.buggify_sites = 0.25;
@@ -185,7 +208,9 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false)
   shared.use(world);
   shared.partitions = std::uint32_t(1) << dice.between(0, 3);
   shared.managed = moving;
-  if (moving) shared.nodes = 5;
+  if (moving && !damage) shared.nodes = 5;
+  if (damage) shared.memory = 8 * kKiB;
+  std::size_t flipped = 0;
   // Either the log is full repeatedly, or only when the disk is.
   if (dice.one_in(3)) shared.short_log = dice.one_in(2) ? 3 : 64;
   RecordsPlan plan;
@@ -209,11 +234,9 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false)
   world.run_for(seconds(2));
   run.inject_faults(fault_options);
   std::size_t disks = 0;
-  if (moving) {
-    disks = lose_disks(world, shared, dice, seconds(20));
-  } else {
-    world.run_for(seconds(20));
-  }
+  if (damage) damage_machine(run, world, dice, flipped, seconds(20));
+  if (moving && !damage) disks = lose_disks(world, shared, dice, seconds(20));
+  if (!moving) world.run_for(seconds(20));
   run.stop_faults();
   world.run_for(seconds(10));
   const std::uint64_t before = workload.done;
@@ -237,7 +260,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false)
   run.measure("unknown", workload.unknown);
   run.measure("transfers", workload.transfers);
   run.measure("reads", workload.reads);
-  if (moving) run.measure("disks lost", disks);
+  if (moving && !damage) run.measure("disks lost", disks);
   if (epochs) forget_epochs(run, world, shared, workload);
   if (!leases) return;
   run.expect(workload.cached_reads > 100, FailureKind::liveness, "too few reads were answered from caches");
@@ -246,6 +269,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false)
 
 void records(Run& run) { records_on(run, false); }
 void records_moving(Run& run) { records_on(run, true); }
+void damaged_tables(Run& run) { records_on(run, true, false, run.seed() % 2 == 0, true); }
 void epochs(Run& run) { records_on(run, false, false, true); }
 void epochs_moving(Run& run) { records_on(run, true, false, true); }
 void leases(Run& run) { records_on(run, false, true); }
@@ -257,6 +281,8 @@ const Registration records_registration("records",
 const Registration moving_registration("records-moving",
                                        "records are linearizable while partitions move and disks are lost",
                                        records_moving);
+const Registration damage_registration("damaged-tables", "records are linearizable while the tables of a node decay",
+                                       damaged_tables);
 const Registration epochs_registration("snapshot-epochs", "each epoch that is kept shows one state of all partitions",
                                        epochs);
 const Registration moving_epochs_registration("snapshot-epochs-moving",

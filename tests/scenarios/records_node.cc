@@ -25,7 +25,7 @@ dht::RemotePartitionClient::KnownNodes all_nodes_of(const RecordsSetup& shared) 
 }  // namespace
 
 RecordsNode::RecordsNode(Env& env, RecordsSetup& shared, std::size_t number, std::uint64_t boot_epoch)
-    : RecordsMachines(env),
+    : RecordsMachines(env, shared.memory),
       RaftMember(env, shared, number, boot_epoch),
       shared_(shared),
       table_(shared.partitions),
@@ -35,8 +35,7 @@ RecordsNode::RecordsNode(Env& env, RecordsSetup& shared, std::size_t number, std
 
 Task<Status> RecordsNode::open() {
   CO_RETURN_IF_ERROR(co_await open_host(machines_));
-  records_ =
-      std::make_unique<dht::RecordsServer>(env_, shared_.id(number_), *host_, machines_, table_, addresses_of(shared_));
+  records_ = std::make_unique<dht::RecordsServer>(env_, shared_.id(number_), *host_, table_, addresses_of(shared_));
   records_->serve_records(end_.dispatcher);
   port_.set_local(shared_.id(number_), records_.get());
   open_leases();

@@ -29,6 +29,7 @@ struct RecordsSetup : RaftCluster {
     rereplicate_after = seconds(4);
   }
   std::uint32_t partitions = 4;
+  std::size_t memory = 1 * kGiB;  // for tables
   // If set, every node keeps records under read leases, and reads them as a client of this workload.
   RecordsWorkload* cached = nullptr;
   dht::LeaseOptions leases;
@@ -41,7 +42,12 @@ struct RecordsSetup : RaftCluster {
 
 // A base class, since it must outlive the host of RaftMember.
 struct RecordsMachines {
-  explicit RecordsMachines(Env& env) : machines_(env) {}
+  RecordsMachines(Env& env, std::size_t memory) : machines_(env, options_with(memory)) {}
+  static dht::PartitionMachineFactory::Options options_with(std::size_t memory) {
+    dht::PartitionMachineFactory::Options options;
+    options.memory = memory;
+    return options;
+  }
   dht::PartitionMachineFactory machines_;
 };
 

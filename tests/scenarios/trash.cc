@@ -402,10 +402,9 @@ const Registration shared_snapshots_registration("shared-snapshots",
                                                  "the scheduled snapshots of many directories share their epochs",
                                                  shared_snapshots);
 
-// --- a schedule whose snapshots fill the memory ---
+// --- a schedule on full disks ---
 
-constexpr std::uint64_t kCrowdedMemory = 512 * kKiB;
-constexpr std::size_t kCrowdingFiles = 240, kCrowdingBytes = 900;
+constexpr std::size_t kCrowdingFiles = 24, kCrowdingBytes = 900;
 
 Task<Status> store_crowding(TrashClient& client, std::size_t number, std::uint8_t byte) {
   const ByteVector content(kCrowdingBytes, byte);
@@ -420,7 +419,7 @@ Task<Status> store_crowding(TrashClient& client, std::size_t number, std::uint8_
 }
 
 // The files are removed, so that only the snapshots have them.
-Task<Status> crowd_snapshots(TrashClient& client, World* world, Dump*) {
+Task<Status> crowd_snapshots(TrashClient& client, World* world, Dump* dump) {
   Env& env = client.env;
   for (std::size_t i = 0; i < kCrowdingFiles; ++i) CO_RETURN_IF_ERROR(co_await store_crowding(client, i, 1));
   node::RetentionPolicy policy;
@@ -437,29 +436,32 @@ Task<Status> crowd_snapshots(TrashClient& client, World* world, Dump*) {
   const Instant first = env.now();
   for (std::size_t i = 0; i < kCrowdingFiles; ++i)
     CO_RETURN_IF_ERROR(co_await client.names.remove("/" + std::to_string(i), node::RemoveWhat::file, kTrashTimeout));
-  Status stored = co_await store_crowding(client, 0, 2);
-  if (!stored.is(Code::metadata_full)) co_return Error(Code::failed, "the snapshots do not fill the memory");
-  while (stored.is(Code::metadata_full) && env.now() < first + seconds(120)) {
+  for (std::size_t number = 1; number <= dump->plan.nodes; ++number) {
+    Drive& drive = world->machine(number).drive();
+    drive.set_capacity(drive.space().used + 4 * kMiB);
+  }
+  for (bool left = true; left;) {
+    if (env.now() > first + seconds(180)) co_return Error(Code::failed, "the snapshots stay on full disks");
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-    stored = co_await store_crowding(client, 0, 2);
+    CO_ASSIGN_OR_RETURN(const auto listing, co_await client.names.list("/.snapshots", std::string(), 1, kTrashTimeout));
+    left = !listing.entries.empty();
   }
   // The first one is due after two to three intervals.
   if (env.now() < first + seconds(kScheduledEvery))
     world->violation(FailureKind::safety, "snapshots were deleted before their time");
-  co_return stored;
+  co_return Status();
 }
 
 void crowded_snapshots(Run& run) {
   Dump dump;
-  dump.plan.metadata_memory = kCrowdedMemory;
   if (!start_dump(run, dump)) return;
   KilledAtEnd killed(run.world());
   (void)run_at_dump(run, crowd_snapshots, dump);
 }
 
-const Registration crowded_snapshots_registration("crowded-snapshots",
-                                                  "a schedule whose snapshots fill the memory deletes them in time",
-                                                  crowded_snapshots);
+const Registration crowded_snapshots_registration(
+    "crowded-snapshots", "a schedule deletes its snapshots in time although the disks have no space for new ones",
+    crowded_snapshots);
 
 }  // namespace
 

@@ -112,6 +112,7 @@ struct Child {
   Run::Settings settings;
   settings.seed = seed;
   settings.plan = options.plan;
+  settings.all_settings = options.all_settings;
   Outcome outcome = run_seed(scenario, settings, options.twice);
 #ifdef __SANITIZE_ADDRESS__
   if (__lsan_do_recoverable_leak_check()) outcome = crashed("memory leaks, see above");

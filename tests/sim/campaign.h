@@ -15,6 +15,7 @@ struct CampaignOptions {
   std::uint64_t first = 1, last = 1;
   // Runs every seed a second time and compares the traces.
   bool twice = false;
+  bool all_settings = false;
   std::size_t jobs = 1;
   // Real time. A seed that takes longer counts as hanging.
   std::chrono::seconds limit{600};

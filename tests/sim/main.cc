@@ -26,9 +26,10 @@ namespace {
 constexpr int kWrongUsage = 2;
 [[maybe_unused]] constexpr unsigned kReportSeconds = 5;
 constexpr const char* kUsage =
-    "usage: vortex-sim --scenario NAME --seed N [--trace] [--faults PLAN.json] [--save-faults FILE] [--twice] "
+    "usage: vortex-sim --scenario NAME --seed N [--trace] [--faults PLAN.json] [--save-faults FILE] [--twice] [--tiny] "
     "[--json]\n"
-    "       vortex-sim --seeds A..B [--scenario NAME] [--faults PLAN.json] [--twice] [--jobs N] [--limit S] [--json]\n"
+    "       vortex-sim --seeds A..B [--scenario NAME] [--faults PLAN.json] [--twice] [--tiny] [--jobs N] [--limit S] "
+    "[--json]\n"
     "       vortex-sim --list [--json]\n"
     "exit status: 0 clean, 10 safety violation, 11 liveness failure, 12 crash, 2 wrong usage\n";
 
@@ -38,7 +39,7 @@ struct Options {
   std::optional<std::uint64_t> seed, first, last;
   std::size_t jobs = std::max(1u, std::thread::hardware_concurrency());
   std::uint64_t limit_seconds = 600;
-  bool trace = false, twice = false, json = false, list = false, help = false;
+  bool trace = false, twice = false, tiny = false, json = false, list = false, help = false;
   std::optional<FaultPlan> plan;
 };
 
@@ -81,9 +82,9 @@ bool take_value(Options& options, std::string_view flag, const std::string& valu
 }
 
 std::string parse(Options& options, int argc, char** argv) {
-  const std::map<std::string_view, bool*> switches = {{"--trace", &options.trace}, {"--twice", &options.twice},
-                                                      {"--json", &options.json},   {"--list", &options.list},
-                                                      {"--help", &options.help},   {"-h", &options.help}};
+  const std::map<std::string_view, bool*> switches = {
+      {"--trace", &options.trace}, {"--twice", &options.twice}, {"--tiny", &options.tiny}, {"--json", &options.json},
+      {"--list", &options.list},   {"--help", &options.help},   {"-h", &options.help}};
   if (argc > 0) options.program = argv[0];
   for (int i = 1; i < argc; ++i) {
     std::string_view flag = argv[i];
@@ -118,6 +119,7 @@ std::string replay_command(const Options& options, std::string_view scenario, st
   std::string text = options.program + " --scenario " + std::string(scenario) + " --seed " + std::to_string(seed);
   if (options.faults) text += " --faults " + *options.faults;
   if (options.twice) text += " --twice";
+  if (options.tiny) text += " --tiny";
   return text;
 }
 
@@ -255,6 +257,7 @@ int run_single(const Options& options) {
   SeedResult result;
   result.scenario = *options.scenario;
   result.seed = *options.seed;
+  settings.all_settings = options.tiny;
   result.outcome = run_seed(scenario, settings, options.twice);
   if (options.save_faults) {
     settings.trace = nullptr;
@@ -278,6 +281,7 @@ int run_many(const Options& options) {
   campaign.first = *options.first;
   campaign.last = *options.last;
   campaign.twice = options.twice;
+  campaign.all_settings = options.tiny;
   campaign.jobs = options.jobs;
   campaign.limit = std::chrono::seconds(options.limit_seconds);
   campaign.plan = options.plan;

@@ -17,6 +17,7 @@ std::vector<Scenario>& known() {
 World& Run::make_world(WorldOptions options) {
   CHECK(!world_);
   options.collect_violations = true;
+  options.buggify_settings = settings_.all_settings ? 1 : 0.25;
   world_ = std::make_unique<World>(settings_.seed, std::move(options));
   if (settings_.trace) world_->trace().set_sink(settings_.trace);
   if (settings_.hashes) world_->trace().keep_hashes(*settings_.hashes);

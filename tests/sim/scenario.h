@@ -36,6 +36,7 @@ class Run {
   struct Settings {
     std::uint64_t seed = 1;
     std::optional<FaultPlan> plan;  // replaces the fault injector
+    bool all_settings = false;      // see WorldOptions::buggify_settings
     Trace::Sink trace;
     std::vector<std::uint64_t>* hashes = nullptr;  // after every event
   };

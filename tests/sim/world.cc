@@ -150,6 +150,11 @@ void World::note(EventKind kind, const Machine* machine, std::string_view text) 
 }
 
 bool World::buggify(const Machine& machine, std::string_view site) {
+  if (site.starts_with("setting:")) {
+    if (!Dice(seed_, site).chance(options_.buggify_settings)) return false;
+    ++buggified_[std::string(site)];
+    return true;
+  }
   if (options_.buggify_sites <= 0) return false;
   auto at = buggify_sites_.find(site);
   if (at == buggify_sites_.end()) {

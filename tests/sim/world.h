@@ -41,6 +41,8 @@ struct WorldOptions {
   double clock_ratio_max = 1.0;
   // The share of buggify sites that are active in a run, and the probability that an active one fires.
   double buggify_sites = 0, buggify_fires = 0.1;
+  // Sites whose names begin with "setting:" are asked once at a start. This share of them always fires in a run.
+  double buggify_settings = 0;
   // The duration of work on the thread pool.
   Delay pool_delay = Delay{microseconds(5), microseconds(100), 0, Duration(0)};
   LogLevel log_level = LogLevel::info;

@@ -29,6 +29,7 @@ def into_pipe(cluster, path, content):
 
 def main(programs):
     with Cluster(programs, 3, flags=["--partitions", "16"]) as cluster:
+        cluster.wait_healthy()
         cluster.run("mkdir", "/coded")
         cluster.run("policy", "set", "/coded", "code=2+1", "compression=lz4")
         files = {}

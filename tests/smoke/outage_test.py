@@ -111,11 +111,12 @@ def new_key(cluster, name, rule):
 
 def write_checkpoints(cluster):
     """After a restart without a majority, a node knows the state of its last checkpoints. It writes them when it truncates
-    its log, and that has several segments after these stores."""
+    its log, and that has ten segments after these stores."""
     cluster.run("bench", "store-small", "--size", "60000", "--count", "600", "--clients", "16")
-    truncated = "vortex_wal_segments_in_use 1"
+    # The last few are not worth a checkpoint of every partition.
+    truncated = {f"vortex_wal_segments_in_use {count}" for count in (1, 2, 3)}
     until("node 3 does not truncate its log",
-          lambda: truncated in cluster.run("metrics", "--node", cluster.address(3)).decode().splitlines())
+          lambda: truncated & set(cluster.run("metrics", "--node", cluster.address(3)).decode().splitlines()))
 
 
 def diagnostics(cluster):

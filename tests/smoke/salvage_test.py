@@ -123,8 +123,8 @@ def find(disk, pattern, content):
     return places
 
 
-def largest_checkpoint(disk):
-    return max(glob.glob(disk + "/meta/ck/*/state-*[0-9]"), key=os.path.getsize)
+def largest_table(disk):
+    return max(glob.glob(disk + "/meta/ck/*/table-*"), key=os.path.getsize)
 
 
 def intact(cluster, disks, wanted):
@@ -147,7 +147,7 @@ def intact(cluster, disks, wanted):
 
 
 def damage_on_each_disk(cluster, disks, wanted, large):
-    """Each copy of a chunk, each checkpoint and each log is damaged, at different positions. So are the first blocks of a
+    """Each copy of a chunk, the largest table and each log is damaged, at different positions. So are the first blocks of a
     log and a value store on one disk, and all its small files."""
     places = [(disks[0] + "/chunks/STORE", 0)]
     for number, disk in enumerate(disks):
@@ -155,12 +155,12 @@ def damage_on_each_disk(cluster, disks, wanted, large):
         places += find(disk, "chunks/segment-*", large[at:at + 64])
         # What is written last is only in the logs.
         places += [(path, offset // BLOCK * BLOCK) for path, offset in find(disk, "meta/wal/*.wal", (b"changed", b"far behind", b"replaced")[number])]
-        path = largest_checkpoint(disk)
+        path = largest_table(disk)
         places.append((path, os.path.getsize(path) * (1 + 2 * number) // 8 // BLOCK * BLOCK))
     places += [(path, 0) for path in glob.glob(disks[0] + "/meta/wal/*.wal")]
     with damaged(sorted(set(places))), without(glob.glob(disks[0] + "/meta/ck/*/values-*")):
         report, _ = expect_everything(cluster, disks, wanted, "damaged disks")
-    for kind in ("/segment-", ".wal", "/state-", "/STORE"):
+    for kind in ("/segment-", ".wal", "/table-", "/STORE"):
         expect(any(kind in place["file"] for place in report["damage"]), f"damage of {kind} is reported: {report['damage']}")
 
 
@@ -176,7 +176,7 @@ def damage_on_the_only_disk(cluster, disk, large):
 
 def damaged_checkpoint_on_the_only_disk(cluster, disk, wanted):
     """The first block has the sessions, which the commands in the log need."""
-    with damaged([(largest_checkpoint(disk), 0)]):
+    with damaged([(largest_table(disk), 0)]):
         report, out = salvage(cluster, 7, [disk])
     found = {facts[-1] for facts in describe(out).values()}
     files = [facts[-1] for facts in wanted.values() if len(facts) > 4]

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Five nodes in three zones: every partition has a replica in each zone, and the cluster works without the largest zone.
-Status and doctor tell what may fail, and name nodes that cannot be reached or have no metadata memory left.
+Status and doctor tell what may fail, and name nodes that cannot be reached.
 
 usage: zones_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
@@ -14,7 +14,6 @@ from cluster import WAIT_SECONDS, Cluster, CommandFailed, until
 
 NODES = 5
 FIRST_ZONE = ("1", "4")
-NO_SPACE = 10
 
 
 def expect(what, wanted):
@@ -96,33 +95,14 @@ def wrong_addresses(cluster, programs):
             unreachable.kill()
 
 
-def fill_memory(cluster):
-    """The only node of the third zone holds all partitions."""
-    os.mkdir(cluster.file("tree"))
-    for number in range(3000):
-        with open(cluster.file(f"tree/{number}"), "wb") as file:
-            file.write(os.urandom(900))
-
-    def is_reported():
-        try:
-            cluster.run("store", "-r", cluster.file("tree"), "/" + os.urandom(8).hex())
-        except CommandFailed as failed:
-            expect(failed.status == NO_SPACE, str(failed))
-        return "of its metadata memory" in findings(cluster)
-
-    until("doctor does not find the full memory", is_reported)
-    expect(cluster.json("df")["bytes_metadata"] > 10 << 20, "df shows the space of small files")
-
-
 def main(programs):
-    flags = ("--partitions", "16", "--metadata-memory", "16MiB")
+    flags = ("--partitions", "16")
     cluster = Cluster(programs, NODES, transport="plain", flags=flags)
     cluster.up[2:2] = ["--zones", "3"]
     with cluster:
         cluster.wait_healthy()
         code_that_needs_a_zone(cluster)
         lose_zone(cluster)
-        fill_memory(cluster)
         wrong_addresses(cluster, programs)
 
 

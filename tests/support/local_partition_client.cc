@@ -1,5 +1,7 @@
 #include "tests/support/local_partition_client.h"
 
+#include "tests/support/in_memory.h"
+
 namespace vnetfs::dht {
 
 namespace {
@@ -15,9 +17,7 @@ Record read_packed(const PackedRecord& packed) {
 }  // namespace
 
 Outcome LocalNetwork::apply(PartitionNumber partition, Command command) {
-  Applied applied = partitions_.apply(partition, std::move(command));
-  if (applied.found) applied.outcome.found = read_packed(*applied.found);
-  return std::move(applied.outcome);
+  return partitions_.apply(partition, std::move(command));
 }
 
 void LocalNetwork::apply_later(PartitionNumber partition, Command command, Duration delay) {
@@ -37,7 +37,7 @@ Task<Status> LocalPartitionClient::travel() {
 
 Task<Result<GetAnswer>> LocalPartitionClient::get(PartitionNumber partition, Key key, Instant) {
   CO_RETURN_IF_ERROR(co_await travel());
-  ReadResult seen = network_.partitions().partition(partition).get(key);
+  ReadResult seen = *network_.partitions().partition(partition).get_cached(key);
   GetAnswer answer;
   if (seen.record) answer.record = read_packed(*seen.record);
   answer.writer = seen.writer;
@@ -48,7 +48,7 @@ Task<Result<GetAnswer>> LocalPartitionClient::get(PartitionNumber partition, Key
 Task<Result<ScanAnswer>> LocalPartitionClient::scan(PartitionNumber partition, Id partition_key, ByteVector from,
                                                     ByteVector end, ScanLimits limits, Instant) {
   CO_RETURN_IF_ERROR(co_await travel());
-  ScanResult page = network_.partitions().partition(partition).scan(partition_key, from, end, limits);
+  ScanResult page = scan_now(network_.partitions().partition(partition), partition_key, from, end, limits);
   ScanAnswer answer;
   for (const PackedRecordPtr& record : page.records) answer.page.records.push_back(read_packed(*record));
   answer.page.next = std::move(page.next);
@@ -60,11 +60,13 @@ Task<Result<ScanAnswer>> LocalPartitionClient::scan(PartitionNumber partition, I
 Task<Result<Page>> LocalPartitionClient::scan_epoch(PartitionNumber partition, SnapshotEpoch epoch, Id partition_key,
                                                     ByteVector from, ByteVector end, ScanLimits limits, Instant) {
   CO_RETURN_IF_ERROR(co_await travel());
-  auto seen = network_.partitions().partition(partition).scan_epoch(epoch, partition_key, from, end, limits);
-  if (!seen) co_return Error(Code::expired, "the records of this epoch are not kept any more");
+  const Partition& state = network_.partitions().partition(partition);
+  const std::optional<Version> position = state.epochs().position_of(epoch);
+  if (!position) co_return Error(Code::expired, "the records of this epoch are not kept any more");
+  ScanResult seen = scan_now(state, partition_key, from, end, limits, *position);
   Page page;
-  for (const PackedRecordPtr& record : seen->records) page.records.push_back(read_packed(*record));
-  page.next = std::move(seen->next);
+  for (const PackedRecordPtr& record : seen.records) page.records.push_back(read_packed(*record));
+  page.next = std::move(seen.next);
   co_return page;
 }
 

@@ -1,5 +1,7 @@
 #include "tests/support/local_records.h"
 
+#include "tests/support/in_memory.h"
+
 namespace vnetfs::dht {
 
 namespace {
@@ -13,27 +15,27 @@ Record unpacked(const PackedRecord& record) {
   return copy;
 }
 
-Commit refused(const BatchPart& part, const Applied& applied) {
-  CHECK(applied.outcome.kind == OutcomeKind::condition_failed);
+Commit refused(const BatchPart& part, const Outcome& applied) {
+  CHECK(applied.kind == OutcomeKind::condition_failed);
   Commit commit;
-  commit.failed = part.conditions.at(applied.outcome.failed);
-  if (applied.found) commit.found = unpacked(*applied.found);
+  commit.failed = part.conditions.at(applied.failed);
+  commit.found = applied.found;
   return commit;
 }
 
 }  // namespace
 
-LocalPartitions::LocalPartitions(std::uint32_t count) {
+LocalPartitions::LocalPartitions(std::uint32_t count, Summarizer summarizer) {
   CHECK(valid_partition_count(count));
   for (PartitionNumber number = 0; number < count; ++number) {
-    Group& group = partitions_.emplace_back(number);
+    Group& group = partitions_.emplace_back(number, summarizer);
     Command open;
     open.kind = CommandKind::open_session;
-    group.last_operation.session = apply(group, std::move(open)).outcome.version;
+    group.last_operation.session = apply(group, std::move(open)).version;
   }
 }
 
-Applied LocalPartitions::apply(Group& group, Command command) {
+Outcome LocalPartitions::apply(Group& group, Command command) {
   // As it would be read from the log.
   auto decoded = decode_command(encode_command(command));
   return group.state.apply(++group.last_index, std::move(*decoded));
@@ -50,13 +52,13 @@ Command LocalPartitions::command(Group& group, CommandKind kind, Batch batch) {
 }
 
 std::optional<Record> LocalPartitions::get(const Key& key) {
-  ReadResult seen = partition(partition_of(key.partition_key, count())).get(key);
+  ReadResult seen = *partition(partition_of(key.partition_key, count())).get_cached(key);
   if (!seen.record) return std::nullopt;
   return unpacked(*seen.record);
 }
 
 Page LocalPartitions::scan(const Id& partition_key, const ByteVector& from, const ByteVector& end, ScanLimits limits) {
-  ScanResult seen = partition(partition_of(partition_key, count())).scan(partition_key, from, end, limits);
+  ScanResult seen = scan_now(partition(partition_of(partition_key, count())), partition_key, from, end, limits);
   Page page;
   for (const PackedRecordPtr& record : seen.records) page.records.push_back(unpacked(*record));
   page.next = std::move(seen.next);
@@ -79,11 +81,11 @@ Commit LocalPartitions::commit(Batch batch) {
 }
 
 Commit LocalPartitions::commit_within(Group& group, BatchPart part, std::size_t writes) {
-  Applied applied = apply(group, command(group, CommandKind::batch, std::move(part.batch)));
-  if (applied.outcome.kind != OutcomeKind::done) return refused(part, applied);
+  Outcome applied = apply(group, command(group, CommandKind::batch, std::move(part.batch)));
+  if (applied.kind != OutcomeKind::done) return refused(part, applied);
   Commit commit;
   commit.done = true;
-  commit.versions.assign(writes, applied.outcome.version);
+  commit.versions.assign(writes, applied.version);
   return commit;
 }
 
@@ -105,10 +107,10 @@ Commit LocalPartitions::commit_across(std::vector<BatchPart> parts, std::size_t 
     Command prepare = std::move(begin);
     if (prepared > 0) prepare = command(group, CommandKind::prepare, std::move(part.batch));
     prepare.transaction = transaction;
-    Applied applied = apply(group, std::move(prepare));
-    if (applied.outcome.kind != OutcomeKind::done) commit = refused(part, applied);
+    Outcome applied = apply(group, std::move(prepare));
+    if (applied.kind != OutcomeKind::done) commit = refused(part, applied);
     if (commit.done)
-      for (std::uint32_t write : part.writes) commit.versions[write] = applied.outcome.version;
+      for (std::uint32_t write : part.writes) commit.versions[write] = applied.version;
   }
   Command step;
   step.kind = CommandKind::decide;

@@ -17,7 +17,7 @@ namespace vnetfs::dht {
 // The partitions, shared by any number of LocalRecords.
 class LocalPartitions {
  public:
-  explicit LocalPartitions(std::uint32_t count = 16);
+  explicit LocalPartitions(std::uint32_t count = 16, Summarizer summarizer = Summarizer());
 
   std::uint32_t count() const { return static_cast<std::uint32_t>(partitions_.size()); }
   Partition& partition(PartitionNumber number) { return partitions_.at(number).state; }
@@ -28,18 +28,18 @@ class LocalPartitions {
   Page scan(const Id& partition_key, const ByteVector& from, const ByteVector& end, ScanLimits limits);
   Commit commit(Batch batch);
   // Applies a command as it would be read from the partition's log.
-  Applied apply(PartitionNumber number, Command command) { return apply(partitions_.at(number), std::move(command)); }
+  Outcome apply(PartitionNumber number, Command command) { return apply(partitions_.at(number), std::move(command)); }
   // Number of completed commits.
   std::uint64_t commits() const { return commits_; }
 
  private:
   struct Group {
-    explicit Group(PartitionNumber number) : state(number) {}
+    Group(PartitionNumber number, Summarizer summarizer) : state(number, summarizer) {}
     Partition state;
     Version last_index = 0;
     OperationId last_operation;
   };
-  Applied apply(Group& group, Command command);
+  Outcome apply(Group& group, Command command);
   Command command(Group& group, CommandKind kind, Batch batch);
   Commit commit_within(Group& group, BatchPart part, std::size_t writes);
   Commit commit_across(std::vector<BatchPart> parts, std::size_t writes);

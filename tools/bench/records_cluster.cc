@@ -164,7 +164,7 @@ Task<Status> RecordsNode::open() {
   CO_RETURN_IF_ERROR(co_await env().disk().make_directories(directory_path_));
   CO_ASSIGN_OR_RETURN(host_, co_await dht::groups::Host::open(env(), options, machines_, failure_detector_->liveness(),
                                                               dispatcher_, peers_, address_of));
-  records_ = std::make_unique<dht::RecordsServer>(env(), id(), *host_, machines_, table_, address_of);
+  records_ = std::make_unique<dht::RecordsServer>(env(), id(), *host_, table_, address_of);
   records_->serve_records(dispatcher_);
   co_return Status();
 }

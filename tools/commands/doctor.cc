@@ -69,7 +69,7 @@ class Doctor {
     for (const Member& member : state_.members.members) {
       check_space(member);
       check_disk(member);
-      check_memory(member);
+      check_metadata(member);
       check_replicas(member);
     }
     if (state_.totals_hidden)
@@ -264,20 +264,26 @@ class Doctor {
       find(Severity::warning, name_of(member) + ": " + problem, "check its disk; if it fails again, replace it");
   }
 
-  // A node with full memory refuses stores in the partitions that it leads, whatever space the others have.
-  void check_memory(const Member& member) {
+  void check_metadata(const Member& member) {
+    constexpr std::uint64_t kIndexBytesPerChunk = 40;
     auto found = disks_.find(member.id);
-    if (found == disks_.end() || found->second->metadata.memory_max == 0) return;
+    if (found == disks_.end()) return;
     const net::MetadataUsage& usage = found->second->metadata;
-    if (usage.snapshots_full)
-      find(Severity::critical, name_of(member) + " has no metadata memory left for snapshots: stores fail",
-           "delete old snapshots ('vortex snapshot list'), or restart it with a larger --metadata-memory");
-    const double share = static_cast<double>(usage.memory) / static_cast<double>(usage.memory_max);
-    if (share <= kNearlyFull) return;
-    find(share >= 1 ? Severity::critical : Severity::warning,
-         name_of(member) + " uses " + human_share(share) + " of its metadata memory (" + human_size(usage.memory_max) +
-             (share >= 1 ? "): stores fail" : ")"),
-         "remove files and empty the trash, add nodes, or restart it with a larger --metadata-memory");
+    if (usage.damaged > 0)
+      find(
+          Severity::critical,
+          name_of(member) + " cannot read a part of " + counted(usage.damaged, "metadata replica", "metadata replicas"),
+          "check its disk. Each is replaced when all its other replicas are available and one is intact; if none is, "
+          "copy the files to a new cluster with 'vortex backup' or 'vortex salvage'");
+    const net::NodeReport* report = report_of(member.id);
+    if (report && usage.memory_max > 0 && report->chunks * kIndexBytesPerChunk > usage.memory_max / 5 * 4)
+      find(Severity::warning,
+           name_of(member) + " has " + std::to_string(report->chunks) + " chunks, and refuses more from " +
+               std::to_string(usage.memory_max / kIndexBytesPerChunk) + " on",
+           "restart it with a larger --metadata-memory, or add machines");
+    if (usage.congested > 0)
+      find(Severity::warning, name_of(member) + " cannot write metadata as fast as it changes: stores are delayed",
+           "put its metadata on an SSD (--meta-dir), or restart it with a larger --metadata-memory");
   }
 
   // A node sends heartbeats over its own connections, so it is alive even if no other node can connect to it.
@@ -435,7 +441,9 @@ class Doctor {
            name_of_id(damaged.node) + " has " +
                counted(damaged.count, "outdated or damaged metadata replica", "outdated or damaged metadata replicas") +
                " that are not replaced yet (partitions " + partitions + ")",
-           "they are replaced as soon as most of the other replicas of these partitions are running: start dead nodes");
+           "they are replaced as soon as most of the other replicas of these partitions are running: start dead nodes. "
+           "Without other replicas, put back the file that the node's log names, or use 'vortex salvage' before "
+           "'vortex recover'");
     }
     for (const net::WaitingNode& waiting : state_.waiting) {
       if (waiting.needed_for == 0) {

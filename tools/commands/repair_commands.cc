@@ -143,8 +143,9 @@ std::vector<cli::Command> repair_commands() {
       cli::declare("Administration", "rebalance rate", "SIZE|unlimited", "limit the rate at which nodes receive copies",
                    remote::with_cluster(rebalance_rate), {},
                    "SIZE is in bytes per second and node, such as 50MiB. The limit applies to repair and rebalancing."),
-      administration("scrub start", "verify all stored chunks now", send_command<ManagerCommand::start_scrub>),
-      administration("scrub status", "show the results of chunk verification", scrub_status)};
+      administration("scrub start", "verify all stored chunks and metadata now",
+                     send_command<ManagerCommand::start_scrub>),
+      administration("scrub status", "show the results of that verification", scrub_status)};
 }
 
 }  // namespace vnetfs

@@ -67,7 +67,6 @@ unsigned http_status(Code code) {
     case Code::too_large:
       return 400;
     case Code::no_space:
-    case Code::metadata_full:
       return 507;
     case Code::internal:
     case Code::io_error:

@@ -82,18 +82,12 @@ void summarize_leaderless(ClusterState& state) {
   }
 }
 
-// Whether the node refuses everything that adds files or data to the metadata.
-bool refuses_files(const net::DiskReport& disk) {
-  const net::MetadataUsage& usage = disk.metadata;
-  return disk.nearly_full || usage.snapshots_full || (usage.memory_max > 0 && usage.memory >= usage.memory_max);
-}
-
 void summarize_space(ClusterState& state) {
   std::set<NodeId> refusing;
   for (const net::DiskReport& disk : state.disks) {
     state.bytes_reclaimable += disk.bytes_dead + disk.bytes_condemned;
     state.bytes_metadata += disk.metadata.bytes;
-    if (refuses_files(disk)) refusing.insert(disk.node);
+    if (disk.nearly_full) refusing.insert(disk.node);
   }
   std::vector<net::NodeReport> nodes = state.nodes;
   for (net::NodeReport& node : nodes) {
@@ -128,7 +122,7 @@ void summarize(ClusterState& state) {
     if (member.health == net::Health::dead) dead.insert(member.id);
   }
   const net::ClusterSettings& settings = state.members.settings;
-  // Every node has a limit for its memory.
+  // Every node has a budget for its memory.
   auto is_hidden = [](const net::DiskReport& disk) { return disk.metadata.memory_max == 0; };
   state.totals_hidden = std::ranges::any_of(state.disks, is_hidden);
   std::size_t led = state.partitions.size();

@@ -45,8 +45,6 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
       if (node::is_quota_exceeded(error))
         return "remove files there, or have an administrator raise the quota; 'vortex quota get' shows the usage";
       return reads ? "" : "remove files or add a node; 'vortex df' shows the free space";
-    case Code::metadata_full:
-      return "remove files, add a node, or start the nodes with a larger --metadata-memory";
     case Code::unreachable:
     case Code::too_few_nodes:
       return nodes_down ? "'vortex nodes' shows which nodes are down" : "";

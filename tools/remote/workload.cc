@@ -24,6 +24,23 @@ namespace {
 constexpr std::size_t kPatternSize = 8 * kMiB;
 constexpr std::size_t kOverwritten = 4 * kKiB;
 
+// Files in a directory of `fill`, and directories in one above them.
+constexpr std::uint64_t kFilledTogether = 1000;
+constexpr std::size_t kFilledBatchBytes = 256 * kKiB;
+
+std::uint64_t scrambled(std::uint64_t number) {
+  std::uint64_t drawn = (number + 1) * 0x9e3779b97f4a7c15u;
+  drawn = (drawn ^ drawn >> 30) * 0xbf58476d1ce4e5b9u;
+  return drawn ^ drawn >> 27;
+}
+
+std::string filled_directory(std::uint64_t number) {
+  const std::uint64_t directory = number / kFilledTogether;
+  return "/" + std::to_string(directory / kFilledTogether) + "/" + std::to_string(directory % kFilledTogether);
+}
+
+std::string filled_name(std::uint64_t number) { return to_hex(encode(scrambled(number))) + ".dat"; }
+
 // Incompressible data without duplicate chunks.
 class PatternSource final : public node::ByteSource {
  public:
@@ -97,7 +114,8 @@ class Run {
     const char* name;
     Operation operation;
     std::uint64_t size, count, clients;
-    bool prepares;  // the files are created before the measurement
+    bool prepares;       // the files are created before the measurement
+    bool stays = false;  // works on the tree `bench-fill`, which is not removed
   };
   static const std::vector<Kind> kKinds;
 
@@ -106,12 +124,13 @@ class Run {
         options_(std::move(options)),
         kind_(kind),
         size_(options_.size.value_or(kind.size)),
-        count_(options_.count.value_or(options_.seconds && !kind.prepares ? UINT64_MAX : kind.count)),
+        count_(options_.count.value_or(options_.seconds && !kind.prepares ? UINT64_MAX / 2 : kind.count)),
         clients_(std::clamp<std::uint64_t>(options_.clients.value_or(kind.clients), 1, 4096)),
         pattern_(kPatternSize) {
     on.env.random().fill(pattern_);
     Id id = on.env.random().id();
     directory_ = options_.parent + (options_.parent.ends_with('/') ? "bench-" : "/bench-") + id.short_hex();
+    if (kind.stays) directory_.replace(directory_.size() - id.short_hex().size(), std::string::npos, "fill");
     // The files of stat-deep have eight directories above them, the others one.
     inner_ = std::string_view(kind.name) == "stat-deep" ? directory_ + "/2/3/4/5/6/7/8" : directory_;
   }
@@ -133,9 +152,12 @@ class Run {
   Task<Status> remove(std::uint64_t index);
   Task<Status> mixed(std::uint64_t index);
   Task<Status> overwrite(std::uint64_t index);
+  Task<Status> fill(std::uint64_t index);
+  Task<Status> stat_filled(std::uint64_t index);
   Task<Status> race(std::uint64_t index);
   Task<void> rename_through(net::Target node, node::FileChange request, Status& status);
   Task<Status> prepare();
+  Task<Status> remove_files();
 
   Remote& on_;
   const WorkloadOptions options_;
@@ -165,6 +187,8 @@ const std::vector<Run::Kind> Run::kKinds = {
     {"mixed", &Run::mixed, 4096, 20'000, 256, true},
     {"overwrite", &Run::overwrite, kGiB, 20'000, 32, false},
     {"rename-race", &Run::race, 0, 20'000, 32, true},
+    {"fill", &Run::fill, 0, 1'000'000, 16, false, true},
+    {"stat-filled", &Run::stat_filled, 0, 20'000, 1, false, true},
 };
 
 Task<Status> Run::store(std::uint64_t index) {
@@ -233,9 +257,7 @@ Task<Status> Run::mixed(std::uint64_t index) {
 
 // The place and the bytes follow from the index, so that the result can be checked (tests/smoke/tree_speed.py).
 Task<Status> Run::overwrite(std::uint64_t index) {
-  std::uint64_t drawn = (index + 1) * 0x9e3779b97f4a7c15u;
-  drawn = (drawn ^ drawn >> 30) * 0xbf58476d1ce4e5b9u;
-  drawn ^= drawn >> 27;
+  const std::uint64_t drawn = scrambled(index);
   node::EditRequest request;
   request.ranges.push_back(node::FileRange{drawn % blocks_ * kOverwritten, kOverwritten});
   request.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
@@ -243,6 +265,39 @@ Task<Status> Run::overwrite(std::uint64_t index) {
   store_le(request.bytes.data() + kOverwritten - sizeof index, index);
   CO_RETURN_IF_ERROR(co_await on_.files.edit(overwritten_, std::move(request), on_.names.change(on_.timeout)));
   run_.bytes += kOverwritten;
+  co_return Status();
+}
+
+// Creates a directory with its files, in batches like a mount.
+Task<Status> Run::fill(std::uint64_t index) {
+  const std::uint64_t first = options_.filled + index * kFilledTogether;
+  const std::uint64_t end = std::min(first + kFilledTogether, options_.filled + count_);
+  const std::uint64_t batch_max = std::min(node::op::AddEntries::kMax, kFilledBatchBytes / (size_ + 1));
+  net::LookUpFileResponse directory;
+  for (std::uint64_t next = first; next < end;) {
+    if (next == first || next % kFilledTogether == 0) {
+      const net::LookUpFileRequest request{.path = directory_ + filled_directory(next)};
+      CO_RETURN_IF_ERROR(co_await on_.names.make_directory(request.path, true, node::Attributes(), on_.timeout));
+      CO_ASSIGN_OR_RETURN(directory, co_await on_.files.look_up(request, on_.timeout));
+    }
+    node::op::AddEntries batch;
+    do {
+      node::NewEntry& entry = batch.entries.emplace_back(node::NewEntry{filled_name(next), scrambled(next)});
+      entry.attributes.modified = on_.env.clock().wall_now().time_since_epoch().count();
+      entry.content = to_vector(ByteView(pattern_).subspan(scrambled(next) % (kPatternSize - size_), size_));
+    } while (++next < end && next % kFilledTogether != 0 && batch.entries.size() < batch_max);
+    run_.ops += batch.entries.size();
+    run_.bytes += batch.entries.size() * size_;
+    node::FileChange request(directory.handle, std::move(batch), on_.names.change(on_.timeout));
+    CO_RETURN_IF_ERROR(co_await on_.files.apply(std::move(request)));
+  }
+  co_return Status();
+}
+
+Task<Status> Run::stat_filled(std::uint64_t) {
+  const std::uint64_t number = on_.env.random().below(options_.filled);
+  const std::string path = directory_ + filled_directory(number) + "/" + filled_name(number);
+  CO_RETURN_IF_ERROR(co_await on_.names.stat(path, true, on_.timeout));
   co_return Status();
 }
 
@@ -273,6 +328,10 @@ Task<Status> Run::race(std::uint64_t index) {
 }
 
 Task<Status> Run::prepare() {
+  if (kind_.operation == &Run::fill && size_ > kInlineMax)
+    co_return Error(Code::invalid_argument, "the files must have at most 64 KiB");
+  if (kind_.operation == &Run::stat_filled && options_.filled == 0)
+    co_return Error(Code::invalid_argument, "the number of files is not known (use --filled)");
   if (inner_ != directory_) {
     CO_RETURN_IF_ERROR(co_await on_.names.make_directory(inner_, true, node::Attributes(), on_.timeout));
   }
@@ -310,27 +369,34 @@ Task<Status> Run::all(Operation what, std::uint64_t count, bool timed) {
   co_return status;
 }
 
+Task<Status> Run::remove_files() {
+  CO_RETURN_IF_ERROR(co_await on_.names.remove_tree(directory_, on_.timeout));
+  node::RemoteTrash trash(on_.env, on_.files, on_.names, on_.timeout);
+  CO_RETURN_IF_ERROR(co_await trash.empty(directory_));
+  co_return Status();
+}
+
 Task<Result<WorkloadRun>> Run::run() {
   node::Attributes attributes{.mode = 0755};
-  CO_RETURN_IF_ERROR(co_await on_.names.make_directory(directory_, false, attributes, on_.timeout));
+  CO_RETURN_IF_ERROR(co_await on_.names.make_directory(directory_, kind_.stays, attributes, on_.timeout));
   Status status = co_await prepare();
   std::string_view workload = kind_.name;
   run_ = WorkloadRun();
   double client_before = own_processor_time(), nodes_before = sum_of(options_.nodes);
   Instant begun = on_.env.now();
   std::uint64_t rounds = workload == "list" ? std::min<std::uint64_t>(clients_, count_) : count_;
+  if (workload == "fill") rounds = (count_ - 1) / kFilledTogether + 1;
   if (status.ok()) status = co_await all(kind_.operation, rounds, true);
   run_.seconds = to_seconds(on_.env.now() - begun);
   run_.client_cpu_s = own_processor_time() - client_before;
   run_.nodes_cpu_s = sum_of(options_.nodes) - nodes_before;
-  auto removed = co_await on_.names.remove_tree(directory_, on_.timeout);
+  Status removed;
+  if (!kind_.stays) removed = co_await remove_files();
   CO_RETURN_IF_ERROR(std::move(status));
-  if (!removed.ok()) co_return removed.error();
-  node::RemoteTrash trash(on_.env, on_.files, on_.names, on_.timeout);
-  CO_RETURN_IF_ERROR(co_await trash.empty(directory_));
+  CO_RETURN_IF_ERROR(std::move(removed));
   run_.workload = options_.workload;
   run_.clients = clients_;
-  if (workload != "list") run_.ops = latencies_.size();
+  if (workload != "list" && workload != "fill") run_.ops = latencies_.size();
   std::sort(latencies_.begin(), latencies_.end());
   auto share = [this](double part) {
     if (latencies_.empty()) return 0.0;

@@ -16,6 +16,7 @@ struct WorkloadOptions {
   std::optional<std::uint64_t> count;    // number of operations
   std::optional<std::uint64_t> clients;  // concurrent operations
   std::optional<double> seconds;         // time limit
+  std::uint64_t filled = 0;              // files that earlier runs of `fill` have created
   std::string file;                      // an existing one for `overwrite`, instead of a temporary one
   std::string parent;                    // of the temporary directory, which inherits its policy; empty: the root
   std::vector<int> nodes;                // local node processes, whose processor time is measured
@@ -33,7 +34,7 @@ struct WorkloadRun {
 };
 
 std::vector<std::string> workloads();
-// Runs in a temporary directory of the cluster. The first failure ends the run.
+// Runs in a temporary directory of the cluster, or in one that stays for `fill`. The first failure ends the run.
 Task<Result<WorkloadRun>> run_workload(Remote& on, WorkloadOptions options);
 
 }  // namespace vnetfs::remote

@@ -5,7 +5,6 @@
 #include <charconv>
 #include <filesystem>
 
-#include "base/hash.h"
 #include "dht/groups/recoveries.h"
 #include "node/model/schema/keys.h"
 
@@ -24,15 +23,13 @@ std::vector<std::string> local_names(const std::string& directory) {
   return names;
 }
 
-bool describes_files(const dht::KeyView& key, ByteView value, bool in_file) {
+bool describes_files(const dht::KeyView& key) {
   using node::RecordKind;
   if (key.name.empty()) return false;
   const auto kind = static_cast<RecordKind>(key.name.front());
-  // Unlike chunk records, directory headers and inodes begin with their id.
-  if (kind == RecordKind::header)
-    return in_file || (value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), key.partition_key.bytes));
-  return kind == RecordKind::part || kind == RecordKind::fork || kind == RecordKind::modified ||
-         kind == RecordKind::entry || kind == RecordKind::content || kind == RecordKind::trash;
+  return kind == RecordKind::header || kind == RecordKind::part || kind == RecordKind::fork ||
+         kind == RecordKind::modified || kind == RecordKind::entry || kind == RecordKind::content ||
+         kind == RecordKind::trash;
 }
 
 // Such as a replica that is waiting for its first copy, or of which only the record of its loss is left.
@@ -188,11 +185,12 @@ Result<PartitionReplay> Metadata::replay(dht::PartitionNumber number, bool with_
 Result<CheckpointRemains> Metadata::read(dht::PartitionNumber number, std::uint32_t checkpoint) {
   const std::string path = origins_.at(number).checkpoints[checkpoint].path();
   ASSIGN_OR_RETURN(CheckpointRemains remains, read_checkpoint(path, number, damage_, ciphers_.of(path)));
-  const dht::RecordMap records = remains.state.records();
+  const dht::RecordTree records = remains.state.records();
   records.visit(dht::Key(), [&](const dht::PackedRecord& record) {
     if (!record.in_file()) return true;
     const ValueOnDisk on_disk{decode<dht::ValueLocation>(record.value()).value(), number, checkpoint};
-    return remains.state.restore_record(record.key(), record.version(), encode(on_disk), true);
+    put_record(remains.state, dht::PackedRecord::make(record.key(), record.version(), encode(on_disk), true));
+    return true;
   });
   return remains;
 }
@@ -208,9 +206,9 @@ Result<dht::Command> Metadata::command_of(const LoggedEntry& entry) const {
 void Metadata::keep(const dht::Partition& state) {
   const Origin& origin = origins_.at(state.number());
   state.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
-    if (!describes_files(record.key(), record.value(), record.in_file())) return true;
+    if (!describes_files(record.key())) return true;
     // The version of a record is the index of the entry with its value.
-    if (record.value().size() > dht::kValueInMemoryMax && find_entry(origin.log, record.version()) != nullptr) {
+    if (record.value().size() > dht::kTableValueMax && find_entry(origin.log, record.version()) != nullptr) {
       ValueOnDisk on_disk{.partition = state.number()};
       on_disk.location.size = static_cast<std::uint32_t>(record.size());
       records_.put(dht::PackedRecord::make(record.key(), record.version(), encode(on_disk), true));
@@ -236,7 +234,7 @@ void Metadata::resolve_transactions() {
     for (const dht::Write& write : prepared.batch.writes) {
       if (!committed && records_.find(write.key) != nullptr) continue;
       if (!write.value) records_.erase(write.key);
-      if (write.value && describes_files(write.key, *write.value, false))
+      if (write.value && describes_files(write.key))
         records_.put(dht::PackedRecord::make(write.key, prepared.version, *write.value, false));
     }
   }
@@ -245,23 +243,19 @@ void Metadata::resolve_transactions() {
 }
 
 std::optional<ByteVector> Metadata::value_in(const Checkpoint& checkpoint, const dht::ValueLocation& location) {
-  if (location.size > kRecordValueMax + Cipher::kSealBytes) return std::nullopt;
-  const std::string path = checkpoint.directory + "/values-" + std::to_string(location.file);
-  const Buffer bytes = read_range(path, location.offset, location.size);
-  if (xxh3(bytes) == location.sum) {
-    const Cipher* cipher = ciphers_.of(path);
-    if (!cipher) return to_vector(bytes);
-    if (auto value = cipher->open(as_bytes(dht::kValueContext), bytes); value.ok()) return std::move(*value);
-  }
+  const std::string path = checkpoint.directory + "/" + dht::file_name(dht::FileKind::values, location.file);
+  const Cipher* cipher = ciphers_.of(path);
+  const Buffer bytes = read_range(path, location.offset, dht::stored_value_size(location.size, cipher));
+  if (auto value = dht::decode_value(to_vector(bytes), location, cipher); value.ok()) return std::move(*value);
   damage_.add(Damage{path, location.offset, "a value is damaged or missing"});
   return std::nullopt;
 }
 
-const dht::RecordMap& Metadata::spare(dht::PartitionNumber number, std::uint32_t checkpoint) {
+const dht::RecordTree& Metadata::spare(dht::PartitionNumber number, std::uint32_t checkpoint) {
   const std::string path = origins_.at(number).checkpoints[checkpoint].path();
-  if (const dht::RecordMap* known = spares_.find(path)) return *known;
+  if (const dht::RecordTree* known = spares_.find(path)) return *known;
   auto remains = read(number, checkpoint);
-  return spares_.put(path, remains.ok() ? remains->state.records() : dht::RecordMap());
+  return spares_.put(path, remains.ok() ? remains->state.records() : dht::RecordTree());
 }
 
 Result<ByteVector> Metadata::value(const dht::PackedRecord& record) {

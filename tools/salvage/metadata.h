@@ -6,12 +6,11 @@
 #include <vector>
 
 #include "base/lru_cache.h"
-#include "dht/partition/value_files.h"
 #include "tools/salvage/partition_replay.h"
 
 namespace vnetfs::salvage {
 
-// Keeps the records in memory, like a node. Values of more than 1 KiB stay on disk.
+// Keeps the records in memory. Values of more than 1 KiB stay on disk.
 class Metadata {
  public:
   explicit Metadata(DamageList& damage) : damage_(damage) {}
@@ -62,7 +61,7 @@ class Metadata {
   void keep(const dht::Partition& state);
   void resolve_transactions();
   std::optional<ByteVector> value_in(const Checkpoint& checkpoint, const dht::ValueLocation& location);
-  const dht::RecordMap& spare(dht::PartitionNumber number, std::uint32_t checkpoint);
+  const dht::RecordTree& spare(dht::PartitionNumber number, std::uint32_t checkpoint);
 
   DamageList& damage_;
   Ciphers ciphers_;
@@ -71,7 +70,7 @@ class Metadata {
   dht::RecordMap records_;
   std::vector<std::pair<dht::TransactionId, dht::Intents::Prepared>> intents_;
   std::map<dht::TransactionId, dht::TransactionState> decisions_;
-  LruCache<std::string, dht::RecordMap> spares_{kSparesKept};  // by path
+  LruCache<std::string, dht::RecordTree> spares_{kSparesKept};  // by path
   std::uint32_t partition_count_ = 0;
   std::vector<dht::PartitionNumber> missing_, incomplete_;
   std::map<dht::PartitionNumber, std::uint32_t> recovered_;

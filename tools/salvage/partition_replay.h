@@ -2,32 +2,12 @@
 #pragma once
 
 #include <optional>
-#include <string>
 #include <vector>
 
-#include "dht/partition/partition.h"
+#include "tools/salvage/checkpoint_remains.h"
 #include "tools/salvage/replica_logs.h"
-#include "tools/salvage/sources.h"
 
 namespace vnetfs::salvage {
-
-// The keys between two keys, without these.
-struct KeyRange {
-  std::optional<dht::Key> after, before;  // none: no limit
-};
-
-struct CheckpointRemains {
-  explicit CheckpointRemains(dht::PartitionNumber number) : state(number) {}
-  dht::Partition state;
-  bool has_tables = true;      // sessions and transactions
-  std::vector<KeyRange> lost;  // the records in these ranges are unknown
-
-  bool intact() const { return has_tables && lost.empty(); }
-};
-
-// Reads what is intact of the checkpoint of a partition. Blocks. Fails only with `unsupported_version`.
-Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage,
-                                          const Cipher* cipher = nullptr);
 
 // While nothing is missing, the state is the one that a replica would have. Otherwise commands are executed unless what
 // is known speaks against them.
@@ -44,7 +24,7 @@ class PartitionReplay {
   void doubt();
 
   Index index() const { return index_; }
-  bool complete() const { return tables_known_ && unknown_.empty(); }
+  bool complete() const { return head_known_ && unknown_.empty(); }
   const dht::Partition& state() const { return state_; }
 
  private:
@@ -56,7 +36,7 @@ class PartitionReplay {
   dht::Partition state_;
   Index index_ = 0;
   std::vector<KeyRange> unknown_;
-  bool tables_known_ = true;
+  bool head_known_ = true;
 };
 
 }  // namespace vnetfs::salvage

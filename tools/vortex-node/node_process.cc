@@ -47,11 +47,18 @@ constexpr std::size_t kOpenFiles = 1024;
 constexpr std::size_t kClientConnectionsMax = 16'384, kDescriptorsUseful = 131'072;
 constexpr Duration kSpareTokenCheckEvery = seconds(2);
 
-net::ConnectionLimits raise_descriptor_limit(Log& log) {
+// Each metadata replica has several tables. A quarter of any further descriptors keeps more of them open.
+constexpr std::size_t kMoreMetadataFilesMax = 16'384;
+
+net::ConnectionLimits raise_descriptor_limit(Log& log, std::size_t& metadata_files_max) {
   net::ConnectionLimits limits;
   std::size_t wanted = limits.total() + kOpenFiles;
   std::size_t descriptors = raise_descriptors_max(kDescriptorsUseful);
+  metadata_files_max = std::min(metadata_files_max, descriptors / 4);
   if (descriptors >= wanted) {
+    const std::size_t more_files = std::min((descriptors - wanted) / 4, kMoreMetadataFilesMax);
+    metadata_files_max += more_files;
+    wanted += more_files;
     const std::size_t more = std::min((descriptors - wanted) / 2, kClientConnectionsMax - limits.guests);
     limits.guests += more;
     limits.accepted += more;
@@ -327,7 +334,7 @@ int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* s
   real.log_level = settings.log_level;
   if (supervision) real.pool_threads = (usable_cores() + supervision->nodes - 1) / supervision->nodes;
   Runner runner(real);
-  settings.node.connections = raise_descriptor_limit(runner.env().log());
+  settings.node.connections = raise_descriptor_limit(runner.env().log(), settings.node.metadata_files_max);
   int status = runner.run_without_signals(run_node(runner.env(), settings, real, logs, supervision, out, err));
   runner.env().log().flush_suppressed();
   return status;

@@ -67,6 +67,8 @@ Result<remote::WorkloadOptions> workload_options(const cli::Invocation& invocati
   if (invocation.has("--seconds")) {
     ASSIGN_OR_RETURN(options.seconds, invocation.number("--seconds", 0, 0.001));
   }
+  ASSIGN_OR_RETURN(const double filled, invocation.number("--filled", 0, 0));
+  options.filled = static_cast<std::uint64_t>(filled);
   options.file = invocation.text("--file").value_or("");
   options.parent = invocation.text("--path").value_or("");
   options.nodes = local_nodes(invocation);
@@ -175,6 +177,7 @@ cli::Command bench_command() {
        {"--clients", "N", "number of concurrent operations"},
        {"--path", "PATH", "run workloads in this directory of the cluster, with its policy (default: /)"},
        {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one"},
+       {"--filled", "N", "number of files that fill has created so far: it continues, and stat-filled reads them"},
        {"--seconds", "S", "maximum duration of a measurement; below 1, components use less data"},
        {"--rounds", "N", "repeat component measurements N times and use the median"},
        {"--only", "TEXT", "run only component measurements whose name contains TEXT"},
@@ -182,8 +185,10 @@ cli::Command bench_command() {
        {"--device", "DEVICE", "measure large chunks on this formatted raw device, which no node has used yet"},
        {"--limits", "", "measure the limits of this machine, too"},
        {"--check", "", "exit with status 1 if a result misses its goal"}},
-      "Workloads run on the cluster:" + loads + ".\nComponents need no cluster:" + names +
-          " (default: all).\nThey are compared with equivalent system calls and library functions.");
+      "Workloads run on the cluster:" + loads +
+          ".\nThey remove their files, except that fill leaves them in the directory bench-fill.\nComponents need no "
+          "cluster:" +
+          names + " (default: all).\nThey are compared with equivalent system calls and library functions.");
 }
 
 }  // namespace vnetfs

@@ -16,12 +16,14 @@ namespace {
 using dev::Cluster;
 using dev::DevNode;
 
-const cli::Flag kDirectory{"--data", "DIR", "directory of the test cluster (default: that of VORTEX_CONFIG)"};
+const cli::Flag kDirectory{"--data", "DIR",
+                           "directory of the test cluster (default: that of --config or VORTEX_CONFIG)"};
 
 Result<std::string> directory_of(const cli::Invocation& invocation, cli::Output& out) {
   if (auto given = invocation.text("--data")) return *given;
-  const char* config = std::getenv("VORTEX_CONFIG");
-  if (config != nullptr) return std::filesystem::path(config).parent_path().string();
+  const std::optional<std::string> given_config = invocation.text("--config");
+  const char* config = given_config ? given_config->c_str() : std::getenv("VORTEX_CONFIG");
+  if (config != nullptr) return std::filesystem::absolute(config).parent_path().string();
   out.hint("use --data DIR, or set VORTEX_CONFIG to the client.json that 'vortex dev up' created");
   return Error(Code::invalid_argument, "no test cluster given");
 }

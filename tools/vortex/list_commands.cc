@@ -1,6 +1,7 @@
 // Commands that read directories and file attributes.
 #include <nlohmann/json.hpp>
 
+#include "net/messages/quotas.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
@@ -125,20 +126,22 @@ Task<Status> stat(Remote& from, const cli::Invocation& invocation, cli::Output& 
   co_return Status();
 }
 
+Task<Result<net::MeasureTreeResponse>> measure(Remote& from, std::string path) {
+  // One request counts the whole tree, which may have millions of directories.
+  constexpr Duration kMeasureTimeout = std::chrono::hours(1);
+  CO_ASSIGN_OR_RETURN(const Inode inode, co_await from.lookup(path));
+  if (inode.type != FileType::directory) co_return net::MeasureTreeResponse{inode.size, 1, 0};
+  const net::MeasureTreeRequest request{path};
+  auto size = co_await from.files.call<net::MeasureTree>(request, true, std::max(from.timeout, kMeasureTimeout));
+  if (!size.ok()) co_return from.failed(Attempt::list, path, size.error());
+  co_return size;
+}
+
 Task<Status> du(Remote& from, const cli::Invocation& invocation, cli::Output& out) {
   nlohmann::json totals = nlohmann::json::array();
   for (const std::string& path : paths_of(invocation)) {
-    std::uint64_t bytes = 0, files = 0, directories = 0;
-    Visit visit = [&](const std::string&, const Inode& inode, std::size_t) {
-      bytes += inode.size;
-      (inode.type == FileType::directory ? directories : files) += 1;
-    };
-    CO_ASSIGN_OR_RETURN(node::Inode inode, co_await from.lookup(path));
-    if (inode.type == FileType::directory) {
-      CO_RETURN_IF_ERROR(co_await walk(from, path, visit));
-    } else {
-      visit(path, inode, 0);
-    }
+    CO_ASSIGN_OR_RETURN(const auto size, co_await measure(from, path));
+    const auto [bytes, files, directories] = size;
     out.text(human_size(bytes) + "  " + counted(files, "file", "files") + "  " +
              counted(directories, "directory", "directories") + "  " + remote::printable(path) + "\n");
     totals.push_back({{"path", path}, {"bytes", bytes}, {"files", files}, {"directories", directories}});

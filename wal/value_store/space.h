@@ -48,6 +48,8 @@ class Space {
   Task<Result<Claim>> claim(std::uint64_t bytes);
   // The same without asking the disk. Returns an empty claim unless there is certainly enough space.
   Claim try_claim(std::uint64_t bytes);
+  // `no_space` if the index has no room for another value.
+  Status check_index() { return index_full() ? refuse("the index of chunks has reached --metadata-memory") : Status(); }
   void wrote(std::uint64_t bytes) { written_ += bytes; }
   // Size of the current index checkpoint.
   void set_index_bytes(std::uint64_t bytes) { index_file_bytes_ = bytes; }
@@ -59,8 +61,8 @@ class Space {
     const bool disk_scarce = left() < margin + needed_by_others();
     return known_ && (disk_scarce || over_capacity(std::min(options_.capacity_bytes / 8, margin)));
   }
-  // Values were refused, and space is still scarce.
-  bool full() const { return refused_ && scarce(); }
+  // Values were refused, and space is still scarce; or the index is full.
+  bool full() const { return index_full() || (refused_ && scarce()); }
   DiskSpace last() const { return last_; }
 
  private:
@@ -69,6 +71,7 @@ class Space {
     refused_ = true;
     return Error(Code::no_space, why);
   }
+  bool index_full() const { return catalog_.index().size() >= options_.index_bytes_max / sizeof(ValueIndex::Entry); }
   std::uint64_t needed_by_others() const { return options_.needed_by_others ? options_.needed_by_others() : 0; }
   std::uint64_t unseen() const { return written_ - seen_; }
   std::uint64_t taken() const { return unseen() + claimed_; }

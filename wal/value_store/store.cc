@@ -154,6 +154,7 @@ Task<Result<PutResult>> ValueStore::put_locked(Id id, Buffer bytes, std::uint16_
     CO_ASSIGN_OR_RETURN(std::optional<PutResult> touched, co_await touch_locked(id, std::move(known)));
     if (touched) co_return *touched;
   }
+  CO_RETURN_IF_ERROR(core.space.check_index());
   const RecordHeader header{
       .form = form, .id = id, .length = static_cast<std::uint32_t>(bytes.size()), .encrypted = core.encrypted()};
   const std::uint64_t size = header.record_bytes();

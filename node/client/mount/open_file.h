@@ -113,7 +113,7 @@ struct OpenFile {
 };
 
 // True if a quota, the disks or the memory for metadata have no space for a change.
-inline bool lacks_space(const Error& error) { return error.is(Code::no_space) || error.is(Code::metadata_full); }
+inline bool lacks_space(const Error& error) { return error.is(Code::no_space); }
 
 // Adds a later change of mode, owner and times.
 void merge(AttributeChange& change, const AttributeChange& later);

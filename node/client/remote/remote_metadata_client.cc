@@ -29,7 +29,7 @@ bool depends_on_names(const Error& refusal) {
   constexpr std::array kCodes = {Code::exists,       Code::not_found,        Code::not_empty,
                                  Code::is_directory, Code::not_directory,    Code::permission_denied,
                                  Code::invalid_path, Code::invalid_argument, Code::in_use,
-                                 Code::no_space,     Code::metadata_full};
+                                 Code::no_space};
   return std::ranges::count(kCodes, refusal.code()) > 0;
 }
 

@@ -31,7 +31,6 @@ const S3Error& s3_error_for(Code code, const S3Error& missing) {
     case Code::not_empty:
       return s3::kInvalidRequest;
     case Code::no_space:
-    case Code::metadata_full:
       return s3::kStorageFull;
     default:
       return code_info(code).retry_may_help || code == Code::outcome_unknown ? s3::kSlowDown : s3::kInternalError;

@@ -20,6 +20,8 @@ constexpr Duration kOrphanGraceMin = std::chrono::minutes(2);
 constexpr Duration kPeriodChecked = seconds(10);
 constexpr Duration kConfirmationChecked = milliseconds(100);
 constexpr Duration kBetweenPieces = milliseconds(5);
+// So an idle node does the same work with any number of chunks.
+constexpr Duration kPeriodPerChunk = milliseconds(5);
 
 Id next_id(Id id) {
   for (std::size_t i = id.bytes.size(); i-- > 0;)
@@ -74,9 +76,9 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
       }
       return true;
     };
-    dht::Key first{.partition_key = stem_of(piece.from)};
-    Status walked = co_await walk_records(env, records, partition, std::move(first), take);
-    if (walked.is(Code::not_leader)) continue;
+    const dht::RecordRange chunks = section_with(RecordKind::chunk, stem_of(piece.from));
+    Status walked = co_await walk_records(env, records, partition, chunks, take);
+    if (walked.is(Code::not_leader) || walked.is(Code::damaged)) continue;
     if (!walked.ok()) co_return std::move(walked).error();
     difference.compared.push_back(partition);
     std::ranges::move(expected, std::back_inserter(difference.missing));
@@ -147,12 +149,15 @@ Duration Inventory::orphan_grace() const {
 }
 
 Duration Inventory::period() const {
-  return options_.shorten ? std::min(options_.period, orphan_grace()) : options_.period;
+  if (!options_.shorten) return options_.period;
+  const bool scarce = orphan_grace() < options_.orphan_grace;
+  const Duration paced = scarce ? Duration(0) : kPeriodPerChunk * static_cast<Duration::rep>(listed_);
+  return std::max(paced, std::min(options_.period, orphan_grace()));
 }
 
 Task<Status> Inventory::pass() {
   ++stats_.passes;
-  const std::uint64_t gone_before = stats_.gone;
+  const std::uint64_t gone_before = stats_.gone, chunks_before = stats_.chunks;
   const bool knows_partitions = port_.partitions() > 0;
   uncompared_.clear();
   std::optional<Id> after;
@@ -169,6 +174,7 @@ Task<Status> Inventory::pass() {
     from = next_id(to);
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
   }
+  listed_ = uncompared_.empty() && stats_.gone == gone_before ? stats_.chunks - chunks_before : 0;
   confirmed_ = confirmed_ || (knows_partitions && uncompared_.empty() && stats_.gone == gone_before);
   // Copies that were compared and not reported are recorded by now, or gone.
   const std::uint32_t count = port_.partitions();

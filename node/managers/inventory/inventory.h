@@ -111,6 +111,7 @@ class Inventory {
   std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
   std::set<ChunkId> lost_;
   Event lost_more_;
+  std::uint64_t listed_ = 0;  // by the last inventory, if it was complete and found nothing missing
   bool confirmed_ = false;
   bool requested_ = false;  // the next inventory is to begin at once
   Instant scheduled_ = Instant::max();

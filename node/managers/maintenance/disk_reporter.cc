@@ -78,7 +78,12 @@ std::uint32_t DiskReporter::free_permille() const {
     size = std::min(size, disks_.capacity);
     left = std::min(left, disks_.capacity - std::min(disks_.capacity, stored));
   }
-  const double share = static_cast<double>(left + dead_bytes()) / static_cast<double>(size);
+  double share = static_cast<double>(left + dead_bytes()) / static_cast<double>(size);
+  // A disk for metadata may be the system disk, whose other files do not count.
+  if (disks_.metadata != disks_.data && metadata_usage) {
+    const auto available = static_cast<double>(disks_.metadata->available_for_chunks());
+    share = std::min(share, available / (available + static_cast<double>(metadata_usage().bytes) + 1));
+  }
   return static_cast<std::uint32_t>(std::min(share, 1.0) * 1000);
 }
 
@@ -153,7 +158,6 @@ void DiskReporter::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::AnnounceSpace>([this](net::RequestContext& context, net::AnnounceSpaceRequest& request) {
     const NodeId node = context.peer->id;
     if (request.disk_permille) free_space_.note(node, *request.disk_permille);
-    if (request.memory_permille) free_memory_.note(node, *request.memory_permille);
     if (!request.disk_failure) return Status();
     if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
     failures_[node] = request.disk_failure->substr(0, kFailureTextMax);

@@ -43,7 +43,6 @@ class DiskReporter {
   // Whether another disk of this machine uses one of the same devices.
   bool shares_device() const { return shares_device_; }
   // What nodes announce about their memory for metadata.
-  FreeSpace& free_memory() { return free_memory_; }
 
   // A problem that the start of this node has found.
   void add_problem(std::string text);
@@ -65,7 +64,6 @@ class DiskReporter {
   const ChunkStore& chunks_;
   const NodeDisks disks_;
   FreeSpace& free_space_;
-  FreeSpace free_memory_{env_.clock()};
   EventLog& events_;
   std::vector<std::string> problems_;
   std::map<NodeId, std::string> failures_;  // of other nodes

@@ -25,7 +25,7 @@ void LeaderlessPartitions::observe() {
   const Instant now = env_.now();
   std::map<dht::groups::GroupId, Instant> led_at;
   for (dht::groups::GroupId group : host_.groups()) {
-    auto view = host_.view(group);
+    auto view = host_.view(group, dht::groups::WithMembers::no);
     auto before = led_at_.find(group);
     if (view && view->leader) {
       led_at[group] = now;

@@ -98,8 +98,8 @@ Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::V
   // The scan uses entries of these maps, which are removed only between scans.
   auto found =
       co_await scan_partition(env_, records_, partition, placement_, scan_options(partition), watched->second.cursor);
-  if (found.is(Code::not_leader)) co_return Status();
-  if (!found.ok()) co_return found.error();
+  if (found.is(Code::cancelled)) co_return found.error();
+  if (!found.ok()) co_return Status();
   watched->second.counts = found->counts;
   watched->second.placement_changes_at = placement_changes_at;
   watched->second.version = version;

@@ -375,7 +375,8 @@ std::string Managers::delay_reason(const std::string& waits, bool busy) const {
 }
 
 net::MaintenanceReport Managers::report() const {
-  net::MaintenanceReport report{.node = membership_.id(), .scrub = scrub_.state(), .ring = placement_.ring().digest()};
+  net::MaintenanceReport report{
+      .node = membership_.id(), .scrub = metadata_.with_tables(scrub_.state()), .ring = placement_.ring().digest()};
   MaintenanceScanner::Progress seen = scanner_.progress();
   report.partitions_led = static_cast<std::uint32_t>(seen.led);
   report.partitions_seen = static_cast<std::uint32_t>(seen.current);
@@ -443,6 +444,7 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
   net::ControlManagersResponse response{.nodes = 1};
   if (request.what == net::ManagerCommand::start_scrub) {
     scrub_.ask();
+    metadata_.scrub();
   } else if (request.what == net::ManagerCommand::reset_peaks) {
     under_peak_ = 0;
   } else {

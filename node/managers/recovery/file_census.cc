@@ -95,7 +95,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
   const HostRecords led(metadata.host());
   if (led.state(request.partition) == nullptr) co_return Code::not_leader;
   dht::Key from{request.partition_key, std::move(request.name)};
-  CO_RETURN_IF_ERROR(co_await walk_records(env, led, request.partition, std::move(from), gather));
+  CO_RETURN_IF_ERROR(co_await walk_records(env, led, request.partition, dht::RecordRange::between(from), gather));
   CO_RETURN_IF_ERROR(std::move(added));
   for (dht::Key& key : on_disk) {
     CO_ASSIGN_OR_RETURN(auto record, co_await metadata.records().get(std::move(key), kCensusTimeout));

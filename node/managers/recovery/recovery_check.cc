@@ -47,10 +47,8 @@ bool depends_on_others(const dht::PackedRecord& record) {
   if (!record.in_file() && !check_readable(key.partition_key, key.name, record.value()).ok()) return true;
   for (const RecordKind kind : {RecordKind::fork, RecordKind::snapshot, RecordKind::release})
     if (name_in(key.name, kind)) return true;
-  if (name_in(key.name, RecordKind::header)) {
-    const auto chunk = chunk_record_in(record);
-    return !chunk.ok() || !*chunk;
-  }
+  if (name_in(key.name, RecordKind::header)) return true;
+  if (name_in(key.name, RecordKind::chunk)) return !chunk_record_in(record).ok();
   if (name_in(key.name, RecordKind::trash))
     return record.in_file() || chunked_file_in_trash(record.value()).has_value();
   if (!name_in(key.name, RecordKind::entry)) return false;
@@ -273,7 +271,7 @@ Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::answer(net::RestoreReco
   };
   const HostRecords led(metadata_.host());
   dht::Key from{request.partition_key, std::move(request.name)};
-  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), gather));
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, dht::RecordRange::between(from), gather));
   Status status;
   TaskGroup work(env_.loop());
   for (dht::Key& key : keys) work.spawn(restore_key(std::move(key), request.orphans, response.restored, status));

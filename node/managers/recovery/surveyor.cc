@@ -7,7 +7,7 @@
 #include "base/deadline.h"
 #include "base/join_or_cancel.h"
 #include "base/yield.h"
-#include "dht/partition/partition.h"
+#include "dht/partition/readers.h"
 #include "dht/raft/types.h"
 #include "net/messages/recovery.h"
 #include "net/tls_stream.h"
@@ -32,24 +32,7 @@ Task<bool> leads_to_other_node(Env& env, std::unique_ptr<Connection> connection,
   co_return proven.ok() && stream.peer_id().value_or(member) != member;
 }
 
-// Values in files are not copied, since no command reads them.
-void copy_partition(const dht::Partition& from, dht::Partition& to) {
-  ByteVector tables;
-  Encoder encoder(tables);
-  from.encode_tables(encoder);
-  if (from.epochs().used()) from.epochs().encode(encoder);
-  Decoder decoder(tables);
-  CHECK(to.decode_tables(decoder) && (!from.epochs().used() || to.decode_epochs(decoder)));
-  const std::vector<const dht::RecordMap*> maps = from.all_records();
-  for (std::size_t map = 0; map < maps.size(); ++map) {
-    auto copy = [&to, map](const dht::PackedRecord& record) {
-      return to.restore_record(record.key(), record.version(), record.value(), record.in_file(), map);
-    };
-    maps[map]->visit(dht::Key(), copy);
-  }
-}
-
-// Only the entries of files with many attributes or chunks are too large for the memory.
+// Only the entries of files with many attributes or chunks are in value files.
 void count_record(const dht::PackedRecord& record, net::ReplicaContent& content) {
   const dht::KeyView key = record.key();
   if (name_in(key.name, RecordKind::entry)) {
@@ -59,37 +42,30 @@ void count_record(const dht::PackedRecord& record, net::ReplicaContent& content)
   } else if (name_in(key.name, RecordKind::header) && !record.in_file()) {
     auto header = decode_record<DirectoryHeader>(record.value());
     if (header.ok() && header->id == key.partition_key) ++content.directories;
-    if (const auto chunk = chunk_record_in(record); chunk.ok() && *chunk) ++content.chunks;
+  } else if (name_in(key.name, RecordKind::chunk)) {
+    ++content.chunks;
   }
-}
-
-// Counts what a partition would contain if it were rebuilt from a replica.
-// `unapplied`: the commands in the replica's log that `state` does not include yet. They are applied to a copy.
-net::ReplicaContent content_of(const dht::Partition& state, const std::vector<dht::raft::Entry>& unapplied) {
-  if (unapplied.empty()) return count_partition(state);
-  dht::Partition copy(state.number());
-  copy_partition(state, copy);
-  for (const dht::raft::Entry& entry : unapplied)
-    if (auto command = dht::decode_command(entry.data); command.ok()) copy.apply(entry.index, std::move(*command));
-  return count_partition(copy);
 }
 
 }  // namespace
 
-net::ReplicaContent count_partition(const dht::Partition& state) {
+Task<Result<net::ReplicaContent>> count_partition(Env& env, dht::Partition state,
+                                                  std::vector<dht::raft::Entry> unapplied) {
+  for (const dht::raft::Entry& entry : unapplied) {
+    auto command = dht::decode_command(entry.data);
+    if (!command.ok()) continue;
+    CO_ASSIGN_OR_RETURN(const dht::Prior prior, co_await dht::read_prior(env, state, *command));
+    state.apply(entry.index, std::move(*command), prior);
+  }
   net::ReplicaContent content{.records = state.records().size(), .transactions = state.intents().size()};
-  // A header in a file is not read. It is a chunk record if a reference follows.
-  std::optional<Id> large_header;
-  auto count = [&](const dht::PackedRecord& record) {
+  const VisitRecord count = [&content](const dht::PackedRecord& record) {
     count_record(record, content);
-    const dht::KeyView key = record.key();
-    if (name_in(key.name, RecordKind::header) && record.in_file()) large_header = key.partition_key;
-    if (name_in(key.name, RecordKind::reference) && std::exchange(large_header, std::nullopt) == key.partition_key)
-      ++content.chunks;
     return true;
   };
-  state.records().visit(dht::Key(), count);
-  return content;
+  static constexpr RecordKind kCounted[] = {RecordKind::header, RecordKind::entry, RecordKind::chunk};
+  for (const RecordKind kind : kCounted)
+    CO_RETURN_IF_ERROR(co_await walk_records(env, state, section_with(kind), count));
+  co_return content;
 }
 
 std::vector<NodeId> Surveyor::running_members() const {
@@ -114,7 +90,12 @@ Task<Result<net::SurveyReplicasResponse>> Surveyor::answer(net::SurveyReplicasRe
     if (!replica) continue;
     const bool led = host_.view(partition)->leader.has_value();
     const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
-    if (machine && !led) replica->content = content_of(machine->state(), groups.unapplied(partition));
+    if (machine && !led) {
+      const auto content = co_await count_partition(env_, machine->state().copy(), groups.unapplied(partition));
+      if (content.is(Code::cancelled)) co_return content.error();
+      if (content.ok()) replica->content = *content;
+      replica->damaged = !content.ok();
+    }
     response.replicas.push_back(std::move(*replica));
     if (!led) co_await yield(env_.loop());
   }

@@ -8,8 +8,10 @@
 
 namespace vnetfs::node {
 
-// Counts without reading from the disk.
-net::ReplicaContent count_partition(const dht::Partition& state);
+// Counts what a partition would contain if it were rebuilt from a replica. `unapplied`: the commands in the replica's
+// log that `state` does not include yet.
+Task<Result<net::ReplicaContent>> count_partition(Env& env, dht::Partition state,
+                                                  std::vector<dht::raft::Entry> unapplied);
 
 class Surveyor {
  public:

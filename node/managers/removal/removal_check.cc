@@ -5,6 +5,7 @@
 #include "base/deadline.h"
 #include "dht/partition/key_space.h"
 #include "net/typed_handlers.h"
+#include "node/model/schema/summary.h"
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
@@ -15,20 +16,14 @@ bool is_among(const std::vector<dht::Member>& nodes, const NodeId& id) {
 
 void count_copies(const dht::PackedRecord& record, const net::CheckRemovalRequest& request, const Placement& placement,
                   net::CheckRemovalResponse& found) {
-  if (!name_in(record.key().name, RecordKind::header)) return;
+  if (const std::optional<PolicyUse> policy = policy_use_in(record.key().name)) {
+    found.replicas = std::max(found.replicas, policy->copies);
+    found.replicas_min = std::max(found.replicas_min, policy->replicas_min);
+  }
   const auto decoded = chunk_record_in(record);
-  if (!decoded.ok()) {
-    ++found.unreadable;
-    return;
-  }
+  if (!decoded.ok()) ++found.unreadable;
+  if (!decoded.ok() || !*decoded) return;
   const std::optional<ChunkRecord>& chunk = *decoded;
-  if (!chunk) {
-    auto directory = decode_record<DirectoryHeader>(record.value());
-    if (!directory.ok() || !directory->policy) return;
-    found.replicas = std::max(found.replicas, directory->policy->copies());
-    found.replicas_min = std::max(found.replicas_min, directory->policy->replicas_min);
-    return;
-  }
   if (chunk->unreferenced_since != 0) return;
   found.replicas = std::max(found.replicas, chunk->replicas);
   found.bytes_once += chunk->stored_size;
@@ -150,8 +145,8 @@ Task<Status> RemovalCheck::check_partition(dht::PartitionNumber partition, const
     count_copies(record, request, placement_, found);
     return true;
   };
-  dht::Key first;
-  CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition, std::move(first), std::move(visit)));
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition, section_with(RecordKind::policy_use), visit));
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition, section_with(RecordKind::chunk), visit));
   add(all, found);
   co_return Status();
 }

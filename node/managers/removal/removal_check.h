@@ -17,7 +17,7 @@ inline constexpr int kTimeoutShare = 3;
 
 bool is_among(const std::vector<dht::Member>& nodes, const NodeId& id);
 
-// Adds a record to `found`, if it is that of a chunk or the header of a directory.
+// Adds a record to `found`, if it is that of a chunk, or counts the directories with a policy.
 void count_copies(const dht::PackedRecord& record, const net::CheckRemovalRequest& request, const Placement& placement,
                   net::CheckRemovalResponse& found);
 

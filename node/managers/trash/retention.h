@@ -12,8 +12,7 @@ namespace vnetfs::node {
 class Retention {
  public:
   // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
-  Retention(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata, FilesStack& files,
-            Managers& managers, std::uint64_t memory_max);
+  Retention(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, FilesStack& files, Managers& managers);
   // Call it when the node takes part in its cluster.
   void start();
   Task<void> stop();

@@ -56,10 +56,9 @@ Task<Status> SnapshotSchedule::find_schedules() {
   std::map<Id, Scheduled> found;
   for (dht::PartitionNumber partition : records_.led()) {
     if (partition >= policies_.bins().size()) break;
-    const dht::Key first = key_of(policies_.bins()[partition], RecordKind::retention);
+    const dht::RecordRange range = all_of_kind(policies_.bins()[partition], RecordKind::retention);
     VisitRecord visit = [&](const dht::PackedRecord& record) {
       const std::optional<ByteView> id = name_in(record.key().name, RecordKind::retention);
-      if (record.key().partition_key != first.partition_key || !id) return false;
       if (id->size() != Id::kSize) return true;
       auto policy = decode_record<RetentionPolicy>(record.value());
       if (!record.in_file() && (!policy.ok() || policy->snapshots.empty())) return true;
@@ -72,7 +71,7 @@ Task<Status> SnapshotSchedule::find_schedules() {
       found.emplace(scheduled.directory, scheduled);
       return true;
     };
-    Status walked = co_await walk_records(env_, records_, partition, first, std::move(visit));
+    Status walked = co_await walk_records(env_, records_, partition, range, std::move(visit));
     if (walked.is(Code::cancelled)) co_return walked;
   }
   schedules_ = std::move(found);
@@ -177,14 +176,13 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   auto created = co_await take(scheduled, rule, now, previous);
   // Only deleting a snapshot ends that. Those go that later ones would have replaced by now, and no others: a program
   // that ruins all files must not make the schedule delete the snapshots from before.
-  if (created.is(Code::metadata_full)) {
+  if (created.is(Code::no_space)) {
     const Duration kept = seconds(rule.every_s) * rule.kept;
     const std::string replaced = scheduled_snapshot_name(rule, std::max<FileTime>(now - kept.count(), 0));
     if (taken.empty() || taken.front().name > replaced) co_return created.error();
     location.name = taken.front().name;
     Status removed = co_await snapshots_.remove(location, change);
-    if (removed.ok())
-      events_.add("snapshot", "deleted " + location.name + " without a new one: snapshots fill the memory");
+    if (removed.ok()) events_.add("snapshot", "deleted " + location.name + " without a new one: the disks are full");
     if (!removed.ok() && !removed.is(Code::not_found)) co_return removed.error();
     co_return false;
   }

@@ -3,15 +3,12 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
-#include "net/typed_handlers.h"
-#include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
 
 namespace {
 
 constexpr Duration kWatchSpaceEvery = seconds(1);
-constexpr unsigned kAnnounceMemoryOneIn = 3;
 // Between rounds: this time, or a multiple of the time for walking through a large trash.
 constexpr Duration kExpiryPauseMin = seconds(2), kExpiryPauseMax = std::chrono::minutes(1);
 constexpr int kExpiryIdleShare = 10;
@@ -33,18 +30,8 @@ Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vect
 
 }  // namespace
 
-TrashExpiry::TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree,
-                         const FreeSpace& disks, FreeSpace& memory, std::function<std::uint32_t()> free_memory,
-                         EventLog& events)
-    : env_(env),
-      membership_(membership),
-      records_(records),
-      tree_(tree),
-      disks_(disks),
-      free_memory_(std::move(free_memory)),
-      events_(events),
-      memory_(memory),
-      tasks_(env.loop()) {}
+TrashExpiry::TrashExpiry(Env& env, const LedRecords& records, Tree& tree, const FreeSpace& disks, EventLog& events)
+    : env_(env), records_(records), tree_(tree), disks_(disks), events_(events), tasks_(env.loop()) {}
 
 void TrashExpiry::start() {
   tasks_.spawn(watch_space());
@@ -52,21 +39,13 @@ void TrashExpiry::start() {
 }
 
 Task<void> TrashExpiry::watch_space() {
-  for (unsigned turn = 0;; ++turn) {
-    net::AnnounceSpaceRequest request{.memory_permille = free_memory_()};
-    const bool was_scarce = memory_.permille(membership_.id()) < kScarcePermille;
-    memory_.note(membership_.id(), *request.memory_permille);
-    const std::uint32_t kept = trash_kept_permille(std::min(disks_.least(), memory_.least()));
+  while (true) {
+    const std::uint32_t kept = trash_kept_permille(disks_.least());
     const bool used = std::ranges::any_of(bins_, [](const auto& bin) { return bin.second.items > 0; });
     if (kept < 1000 && kept_permille_ == 1000 && used)
-      events_.add("trash", "disk space or memory for metadata is scarce on a node: the trash is emptied early");
+      events_.add("trash", "disk space is scarce on a node: the trash is emptied early");
     kept_permille_ = kept;
     tree_.trash().suspend(kept == 0);
-    const bool scarce = *request.memory_permille < kScarcePermille;
-    if (scarce != was_scarce || (scarce && turn % kAnnounceMemoryOneIn == 0)) {
-      auto take = [](net::Empty) {};
-      co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + seconds(2), take);
-    }
     Status slept = co_await sleep_for(env_, kWatchSpaceEvery);
     if (!slept.ok()) co_return;
   }
@@ -109,24 +88,35 @@ bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bi
 
 Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
   Bin& bin = bins_[partition];
-  const dht::Key first = key_of(tree_.trash().bins()[partition], RecordKind::trash);
+  const dht::Partition* state = records_.state(partition);
+  if (state == nullptr) co_return Code::not_leader;
+  auto may_be_due = [&](const auto& each) { return is_due(each.second.second, each.second.first, bin); };
+  if (state->changed(section_of(RecordKind::trash)) <= bin.walked && std::ranges::none_of(bin.oldest, may_be_due))
+    co_return false;
+  const dht::Version applied = state->applied();
+  decltype(bin.oldest) oldest;
+  const dht::RecordRange range = all_of_kind(tree_.trash().bins()[partition], RecordKind::trash);
   std::uint64_t items = 0, bytes = 0;
   std::vector<dht::Key> due;
   VisitRecord visit = [&](const dht::PackedRecord& record) {
     const dht::KeyView key = record.key();
-    if (key.partition_key != first.partition_key || !name_in(key.name, RecordKind::trash)) return false;
     const std::optional<TrashLabel> label = trash_label_in(key.name);
     if (!label) return true;
     ++items;
     bytes += label->size;
+    auto& [version, earliest] = oldest.try_emplace(label->retention_s, record.version(), *label).first->second;
+    version = std::min(version, record.version());
+    earliest.removed = std::min(earliest.removed, label->removed);
     if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin)) due.push_back(key.copy());
     return true;
   };
   const Instant begun = env_.now();
-  CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition, first, std::move(visit)));
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition, range, std::move(visit)));
   walked_ += env_.now() - begun;
   bin.items = items;
   bin.bytes = bytes;
+  bin.walked = applied;
+  bin.oldest = std::move(oldest);
   const bool more = due.size() == kDueAtOnce;
   if (!due.empty()) CO_RETURN_IF_ERROR(co_await purge(partition, std::move(due)));
   co_return more;
@@ -140,8 +130,9 @@ Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht:
     std::vector<dht::Record> records;
     std::vector<dht::Key> elsewhere;
     for (const std::size_t end = std::min(at + kPurgedPiece, due.size()); at < end; ++at) {
-      const dht::PackedRecord* packed = state->records().find(dht::KeyView(due[at]));
-      if (packed != nullptr && packed->in_file()) elsewhere.push_back(due[at]);
+      const std::optional<dht::ReadResult> read = state->get_cached(due[at]);
+      const dht::PackedRecord* packed = read ? read->record.get() : nullptr;
+      if (!read || (packed != nullptr && packed->in_file())) elsewhere.push_back(due[at]);
       if (packed == nullptr || packed->in_file()) continue;
       records.push_back({std::move(due[at]), packed->version(), to_vector(packed->value())});
     }

@@ -1,12 +1,10 @@
 // Purges what has been in the trash long enough, in the partitions that this node leads, and counts the rest. When disk
-// space or memory for metadata is scarce on any node, the time shrinks.
+// space is scarce on any node, the time shrinks.
 #pragma once
 
 #include <algorithm>
-#include <functional>
 #include <map>
 
-#include "dht/cluster/membership.h"
 #include "net/messages/status.h"
 #include "node/managers/maintenance/events.h"
 #include "node/model/protocol/trash_messages.h"
@@ -29,9 +27,8 @@ constexpr std::uint32_t trash_kept_permille(std::uint32_t free_permille) {
 
 class TrashExpiry {
  public:
-  // The arguments must outlive it. `free_memory`: the free share of this node's memory for metadata, in thousandths.
-  TrashExpiry(Env& env, dht::Membership& membership, const LedRecords& records, Tree& tree, const FreeSpace& disks,
-              FreeSpace& memory, std::function<std::uint32_t()> free_memory, EventLog& events);
+  // The arguments must outlive it.
+  TrashExpiry(Env& env, const LedRecords& records, Tree& tree, const FreeSpace& disks, EventLog& events);
   // Of the partitions that this node leads, as last counted.
   net::TrashTotals totals() const;
   void start();
@@ -42,6 +39,9 @@ class TrashExpiry {
     std::uint64_t items = 0, bytes = 0;
     VersionHistory history;
     dht::Version first = UINT64_MAX;  // in the history
+    dht::Version walked = 0;          // the counts, and `oldest`, include all changes up to it
+    // For each retention time, the least version and the earliest removal: nothing else can be due before that.
+    std::map<std::uint32_t, std::pair<dht::Version, TrashLabel>> oldest;
   };
   Task<void> watch_space();
   Task<void> run();
@@ -51,13 +51,10 @@ class TrashExpiry {
   bool is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const;
 
   Env& env_;
-  dht::Membership& membership_;
   const LedRecords& records_;
   Tree& tree_;
   const FreeSpace& disks_;
-  const std::function<std::uint32_t()> free_memory_;
   EventLog& events_;
-  FreeSpace& memory_;
   std::uint32_t kept_permille_ = 1000;
   std::map<dht::PartitionNumber, Bin> bins_;  // of the partitions that this node leads; removed only between rounds
   Duration walked_{0};                        // the time spent on walking through bins in this round

@@ -238,13 +238,13 @@ Task<Result<std::map<std::string, net::AccessKey>>> AccessRegistry::all_keys(std
   co_return keys;
 }
 
-Result<net::AccessKey> AccessRegistry::find_key_locally(const std::string& id, const ReadLocally& read) {
-  ASSIGN_OR_RETURN(std::optional<ByteVector> value, read(access_key_key(id)));
-  if (!value) return Code::not_found;
-  ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(*value));
+Task<Result<net::AccessKey>> AccessRegistry::find_key_locally(std::string id, const ReadLocally& read) {
+  CO_ASSIGN_OR_RETURN(std::optional<ByteVector> value, co_await read(access_key_key(id)));
+  if (!value) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(KeyRecord record, read_value<KeyRecord>(*value));
   net::AccessKey key = key_in(std::move(record));
   key.unconfirmed = true;
-  return key;
+  co_return key;
 }
 
 std::vector<dht::Write> AccessRegistry::restoring(const net::AccessKey& key) const {

@@ -59,9 +59,9 @@ class AccessRegistry {
   Task<Result<std::map<std::string, net::AccessKey>>> all_keys(std::size_t max, Duration timeout);
   // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
   // `not_leader` if this node has no replica of it.
-  using ReadLocally = std::function<Result<std::optional<ByteVector>>(const dht::Key&)>;
+  using ReadLocally = std::function<Task<Result<std::optional<ByteVector>>>(const dht::Key&)>;
   // Reads a key in this way, and returns it as unconfirmed.
-  static Result<net::AccessKey> find_key_locally(const std::string& id, const ReadLocally& read);
+  static Task<Result<net::AccessKey>> find_key_locally(std::string id, const ReadLocally& read);
   // The writes that store a key again after its records were lost.
   std::vector<dht::Write> restoring(const net::AccessKey& key) const;
   // The partition key of all access keys.

@@ -36,13 +36,13 @@ Task<Status> AccessRegistryAdapter::redeem_token(std::string id, NodeId joiner) 
   co_return co_await registry_.redeem(std::move(id), joiner, kAdapterTimeout);
 }
 
-Result<net::AccessKey> AccessRegistryAdapter::recall(const std::string& id) const {
+Task<Result<net::AccessKey>> AccessRegistryAdapter::recall(std::string id) const {
   // The replica also shows whether the key was revoked.
   Result<net::AccessKey> found(Code::not_leader);
-  if (read_locally_) found = AccessRegistry::find_key_locally(id, read_locally_);
-  if (found.ok() || found.is(Code::not_found)) return found;
-  if (auto key = known_.find(id)) return std::move(*key);
-  return found;
+  if (read_locally_) found = co_await AccessRegistry::find_key_locally(id, read_locally_);
+  if (found.ok() || found.is(Code::not_found)) co_return found;
+  if (auto key = known_.find(id)) co_return std::move(*key);
+  co_return found;
 }
 
 void AccessRegistryAdapter::set_recovery_key(const net::Secret& secret) {
@@ -55,7 +55,7 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
   auto found = co_await registry_.find_key(id, kKeyTimeout);
   const bool unreadable = !found.ok() && !found.is(Code::not_found) && !found.is(Code::cancelled);
   if (unreadable) {
-    auto recalled = recall(id);
+    auto recalled = co_await recall(id);
     if (recalled.ok()) co_return recalled;
     // After a restart without a majority, the replica lacks what is only in its log.
     if (machine_key_ && id == AccessKeyText::id_of(*machine_key_)) co_return for_diagnostics(*machine_key_);

@@ -34,7 +34,7 @@ class AccessRegistryAdapter final : public dht::CredentialStore {
   Task<Result<net::AccessKey>> find_by_id_or_name(std::string text);
 
  private:
-  Result<net::AccessKey> recall(const std::string& id) const;
+  Task<Result<net::AccessKey>> recall(std::string id) const;
 
   AccessRegistry registry_;
   const AccessRegistry::ReadLocally read_locally_;

@@ -10,27 +10,37 @@
 
 namespace vnetfs::node {
 
-// The first byte of a record's name, after the partition key.
+// The first byte of a record's name, after the partition key. Its high four bits choose the section in which replicas
+// store the record, so that background work reads only the kinds that concern it.
 enum class RecordKind : std::uint8_t {
-  header = 0x01,     // a directory header, the inode of a file with several names, or a chunk record
-  part = 0x02,       // this part of the directory accepts new entries
-  fork = 0x03,       // this part of the directory was split
-  modified = 0x04,   // when the part's entries last changed
+  // What belongs to client sessions:
   open_file = 0x06,  // sessions that have the file open; the partition key is the inode id, as for locks
   locks = 0x07,
   lock_hold = 0x08,  // + hold id
   session = 0x09,    // + session id
   snapshot = 0x0a,   // + name; the partition key is the directory id
-  entry = 0x10,      // + name
-  operation = 0x20,  // + operation id
-  upload = 0x30,     // + upload id
-  release = 0x38,    // + release id
-  content = 0x40,    // + inode id
-  reference = 0x50,  // + upload id; the partition key is the chunk id
+  write_lease = 0x0f,
+
+  header = 0x10,    // a directory header, or the inode of a file with several names
+  part = 0x11,      // this part of the directory accepts new entries
+  fork = 0x12,      // this part of the directory was split
+  modified = 0x13,  // when the part's entries last changed
+  entry = 0x20,     // + name
   // See trash.h:
   trash = 0x60,          // + path and label; the partition key is a bin
   retention = 0x61,      // + directory id; the partition key is a bin
   trashed_names = 0x62,  // the partition key is the inode id
+
+  operation = 0x80,  // + operation id
+  upload = 0x90,     // + upload id
+  release = 0x98,    // + release id
+  content = 0xa0,    // + inode id
+  chunk = 0xb0,      // the partition key is the chunk id
+  reference = 0xb1,  // + upload id; the partition key is the chunk id
+  // Derived from the others (summary.h):
+  policy_use = 0xe0,  // + copies and required copies; the partition key is zero
+  usage = 0xf0,
+  branch = 0xf1,  // + the name of another record
 };
 
 // The partition key of a directory part.
@@ -44,7 +54,7 @@ dht::Key key_of(const Id& partition_key, RecordKind kind, ByteView name);
 inline dht::Key entry_key(const Id& partition_key, std::string_view name) {
   return key_of(partition_key, RecordKind::entry, as_bytes(name));
 }
-inline dht::Key chunk_key(const ChunkId& chunk) { return key_of(chunk, RecordKind::header); }
+inline dht::Key chunk_key(const ChunkId& chunk) { return key_of(chunk, RecordKind::chunk); }
 inline dht::Key reference_key(const ChunkId& chunk, const Id& upload) {
   return key_of(chunk, RecordKind::reference, upload.bytes);
 }

@@ -18,25 +18,22 @@ bool is_readable_as(ByteView value, bool fully) {
   return record.ok();
 }
 
-bool is_readable_record(const Id& partition_key, ByteView name, ByteView value, bool fully) {
+bool is_readable_record(ByteView name, ByteView value, bool fully) {
   if (name_in(name, RecordKind::entry)) return is_readable_as<Entry>(value, fully);
   if (name_in(name, RecordKind::trash)) return is_readable_as<TrashRecord>(value, fully);
   if (name_in(name, RecordKind::snapshot)) return is_readable_as<SnapshotRecord>(value, fully);
   if (name.size() != 1) return true;
   if (name_in(name, RecordKind::fork)) return is_readable_as<PartFork>(value, fully);
-  const bool has_own_id = value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), partition_key.bytes);
-  if (!name_in(name, RecordKind::header) || !has_own_id) return true;
+  if (!name_in(name, RecordKind::header)) return true;
   return is_readable_as<DirectoryHeader>(value, fully) || is_readable_as<Inode>(value, fully);
 }
 
 }  // namespace
 
-bool has_known_format(const Id& partition_key, ByteView name, ByteView value) {
-  return is_readable_record(partition_key, name, value, false);
-}
+bool has_known_format(ByteView name, ByteView value) { return is_readable_record(name, value, false); }
 
 Status check_readable(const Id& partition_key, ByteView name, ByteView value) {
-  if (is_readable_record(partition_key, name, value, true)) return Status();
+  if (is_readable_record(name, value, true)) return Status();
   return Error(Code::damaged,
                "a record of " + partition_key.short_hex() + " cannot be read; run 'vortex doctor --deep'");
 }

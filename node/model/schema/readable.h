@@ -9,7 +9,7 @@
 namespace vnetfs::node {
 
 // Looks only at the format number, which is fast enough for every scan.
-bool has_known_format(const Id& partition_key, ByteView name, ByteView value);
+bool has_known_format(ByteView name, ByteView value);
 // Decodes the record.
 Status check_readable(const Id& partition_key, ByteView name, ByteView value);
 inline Status check_readable(const dht::Record& record) {

@@ -57,7 +57,7 @@ Result<std::vector<Id>> sessions_named(ByteView key_name, ByteView value) {
   if (name_in(key_name, RecordKind::open_file)) {
     ASSIGN_OR_RETURN(OpenFileRecord open, decode_record<OpenFileRecord>(value));
     sessions = std::move(open.sessions);
-  } else if (name_in(key_name, kWriteLeaseKind)) {
+  } else if (name_in(key_name, RecordKind::write_lease)) {
     ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(value));
     sessions.push_back(lease.session);
   } else {

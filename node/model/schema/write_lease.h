@@ -6,9 +6,7 @@
 
 namespace vnetfs::node {
 
-// The name sorts directly before that of the inode or directory header, so that one request reads both.
-inline constexpr RecordKind kWriteLeaseKind{0x00};
-
+// Its name sorts directly before that of the inode or directory header, so that one request reads both.
 // Exists together with the LockHold that it names. Only files with an inode record of their own have one, and
 // directories with a single part.
 struct WriteLease {

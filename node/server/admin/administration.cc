@@ -66,7 +66,8 @@ Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRe
   Gathered gathered;
   dht::Key from{request.partition_key, std::move(request.name)};
   auto visit = [&gathered](const dht::PackedRecord& record) { return gather(gathered, record); };
-  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, std::move(from), visit));
+  const dht::RecordRange range = dht::RecordRange::between(from, dht::first_key_of(dht::kDerivedSection));
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, range, visit));
   for (std::size_t index : gathered.elsewhere) {
     net::ReadRecord& read = gathered.response.records[index];
     dht::Key key{read.partition_key, read.name};

@@ -69,14 +69,14 @@ void NodeReporter::report_partitions(net::StatusReport& response) const {
     if (!view || view->role != dht::raft::Role::leader) continue;
     auto& report = response.partitions.emplace_back(net::PartitionReport{group, membership_.id(), view->term});
     report.applied = view->applied;
-    report.bytes = view->state_bytes;
     const std::vector<dht::raft::Replica> lost = host.lost_members(group);
     for (const dht::raft::Replica& replica : view->configuration.members()) {
       report.members.push_back({replica.node, votes(view->decided, replica) && std::ranges::count(lost, replica) == 0});
       report.lag = std::max(report.lag, host.lag_of(group, replica).value_or(0));
     }
     const auto* machine = static_cast<const dht::PartitionMachine*>(host.machine(group));
-    if (machine) report.records = machine->state().records().size();
+    report.records = machine->state().records().size();
+    report.bytes = machine->state().records().totals().bytes;
   }
 }
 
@@ -84,7 +84,8 @@ void NodeReporter::report_old_disks(net::StatusReport& response) const {
   net::DamagedReplicas damaged{.node = membership_.id()};
   for (dht::groups::GroupId group : metadata_.host().groups()) {
     auto view = metadata_.host().view(group);
-    if (!view || !view->damaged) continue;
+    const dht::groups::StateMachine* machine = metadata_.host().machine(group);
+    if (!view || !(view->damaged || (machine && machine->damage()))) continue;
     ++damaged.count;
     if (view->stopped) ++damaged.stopped;
     if (damaged.groups.size() < kDamagedGroupsNamed) damaged.groups.push_back(group);

@@ -12,6 +12,8 @@ namespace {
 constexpr std::string_view kReserveName = "reserve";
 constexpr std::uint64_t kChunksMargin = 256 * kMiB, kChunksShare = 8;
 constexpr std::uint64_t kReserveMax = 64 * kMiB, kReserveMin = 4 * kMiB, kReserveShare = 256;
+// A node that stores little needs little space to delete it: this step, and another one for so many that it stores.
+constexpr std::uint64_t kReserveStep = 1 * kMiB, kStoredPerReserved = 16;
 constexpr Duration kDiskCheckPeriod = seconds(1);
 // While little space is left, it could be used up within a second.
 constexpr Duration kNearlyFullCheckPeriod = milliseconds(100);
@@ -35,7 +37,7 @@ DiskMonitor::DiskMonitor(Env& env, std::string directory, std::string file)
     : env_(env), directory_(std::move(directory)), file_(std::move(file)), tasks_(env.loop()) {}
 
 std::uint64_t DiskMonitor::available() const {
-  const std::uint64_t taken = needs() + (has_reserve_ ? 0 : margins_.reserve);
+  const std::uint64_t taken = needs() + margins_.reserve - std::min(margins_.reserve, reserved_);
   return space_.available - std::min(space_.available, taken);
 }
 
@@ -44,9 +46,7 @@ Task<Status> DiskMonitor::open() {
   margins_ = DiskMargins(space_.total);
   CO_ASSIGN_OR_RETURN(std::vector<DirectoryEntry> entries, co_await env_.disk().list(directory_));
   auto reserve = std::ranges::find(entries, kReserveName, &DirectoryEntry::name);
-  has_reserve_ = reserve != entries.end();
-  // Its creation was interrupted.
-  if (has_reserve_ && reserve->size < margins_.reserve) co_await release_reserve();
+  if (reserve != entries.end()) reserved_ = reserve->size;
   co_await adjust_reserve();
   co_return Status();
 }
@@ -55,7 +55,6 @@ void DiskMonitor::open_device(DiskSpace space) {
   space_ = space;
   margins_ = DiskMargins(space.total);
   margins_.reserve = 0;
-  has_reserve_ = true;
 }
 
 void DiskMonitor::start() {
@@ -64,30 +63,35 @@ void DiskMonitor::start() {
 }
 
 Task<void> DiskMonitor::adjust_reserve() {
-  if (has_reserve_ && space_.available < margins_.reserve / 2) {
+  if (reserved_ > 0 && space_.available < margins_.reserve / 2) {
+    const std::uint64_t bytes = reserved_;
     co_await release_reserve();
-    if (has_reserve_) co_return;
+    if (reserved_ > 0) co_return;
     env_.log().warn("disk", "the disk is full: the reserve was deleted, so that the node can go on deleting data",
-                    Field("directory", directory_), Field("bytes", margins_.reserve));
+                    Field("directory", directory_), Field("bytes", bytes));
   }
-  if (!has_reserve_ && available() >= margins_.reserve + margins_.metadata) co_await take_reserve();
+  if (reserved_ >= margins_.reserve || (reserved_ == 0 && available() < margins_.reserve + margins_.metadata))
+    co_return;
+  std::uint64_t wanted = margins_.reserve;
+  if (stored) wanted = std::min(wanted, (1 + stored() / kStoredPerReserved / kReserveStep) * kReserveStep);
+  if (wanted > reserved_ && space_.available >= margins_.reserve + wanted - reserved_) co_await grow_reserve(wanted);
 }
 
 Task<void> DiskMonitor::release_reserve() {
   Status removed = co_await env_.disk().remove(reserve_path());
   if (!removed.ok() && !removed.is(Code::not_found)) co_return;
-  has_reserve_ = false;
+  reserved_ = 0;
   auto space = co_await env_.disk().space(directory_);
   if (space.ok()) space_ = *space;
 }
 
-Task<void> DiskMonitor::take_reserve() {
+Task<void> DiskMonitor::grow_reserve(std::uint64_t bytes) {
   OpenOptions options;
   options.create = true;
   auto file = co_await env_.disk().open(reserve_path(), options);
   if (!file.ok()) co_return;
-  has_reserve_ = true;
-  Status taken = co_await (*file)->allocate(0, margins_.reserve);
+  reserved_ = bytes;
+  Status taken = co_await (*file)->allocate(0, bytes);
   if (!taken.ok()) co_return co_await release_reserve();
   auto space = co_await env_.disk().space(directory_);
   if (space.ok()) space_ = *space;

@@ -18,7 +18,8 @@ struct DiskMargins {
   std::uint64_t chunks = 0;    // no copies of chunks are accepted;
   std::uint64_t metadata = 0;  // nothing is accepted that adds files or data to the metadata;
   std::uint64_t log = 0;       // the metadata log does not grow.
-  // Size of the reserve file. It is deleted when the disk is full, so that the node can still start, delete and repair.
+  // Greatest size of the reserve file. It is deleted when the disk is full, so that the node can still start, delete
+  // and repair.
   std::uint64_t reserve = 0;
 };
 
@@ -39,13 +40,15 @@ class DiskMonitor {
   DiskSpace space() const { return space_; }
   // Free space that will be needed soon, in addition to the margins. May be empty.
   std::function<std::uint64_t()> needed;
+  // What the node stores. The reserve grows with it; without this function it has its greatest size.
+  std::function<std::uint64_t()> stored;
   std::uint64_t needs() const { return needed ? needed() : 0; }
   // Free space, without what is needed soon and what the reserve still has to take.
   std::uint64_t available() const;
   std::uint64_t available_for_chunks() const { return available() - std::min(available(), margins_.chunks); }
   bool nearly_full() const { return available() < margins_.metadata; }
   // The reserve is in use.
-  bool full() const { return !has_reserve_ && space_.available < 2 * margins_.reserve; }
+  bool full() const { return reserved_ == 0 && space_.available < 2 * margins_.reserve; }
 
   // Further checks: an error counts like a disk that is not accessible. May be empty.
   std::function<Status()> check;
@@ -59,7 +62,7 @@ class DiskMonitor {
   Task<Status> read_file();
   Task<void> adjust_reserve();
   Task<void> release_reserve();
-  Task<void> take_reserve();
+  Task<void> grow_reserve(std::uint64_t bytes);
   Task<void> give_up(std::string why);
   std::string reserve_path() const;
 
@@ -67,9 +70,9 @@ class DiskMonitor {
   const std::string directory_, file_;
   DiskMargins margins_;
   DiskSpace space_;
-  bool has_reserve_ = false;
-  int failures_ = 0;          // consecutive ones
-  std::uint64_t checks_ = 0;  // that the disk has responded to, also with errors
+  std::uint64_t reserved_ = 0;  // the size of the reserve
+  int failures_ = 0;            // consecutive ones
+  std::uint64_t checks_ = 0;    // that the disk has responded to, also with errors
   Instant read_next_{};
   TaskGroup tasks_;
 };

@@ -8,7 +8,7 @@ namespace vnetfs::node {
 namespace {
 
 void write_lease(BatchPlan& plan, const Id& directory, const WriteLease& lease) {
-  plan.write(key_of(directory, kWriteLeaseKind), encode_record(lease));
+  plan.write(key_of(directory, RecordKind::write_lease), encode_record(lease));
   plan.write(lock_hold_key(directory, lease.hold), encode_record(LockHold()));
 }
 
@@ -38,7 +38,7 @@ Task<Status> LeasedDirectory::grant() {
   BatchPlan plan;
   plan.adds_data();
   plan.require_exists(key_of(id_, RecordKind::part));
-  plan.require_absent(key_of(id_, kWriteLeaseKind));
+  plan.require_absent(key_of(id_, RecordKind::write_lease));
   plan.require_absent(lock_hold_key(id_, lease_.hold));
   write_lease(plan, id_, lease_);
   CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree_.records().commit(plan.take(), tx_.left()));
@@ -102,7 +102,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   plan.operation(here, addition.change, id_, 0, tree_.wall_now());
   plan.in_part(here);
   const std::size_t first_name = 1 + (added.held ? plan.require_exists(lock_hold_key(id_, lease_.hold))
-                                                 : plan.require_absent(key_of(id_, kWriteLeaseKind)));
+                                                 : plan.require_absent(key_of(id_, RecordKind::write_lease)));
   const std::size_t inline_max = loaded.header.policy.value_or(FilePolicy()).inline_max;
   Growth growth = Growth::of(id_, 0, 0);
   std::vector<std::size_t> planned;

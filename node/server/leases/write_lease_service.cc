@@ -103,7 +103,7 @@ Task<Result<std::uint64_t>> WriteLeaseService::grant(Id file, WriteLease lease, 
   plan.require_absent(lock_hold_key(file, lease.hold));
   // The record gets a new version, so that changes fail that have read it without the lease.
   plan.write(loaded->key, encode_record(loaded->inode));
-  plan.write(key_of(file, kWriteLeaseKind), encode_record(lease));
+  plan.write(key_of(file, RecordKind::write_lease), encode_record(lease));
   plan.write(lock_hold_key(file, lease.hold), encode_record(LockHold()));
   CO_ASSIGN_OR_RETURN(const dht::Commit committed, co_await records_.commit(plan.take(), timeout));
   if (!committed.done) co_return Error(Code::in_use, "another client is changing the file");

@@ -25,15 +25,8 @@ constexpr Duration kReleaseTime = seconds(1);
 constexpr std::size_t kAnnounceFanOut = 3;
 // Ring topology: nodes nearest to the partition that are informed.
 constexpr std::size_t kAnnounceNearest = 8;
-
-dht::PartitionMachineFactory::Options machines_with(std::size_t memory_max, const Cipher* cipher,
-                                                    dht::CommandDecoder decoder) {
-  dht::PartitionMachineFactory::Options options;
-  options.memory_max = memory_max;
-  options.cipher = cipher;
-  options.decoder = decoder;
-  return options;
-}
+// A listing reads every part of a directory.
+constexpr std::size_t kBusyPartsMax = 16;
 
 // What clients see does not depend on the other records, which change more often.
 bool is_seen_by_clients(const dht::Key& key) {
@@ -43,12 +36,10 @@ bool is_seen_by_clients(const dht::Key& key) {
 }
 }  // namespace
 
-Metadata::Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher,
-                   dht::CommandDecoder decoder)
+Metadata::Metadata(Env& env, dht::Membership& membership, const dht::PartitionMachineFactory::Options& tables)
     : env_(env),
       membership_(membership),
-      memory_max_(memory_max),
-      machines_(env, machines_with(memory_max, cipher, decoder)),
+      machines_(env, tables),
       nearest_(env, membership),
       port_(
           env, membership.peers(), table_, [this](const NodeId& id) { return address_of(id); },
@@ -76,14 +67,14 @@ std::vector<net::Target> Metadata::random_members() const {
 
 Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher& dispatcher,
                                                        dht::Membership& membership, std::string directory,
-                                                       const DiskMonitor& disk, std::size_t memory_max,
-                                                       const Cipher* cipher, dht::CommandDecoder decoder) {
-  auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, memory_max, cipher, decoder));
+                                                       const DiskMonitor& disk,
+                                                       dht::PartitionMachineFactory::Options tables) {
+  auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, tables));
   Metadata* self = metadata.get();
   auto address_of = [self](const NodeId& id) { return self->address_of(id); };
   dht::groups::HostOptions options{
       .self = membership.id(), .boot_epoch = membership.boot_epoch(), .directory = std::move(directory)};
-  options.wal.cipher = cipher;
+  options.wal.cipher = tables.cipher;
   options.wal.disk_reserve = [&disk] { return disk.margins().log + disk.needs(); };
   options.disk_nearly_full = [&disk] { return disk.nearly_full(); };
   // The nodes of a machine are usually stopped together.
@@ -94,8 +85,8 @@ Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher
   CO_ASSIGN_OR_RETURN(metadata->host_, co_await dht::groups::Host::open(env, options, metadata->machines_,
                                                                         membership.failure_detector().liveness(),
                                                                         dispatcher, membership.peers(), address_of));
-  metadata->server_ = std::make_unique<dht::RecordsServer>(env, membership.id(), *metadata->host_, metadata->machines_,
-                                                           metadata->table_, address_of);
+  metadata->server_ =
+      std::make_unique<dht::RecordsServer>(env, membership.id(), *metadata->host_, metadata->table_, address_of);
   metadata->server_->serve_records(dispatcher);
   metadata->paths_ =
       std::make_unique<PathReader>(dispatcher, *metadata->host_, membership.peers(), metadata->table_, address_of);
@@ -255,32 +246,54 @@ Redundancy Metadata::durable_at(const Id& partition_key) const {
 }
 
 net::MetadataUsage Metadata::usage() const {
-  net::MetadataUsage usage;
-  usage.memory = usage.bytes = memory();
-  usage.memory_max = memory_max_;
-  usage.snapshots_full = machines_.kept_full();
-  for (dht::groups::GroupId group : host_->groups())
-    if (const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group)))
-      usage.bytes += machine->values().bytes();
+  net::MetadataUsage usage{.memory = machines_.memory(), .memory_max = machines_.memory_max()};
+  for (dht::groups::GroupId group : host_->groups()) {
+    const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group));
+    if (!machine) continue;
+    usage.bytes += machine->disk_bytes() + machine->state().records().buffer_bytes();
+    usage.records += machine->state().records().size();
+    usage.damaged += machine->damage().has_value();
+    usage.congested += machine->congested();
+  }
   return usage;
 }
 
-Result<std::optional<ByteVector>> Metadata::read_locally(const dht::Key& key) const {
+net::ScrubWork Metadata::with_tables(net::ScrubWork chunks) const {
+  for (dht::groups::GroupId group : host_->groups())
+    if (const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group)))
+      chunks.active = chunks.active || machine->scrubbing();
+  chunks.damaged += std::max<std::uint64_t>(machines_.damaged_since_scrub(), usage().damaged);
+  return chunks;
+}
+
+Task<Result<std::optional<ByteVector>>> Metadata::read_locally(dht::Key key) const {
   const std::uint32_t partitions = membership_.settings().partitions;
-  if (partitions == 0) return Code::not_leader;
+  if (partitions == 0) co_return Code::not_leader;
   const auto* machine =
       static_cast<const dht::PartitionMachine*>(host_->machine(dht::partition_of(key.partition_key, partitions)));
-  if (!machine) return Code::not_leader;
-  const dht::PackedRecord* record = machine->state().records().find(key);
-  if (!record) return std::optional<ByteVector>();
-  if (record->in_file()) return Code::not_leader;
-  return std::optional<ByteVector>(to_vector(record->value()));
+  if (!machine) co_return Code::not_leader;
+  CO_ASSIGN_OR_RETURN(const auto record, co_await dht::read_record(machine->state().records().view(), std::move(key)));
+  if (!record) co_return std::optional<ByteVector>();
+  co_return std::optional<ByteVector>(to_vector(record->value()));
+}
+
+void Metadata::note(const Id& partition_key, dht::Version version) {
+  if (table_.partitions() != 0) rates_.note(dht::partition_of(partition_key, table_.partitions()), version, env_.now());
+}
+
+// While all nodes have a replica of each partition, they all apply each change, wherever it is made.
+std::size_t Metadata::parts_if_busy(const Id& partition_key) const {
+  if (table_.partitions() == 0 || !rates_.busy(dht::partition_of(partition_key, table_.partitions()), env_.now()))
+    return 1;
+  const std::size_t nodes = membership_.directory().size();
+  return nodes > membership_.settings().metadata_replicas ? std::min(nodes, kBusyPartsMax) : 1;
 }
 
 std::uint32_t Metadata::partitions_near(const Id& partition_key) {
   const std::uint32_t partitions = table_.partitions();
   if (partitions == 0 || !sizes_) return 0;
-  return sizes_->crowded(dht::partition_of(partition_key, partitions)) ? 0 : partitions;
+  const bool crowded = sizes_->crowded(dht::partition_of(partition_key, partitions));
+  return crowded || parts_if_busy(partition_key) > 1 ? 0 : partitions;
 }
 
 dht::DecisionDuty Metadata::duty() const {

@@ -23,6 +23,7 @@
 #include "node/model/schema/redundancy.h"
 #include "node/server/disks/disk_monitor.h"
 #include "node/server/metadata/neighbours.h"
+#include "node/server/metadata/partition_rates.h"
 #include "node/server/metadata/partition_sizes.h"
 #include "node/server/metadata/partners.h"
 #include "node/server/metadata/path_reader.h"
@@ -34,8 +35,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   // Opens the data on disk and registers message handlers. The arguments must outlive it.
   static Task<Result<std::unique_ptr<Metadata>>> open(Env& env, net::Dispatcher& dispatcher,
                                                       dht::Membership& membership, std::string directory,
-                                                      const DiskMonitor& disk, std::size_t memory_max,
-                                                      const Cipher* cipher, dht::CommandDecoder decoder);
+                                                      const DiskMonitor& disk,
+                                                      dht::PartitionMachineFactory::Options tables);
   ~Metadata() override;
 
   // Creates the partitions of a new cluster, with this node as only member. Skips those that exist.
@@ -57,9 +58,10 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   dht::groups::Host& host() { return *host_; }
   dht::PartitionTable& table() { return table_; }
   dht::RecordsServer& server() { return *server_; }
-  // The bytes of memory that the records of all replicas take.
-  std::size_t memory() const { return machines_.memory(); }
   net::MetadataUsage usage() const;
+  void scrub() { machines_.scrub(); }
+  // Adds whether tables are being verified, and the replicas in which damage was found.
+  net::ScrubWork with_tables(net::ScrubWork chunks) const;
   PathSource& paths() { return *paths_; }
   // The read leases of this node, under which it may keep records.
   dht::ReadLeases& leases() { return *leases_; }
@@ -69,14 +71,17 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   // Where an acknowledged write with this partition key is at least, as far as this node knows.
   Redundancy durable_at(const Id& partition_key) const;
   // The value of a record in this node's replica, which may be outdated; nothing if the record does not exist.
-  // `not_leader` if this node has no replica, or the value is not in memory.
-  Result<std::optional<ByteVector>> read_locally(const dht::Key& key) const;
+  // `not_leader` if this node has no replica.
+  Task<Result<std::optional<ByteVector>>> read_locally(dht::Key key) const;
   // The number of partitions, if new directories may be placed into the partition of this key; 0 if it is crowded.
   std::uint32_t partitions_near(const Id& partition_key);
+  // A change with this partition key has got this version.
+  void note(const Id& partition_key, dht::Version version);
+  // Into how many parts a directory should be divided that has one with this key; 1 unless its partition is busy.
+  std::size_t parts_if_busy(const Id& partition_key) const;
 
  private:
-  Metadata(Env& env, dht::Membership& membership, std::size_t memory_max, const Cipher* cipher,
-           dht::CommandDecoder decoder);
+  Metadata(Env& env, dht::Membership& membership, const dht::PartitionMachineFactory::Options& tables);
   void open_leases(net::Dispatcher& dispatcher, dht::AddressOf address_of);
   std::optional<Address> address_of(const NodeId& id) const;
   std::vector<net::Target> random_members() const;
@@ -104,7 +109,6 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
 
   Env& env_;
   dht::Membership& membership_;
-  const std::size_t memory_max_;
   dht::PartitionMachineFactory machines_;
   std::unique_ptr<dht::groups::Host> host_;
   Partners partners_;
@@ -122,6 +126,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   std::unique_ptr<dht::groups::GroupManager> manager_;
   std::unique_ptr<dht::Announcer> announcer_;
   std::unique_ptr<PartitionSizes> sizes_;
+  PartitionRates rates_;
   std::unique_ptr<PathReader> paths_;
 };
 

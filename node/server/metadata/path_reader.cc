@@ -11,15 +11,19 @@ constexpr std::size_t kPathStepsMax = 64;
 // Without an answer in this time, the steps are read one by one, which also finds a new leader.
 constexpr Duration kPathTimeout = seconds(1);
 
+using CachedRead = std::optional<dht::ReadResult>;
+
 // The record, if it is in memory and no transaction may have changed it already.
-const dht::PackedRecord* certain(const dht::ReadResult& read) {
-  const bool unsure = read.writer || (read.record && read.record->in_file());
-  return unsure ? nullptr : read.record.get();
+const dht::PackedRecord* certain(const CachedRead& read) {
+  const bool unsure = !read || read->writer || (read->record && read->record->in_file());
+  return unsure ? nullptr : read->record.get();
 }
+
+bool certainly_absent(const CachedRead& read) { return read && !read->record && !read->writer; }
 
 // Whatever moves or removes a directory changes its header in the same transaction as its entry.
 bool has_name_in_root(const dht::Partition& state, const Id& directory, const std::string& name) {
-  const dht::ReadResult read = state.get(key_of(directory, RecordKind::header));
+  const CachedRead read = state.get_cached(key_of(directory, RecordKind::header));
   const dht::PackedRecord* record = certain(read);
   if (!record) return false;
   const auto header = decode_record<DirectoryHeader>(record->value());
@@ -56,13 +60,12 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
     if (!state || response.steps.size() == kPathStepsMax) break;
     if (dht::partition_of(directory, table_.partitions()) != partition) break;
     // A directory that was split has no header here: its entries may be elsewhere.
-    if (!certain(state->get(key_of(directory, RecordKind::part)))) break;
-    const dht::ReadResult found = state->get(entry_key(directory, name));
+    if (!certain(state->get_cached(key_of(directory, RecordKind::part)))) break;
+    const CachedRead found = state->get_cached(entry_key(directory, name));
     const dht::PackedRecord* record = certain(found);
-    if (!record && (found.record || found.writer)) break;
+    if (!record && !certainly_absent(found)) break;
     // A client may have the entry in its buffer.
-    const dht::ReadResult lease = record ? dht::ReadResult() : state->get(key_of(directory, kWriteLeaseKind));
-    if (lease.record || lease.writer) break;
+    if (!record && !certainly_absent(state->get_cached(key_of(directory, RecordKind::write_lease)))) break;
     net::PathStep& step = response.steps.emplace_back();
     if (!record) break;
     step.version = record->version();
@@ -75,7 +78,7 @@ net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
     if (step.entry->kind != EntryKind::directory) break;
     directory = step.entry->id;
     if (dht::partition_of(directory, table_.partitions()) != partition) break;
-    const dht::ReadResult part = state->get(key_of(directory, RecordKind::part));
+    const CachedRead part = state->get_cached(key_of(directory, RecordKind::part));
     if (const dht::PackedRecord* header = certain(part)) step.part_version = header->version();
   }
   return response;

@@ -57,23 +57,22 @@ std::string quoted_name(const std::string& name) { return "\"" + name + "\""; }
 
 }  // namespace
 
-// A header record is a directory header, an inode or a chunk record. The first two contain their own id.
+// A header record is a directory header or an inode. Both contain their own id.
 void Audit::take(const dht::Record& record) {
   const Id& partition_key = record.key.partition_key;
   if (name_in(record.key, RecordKind::header)) {
     auto header = decode_record<DirectoryHeader>(record.value);
     auto inode = decode_record<Inode>(record.value);
-    auto chunk = decode_record<ChunkRecord>(record.value);
     if (header.ok() && header->id == partition_key) {
       directories_[partition_key] = std::move(*header);
     } else if (inode.ok() && inode->id == partition_key) {
       files_[partition_key] = {.partition_key = partition_key, .inode = std::move(*inode), .linked = true};
-    } else if (chunk.ok()) {
-      chunks_[partition_key] = std::move(*chunk);
     } else {
-      report_.defect("the header record of " + partition_key.short_hex() +
-                     " is neither a directory, a file nor a chunk");
+      report_.defect("the header record of " + partition_key.short_hex() + " is neither a directory nor a file");
     }
+  } else if (name_in(record.key, RecordKind::chunk)) {
+    ChunkRecord chunk;
+    if (read(record, chunk)) chunks_[partition_key] = std::move(chunk);
   } else if (name_in(record.key, RecordKind::part)) {
     PartHeader header;
     if (!read(record, header)) return;
@@ -358,7 +357,8 @@ Task<Result<AuditReport>> Audit::run(RecordSource& source) {
       take(record);
       take_trash(record);
       WriteLease lease;
-      if (name_in(record.key, kWriteLeaseKind) && read(record, lease)) write_leases_[record.key.partition_key] = lease;
+      if (name_in(record.key, RecordKind::write_lease) && read(record, lease))
+        write_leases_[record.key.partition_key] = lease;
       SnapshotRecord snapshot;
       if (!name_in(record.key, RecordKind::snapshot) || !read(record, snapshot)) continue;
       ++report_.snapshots;

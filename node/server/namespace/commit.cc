@@ -51,6 +51,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   if (!in_one_partition(batch, tree_.options()))
     CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
   QuotaGuard* quotas = plan.growth ? tree_.quotas() : nullptr;
+  if (!batch.writes.empty()) outcome.first_written = batch.writes.front().key.partition_key;
   if (quotas == nullptr) co_return co_await records_.commit(std::move(batch), left());
   // Some time remains for the commit.
   auto reservation = co_await quotas->reserve(*plan.growth, left() * 3 / 4);
@@ -83,12 +84,14 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   }
   if (committed->done) {
     outcome.kind = CommitOutcome::Kind::committed;
+    if (const auto& note = tree_.options().committed; note && !committed->versions.empty())
+      note(outcome.first_written, committed->versions.front());
     for (const dht::Key& release : plan.releases()) tree_.released(release);
     co_return outcome;
   }
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
-  if (outcome.found && name_in(outcome.found->key, kWriteLeaseKind)) {
+  if (outcome.found && name_in(outcome.found->key, RecordKind::write_lease)) {
     CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(outcome.found->value));
     Status ended = co_await await_lease(outcome.found->key.partition_key, lease);
     if (!ended.ok() && unknown) co_return Code::outcome_unknown;

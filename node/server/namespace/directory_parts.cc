@@ -30,7 +30,7 @@ void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& 
 
 Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, PartState& state) {
   for (const dht::Record& record : records) {
-    if (name_in(record.key, kWriteLeaseKind)) {
+    if (name_in(record.key, RecordKind::write_lease)) {
       ASSIGN_OR_RETURN(state.lease, decode_record<WriteLease>(record.value));
     }
     if (name_in(record.key, RecordKind::part)) state.header = record.version;
@@ -49,7 +49,7 @@ Status DirectoryParts::read_markers(const std::vector<dht::Record>& records, Par
 
 Task<Result<PartState>> DirectoryParts::read_part(Id directory, Part part, Duration timeout) {
   PartState state{.part = part, .partition_key = partition_key_of(directory, part)};
-  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(kWriteLeaseKind),
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(state.partition_key, begin_of(RecordKind::write_lease),
                                                              end_of(RecordKind::modified), dht::ScanLimits(), timeout));
   CO_RETURN_IF_ERROR(read_markers(page.records, state));
   co_return state;

@@ -23,6 +23,8 @@ struct PartOptions {
   std::size_t entries_max = 131'072;
   // The entries of a part are counted after one in so many new entries, at random.
   std::uint32_t count_one_in = 16'384;
+  // In a busy partition, a part is split after one in so many new entries, at random.
+  std::uint32_t busy_one_in = 512;
   // Directories whose splits are cached.
   std::size_t hints_max = 1024;
   // Parts for which the place of their directory is cached.
@@ -57,14 +59,14 @@ class DirectoryParts {
   dht::Version version_at(const Id& partition_key, const FoundDirectory& place) const;
   void note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header);
   void forget_parent(const Id& partition_key) { places_.erase(partition_key); }
-  // Fills `state` from the records that a scan from kWriteLeaseKind on has found.
+  // Fills `state` from the records that a scan from RecordKind::write_lease on has found.
   static Status read_markers(const std::vector<dht::Record>& records, PartState& state);
 
   // Moves the entry of this name to its new part if it is still in the old one.
   Task<Status> move_name(EntryLocation location, Duration timeout);
-  // Splits the part that contains the name if it is too large, or continues a split that was interrupted. `in_use`
-  // if a write lease is in the way.
-  Task<Status> maintain(Id directory, std::string name, Duration timeout);
+  // Splits the part that contains the name if it is too large or `busy`, or continues a split that was interrupted.
+  // `in_use` if a write lease is in the way.
+  Task<Status> maintain(Id directory, std::string name, Duration timeout, bool busy = false);
   Task<Status> split(Id directory, Part part, Duration timeout);
 
   void forget(const Id& directory) { hints_.erase(directory); }

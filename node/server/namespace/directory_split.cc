@@ -170,7 +170,7 @@ Task<Status> DirectoryParts::split(Id directory, Part part, Duration timeout) {
   if (state.header == 0 || part.depth >= kPartDepthMax) co_return Status();
   if (state.lease) co_return Code::in_use;
   BatchPlan plan;
-  plan.require_absent(key_of(state.partition_key, kWriteLeaseKind));
+  plan.require_absent(key_of(state.partition_key, RecordKind::write_lease));
   if (part.depth > 0) {
     CO_ASSIGN_OR_RETURN(PartState above, co_await read_part(directory, part.parent(), timeout));
     if (above.fork == 0 || above.moving) co_return Status();
@@ -205,8 +205,9 @@ Task<Result<bool>> DirectoryParts::too_large(Id partition_key, Duration timeout)
   co_return count > options_.entries_max;
 }
 
-Task<Status> DirectoryParts::maintain(Id directory, std::string name, Duration timeout) {
+Task<Status> DirectoryParts::maintain(Id directory, std::string name, Duration timeout, bool busy) {
   EntryLocation location = locate(directory, name);
+  const Part chosen = location.part;
   CO_RETURN_IF_ERROR(co_await refresh(directory, location.part, timeout));
   location = locate(directory, name);
   if (location.old_partition_key) {
@@ -217,8 +218,10 @@ Task<Status> DirectoryParts::maintain(Id directory, std::string name, Duration t
   }
   CO_ASSIGN_OR_RETURN(Permit lock, co_await maintenance_mutex_.acquire(1));
   if (location.old_partition_key) co_return co_await finish_split(directory, location.part.parent(), timeout);
-  CO_ASSIGN_OR_RETURN(bool large, co_await too_large(location.partition_key, timeout));
-  if (!large) co_return Status();
+  if (!busy || location.part != chosen) {
+    CO_ASSIGN_OR_RETURN(bool large, co_await too_large(location.partition_key, timeout));
+    if (!large) co_return Status();
+  }
   co_return co_await split(directory, location.part, timeout);
 }
 

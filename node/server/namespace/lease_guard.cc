@@ -19,8 +19,8 @@ Error file_is_leased() { return Error(Code::busy, "another client has not stored
 
 Task<Result<LoadedInode>> load_own_inode(dht::Records& records, Id file, Duration timeout) {
   LoadedInode loaded{.key = key_of(file, RecordKind::header)};
-  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(file, begin_of(kWriteLeaseKind), end_of(RecordKind::header),
-                                                            dht::ScanLimits(), timeout));
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records.scan(file, begin_of(RecordKind::write_lease),
+                                                            end_of(RecordKind::header), dht::ScanLimits(), timeout));
   if (page.records.empty() || page.records.back().key != loaded.key)
     co_return Error(Code::stale, "the file was removed meanwhile");
   loaded.version = page.records.back().version;
@@ -42,7 +42,7 @@ namespace {
 // Commits the plan together with the end of the lease. Returns false if there is no such lease.
 Task<Result<bool>> erase_lease(dht::Records& records, BatchPlan plan, Id file, Id session, std::optional<Id> hold,
                                Duration timeout) {
-  const dht::Key key = key_of(file, kWriteLeaseKind);
+  const dht::Key key = key_of(file, RecordKind::write_lease);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, timeout));
   if (!record) co_return false;
   CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(record->value));

@@ -49,11 +49,11 @@ Task<Status> read_part(dht::Records& records, PartPage& page, std::string after,
   dht::Page scanned;
   if (after.empty()) {
     // The first page includes the part's markers, which are read at the same moment.
-    CO_ASSIGN_OR_RETURN(
-        scanned, co_await records.scan(key, begin_of(kWriteLeaseKind), end_of(RecordKind::entry), limits, timeout));
+    CO_ASSIGN_OR_RETURN(scanned, co_await records.scan(key, begin_of(RecordKind::write_lease),
+                                                       end_of(RecordKind::entry), limits, timeout));
     CO_RETURN_IF_ERROR(DirectoryParts::read_markers(scanned.records, page.state));
   }
-  // Snapshots and locks may have filled it.
+  // The markers may have filled it.
   const bool no_entries = scanned.records.empty() || !name_in(scanned.records.back().key, RecordKind::entry);
   if (!after.empty() || (no_entries && !scanned.next.empty())) {
     CO_ASSIGN_OR_RETURN(scanned, co_await records.scan(key, behind(after), end_of(RecordKind::entry), limits, timeout));

@@ -34,7 +34,7 @@ void NamespacePlan::locked_by(const Id& file, const Id& hold) { lock_ = require_
 void NamespacePlan::unleased(const Id& directory) {
   if (std::ranges::find(unleased_, directory) != unleased_.end()) return;
   unleased_.push_back(directory);
-  require_absent(key_of(directory, kWriteLeaseKind));
+  require_absent(key_of(directory, RecordKind::write_lease));
 }
 
 std::size_t NamespacePlan::name_free(const EntryLocation& location) {

@@ -165,15 +165,20 @@ Task<Status> Tree::forget_operations(Id partition_key, std::size_t max) {
 void Tree::entry_made(const EntryLocation& location) {
   const bool check_size =
       location.old_partition_key.has_value() || env_.random().below(options_.parts.count_one_in) == 0;
-  if (!check_size || maintained_.size() >= kMaintainedMax || group_.cancelled()) return;
+  // Chance picks the parts that make a partition busy.
+  const bool busy = options_.parts_if_busy &&
+                    (std::size_t(2) << location.part.depth) <= options_.parts_if_busy(location.partition_key) &&
+                    env_.random().below(options_.parts.busy_one_in) == 0;
+  if (!(check_size || busy) || maintained_.size() >= kMaintainedMax || group_.cancelled()) return;
   const Id part = location.old_partition_key.value_or(location.partition_key);
-  if (maintained_.insert(part).second) group_.spawn(maintain(part, location.directory, location.name));
+  if (maintained_.insert(part).second) group_.spawn(maintain(part, location.directory, location.name, busy));
 }
 
 // Background maintenance of a directory part. After an error it is attempted again with later entries.
-Task<void> Tree::maintain(Id part, Id directory, std::string name) {
-  Status done = co_await parts_.maintain(directory, name, kMaintenanceTimeout);
-  if (done.is(Code::in_use)) {
+Task<void> Tree::maintain(Id part, Id directory, std::string name, bool busy) {
+  Status done = co_await parts_.maintain(directory, name, kMaintenanceTimeout, busy);
+  // A client with a write lease creates its entries in batches, which is faster than any split.
+  if (done.is(Code::in_use) && !busy) {
     TreeTransaction tx(*this, kMaintenanceTimeout);
     auto loaded = co_await tx.load_header(directory);
     if (loaded.ok()) done = co_await tx.await_lease(directory, loaded->root.lease);

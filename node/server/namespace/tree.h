@@ -27,6 +27,9 @@ struct TreeOptions {
   // The number of partitions, if a new directory may be placed into the partition of this key; 0 if not. Operations on
   // a directory and its parent are faster if both are in one partition.
   std::function<std::uint32_t(const Id& partition_key)> partitions_near;
+  // See Metadata::note() and Metadata::parts_if_busy(). Both may be empty.
+  std::function<void(const Id& partition_key, dht::Version version)> committed;
+  std::function<std::size_t(const Id& partition_key)> parts_if_busy;
   // If set, it is asked before the steps of a path are read one by one. Must outlive the tree.
   PathSource* paths = nullptr;
   TrashOptions trash;
@@ -129,7 +132,7 @@ class Tree {
   std::uint64_t first_version();
 
  private:
-  Task<void> maintain(Id part, Id directory, std::string name);
+  Task<void> maintain(Id part, Id directory, std::string name, bool busy);
 
   Env& env_;
   dht::Records& records_;

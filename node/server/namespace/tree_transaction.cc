@@ -145,7 +145,7 @@ Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
 
 Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
   LoadedHeader loaded{.key = key_of(id, RecordKind::header)};
-  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(id, begin_of(kWriteLeaseKind),
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(id, begin_of(RecordKind::write_lease),
                                                              end_of(RecordKind::modified), dht::ScanLimits(), left()));
   const auto header = std::ranges::find(page.records, loaded.key, &dht::Record::key);
   if (header == page.records.end()) co_return Error(Code::stale, "the directory was removed meanwhile");

@@ -18,6 +18,7 @@ struct CommitOutcome {
   bool not_empty = false;             // retry: a directory to be removed is not empty
   bool step_known = false;            // retry: one of several changes was executed before
   bool under_quota = false;           // a quota applies to the change
+  Id first_written;                   // the partition key of the first write
   OperationRecord operation;          // already_executed: its recorded result
 };
 

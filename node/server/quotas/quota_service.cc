@@ -1,11 +1,25 @@
 #include "node/server/quotas/quota_service.h"
 
+#include "base/bounded_tasks.h"
+#include "node/model/schema/record_codec.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
 
 namespace {
-constexpr std::size_t kQuotasListed = 64;
+
+constexpr std::size_t kQuotasListed = 64, kSnapshotsListed = 256, kRecallsAtOnce = 64;
+
+// Has the holder of a write lease store its changes. If it does not respond, what is stored will do.
+Task<Status> await_stored(Tree& tree, Id file, Instant until) {
+  const Duration left = std::max<Duration>(until - tree.env().now(), Duration(1));
+  const auto record = co_await tree.records().get(key_of(file, RecordKind::write_lease), left);
+  if (!record.ok() || !*record) co_return Status();
+  const Result<WriteLease> lease = decode_record<WriteLease>((*record)->value);
+  if (lease.ok()) (void)(co_await tree.options().leases->await_end(file, *lease, until)).ok();
+  co_return Status();
+}
+
 }  // namespace
 
 Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext context, net::SetQuotaRequest request) {
@@ -30,7 +44,7 @@ Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext con
 Task<Result<std::optional<net::QuotaReport>>> QuotaService::report(const Caller& caller, Id directory, bool recent,
                                                                    Instant deadline) {
   std::optional<net::QuotaReport> quota;
-  auto path = co_await quotas_.ancestry().path_of(directory, std::max<Duration>(deadline - env_.now(), Duration(1)));
+  auto path = co_await quotas_.ancestry().path_of(directory, left(deadline));
   auto limit = quotas_.table().limits().find(directory);
   if (path.is(Code::not_found) || limit == quotas_.table().limits().end()) co_return quota;
   if (!path.ok()) co_return path.error();
@@ -97,12 +111,60 @@ Task<Result<net::CountUsageResponse>> QuotaService::answer(net::RequestContext c
   return quotas_.counter().step(std::move(request), time_left(env_, context));
 }
 
+Task<Result<CountedUsage>> QuotaService::measure_snapshots(const Caller& caller, std::string path, Instant deadline) {
+  CountedUsage all;
+  for (std::string after;;) {
+    CO_ASSIGN_OR_RETURN(const DetailedListing page,
+                        co_await files_.list_details(caller, path, after, kSnapshotsListed, left(deadline)));
+    for (const ListedInode& snapshot : page.entries) {
+      after = snapshot.name;
+      std::string inside = path + "/" + after;
+      const auto one = co_await measure(caller, std::move(inside), deadline);
+      if (one.is(Code::not_found)) continue;
+      if (!one.ok()) co_return one.error();
+      all.usage = all.usage + one->usage + TreeUsage{0, 1};
+      all.directories += one->directories + 1;
+      all.unreadable += one->unreadable;
+    }
+    if (!page.more) co_return all;
+  }
+}
+
+// Permissions apply to everything below a path, so those for the directory are enough.
+Task<Result<CountedUsage>> QuotaService::measure(const Caller& caller, std::string path, Instant deadline) {
+  CO_ASSIGN_OR_RETURN(FileService::ReadAt at, co_await files_.read_at(caller, path, left(deadline)));
+  if (at.list_of) co_return co_await measure_snapshots(caller, std::move(path), deadline);
+  CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
+                      co_await at.names->find_directory(caller, std::move(at.path), Permission::read, left(deadline)));
+  Tree& tree = at.names->tree();
+  UsageCounter of_snapshot(env_, tree.records(), nullptr);
+  UsageCounter& counter = at.snapshot ? of_snapshot : quotas_.counter();
+  CO_ASSIGN_OR_RETURN(CountedUsage counted, co_await counter.count(directory.id, deadline));
+  if (counted.leased.empty() || tree.options().leases == nullptr) co_return counted;
+  const Instant until = env_.now() + std::min(kWriteLeaseRevoked, left(deadline) / 2);
+  BoundedTasks recalls(env_.loop(), kRecallsAtOnce);
+  for (const Id& file : counted.leased) co_await recalls.start(await_stored(tree, file, until));
+  CO_RETURN_IF_ERROR(co_await recalls.join());
+  co_return co_await counter.count(directory.id, deadline);
+}
+
+Task<Result<net::MeasureTreeResponse>> QuotaService::answer(net::RequestContext context,
+                                                            net::MeasureTreeRequest request) {
+  const Instant deadline = env_.now() + time_left(env_, context);
+  const Caller caller = files_.caller_of(context);
+  CO_ASSIGN_OR_RETURN(const Permit turn, co_await measures_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const CountedUsage counted, co_await measure(caller, std::move(request.path), deadline));
+  if (counted.unreadable > 0) co_return Error(Code::damaged, "records cannot be read; run 'vortex doctor --deep'");
+  const std::uint64_t files = counted.usage.files - std::min(counted.usage.files, counted.directories);
+  co_return net::MeasureTreeResponse{counted.usage.bytes, files, counted.directories};
+}
+
 Task<Status> QuotaService::answer(net::RequestContext context, net::AnnounceQuotasRequest) {
   return quotas_.table().refresh(time_left(env_, context));
 }
 
 void QuotaService::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::SetQuota, net::GetQuotas, net::ListQuotas, net::CountUsage, net::AnnounceQuotas>(
+  dispatcher.on<net::SetQuota, net::GetQuotas, net::ListQuotas, net::CountUsage, net::AnnounceQuotas, net::MeasureTree>(
       [this](net::RequestContext context, auto request) { return answer(std::move(context), std::move(request)); });
 }
 

@@ -1,4 +1,4 @@
-// Serves the requests about quotas, with permission checks.
+// Serves the requests about quotas and the sizes of trees, with permission checks.
 #pragma once
 
 #include <functional>
@@ -14,13 +14,20 @@ class QuotaService {
  public:
   // The arguments must outlive it.
   QuotaService(Quotas& quotas, FileService& files, dht::Membership& membership)
-      : env_(files.env()), quotas_(quotas), files_(files), membership_(membership) {}
+      : env_(files.env()),
+        quotas_(quotas),
+        files_(files),
+        membership_(membership),
+        measures_(env_.loop(), kMeasuresAtOnce) {}
 
   void serve(net::Dispatcher& dispatcher);
   // Awaited before a quota is set: has clients store the files that they have closed. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;
 
  private:
+  static constexpr std::size_t kMeasuresAtOnce = 4;
+
+  Task<Result<net::MeasureTreeResponse>> answer(net::RequestContext context, net::MeasureTreeRequest request);
   Task<Result<net::SetQuotaResponse>> answer(net::RequestContext context, net::SetQuotaRequest request);
   Task<Result<net::GetQuotasResponse>> answer(net::RequestContext context, net::GetQuotasRequest request);
   Task<Result<net::ListQuotasResponse>> answer(net::RequestContext context, net::ListQuotasRequest request);
@@ -29,11 +36,15 @@ class QuotaService {
   // Nothing when the quota or its directory was removed.
   Task<Result<std::optional<net::QuotaReport>>> report(const Caller& caller, Id directory, bool recent,
                                                        Instant deadline);
+  Task<Result<CountedUsage>> measure(const Caller& caller, std::string path, Instant deadline);
+  Task<Result<CountedUsage>> measure_snapshots(const Caller& caller, std::string path, Instant deadline);
+  Duration left(Instant deadline) const { return std::max<Duration>(deadline - env_.now(), Duration(1)); }
 
   Env& env_;
   Quotas& quotas_;
   FileService& files_;
   dht::Membership& membership_;
+  Semaphore measures_;
 };
 
 }  // namespace vnetfs::node

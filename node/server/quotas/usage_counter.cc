@@ -6,7 +6,7 @@
 #include <unordered_set>
 
 #include "base/join_or_cancel.h"
-#include "node/model/schema/keys.h"
+#include "node/model/schema/summary.h"
 
 namespace vnetfs::node {
 
@@ -14,7 +14,7 @@ namespace {
 
 // A read costs as much as this number of records.
 constexpr std::uint64_t kReadWork = 8;
-constexpr std::size_t kSourcesAtOnce = 512;
+constexpr std::size_t kSourcesAtOnce = 512, kLeasedMax = 65'536;
 // Longer than an election takes. A leader that has not responded after a part of it is replaced by this node.
 constexpr Duration kStepTimeout = seconds(10), kLeaderTimeout = seconds(1);
 
@@ -23,26 +23,17 @@ constexpr Duration kStepTimeout = seconds(10), kLeaderTimeout = seconds(1);
 std::vector<Id> count_page(const dht::Page& page, net::CountUsageResponse& sums, std::uint64_t& unreadable) {
   std::vector<Id> below;
   TreeUsage usage{sums.bytes, sums.files};
-  auto marks_directory = [](const dht::Record& record) {
-    return name_in(record.key, RecordKind::part) || name_in(record.key, RecordKind::fork);
-  };
   for (const dht::Record& record : page.records) {
-    if (name_in(record.key, RecordKind::entry)) {
-      auto entry = decode_entry(record.value);
-      if (!entry.ok()) ++unreadable;
-      usage = usage + TreeUsage{entry.ok() && entry->inode ? entry->inode->size : 0, 1};
-      if (entry.ok() && entry->kind == EntryKind::directory) below.push_back(entry->id);
-      if (entry.ok() && entry->kind == EntryKind::linked) sums.linked.push_back(entry->id);
-    } else if (name_in(record.key, RecordKind::fork)) {
-      auto fork = decode_record<PartFork>(record.value);
-      if (!fork.ok()) ++unreadable;
-      for (int side = 0; fork.ok() && side < 2; ++side)
-        below.push_back(partition_key_of(fork->directory, fork->part.child_of(side)));
-    } else if (name_in(record.key, RecordKind::header) && std::ranges::none_of(page.records, marks_directory)) {
-      auto inode = decode_record<Inode>(record.value);
-      if (!inode.ok()) ++unreadable;
-      if (inode.ok()) usage = usage + TreeUsage{inode->size, 0};
+    if (name_in(record.key, RecordKind::usage)) {
+      usage = usage + usage_in(record.value);
+      continue;
     }
+    const Result<Branch> branch = decode<Branch>(record.value);
+    const BranchKind kind = branch.ok() ? branch->kind : BranchKind::unreadable;
+    unreadable += kind == BranchKind::unreadable ? 1 : 0;
+    sums.directories += kind == BranchKind::directory ? 1 : 0;
+    std::vector<Id>& list = kind == BranchKind::file ? sums.linked : kind == BranchKind::leased ? sums.leased : below;
+    if (branch.ok()) std::ranges::copy(branch->partition_keys, std::back_inserter(list));
   }
   sums.bytes = usage.bytes;
   sums.files = usage.files;
@@ -72,10 +63,10 @@ Task<Result<net::CountUsageResponse>> UsageCounter::read_step(net::CountUsageReq
   while (!here.empty() && sums.work < kStepWork) {
     net::UsageSource source = std::move(here.back());
     here.pop_back();
-    if (source.from.empty()) source.from = begin_of(RecordKind::header);
+    if (source.from.empty()) source.from = begin_of(RecordKind::usage);
     const Duration left = std::max<Duration>(deadline - env_.now(), milliseconds(1));
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(source.partition_key, std::move(source.from),
-                                                               end_of(RecordKind::entry), dht::ScanLimits(), left));
+                                                               end_of(RecordKind::branch), dht::ScanLimits(), left));
     // Depth first, which limits the number of sources that wait.
     if (!page.next.empty()) here.push_back(net::UsageSource{source.partition_key, page.next});
     const std::optional<NodeId> leader = leader_of(source.partition_key);
@@ -118,7 +109,9 @@ Task<Result<CountedUsage>> UsageCounter::count(Id id, Instant deadline) {
     for (Result<net::CountUsageResponse>& sums : responses) {
       if (!sums.ok()) co_return sums.error();
       counted.usage = counted.usage + TreeUsage{sums->bytes, sums->files};
+      counted.directories += sums->directories;
       counted.work += sums->work;
+      if (counted.leased.size() < kLeasedMax) std::ranges::copy(sums->leased, std::back_inserter(counted.leased));
       std::ranges::move(sums->rest, std::back_inserter(waiting));
       for (const Id& file : sums->linked) {
         if (linked.contains(file)) continue;

@@ -1,5 +1,5 @@
-// Counts the bytes and files below a directory. The leaders of the partitions read the entries, so that only sums and
-// the places where a tree continues are sent.
+// Counts the bytes and files below a directory. The leaders of the partitions read the totals of its directories
+// (node/model/schema/summary.h), so that only sums and the places where a tree continues are sent.
 #pragma once
 
 #include <functional>
@@ -25,8 +25,10 @@ class CountingLeaders {
 
 struct CountedUsage {
   TreeUsage usage;
-  std::uint64_t work = 0;        // about the number of records that were read
-  std::uint64_t unreadable = 0;  // records; `usage` lacks their sizes and all that is below them
+  std::uint64_t work = 0;         // about the number of records that were read
+  std::uint64_t unreadable = 0;   // records; `usage` lacks their sizes and all that is below them
+  std::uint64_t directories = 0;  // among the files
+  std::vector<Id> leased;         // files and directories of which clients may have changes that they have not stored
 };
 
 class UsageCounter {

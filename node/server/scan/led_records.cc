@@ -1,73 +1,74 @@
 #include "node/server/scan/led_records.h"
 
 #include "dht/partition/partition_machine.h"
-#include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
 
-Task<Result<ByteVector>> LedRecords::value(dht::PartitionNumber, dht::PackedRecordPtr) const {
-  co_return Code::unsupported;
-}
-
 const dht::Partition* HostRecords::state(dht::PartitionNumber partition) const {
-  auto view = host_.view(partition);
+  auto view = host_.view(partition, dht::groups::WithMembers::no);
   if (!view || view->role != dht::raft::Role::leader) return nullptr;
   const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
   return machine ? &machine->state() : nullptr;
 }
 
 const dht::Partition* HostRecords::followed(dht::PartitionNumber partition) const {
-  auto view = host_.view(partition);
+  auto view = host_.view(partition, dht::groups::WithMembers::no);
   if (!view || view->role != dht::raft::Role::follower || !view->leader) return nullptr;
   const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
   return machine ? &machine->state() : nullptr;
 }
 
-Task<Result<ByteVector>> HostRecords::value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const {
-  auto* machine = static_cast<dht::PartitionMachine*>(host_.machine(partition));
-  if (!machine) co_return Code::not_leader;
-  co_return co_await machine->value(std::move(record));
-}
-
 std::vector<LedRecords::Newest> HostRecords::held() const {
   std::vector<Newest> held;
   for (dht::groups::GroupId group : host_.groups()) {
-    auto view = host_.view(group);
+    auto view = host_.view(group, dht::groups::WithMembers::no);
     if (view && !view->damaged) held.emplace_back(group, view->applied);
   }
   return held;
 }
 
-Task<Status> walk_records(Env& env, const LedRecords& records, dht::PartitionNumber partition, dht::Key from,
-                          VisitRecord visit) {
-  // Records are immutable: `loaded` stands for `large` as long as the partition contains that very record.
-  dht::PackedRecordPtr large, loaded;
-  std::size_t seen = 0;
-  while (true) {
-    const dht::Partition* state = records.state(partition);
-    if (!state) co_return Code::not_leader;
-    bool more = false;
-    auto take = [&](const dht::PackedRecord& record) {
-      if (&record == large.get()) return visit(*loaded);
-      const bool has_time = seen++ < kWalkSlice;
-      const bool must_load = has_time && record.in_file() && name_in(record.key().name, RecordKind::header);
-      if (has_time && !must_load) return visit(record);
-      large = must_load ? dht::PackedRecordPtr(&record) : dht::PackedRecordPtr();
-      from = record.key().copy();
-      more = true;
-      return false;
-    };
-    state->records().visit(from, take);
-    if (!more) co_return Status();
-    if (!large) {
-      seen = 0;
-      CO_RETURN_IF_ERROR(co_await sleep_for(env, kWalkPause));
+dht::RecordRange section_with(RecordKind kind, const Id& from) {
+  dht::Key first = dht::first_key_of(section_of(kind));
+  first.partition_key = from;
+  return dht::RecordRange::between(first, dht::first_key_of(section_of(kind) + 1));
+}
+
+dht::RecordRange all_of_kind(const Id& partition_key, RecordKind kind) {
+  return dht::RecordRange::of(partition_key, begin_of(kind), end_of(kind));
+}
+
+Task<Status> walk_records(Env& env, const dht::Partition& state, dht::RecordRange range, VisitRecord visit,
+                          VisitRetained retained) {
+  dht::CursorOptions options{.history = true, .caching = dht::Caching::bypass};
+  if (retained) options.positions = state.epochs().positions();
+  const auto cursor = std::make_unique<dht::RecordCursor>(state.records().view(), std::move(range), std::move(options));
+  for (std::size_t seen = 1;; ++seen, cursor->next()) {
+    while (!cursor->ready()) CO_RETURN_IF_ERROR(co_await cursor->fetch(env));
+    if (cursor->done()) co_return Status();
+    if (seen % kWalkSlice == 0) CO_RETURN_IF_ERROR(co_await sleep_for(env, kWalkPause));
+    if (cursor->get().kind == dht::ValueKind::tombstone) continue;
+    if (!cursor->is_newest()) {
+      retained(dht::key_in(cursor->get().key));
       continue;
     }
-    auto value = co_await records.value(partition, large);
-    if (value.is(Code::cancelled)) co_return Code::cancelled;
-    loaded = value.ok() ? dht::PackedRecord::make(large->key(), large->version(), *value, false) : large;
+    dht::PackedRecordPtr record = cursor->record();
+    const ByteView name = record->key().name;
+    if (record->in_file() && (name_in(name, RecordKind::chunk) || name_in(name, RecordKind::header))) {
+      auto loaded = co_await dht::with_value(cursor->tables(), record);
+      if (loaded.is(Code::cancelled)) co_return Code::cancelled;
+      if (loaded.ok()) record = std::move(*loaded);
+    }
+    if (!visit(*record)) co_return Status();
   }
+}
+
+Task<Status> walk_records(Env& env, const LedRecords& records, dht::PartitionNumber partition, dht::RecordRange range,
+                          VisitRecord visit, VisitRetained retained) {
+  const dht::Partition* state = records.state(partition);
+  if (!state) co_return Code::not_leader;
+  const Status walked = co_await walk_records(env, *state, std::move(range), std::move(visit), std::move(retained));
+  if (!walked.is(Code::cancelled) && !records.state(partition)) co_return Code::not_leader;
+  co_return walked;
 }
 
 }  // namespace vnetfs::node

@@ -7,6 +7,7 @@
 #include "base/env.h"
 #include "dht/groups/host.h"
 #include "dht/partition/partition.h"
+#include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
 
@@ -20,8 +21,6 @@ class LedRecords {
   virtual const dht::Partition* state(dht::PartitionNumber partition) const = 0;
   // The same for a replica that follows a known leader.
   virtual const dht::Partition* followed(dht::PartitionNumber) const { return nullptr; }
-  // Reads a value that is not in memory.
-  virtual Task<Result<ByteVector>> value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const;
   // All partitions of which this node has a replica, leading or not, with the latest version in each.
   using Newest = std::pair<dht::PartitionNumber, dht::Version>;
   virtual std::vector<Newest> held() const = 0;
@@ -33,7 +32,6 @@ class HostRecords : public LedRecords {
   std::vector<dht::PartitionNumber> led() const override { return host_.led(); }
   const dht::Partition* state(dht::PartitionNumber partition) const override;
   const dht::Partition* followed(dht::PartitionNumber partition) const override;
-  Task<Result<ByteVector>> value(dht::PartitionNumber partition, dht::PackedRecordPtr record) const override;
   std::vector<Newest> held() const override;
 
  private:
@@ -41,14 +39,26 @@ class HostRecords : public LedRecords {
 };
 
 // The number of records between two pauses, which let other tasks on the event loop run.
-inline constexpr std::size_t kWalkSlice = 512;
+inline constexpr std::size_t kWalkSlice = 1024;
 inline constexpr Duration kWalkPause = milliseconds(1);
 
-// Calls `visit` for each record of the partition from this key on, in order, with pauses, until it returns false. Fails
-// with `not_leader` if this node does not lead the partition until the end. Large header records are read from
-// their files; `visit` gets one that is `in_file()` only if that fails.
+constexpr dht::Section section_of(RecordKind kind) { return dht::section_of(static_cast<std::uint8_t>(kind)); }
+// The records in the section of this kind, from a partition key on.
+dht::RecordRange section_with(RecordKind kind, const Id& from = Id());
+// Those of one kind and partition key.
+dht::RecordRange all_of_kind(const Id& partition_key, RecordKind kind);
+
 using VisitRecord = std::function<bool(const dht::PackedRecord&)>;
-Task<Status> walk_records(Env& env, const LedRecords& records, dht::PartitionNumber partition, dht::Key from,
-                          VisitRecord visit);
+// For the key of a version that only a snapshot has.
+using VisitRetained = std::function<void(const dht::KeyView&)>;
+
+// Calls `visit` for each record that is in the range at the time of the call, in order, with pauses, until it returns
+// false. Large chunk records and headers are read from their files; `visit` gets one that is `in_file()` only if that
+// fails. `state` is needed only until the first wait.
+Task<Status> walk_records(Env& env, const dht::Partition& state, dht::RecordRange range, VisitRecord visit,
+                          VisitRetained retained = VisitRetained());
+// The same, but `not_leader` if this node does not lead the partition at the beginning and at the end.
+Task<Status> walk_records(Env& env, const LedRecords& records, dht::PartitionNumber partition, dht::RecordRange range,
+                          VisitRecord visit, VisitRetained retained = VisitRetained());
 
 }  // namespace vnetfs::node

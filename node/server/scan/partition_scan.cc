@@ -1,6 +1,7 @@
 #include "node/server/scan/partition_scan.h"
 
 #include <algorithm>
+#include <bitset>
 
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/readable.h"
@@ -20,6 +21,7 @@ enum class Kind : std::uint8_t {
   overreplicated,
   reclaimable,
   operation,
+  released_locks,
   session_property,
   endangered,
   missing,
@@ -38,23 +40,24 @@ std::optional<Id> id_behind(ByteView name) {
 // Visits the records in order. Those of a chunk are adjacent: its chunk record comes first, then its references.
 class PartitionScanner {
  public:
-  PartitionScanner(const LedRecords& records, dht::PartitionNumber partition, Placement& placement,
-                   const PartitionScanOptions& options, const ScanCursor& cursor)
-      : records_(records), partition_(partition), placement_(placement), options_(options), from_(cursor.from) {}
+  PartitionScanner(Placement& placement, const PartitionScanOptions& options, ScanCursor& cursor)
+      : placement_(placement), options_(options), cursor_(cursor), from_(cursor.from) {}
 
   void take(const dht::PackedRecord& record) {
     const dht::KeyView key = record.key();
     if (key.name.empty()) return;
-    if (open_ && key.partition_key != chunk_) close();
-    if (!record.in_file() && !has_known_format(key.partition_key, key.name, record.value())) ++found_.counts.unreadable;
+    if (key.partition_key != chunk_) end_chunk();
+    if (dht::section_of(key.name) == section_of(RecordKind::chunk)) ++slice_of(key.partition_key).records;
+    if (!record.in_file() && !has_known_format(key.name, record.value())) ++found_.counts.unreadable;
     // Large values of uploads and releases are not in memory; the garbage collector reads these.
     switch (static_cast<RecordKind>(key.name.front())) {
-      case RecordKind::header:
-        return header(record);
+      case RecordKind::chunk:
+        return chunk(record);
       case RecordKind::operation:
         return operation(record);
       case RecordKind::open_file:
       case RecordKind::locks:
+      case RecordKind::write_lease:
         return session_property(record);
       case RecordKind::snapshot:
         return temporary_snapshot(key);
@@ -65,15 +68,31 @@ class PartitionScanner {
       case RecordKind::reference:
         return reference(record);
       default:
-        if (name_in(key.name, kWriteLeaseKind)) session_property(record);
+        return;
     }
   }
-  ScanResult finish(ScanCursor& cursor) {
+  void take_retained(const dht::KeyView& key) {
+    in_snapshot_ = in_snapshot_ || (open_ && key.partition_key == chunk_ && name_in(key.name, RecordKind::reference));
+  }
+  // No more records of the current chunk follow.
+  void end_chunk() {
     if (open_) close();
+  }
+  bool unchanged_for(dht::Version version, Duration age) const {
+    return options_.history && version <= options_.history->unchanged_for(age, options_.now);
+  }
+  // Where the last scan has stopped to report expired operations, and whether this one has.
+  const std::optional<dht::Key>& operations_from() const { return from_[std::size_t(Kind::operation)]; }
+  bool has_enough_operations() const { return next_[std::size_t(Kind::operation)].has_value(); }
+  std::size_t expired_operations() const { return noted_[std::size_t(Kind::operation)]; }
+
+  ScanResult finish() {
+    for (const auto& [number, slice] : cursor_.slices) found_.counts.add(slice.counts);
+    found_.counts.unreadable += std::max(cursor_.names.unreadable, cursor_.names.unreadable_before);
     std::sort(found_.needs.begin(), found_.needs.end());
     // Findings before the start of their kind are reported by the next scan.
     for (std::size_t kind = 0; kind < kFindingKinds; ++kind) found_.more = found_.more || next_[kind] || from_[kind];
-    cursor.from = std::move(next_);
+    cursor_.from = std::move(next_);
     return std::move(found_);
   }
 
@@ -81,6 +100,7 @@ class PartitionScanner {
   template <class T>
   void note(Kind kind, const dht::KeyView& key, std::vector<T>& list, T item) {
     const auto at = static_cast<std::size_t>(kind);
+    if (dht::section_of(key.name) == section_of(RecordKind::chunk)) slice_of(key.partition_key).has_findings = true;
     if (next_[at] || (from_[at] && compare(key, dht::KeyView(*from_[at])) < 0)) return;
     if (noted_[at]++ < kFindingsMax) {
       list.push_back(std::move(item));
@@ -89,18 +109,17 @@ class PartitionScanner {
     }
   }
 
-  bool unchanged_for(dht::Version version, Duration age) const {
-    return options_.history && version <= options_.history->unchanged_for(age, options_.now);
-  }
+  ScanCursor::Slice& slice_of(const ChunkId& chunk) { return cursor_.slices[chunk.bytes[0]]; }
 
-  void header(const dht::PackedRecord& record) {
+  void chunk(const dht::PackedRecord& record) {
     auto chunk = chunk_record_in(record);
-    if (!chunk.ok()) ++found_.counts.unreadable;
+    if (!chunk.ok()) ++slice_of(record.key().partition_key).counts.unreadable;
     if (!chunk.ok() || !*chunk) return;
     open_ = true;
     chunk_ = record.key().partition_key;
     record_ = std::move(**chunk);
     version_ = record.version();
+    in_snapshot_ = false;
     references_ = 0;
     replicas_ = 0;
     wanted_ = CodeOfReferences();
@@ -121,43 +140,35 @@ class PartitionScanner {
       ++references_;
       replicas_ = std::max(replicas_, readable ? reference->replicas : record_.replicas);
       if (readable) wanted_.add(*reference);
-      found_.counts.unreadable += readable ? 0 : 1;
+      slice_of(chunk_).counts.unreadable += readable ? 0 : 1;
     }
     if (!readable || reference->confirmed) return;
     note(Kind::reference, key, found_.garbage.references, PendingReference{key.partition_key, reference->upload});
   }
 
-  // Whether a snapshot has a reference to the chunk that does not exist any more.
-  bool in_snapshot(const ChunkId& chunk) const {
-    const dht::Partition* state = records_.state(partition_);
-    if (!state || state->epochs().retained().empty()) return false;
-    const ByteVector from = begin_of(RecordKind::reference);
-    return state->epochs().find_used(dht::KeyView(chunk, from), end_of(RecordKind::reference)) != nullptr;
-  }
-
-  void count_tolerance(const ReplicationAssessment& need, bool coded) {
+  void count_tolerance(const ReplicationAssessment& need, bool coded, ReplicationCounts& totals) {
     auto at_least_zero = [](int failures) { return static_cast<std::uint8_t>(std::max(failures, 0)); };
     net::FailureTolerance tolerance{at_least_zero(need.spare.disks), at_least_zero(need.spare.machines),
                                     at_least_zero(need.spare.zones)};
-    found_.counts.tolerance.lower_to(tolerance);
+    totals.tolerance.lower_to(tolerance);
     // Shards share machines and zones by design, but must not depend on a single one.
     if (coded && need.whole_stripe && !need.endangered) {
-      if (tolerance.zones == 0) found_.counts.degraded.zones = 0;
+      if (tolerance.zones == 0) totals.degraded.zones = 0;
       return;
     }
     const int possible = coded ? record_.stripe->layout.code.parity : record_.replicas - 1;
     for (std::uint8_t* failures : {&tolerance.disks, &tolerance.machines, &tolerance.zones})
       if (*failures >= possible) *failures = net::FailureTolerance::kUnlimited;
-    found_.counts.degraded.lower_to(tolerance);
+    totals.degraded.lower_to(tolerance);
   }
 
   void close() {
     open_ = false;
-    ReplicationCounts& totals = found_.counts;
-    const ByteVector header = begin_of(RecordKind::header);
-    const dht::KeyView key(chunk_, header);
+    ReplicationCounts& totals = slice_of(chunk_).counts;
+    const ByteVector name = begin_of(RecordKind::chunk);
+    const dht::KeyView key(chunk_, name);
     // The chunk remains in use, with its number of replicas.
-    const bool kept = record_.unreferenced_since == 0 && replicas_ < record_.replicas && in_snapshot(chunk_);
+    const bool kept = record_.unreferenced_since == 0 && replicas_ < record_.replicas && in_snapshot_;
     if (references_ == 0 && record_.unreferenced_since == 0 && !kept)
       note(Kind::unreferenced, key, found_.garbage.unreferenced, chunk_);
     bool reclaimable = record_.unreferenced_since != 0 && references_ == 0;
@@ -169,6 +180,8 @@ class PartitionScanner {
         reclaimable && !due && !bare && options_.free_space &&
         unchanged_for(version_, options_.free_space->grace(record_.all_holders(), options_.reclaim_grace));
     due = due || early;
+    dht::Version& oldest = slice_of(chunk_).oldest_condemned;
+    if (reclaimable && !due) oldest = std::min(oldest, version_);
     if (due || (bare ? to_erase(record_) : !record_.drops.empty())) {
       const ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
       note(Kind::reclaimable, key, found_.garbage.reclaimable, chunk);
@@ -186,7 +199,7 @@ class PartitionScanner {
   }
 
   void count(const ReplicationAssessment& need) {
-    ReplicationCounts& totals = found_.counts;
+    ReplicationCounts& totals = slice_of(chunk_).counts;
     const bool coded = record_.stripe && record_.holders.empty();
     ++totals.chunks;
     totals.bytes += record_.stored_size;
@@ -201,7 +214,7 @@ class PartitionScanner {
     totals.uncodable += need.uncodable ? 1 : 0;
     totals.bytes_saved += bytes_saved(record_);
     if (!need.encode.empty()) totals.bytes_to_encode += record_.bytes_stored();
-    count_tolerance(need, coded);
+    count_tolerance(need, coded, totals);
   }
 
   void note_task(const dht::KeyView& key, const ReplicationAssessment& need) {
@@ -248,9 +261,15 @@ class PartitionScanner {
   }
 
   void operation(const dht::PackedRecord& record) {
-    const Duration kept = is_last_batch(record.key().name) ? kLastBatchKept : options_.operations_kept;
+    const bool last_batch = is_last_batch(record.key().name);
+    dht::Version& oldest = last_batch ? cursor_.oldest_last_batch : cursor_.oldest_operation;
+    oldest = std::min(oldest, record.version());
+    expire(Kind::operation, record, last_batch ? kLastBatchKept : options_.operations_kept);
+  }
+
+  void expire(Kind kind, const dht::PackedRecord& record, Duration kept) {
     if (!unchanged_for(record.version(), kept)) return;
-    note(Kind::operation, record.key(), found_.garbage.operations, VersionedKey{record.key().copy(), record.version()});
+    note(kind, record.key(), found_.garbage.operations, VersionedKey{record.key().copy(), record.version()});
   }
 
   void session_property(const dht::PackedRecord& record) {
@@ -259,28 +278,216 @@ class PartitionScanner {
       auto sessions = sessions_named(record.key().name, record.value());
       if (!sessions.ok()) return;
       // Nothing is locked. The record is kept for as long as those of operations.
-      if (sessions->empty()) return operation(record);
+      if (sessions->empty()) return expire(Kind::released_locks, record, options_.operations_kept);
       property.sessions = std::move(*sessions);
     }
     property.key = record.key().copy();
     note(Kind::session_property, record.key(), found_.garbage.session_properties, std::move(property));
   }
 
-  const LedRecords& records_;
-  const dht::PartitionNumber partition_;
   Placement& placement_;
   const PartitionScanOptions& options_;
+  ScanCursor& cursor_;
   const std::array<std::optional<dht::Key>, kFindingKinds> from_;
   std::array<std::optional<dht::Key>, kFindingKinds> next_;
   std::array<std::size_t, kFindingKinds> noted_{};
   ScanResult found_;
   bool open_ = false;
+  bool in_snapshot_ = false;  // a snapshot has a reference to the chunk that has changed or is gone
   Id chunk_;
   ChunkRecord record_;
   dht::Version version_ = 0;
   std::size_t references_ = 0;
   std::uint8_t replicas_ = 0;
   CodeOfReferences wanted_;
+};
+
+// What a scan reads without a known reason, on average: of chunks, and of directories and files. A partition with a
+// million records is read in two days, and an idle node does the same work however many it has.
+constexpr ScanCursor::Credit kReviewedPerScan = 32, kNamesAtOnce = 1024;
+// What a scan reads of chunks that had findings before, and have not changed.
+constexpr std::int64_t kRevisitedPerScan = 8 * kFindingsMax;
+// What is read to find expired operations: in any case, and for each one that is found.
+constexpr ScanCursor::Credit kOperationsPerScan = 2048, kOperationsPerFinding = 16;
+
+bool earn(ScanCursor::Credit& credit, ScanCursor::Credit earned) {
+  credit = std::min(credit + earned, earned);
+  return credit > 0;
+}
+
+// Chooses what one scan reads.
+class ScanPass {
+ public:
+  ScanPass(Env& env, const LedRecords& records, dht::PartitionNumber partition, Placement& placement,
+           const PartitionScanOptions& options, ScanCursor& cursor)
+      : env_(env),
+        records_(records),
+        partition_(partition),
+        placement_(placement),
+        options_(options),
+        cursor_(cursor),
+        scanner_(placement, options, cursor) {}
+
+  Task<Result<ScanResult>> run() {
+    const dht::Partition* state = records_.state(partition_);
+    if (!state) co_return Code::not_leader;
+    const dht::Version version = state->applied();
+    const bool names_changed = std::ranges::any_of(
+        kNameKinds, [&](RecordKind kind) { return state->changed(section_of(kind)) > cursor_.names.begun; });
+    const Slices slices = choose_slices(*state);
+    const std::uint64_t placement = placement_.changes();
+    // After a failure, all slices are read again.
+    cursor_.placement.reset();
+    CO_RETURN_IF_ERROR(co_await read_chunks(slices));
+    cursor_.placement = placement;
+    cursor_.version = version;
+    CO_RETURN_IF_ERROR(co_await read_unfinished(RecordKind::session, cursor_.empty_at[0]));
+    CO_RETURN_IF_ERROR(co_await read_unfinished(RecordKind::upload, cursor_.empty_at[1]));
+    CO_RETURN_IF_ERROR(co_await read_operations(version));
+    if (cursor_.names.next || names_changed) CO_RETURN_IF_ERROR(co_await read_names(version));
+    ScanResult found = scanner_.finish();
+    found.more = found.more || left_out_;
+    co_return found;
+  }
+
+ private:
+  using Slices = std::bitset<dht::kSlices>;
+  static constexpr RecordKind kNameKinds[] = {RecordKind::header, RecordKind::entry, RecordKind::trash};
+
+  Task<Status> read(dht::RecordRange range) {
+    VisitRecord visit = [this](const dht::PackedRecord& record) {
+      ++read_;
+      scanner_.take(record);
+      return !name_in(record.key().name, RecordKind::operation) || !scanner_.has_enough_operations();
+    };
+    VisitRetained retained = [this](const dht::KeyView& key) { scanner_.take_retained(key); };
+    const Status walked = co_await walk_records(env_, records_, partition_, std::move(range), visit, retained);
+    scanner_.end_chunk();
+    co_return walked;
+  }
+
+  Task<Status> read_unfinished(RecordKind kind, dht::Version& empty_at) {
+    const dht::Partition* state = records_.state(partition_);
+    if (!state) co_return Code::not_leader;
+    if (state->changed(section_of(kind)) <= empty_at) co_return Status();
+    const dht::Version version = state->applied();
+    read_ = 0;
+    CO_RETURN_IF_ERROR(co_await read(section_with(kind)));
+    if (read_ == 0) empty_at = version;
+    co_return Status();
+  }
+
+  // Calls f(number, slice) in rotation from `next` on, until it returns false.
+  template <class F>
+  void rotate(std::uint8_t& next, F f) {
+    auto at = cursor_.slices.lower_bound(next);
+    for (std::size_t left = cursor_.slices.size(); left > 0; --left, ++at) {
+      if (at == cursor_.slices.end()) at = cursor_.slices.begin();
+      next = at->first;
+      if (!f(at->first, at->second)) return;
+    }
+  }
+
+  Slices choose_slices(const dht::Partition& state) {
+    Slices chosen;
+    if (cursor_.placement != placement_.changes()) return chosen.set();
+    const dht::Section section = section_of(RecordKind::chunk);
+    for (std::size_t slice = 0; state.changed(section) > cursor_.version && slice < dht::kSlices; ++slice)
+      chosen[slice] = state.changed(section, slice) > cursor_.version;
+    const FreeSpace* space = options_.free_space;
+    const Duration grace = space ? shortened_grace(options_.reclaim_grace, space->least()) : options_.reclaim_grace;
+    // Endangered chunks have a budget of their own, so that they never wait for others.
+    for (const bool endangered : {true, false}) {
+      std::int64_t budget = kRevisitedPerScan;
+      std::uint8_t next = cursor_.next_with_findings;
+      rotate(next, [&](std::uint8_t number, const ScanCursor::Slice& slice) {
+        const bool due = slice.has_findings || scanner_.unchanged_for(slice.oldest_condemned, grace);
+        if (!due || chosen[number] || (endangered && slice.counts.endangered == 0)) return true;
+        left_out_ = left_out_ || budget <= 0;
+        chosen[number] = budget > 0;
+        return std::exchange(budget, budget - slice.records) > 0;
+      });
+      if (!endangered) cursor_.next_with_findings = next;
+    }
+    earn(cursor_.review_credit, kReviewedPerScan);
+    rotate(cursor_.next_reviewed, [&](std::uint8_t number, const ScanCursor::Slice& slice) {
+      if (cursor_.review_credit <= 0) return false;
+      if (!chosen[number]) cursor_.review_credit -= slice.records;
+      chosen[number] = true;
+      return true;
+    });
+    return chosen;
+  }
+
+  Task<Status> read_chunks(Slices slices) {
+    std::erase_if(cursor_.slices, [&slices](const auto& slice) { return slices[slice.first]; });
+    for (std::size_t first = 0, end = 0; slices.any() && first < dht::kSlices; first = end + 1) {
+      for (end = first; end < dht::kSlices && slices[end];) ++end;
+      if (end == first) continue;
+      dht::RecordRange range = section_with(RecordKind::chunk, first_id_in(first));
+      if (end < dht::kSlices) range.end = section_with(RecordKind::chunk, first_id_in(end)).from;
+      CO_RETURN_IF_ERROR(co_await read(std::move(range)));
+    }
+    co_return Status();
+  }
+
+  static Id first_id_in(std::size_t slice) {
+    Id id;
+    id.bytes[0] = static_cast<std::uint8_t>(slice);
+    return id;
+  }
+
+  Task<Status> read_operations(dht::Version version) {
+    const std::optional<dht::Key>& from = scanner_.operations_from();
+    const bool due = scanner_.unchanged_for(cursor_.oldest_operation, options_.operations_kept) ||
+                     scanner_.unchanged_for(cursor_.oldest_last_batch, kLastBatchKept);
+    if (!earn(cursor_.operations_credit, kOperationsPerScan) || !due) co_return Status();
+    dht::RecordRange range = section_with(RecordKind::operation);
+    if (from) range.from = dht::RecordRange::between(*from).from;
+    const auto before = std::pair(cursor_.oldest_operation, cursor_.oldest_last_batch);
+    cursor_.oldest_operation = cursor_.oldest_last_batch = version + 1;
+    read_ = 0;
+    const Status walked = co_await read(std::move(range));
+    // Only a look at all of them shows which is the oldest.
+    if (!walked.ok() || from || scanner_.has_enough_operations())
+      std::tie(cursor_.oldest_operation, cursor_.oldest_last_batch) = before;
+    const auto found = static_cast<ScanCursor::Credit>(scanner_.expired_operations());
+    cursor_.operations_credit -= std::max<ScanCursor::Credit>(0, read_ - found * kOperationsPerFinding);
+    co_return walked;
+  }
+
+  Task<Status> read_names(dht::Version version) {
+    ScanCursor::Names& pass = cursor_.names;
+    if (!earn(pass.credit, kReviewedPerScan)) co_return Status();
+    if (!pass.next) pass = {dht::Key(), version, 0, pass.unreadable_before, pass.credit};
+    ScanCursor::Credit left = kNamesAtOnce;
+    VisitRecord visit = [&](const dht::PackedRecord& record) {
+      if (--left < 0) pass.next = record.key().copy();
+      if (left < 0) return false;
+      --pass.credit;
+      if (!record.in_file() && !has_known_format(record.key().name, record.value())) ++pass.unreadable;
+      return true;
+    };
+    for (const RecordKind kind : kNameKinds) {
+      dht::RecordRange range = section_with(kind);
+      range.from = std::max(range.from, dht::RecordRange::between(*pass.next).from);
+      CO_RETURN_IF_ERROR(co_await walk_records(env_, records_, partition_, std::move(range), visit));
+      if (left < 0) co_return Status();
+    }
+    pass.next.reset();
+    pass.unreadable_before = pass.unreadable;
+    co_return Status();
+  }
+
+  Env& env_;
+  const LedRecords& records_;
+  const dht::PartitionNumber partition_;
+  Placement& placement_;
+  const PartitionScanOptions& options_;
+  ScanCursor& cursor_;
+  PartitionScanner scanner_;
+  std::int64_t read_ = 0;  // records
+  bool left_out_ = false;  // slices with findings
 };
 
 }  // namespace
@@ -316,28 +523,16 @@ std::uint64_t bytes_saved(const ChunkRecord& record) {
 }
 
 Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
-  const dht::KeyView key = record.key();
-  const bool header = key.name.size() == 1 && name_in(key.name, RecordKind::header);
-  if (!header) return std::optional<ChunkRecord>();
-  if (record.in_file()) return Error(Code::damaged, "a large header record was not read");
-  // Headers of directories and inodes begin with their own id.
-  const ByteView value = record.value();
-  if (value.size() > Id::kSize && equal(value.subspan(1, Id::kSize), key.partition_key.bytes))
-    return std::optional<ChunkRecord>();
-  ASSIGN_OR_RETURN(ChunkRecord chunk, decode_record<ChunkRecord>(value));
+  if (!name_in(record.key().name, RecordKind::chunk)) return std::optional<ChunkRecord>();
+  if (record.in_file()) return Error(Code::damaged, "a large chunk record was not read");
+  ASSIGN_OR_RETURN(ChunkRecord chunk, decode_record<ChunkRecord>(record.value()));
   return std::optional<ChunkRecord>(std::move(chunk));
 }
 
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
                                         Placement& placement, PartitionScanOptions options, ScanCursor& cursor) {
-  PartitionScanner scanner(records, partition, placement, options, cursor);
-  VisitRecord visit = [&scanner](const dht::PackedRecord& record) {
-    scanner.take(record);
-    return true;
-  };
-  dht::Key first;
-  CO_RETURN_IF_ERROR(co_await walk_records(env, records, partition, std::move(first), std::move(visit)));
-  co_return scanner.finish(cursor);
+  ScanPass pass(env, records, partition, placement, options, cursor);
+  co_return co_await pass.run();
 }
 
 }  // namespace vnetfs::node

@@ -1,8 +1,10 @@
-// Scans all records of a partition that this node leads: counts chunks, and finds work for the managers.
+// Scans a partition that this node leads: counts chunks, and finds work for the managers. It reads what has changed or
+// has work pending, and little else.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -33,12 +35,7 @@ struct PartitionScanOptions {
 
 // The maximum number of findings of each kind in one scan.
 inline constexpr std::size_t kFindingsMax = 4096;
-inline constexpr std::size_t kFindingKinds = 12;
-// For each kind with more findings than that, the key from which the next scan reports them. So all of them are
-// reported in turn, even if some cannot be resolved.
-struct ScanCursor {
-  std::array<std::optional<dht::Key>, kFindingKinds> from;
-};
+inline constexpr std::size_t kFindingKinds = 13;
 
 struct PendingReference {
   ChunkId chunk;
@@ -107,6 +104,45 @@ struct ScanResult {
   bool more = false;  // there were more findings than reported
 };
 
+// What earlier scans of a partition have found. It holds only while this node leads the partition.
+struct ScanCursor {
+  static constexpr dht::Version kNothingWaits = UINT64_MAX;
+  // The chunks whose ids begin with one byte.
+  struct Slice {
+    ReplicationCounts counts;
+    std::int64_t records = 0;
+    bool has_findings = false;
+    dht::Version oldest_condemned = kNothingWaits;  // among those that wait for their grace period
+  };
+  // Limits what is read without a known reason: each scan adds to it, each record takes from it.
+  using Credit = std::int64_t;
+
+  // For each kind with more than kFindingsMax findings, the key from which the next scan reports them. So all of them
+  // are reported in turn, even if some cannot be resolved.
+  std::array<std::optional<dht::Key>, kFindingKinds> from;
+
+  std::map<std::uint8_t, Slice> slices;    // those with records
+  std::optional<std::uint64_t> placement;  // Placement::changes() for their counts
+  dht::Version version = 0;                // they include all changes up to it
+  std::uint8_t next_with_findings = 0, next_reviewed = 0;
+  Credit review_credit = 0;
+
+  // For the sections of sessions and of uploads: a version at which they were empty.
+  std::array<dht::Version, 2> empty_at{};
+
+  // The least versions that operation records, and those of the last batches of mounts, can have.
+  dht::Version oldest_operation = 1, oldest_last_batch = 1;
+  Credit operations_credit = 0;
+
+  // The pass over directories and files, which only counts unreadable records.
+  struct Names {
+    std::optional<dht::Key> next;  // none between passes
+    dht::Version begun = 0;
+    std::uint64_t unreadable = 0, unreadable_before = 0;  // in this pass, and in the last complete one
+    Credit credit = 0;
+  } names;
+};
+
 // What the copies of a coded chunk would occupy beyond all its shards. Zero for other chunks.
 std::uint64_t bytes_saved(const ChunkRecord& record);
 
@@ -114,8 +150,8 @@ std::uint64_t bytes_saved(const ChunkRecord& record);
 // absent.
 Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record);
 
-// Reports findings from `cursor` on and updates it. Fails with `not_leader` if this node does not lead the partition
-// until the end.
+// The counts are those of the whole partition. Updates `cursor`. Fails with `not_leader` if this node does not lead the
+// partition until the end.
 Task<Result<ScanResult>> scan_partition(Env& env, const LedRecords& records, dht::PartitionNumber partition,
                                         Placement& placement, PartitionScanOptions options, ScanCursor& cursor);
 

@@ -51,6 +51,14 @@ class FileService {
                                              Duration timeout);
   // A page of everything below a directory (node/server/namespace/tree_listing.h), also in snapshots.
   Task<Result<TreePage>> list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout);
+  // Where a path is read: among the present names, or in a snapshot.
+  struct ReadAt {
+    Namespace* names = nullptr;
+    std::string path;
+    std::shared_ptr<SnapshotView> snapshot;  // shared, so that the type may be incomplete
+    std::optional<Id> list_of;               // the path is the list of the snapshots of this directory
+  };
+  Task<Result<ReadAt>> read_at(Caller caller, std::string path, Duration timeout);
   bool may_be_snapshot(const std::string& path) const;
   // Creates a snapshot if the path is that of one, as a new directory; otherwise returns nothing.
   Task<Result<std::optional<Inode>>> make_snapshot(Caller caller, std::string path, const Change& change);
@@ -93,15 +101,6 @@ class FileService {
   Caller caller_of(const net::RequestContext& context) const;
 
  private:
-  // Where a path is read: among the present names, or in a snapshot.
-  struct ReadAt {
-    Namespace* names = nullptr;
-    std::string path;
-    std::shared_ptr<SnapshotView> snapshot;  // shared, so that the type may be incomplete
-    std::optional<Id> list_of;               // the path is the list of the snapshots of this directory
-  };
-
-  Task<Result<ReadAt>> read_at(Caller caller, std::string path, Duration timeout);
   Task<Result<DetailedListing>> list_snapshots(Id directory, std::string after, std::size_t max, Duration timeout);
   Task<Result<OpenedFile>> open_snapshot_path(Caller caller, std::string path, FollowSymlinks follow, bool content,
                                               Duration timeout);

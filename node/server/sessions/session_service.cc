@@ -113,7 +113,7 @@ Task<Status> SessionService::clean_up(SessionProperty property) {
   if (ended.empty()) co_return Status();
   if (name_in(property.key, RecordKind::snapshot))
     co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
-  if (name_in(property.key, kWriteLeaseKind))
+  if (name_in(property.key, RecordKind::write_lease))
     co_return co_await end_write_lease(records_, file, ended.front(), std::nullopt, kCleanUpTimeout);
   if (name_in(property.key, RecordKind::locks))
     co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpTimeout);

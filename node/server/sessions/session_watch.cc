@@ -20,7 +20,7 @@ SessionWatch::SessionWatch(Env& env, const LedRecords& records, std::function<st
                            SessionRegistry& sessions)
     : env_(env), records_(records), partitions_(std::move(partitions)), sessions_(sessions), tasks_(env.loop()) {}
 
-void SessionWatch::check_sessions() {
+Task<void> SessionWatch::check_sessions() {
   const Instant now = env_.now();
   // After this process was suspended, the clients may have been, too, or may not have reached the leader.
   const Duration passed = std::min<Duration>(now - checked_, 2 * kSessionCheckPeriod);
@@ -29,15 +29,13 @@ void SessionWatch::check_sessions() {
   std::array<bool, kSessionGroups> leads{}, visited{};
   const std::uint32_t partitions = partitions_();
   for (std::uint8_t group = 0; group < kSessionGroups && partitions > 0; ++group) {
-    dht::Key from{.partition_key = session_partition_key(group)};
-    const dht::PartitionNumber partition = dht::partition_of(from.partition_key, partitions);
+    const Id partition_key = session_partition_key(group);
+    const dht::PartitionNumber partition = dht::partition_of(partition_key, partitions);
     const dht::Partition* led = records_.state(partition);
     const dht::Partition* state = led ? led : records_.followed(partition);
     leads[group] = led != nullptr;
-    visited[group] = state != nullptr;
     if (!state) continue;
     auto take = [&](const dht::PackedRecord& record) {
-      if (record.key().partition_key != from.partition_key) return false;
       auto id = session_in(record.key().name);
       if (!id) return true;
       auto before = seen_.find(*id);
@@ -47,7 +45,8 @@ void SessionWatch::check_sessions() {
         entry.unchanged = before->second.unchanged + passed;
       return true;
     };
-    state->records().visit(from, take);
+    const Status walked = co_await walk_records(env_, *state, all_of_kind(partition_key, RecordKind::session), take);
+    visited[group] = walked.ok();
   }
   // Time without a leader does not count.
   for (const auto& [id, entry] : seen_)
@@ -60,7 +59,7 @@ void SessionWatch::check_sessions() {
 Task<void> SessionWatch::run() {
   Status slept;
   while (slept.ok()) {
-    check_sessions();
+    co_await check_sessions();
     // The last seconds of a session count only while it could be renewed.
     std::map<std::uint8_t, Status> probed;
     for (auto& [id, entry] : seen_) {

@@ -25,7 +25,7 @@ class SessionWatch {
     Duration unchanged{0};  // for at least this long
   };
   Task<void> run();
-  void check_sessions();
+  Task<void> check_sessions();
 
   Env& env_;
   const LedRecords& records_;

@@ -76,12 +76,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ or $labels.node $labels.instance }} is full; delete files or add a node"
-      - alert: VortexMetadataMemoryNearlyFull
-        expr: vortex_metadata_memory_bytes > 0.85 * (vortex_metadata_memory_limit_bytes > 0)
+      - alert: VortexMetadataCongested
+        expr: rate(vortex_records_congested_total[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ or $labels.node $labels.instance }} uses more than 85% of its memory for metadata; raise the limit or add a node"
+          summary: "{{ or $labels.node $labels.instance }} cannot write metadata as fast as it changes; put it on an SSD"
+      - alert: VortexMetadataDamaged
+        expr: increase(vortex_metadata_damage_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.node $labels.instance }} has found damaged metadata; check its disk, and run vortex doctor"
       - alert: VortexSlowDisk
         expr: histogram_quantile(0.99, rate(vortex_wal_group_commit_seconds_bucket[5m])) > 1
         for: 15m

@@ -102,7 +102,9 @@ TEST_CASE("a pause ends even if its beginning was not noticed") {
 TEST_CASE("an epoch whose keeper has failed is given up, also if no other epoch is kept") {
   WatchRig rig;
   REQUIRE(rig.world.run(rig.world.machine(1), leave_pending, rig.node(1).records()).ok());
-  auto pending = [&rig] { return rig.state(rig.leader).records().find(EpochCoordinator::pending_key()) != nullptr; };
+  auto pending = [&rig] {
+    return bool(rig.state(rig.leader).get_cached(EpochCoordinator::pending_key()).value().record);
+  };
   EXPECT(pending());
   EXPECT(rig.world.run_until([&] { return !pending(); }, seconds(60)));
 }
@@ -115,5 +117,5 @@ TEST_CASE("an intent whose transaction is unknown at its home is dropped, althou
   REQUIRE(rig.world.run(rig.world.machine(1), leave).ok());
   REQUIRE_EQ(rig.state(rig.leader).intents().size(), 1);
   EXPECT(rig.world.run_until([&] { return rig.state(rig.leader).intents().empty(); }, 3 * kResolvePeriod));
-  EXPECT(rig.state(rig.leader).records().find(key) == nullptr);
+  EXPECT(!rig.state(rig.leader).get_cached(key).value().record);
 }

@@ -90,3 +90,15 @@ TEST_CASE("a replica that was created again does not use the votes of its predec
   log.write(fresh);
   EXPECT(log.image().hard_state == hard_state(0, 0));
 }
+
+TEST_CASE("a base record is not damage if the log was truncated behind the entries that followed it") {
+  groups::Batch batch(kRecorded);
+  batch.add(entry(6, 13));
+  batch.add(base_at(6, 10));
+  batch.add(entry(6, 14));
+  batch.add(base_at(6, 12));
+  ReplayedLog log;
+  log.write(batch);
+  EXPECT_EQ(log.image().damage, "");
+  EXPECT_EQ(log.image().entries.size(), 2);
+}

@@ -18,6 +18,7 @@ class EmptyMachine final : public StateMachine {
   std::uint32_t format() const override { return 1; }
   Result<ByteVector> apply(Index, ByteView) override { return ByteVector(); }
   std::unique_ptr<FrozenState> freeze() override { return nullptr; }
+  std::unique_ptr<SnapshotSource> snapshot() override { return nullptr; }
   void checkpointed() override {}
   Task<Status> load(wal::CheckpointReader&) override { co_return Status(); }
   Task<Status> add_piece(std::uint32_t, ByteVector) override { co_return Status(); }

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "dht/partition/partition.h"
+#include "tests/support/in_memory.h"
 
 namespace vnetfs::dht {
 
@@ -52,7 +52,7 @@ struct PartitionRig {
 
   PartitionRig() { use(open_session()); }
 
-  Applied apply(Command command) {
+  Outcome apply(Command command) {
     auto decoded = decode_command(encode_command(command));
     index += 1 + index % 2;
     return partition.apply(index, std::move(decoded).value());
@@ -60,7 +60,7 @@ struct PartitionRig {
   std::uint64_t open_session() {
     Command command;
     command.kind = CommandKind::open_session;
-    return apply(command).outcome.version;
+    return apply(command).version;
   }
   void use(std::uint64_t opened) {
     session = opened;
@@ -82,11 +82,8 @@ struct PartitionRig {
     command.batch.writes = std::move(writes);
     return command;
   }
-  Applied try_batch(std::vector<Condition> conditions, std::vector<Write> writes) {
-    return apply(batch_command(std::move(conditions), std::move(writes)));
-  }
   Outcome batch(std::vector<Condition> conditions, std::vector<Write> writes) {
-    return try_batch(std::move(conditions), std::move(writes)).outcome;
+    return apply(batch_command(std::move(conditions), std::move(writes)));
   }
   TransactionId transaction() {
     TransactionId made;
@@ -102,14 +99,14 @@ struct PartitionRig {
     command.transaction = transaction;
     command.participants = std::move(participants);
     if (transaction.home == partition.number()) command.operation = transaction.operation;
-    return apply(command).outcome;
+    return apply(command);
   }
   Outcome tell(CommandKind kind, const TransactionId& transaction, bool commit) {
     Command command;
     command.kind = kind;
     command.transaction = transaction;
     command.commit = commit;
-    return apply(command).outcome;
+    return apply(command);
   }
   Outcome decide(const TransactionId& transaction, bool commit) {
     return tell(CommandKind::decide, transaction, commit);
@@ -120,11 +117,11 @@ struct PartitionRig {
   Outcome finish(const TransactionId& transaction) { return tell(CommandKind::finish, transaction, false); }
 
   std::string value(std::string_view name) const {
-    ReadResult seen = partition.get(key(name));
+    ReadResult seen = partition.get_cached(key(name)).value();
     return seen.record ? std::string(as_text(seen.record->value())) : "absent";
   }
   Version version(std::string_view name) const {
-    ReadResult seen = partition.get(key(name));
+    ReadResult seen = partition.get_cached(key(name)).value();
     return seen.record ? seen.record->version() : 0;
   }
 };

@@ -14,11 +14,11 @@ TEST_CASE("a batch takes effect if all its conditions hold, and not at all other
   EXPECT_EQ(rig.value("a"), "1");
   EXPECT_EQ(rig.version("a"), made.version);
 
-  Applied refused = rig.try_batch({has("a", made.version), has("b", 0)}, {put("a", "x"), without("b")});
-  REQUIRE(refused.outcome.kind == OutcomeKind::condition_failed);
-  EXPECT_EQ(refused.outcome.failed, 1);
+  Outcome refused = rig.batch({has("a", made.version), has("b", 0)}, {put("a", "x"), without("b")});
+  REQUIRE(refused.kind == OutcomeKind::condition_failed);
+  EXPECT_EQ(refused.failed, 1);
   REQUIRE(refused.found);
-  EXPECT_EQ(as_text(refused.found->value()), "2");
+  EXPECT_EQ(as_text(refused.found->value), "2");
   EXPECT_EQ(rig.value("a"), "1");
   EXPECT_EQ(rig.value("b"), "2");
 
@@ -37,10 +37,10 @@ TEST_CASE("a condition on an empty range covers the range within its partition k
   EXPECT(rig.batch({empty_range("", "b")}, {}).kind == OutcomeKind::done);
   EXPECT(rig.batch({empty_range("c", "d")}, {}).kind == OutcomeKind::done);
   EXPECT(rig.batch({empty_range("e", "")}, {}).kind == OutcomeKind::done);
-  Applied refused = rig.try_batch({empty_range("b", "c")}, {});
-  REQUIRE(refused.outcome.kind == OutcomeKind::condition_failed);
+  Outcome refused = rig.batch({empty_range("b", "c")}, {});
+  REQUIRE(refused.kind == OutcomeKind::condition_failed);
   REQUIRE(refused.found);
-  EXPECT_EQ(as_text(refused.found->key().name), "b");
+  EXPECT_EQ(as_text(refused.found->key.name), "b");
   EXPECT(rig.batch({empty_range("c", "")}, {}).kind == OutcomeKind::condition_failed);
   Condition elsewhere = empty_range("", "");
   elsewhere.key.partition_key.bytes[31] = 0;
@@ -62,17 +62,17 @@ TEST_CASE("a version is never used again, even if the record is deleted and crea
 TEST_CASE("a repeated operation is executed once and gets the same answer") {
   PartitionRig rig;
   Command add = rig.batch_command({has("a", 0)}, {put("a", "1")});
-  Outcome first = rig.apply(add).outcome;
-  Outcome second = rig.apply(add).outcome;
+  Outcome first = rig.apply(add);
+  Outcome second = rig.apply(add);
   REQUIRE(first.kind == OutcomeKind::done);
   EXPECT(second.kind == OutcomeKind::done);
   EXPECT_EQ(second.version, first.version);
 
   // A refused operation has been answered; it must not be executed later, when its conditions hold.
   Command wait_for_b = rig.batch_command({exists("b")}, {put("c", "1")});
-  EXPECT(rig.apply(wait_for_b).outcome.kind == OutcomeKind::condition_failed);
+  EXPECT(rig.apply(wait_for_b).kind == OutcomeKind::condition_failed);
   rig.batch({}, {put("b", "1")});
-  EXPECT(rig.apply(wait_for_b).outcome.kind == OutcomeKind::without_effect);
+  EXPECT(rig.apply(wait_for_b).kind == OutcomeKind::without_effect);
   EXPECT_EQ(rig.value("c"), "absent");
 }
 
@@ -81,10 +81,10 @@ TEST_CASE("operations of a closed, forgotten or unknown session are not executed
   Command late = rig.batch_command({}, {put("a", "1")});
   Command stranger = late;
   stranger.operation.session = 12345;
-  EXPECT(rig.apply(stranger).outcome.kind == OutcomeKind::unknown_session);
+  EXPECT(rig.apply(stranger).kind == OutcomeKind::unknown_session);
 
   for (std::size_t i = 0; i < kSessionsMax; ++i) rig.open_session();
-  EXPECT(rig.apply(late).outcome.kind == OutcomeKind::unknown_session);
+  EXPECT(rig.apply(late).kind == OutcomeKind::unknown_session);
   EXPECT_EQ(rig.value("a"), "absent");
   EXPECT_EQ(rig.partition.sessions().size(), kSessionsMax);
 
@@ -93,8 +93,8 @@ TEST_CASE("operations of a closed, forgotten or unknown session are not executed
   Command close;
   close.kind = CommandKind::close_session;
   close.operation.session = once.operation.session;
-  EXPECT(rig.apply(close).outcome.kind == OutcomeKind::done);
-  EXPECT(rig.apply(once).outcome.kind == OutcomeKind::unknown_session);
+  EXPECT(rig.apply(close).kind == OutcomeKind::done);
+  EXPECT(rig.apply(once).kind == OutcomeKind::unknown_session);
   EXPECT_EQ(rig.value("a"), "absent");
 }
 
@@ -104,14 +104,14 @@ TEST_CASE("acknowledged operations are forgotten and never executed again, and t
   Command second = rig.batch_command({}, {put("a", "2")});
   second.acknowledged = second.operation.sequence;
   rig.apply(second);
-  EXPECT(rig.apply(first).outcome.kind == OutcomeKind::without_effect);
+  EXPECT(rig.apply(first).kind == OutcomeKind::without_effect);
   EXPECT_EQ(rig.value("a"), "2");
   Command far = rig.batch_command({}, {put("a", "3")});
   far.acknowledged = 0;
   far.operation.sequence = second.acknowledged + kSessionWindow;
-  EXPECT(rig.apply(far).outcome.kind == OutcomeKind::busy);
+  EXPECT(rig.apply(far).kind == OutcomeKind::busy);
   far.acknowledged = second.acknowledged + 1;
-  EXPECT(rig.apply(far).outcome.kind == OutcomeKind::done);
+  EXPECT(rig.apply(far).kind == OutcomeKind::done);
 }
 
 TEST_CASE("a scan returns complete pages in order and the position to continue from") {
@@ -128,7 +128,7 @@ TEST_CASE("a scan returns complete pages in order and the position to continue f
   int next = 1100;
   std::size_t pages = 0;
   do {
-    ScanResult page = rig.partition.scan(key("").partition_key, from, end, ScanLimits{300, 10'000});
+    ScanResult page = scan_now(rig.partition, key("").partition_key, from, end, ScanLimits{300, 10'000});
     REQUIRE(!page.records.empty());
     for (const PackedRecordPtr& record : page.records)
       EXPECT_EQ(as_text(record->key().name), "n" + std::to_string(next++));
@@ -157,7 +157,7 @@ TEST_CASE("records written by a transaction are locked until it is decided, and 
   // Conditions on records that it only reads do not conflict.
   EXPECT(rig.batch({exists("r")}, {put("z", "1")}).kind == OutcomeKind::done);
   // The transaction's home partition is this one, so readers know that it is pending without asking.
-  EXPECT(!rig.partition.get(key("a")).writer);
+  EXPECT(!rig.partition.get_cached(key("a")).value().writer);
 
   EXPECT(rig.decide(transaction, true).state == TransactionState::committed);
   EXPECT_EQ(rig.value("a"), "2");
@@ -202,15 +202,15 @@ TEST_CASE("outside the home partition readers are told the transaction, and inte
   foreign.home = rig.partition.number() + 1;
   foreign.operation.session = 5;
   REQUIRE(rig.prepare(foreign, {has("a", 0)}, {put("a", "1")}).kind == OutcomeKind::done);
-  ReadResult seen = rig.partition.get(key("a"));
+  ReadResult seen = rig.partition.get_cached(key("a")).value();
   EXPECT(!seen.record);
   REQUIRE(seen.writer);
   EXPECT(*seen.writer == foreign);
-  EXPECT_EQ(rig.partition.scan(key("").partition_key, {}, {}, ScanLimits()).writers.size(), 1);
-  EXPECT(rig.partition.scan(key("").partition_key, to_vector(as_bytes("b")), {}, ScanLimits()).writers.empty());
+  EXPECT_EQ(scan_now(rig.partition, key("").partition_key, {}, {}, ScanLimits()).writers.size(), 1);
+  EXPECT(scan_now(rig.partition, key("").partition_key, to_vector(as_bytes("b")), {}, ScanLimits()).writers.empty());
   rig.resolve(foreign, true);
   EXPECT_EQ(rig.value("a"), "1");
-  EXPECT(!rig.partition.get(key("a")).writer);
+  EXPECT(!rig.partition.get_cached(key("a")).value().writer);
   // A late message about it changes nothing.
   rig.resolve(foreign, false);
   EXPECT_EQ(rig.value("a"), "1");
@@ -269,7 +269,7 @@ TEST_CASE("invalid commands do not change the state") {
   Command again = rig.batch_command({}, {put("b", "1")});
   again.kind = CommandKind::prepare;
   again.transaction = transaction;
-  EXPECT(rig.apply(again).outcome.kind == OutcomeKind::invalid);
+  EXPECT(rig.apply(again).kind == OutcomeKind::invalid);
   EXPECT(rig.resolve(transaction, true).kind == OutcomeKind::invalid);
   TransactionId foreign;
   foreign.home = 77;

@@ -163,7 +163,7 @@ bool Cluster::lose(int index) {
   if (!led || *led == index) return false;
   Raft& at = *raft(*led);
   // The leader of the latest term, if it can decide: no other node knows the members better.
-  if (!at.may_read(nodes_clock(*led), nodes_clock(*led)) || at.configuration() != at.committed_configuration() ||
+  if (!at.may_read(nodes_clock(*led), nodes_clock(*led)) || at.configuration() != at.configuration_at(at.commit()) ||
       at.configuration().joint())
     return false;
   for (const Replica& voter : at.configuration().voters)
@@ -400,7 +400,7 @@ void Cluster::apply(Node& node) {
   Index durable_end = node.entries.empty() ? node.base : node.entries.back().index;
   Index upto = std::min(raft.applied_index(), durable_end);
   if (upto <= node.base + 5 || !random_.chance(0.1) || !raft.log().term_at(upto) || !node.writes.empty()) return;
-  const Configuration configuration = raft.committed_configuration();
+  const Configuration configuration = raft.configuration_at(raft.commit());
   if (raft.configuration() != configuration) return;
   node.base_term = *raft.log().term_at(upto);
   node.base = upto;

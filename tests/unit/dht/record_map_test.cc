@@ -1,4 +1,4 @@
-#include "dht/partition/record_map.h"
+#include "dht/tables/record_map.h"
 
 #include <map>
 
@@ -21,7 +21,10 @@ PackedRecordPtr packed(const Key& key, Version version) {
   return PackedRecord::make(key, version, as_bytes("value " + std::to_string(version)), false);
 }
 
-using Model = std::map<Key, Version>;
+struct StoredOrder {
+  bool operator()(const Key& a, const Key& b) const { return compare(KeyView(a), b) < 0; }
+};
+using Model = std::map<Key, Version, StoredOrder>;
 
 void expect_same(const RecordMap& map, const Model& model) {
   REQUIRE_EQ(map.size(), model.size());

@@ -274,7 +274,7 @@ TransactionId abandoned(LocalPartitions& partitions, std::uint8_t low, std::uint
   auto open = [&partitions](PartitionNumber partition) {
     Command command;
     command.kind = CommandKind::open_session;
-    return partitions.apply(partition, command).outcome.version;
+    return partitions.apply(partition, command).version;
   };
   Command prepare;
   prepare.kind = CommandKind::prepare;
@@ -283,17 +283,17 @@ TransactionId abandoned(LocalPartitions& partitions, std::uint8_t low, std::uint
   prepare.transaction.operation = prepare.operation;
   prepare.participants.push_back(other);
   prepare.batch.writes.push_back(write_at(low, "new"));
-  EXPECT(partitions.apply(home, prepare).outcome.kind == OutcomeKind::done);
+  EXPECT(partitions.apply(home, prepare).kind == OutcomeKind::done);
   prepare.operation.session = open(other);
   prepare.participants.clear();
   prepare.batch.writes[0] = write_at(high, "new");
-  EXPECT(partitions.apply(other, prepare).outcome.kind == OutcomeKind::done);
+  EXPECT(partitions.apply(other, prepare).kind == OutcomeKind::done);
   if (decided) {
     Command decide;
     decide.kind = CommandKind::decide;
     decide.transaction = prepare.transaction;
     decide.commit = true;
-    EXPECT(partitions.apply(home, decide).outcome.state == TransactionState::committed);
+    EXPECT(partitions.apply(home, decide).state == TransactionState::committed);
   }
   return prepare.transaction;
 }
@@ -357,7 +357,7 @@ TEST_CASE("a writer aborts a transaction whose coordinator does not respond in t
     decide.kind = CommandKind::decide;
     decide.transaction = gone;
     decide.commit = true;
-    EXPECT(partitions.apply(gone.home, decide).outcome.state == TransactionState::aborted);
+    EXPECT(partitions.apply(gone.home, decide).state == TransactionState::aborted);
     EXPECT_EQ(as_text(partitions.get(at(low))->value), "old");
     EXPECT_EQ(as_text(partitions.get(at(high))->value), "mine");
     co_await rig.stop();

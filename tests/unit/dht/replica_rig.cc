@@ -10,10 +10,10 @@ namespace vnetfs::dht::groups {
 
 namespace {
 
-class FrozenCount final : public FrozenState {
+class FrozenCount final : public FrozenState, public SnapshotSource {
  public:
   explicit FrozenCount(std::uint64_t count) : bytes_(8) { store_le(bytes_.data(), count); }
-  Task<Result<ByteVector>> next_piece() override { co_return std::exchange(bytes_, ByteVector()); }
+  Task<Result<ByteVector>> next_piece(Index) override { co_return std::exchange(bytes_, ByteVector()); }
   Task<Status> save(wal::CheckpointWriter& to) override { return to.write(bytes_); }
 
  private:
@@ -29,6 +29,7 @@ class CountingMachine final : public StateMachine {
     return ByteVector();
   }
   std::unique_ptr<FrozenState> freeze() override { return std::make_unique<FrozenCount>(count); }
+  std::unique_ptr<SnapshotSource> snapshot() override { return std::make_unique<FrozenCount>(count); }
   void checkpointed() override {}
   Task<Status> load(wal::CheckpointReader& from) override {
     CO_ASSIGN_OR_RETURN(ByteView bytes, co_await from.next());
@@ -60,6 +61,7 @@ HostOptions rig_options(const RigSurroundings& surroundings) {
   options.checkpoint_bytes = 1 * kMiB;
   options.wal.segment_bytes = 1 * kMiB;
   options.wal.group_bytes = 256 * kKiB;
+  options.wal.live_segments_max = 64;
   options.disk_nearly_full = [&surroundings] { return surroundings.nearly_full; };
   return options;
 }
@@ -78,14 +80,14 @@ ReplicaRig::ReplicaRig(Env& e)
       network(e, dispatcher),
       peers(network, handshaker),
       transport(
-          e, peers, [](const NodeId&) { return std::optional<Address>(); }, starts,
+          e, peers, [this](const NodeId&) { return address_of_others; }, starts,
           [](const NodeId&, const net::SendRaftMessagesResponse&) {}),
       scheduler(e),
       instances(e, *this, options.directory),
       snapshots(*this, transport),
       damaged(*this, instances),
       replicas(*this, scheduler, instances, snapshots, damaged),
-      bases(*this, instances),
+      bases(*this),
       checkpointer(*this, bases),
       log_space(*this, replicas, damaged),
       tasks_(e.loop()) {}

@@ -34,7 +34,7 @@ class RigSurroundings : public StateMachineFactory, public raft::NodeLiveness, p
   bool nearly_full = false;                 // the disk
 };
 
-// The addresses of other nodes are unknown, so all calls to them fail.
+// There are no other nodes, so all calls to them fail: at once, unless they are given an address.
 class ReplicaRig final : public RigSurroundings, public GroupContext {
  public:
   explicit ReplicaRig(Env& env);
@@ -61,12 +61,14 @@ class ReplicaRig final : public RigSurroundings, public GroupContext {
   std::shared_ptr<Group> find(GroupId id) const override { return replicas.find(id); }
   void replica_missing(const NodeId&, GroupId, std::uint64_t) override {}
   void schedule(Group& group) override { scheduler.schedule(group); }
+  void want_prepare(Group&) override {}
   void want_checkpoint(Group& group) override { checkpointer.request(group); }
   void want_snapshot(Group&, const raft::Replica&) override {}
   raft::Index sending(const Group&, const raft::Replica&) const override { return 0; }
   void post(raft::Message message) override { posted.push_back(std::move(message)); }
   void dismiss(Group&, const raft::Replica& replica) override { dismissed.push_back(replica); }
 
+  std::optional<Address> address_of_others;
   std::vector<raft::Message> posted;
   std::vector<raft::Replica> dismissed;
 

@@ -42,6 +42,7 @@ void expect_rejected(SnapshotReceiver& receiver, const Group& group) {
 
 Task<Status> receive_offers(Env& env) {
   ReplicaRig rig(env);
+  rig.address_of_others = Address{"10.9.9.9", 1};
   CO_RETURN_IF_ERROR(co_await rig.open());
   rig.start();
   for (GroupId id = 1; id <= 3; ++id) CO_RETURN_IF_ERROR(co_await rig.create(id));

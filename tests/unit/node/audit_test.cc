@@ -55,7 +55,7 @@ TEST_CASE("the deep check reports missing, unreadable and misplaced records of t
   REQUIRE(rig.link("/a", "/b").ok());
   const ByteVector junk(1, 0xff), entry = rig.partitions.get(entry_key(directory, "f"))->value;
   const dht::Key header = key_of(directory, RecordKind::header), root_part = key_of(directory, RecordKind::part);
-  expect_finding(rig, header, junk, "is neither a directory, a file nor a chunk");
+  expect_finding(rig, header, junk, "is neither a directory nor a file");
   expect_finding(rig, header, {}, "\"d\" refers to a missing directory");
   expect_finding(rig, root_part, junk, "cannot be read");
   expect_finding(rig, root_part, {}, "\"f\" belongs to no directory");

@@ -350,26 +350,32 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   co_return Status();
 }
 
-Task<Status> wait_for_memory(Env& env, BufferingKernel& one, FakeKernel& two) {
+Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
   Mount& mount = one.mount;
   RemoteNamespace& names = two.client.names;
   CO_ASSIGN_OR_RETURN(MountedInode * own, co_await one.make(mount.root(), "own", FileType::directory));
   const Attributes usual;
   CO_RETURN_IF_ERROR(co_await names.make_directory("/other", false, usual, kTimeout));
-  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
-  int fillers = 0;
-  for (const ByteVector filler(500, 'x');; ++fillers) {
-    auto stored = co_await two.client.files.store_small("/other/" + std::to_string(fillers), filler, usual,
-                                                        names.change(kTimeout));
-    if (stored.is(Code::metadata_full)) break;
+  auto leave_free = [](std::uint64_t bytes) {
+    for (std::size_t number = 1; number <= sim::ClusterPlan().nodes; ++number) {
+      sim::Drive& drive = sim::World::current()->machine(number).drive();
+      drive.set_capacity(drive.space().used + bytes);
+    }
+  };
+  leave_free(4 * kMiB);
+  // Until the nodes have noticed.
+  for (const ByteVector filler(500, 'x');;) {
+    auto stored = co_await two.client.files.store_small("/other/filler", filler, usual, names.change(kTimeout));
+    if (stored.is(Code::no_space)) break;
     CO_RETURN_IF_ERROR(stored);
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(10)));
   }
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kTimeout));
   EXPECT(file->buffered != nullptr);
   const Status refused = co_await mount.sync(*own);
-  EXPECT(refused.is(Code::metadata_full));
-  while (fillers > 0)
-    CO_RETURN_IF_ERROR(co_await names.remove("/other/" + std::to_string(--fillers), RemoveWhat::file, kTimeout));
+  EXPECT(refused.is(Code::no_space));
+  leave_free(10 * kGiB);
   CO_RETURN_IF_ERROR(co_await sleep_for(env, kTimeout));
   const std::string text = co_await content_at(two, "/own/new");
   EXPECT_EQ(text, "closed");
@@ -469,10 +475,8 @@ TEST_CASE("a member checks the entries that a client has buffered") { MountRig()
 
 TEST_CASE("a short page of a directory with many snapshots has an entry") { MountRig().run(list_behind_snapshots); }
 
-TEST_CASE("buffered entries that a full partition refuses are stored when there is memory") {
-  sim::ClusterPlan plan;
-  plan.metadata_memory = 256 * kKiB;
-  MountRig(1, plan).run(with_buffering<wait_for_memory>);
+TEST_CASE("buffered entries that a full partition refuses are stored when there is space") {
+  MountRig().run(with_buffering<wait_for_disks>);
 }
 
 TEST_CASE("buffered entries that a quota refuses are stored when there is room") {

@@ -23,6 +23,7 @@ struct MonitorRig {
   static Task<void> run(Env& env, MonitorRig* rig) {
     DiskMonitor watching(env, "data", "file");
     watching.on_gone = [rig](std::string why) { return rig->note(std::move(why)); };
+    watching.stored = rig->stored;
     ByteVector content(100);
     Status ready = co_await env.disk().make_directories("data");
     if (ready.ok()) ready = co_await watching.open();
@@ -56,6 +57,8 @@ struct MonitorRig {
   sim::World world{1};
   sim::Machine& machine = world.add_machine();
   DiskMonitor* monitor = nullptr;
+  std::function<std::uint64_t()> stored;
+  std::uint64_t stored_bytes = 0;
   Status written;
   std::string last_words;
 };
@@ -84,6 +87,19 @@ TEST_CASE("the reserve is released when the disk is full, and taken again when t
   rig.world.run_for(seconds(3));
   EXPECT(rig.reserved());
   EXPECT(!rig.monitor->nearly_full());
+}
+
+TEST_CASE("the reserve grows with what the node stores, and its final size never counts as free") {
+  MonitorRig rig;
+  rig.stored = [&bytes = rig.stored_bytes] { return bytes; };
+  rig.start();
+  rig.world.run_for(seconds(3));
+  const std::uint64_t available = rig.monitor->available(), small = rig.machine.drive().space().used;
+  EXPECT_LT(small, 2 * kMiB);
+  rig.stored_bytes = 100 * kGiB;
+  rig.world.run_for(seconds(3));
+  EXPECT_EQ(rig.machine.drive().space().used - small, rig.monitor->margins().reserve - 1 * kMiB);
+  EXPECT_EQ(rig.monitor->available(), available);
 }
 
 TEST_CASE("a start on a full disk can write") {

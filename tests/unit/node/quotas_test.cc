@@ -5,6 +5,7 @@
 
 #include "node/model/schema/keys.h"
 #include "node/model/schema/posix_acl.h"
+#include "node/model/schema/record_codec.h"
 #include "tests/unit/node/tree_rig.h"
 
 using namespace vnetfs;
@@ -129,6 +130,37 @@ TEST_CASE("a quota refuses what exceeds it, but not shrinking, and removed files
   rig.limit("/q", 1024, kUnlimited);
   REQUIRE(rig.base.unlink("/q/in/a").ok());
   EXPECT(rig.put("/q/c", 600).ok());
+}
+
+TEST_CASE("a count reads the totals of directories, and not their files") {
+  QuotaRig rig;
+  const Id directory = rig.base.stat("/q")->id;
+  auto count = [&] {
+    return *rig.base.run(
+        [&](Env& env) { return rig.next().quotas.counter().count(directory, env.now() + seconds(9)); });
+  };
+  REQUIRE((rig.put("/q/a", 1).ok() && rig.put("/q/in/a", 1).ok()));
+  const std::uint64_t work = count().work;
+  for (int file = 0; file < 200; ++file) REQUIRE(rig.put((file % 2 ? "/q/" : "/q/in/") + std::to_string(file), 7).ok());
+  const CountedUsage counted = count();
+  EXPECT(counted.usage == TreeUsage{1402, 203});
+  EXPECT_EQ(counted.directories, 1);
+  EXPECT_EQ(counted.work, work);
+}
+
+TEST_CASE("sizes beyond 64 bits do not wrap a total around") {
+  dht::LocalPartitions partitions(1, kSummarizer);
+  Inode huge;
+  huge.size = INT64_MAX;
+  const ByteVector value = encode_record(entry_with(huge));
+  auto total_after = [&](const char* name, std::optional<ByteVector> written) {
+    partitions.commit({.writes = {{entry_key(kRootDirectory, name), std::move(written)}}});
+    return usage_in(partitions.get(key_of(kRootDirectory, RecordKind::usage))->value).bytes;
+  };
+  EXPECT_EQ(total_after("a", value), huge.size);
+  EXPECT_EQ(total_after("b", value), 2 * huge.size);
+  EXPECT_EQ(total_after("c", value), UINT64_MAX);
+  EXPECT_EQ(total_after("a", std::nullopt), 2 * huge.size);
 }
 
 TEST_CASE("an unreadable entry makes the usage unknown, and frees no space") {

@@ -2,6 +2,7 @@
 #include "node/server/scan/partition_scan.h"
 
 #include "base/hash.h"
+#include "dht/tables/merge.h"
 #include "node/managers/inventory/inventory.h"
 #include "node/managers/recovery/surveyor.h"
 #include "node/managers/removal/removal_check.h"
@@ -16,7 +17,8 @@ namespace {
 // Ten nodes in the order of their numbers, in the zones 1, 2, 0, 1, 2, 0, ….
 class ZonedPlacement final : public Placement {
  public:
-  std::vector<NodeId> owners(const ChunkId&, std::size_t count) override {
+  std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override {
+    if (asked.empty() || asked.back() != chunk) asked.push_back(chunk);
     std::vector<NodeId> nodes;
     for (std::size_t number = 1; number <= count; ++number) nodes.push_back(MemoryHolders::id(number));
     return nodes;
@@ -36,6 +38,7 @@ class ZonedPlacement final : public Placement {
   std::size_t silent() const override { return 0; }
   std::uint64_t changes() const override { return 0; }
 
+  std::vector<ChunkId> asked;
   NodeId full_node;
   std::size_t machine_count = 9;
   std::set<int> dead;
@@ -47,19 +50,27 @@ ChunkRecord record_held_by(const std::vector<std::size_t>& numbers) {
   return record;
 }
 
+ByteVector large_record() {
+  ChunkRecord record = record_held_by({1});
+  record.drops.resize(dht::kTableValueMax / Id::kSize);
+  return encode_record(record);
+}
+
 // One partition with one chunk, which has a reference.
 class OneChunk final : public LedRecords {
  public:
   OneChunk(ByteView record, bool in_file, ByteView reference = encode_record(Reference())) {
-    const ByteVector location(24, 1);
-    if (in_file) file = to_vector(record);
-    partition_.restore_record(chunk_key(chunk), 1, in_file ? ByteView(location) : record, in_file);
-    partition_.restore_record(key_of(chunk, RecordKind::reference, chunk.bytes), 1, reference, false);
+    partition_.records().put(dht::PackedRecord::make(chunk_key(chunk), 1, record, false), nullptr);
+    partition_.records().put(dht::PackedRecord::make(reference_key(chunk, chunk), 1, reference, false), nullptr);
+    if (in_file) REQUIRE(rig_.run([this](Env& env) { return write_table(env); }).ok());
+  }
+  void damage_value() { REQUIRE(rig_.machine.drive().flip_bit("replica/values-2", 0, 0).ok()); }
+  net::ReplicaContent count() {
+    return *rig_.run([&](Env& env) { return count_partition(env, partition_.copy(), {}); });
   }
   std::vector<dht::PartitionNumber> led() const override { return {0}; }
   const dht::Partition* state(dht::PartitionNumber) const override { return &partition_; }
   std::vector<Newest> held() const override { return {}; }
-  Task<Result<ByteVector>> value(dht::PartitionNumber, dht::PackedRecordPtr) const override { co_return file; }
 
   ScanResult scan() {
     ScanCursor cursor;
@@ -80,40 +91,116 @@ class OneChunk final : public LedRecords {
       count_copies(record, request, placement_, found);
       return true;
     };
-    REQUIRE(rig_.run([&](Env& env) { return walk_records(env, *this, 0, dht::Key(), visit); }).ok());
+    REQUIRE(
+        rig_.run([&](Env& env) { return walk_records(env, *this, 0, section_with(RecordKind::chunk), visit); }).ok());
     return found;
   }
 
   const ChunkId chunk = sha256(as_bytes("chunk"));
-  Result<ByteVector> file = Code::damaged;
 
  private:
+  Task<Status> write_table(Env& env) {
+    CO_RETURN_IF_ERROR(co_await env.disk().make_directories("replica"));
+    dht::RecordTree& tree = partition_.records();
+    dht::MergePlan plan;
+    plan.input = tree.view();
+    CO_ASSIGN_OR_RETURN(const dht::Merged merged, co_await dht::merge(files_, std::move(plan)));
+    tree.replace(tree.seal(), {}, merged.table, 0);
+    co_return Status();
+  }
+
   FileRig rig_;
+  dht::TableStore store_{rig_.machine.env(), nullptr, 0, 4};
+  dht::ReplicaFiles files_{store_, "replica"};
   ZonedPlacement placement_;
   dht::Partition partition_{0};
 };
 
+// One partition whose chunks have a reference each.
+class ManyChunks final : public LedRecords {
+ public:
+  // Without holders, the chunk is removed.
+  void set(std::uint32_t number, const std::vector<std::size_t>& holders) { set(sha256(encode(number)), holders); }
+  void set(const ChunkId& chunk, const std::vector<std::size_t>& holders) {
+    dht::Batch batch;
+    batch.writes = {{chunk_key(chunk)}, {reference_key(chunk, chunk)}};
+    Reference reference;
+    reference.confirmed = true;
+    if (!holders.empty()) batch.writes[0].value = encode_record(record_held_by(holders));
+    if (!holders.empty()) batch.writes[1].value = encode_record(reference);
+    CHECK(partitions_.commit(std::move(batch)).done);
+  }
+  ScanResult scan(ScanCursor& cursor) {
+    return *rig_.run([&](Env& env) { return scan_partition(env, *this, 0, placement_, {}, cursor); });
+  }
+  // Chunks, since the last call.
+  std::size_t assessed() { return std::exchange(placement_.asked, {}).size(); }
+
+  std::vector<dht::PartitionNumber> led() const override { return {0}; }
+  const dht::Partition* state(dht::PartitionNumber) const override { return &partitions_.partition(0); }
+  std::vector<Newest> held() const override { return {}; }
+
+ private:
+  FileRig rig_;
+  ZonedPlacement placement_;
+  mutable dht::LocalPartitions partitions_{1};
+};
+
 }  // namespace
 
-TEST_CASE("a chunk record that is too large for the memory counts for repair, inventories, evictions, recovery") {
-  OneChunk records(encode_record(record_held_by({1})), true);
+TEST_CASE("a chunk record that is too large for a table counts for repair, inventories, evictions, recovery") {
+  OneChunk records(large_record(), true);
   const ScanResult found = records.scan();
   EXPECT_EQ(found.counts.endangered, 1);
   EXPECT_EQ(found.needs.size(), 1);
   EXPECT_EQ(records.check_removal(1).last_copies, 1);
   EXPECT(records.compare(1, {records.chunk}).unexpected.empty());
   EXPECT_EQ(records.compare(1, {}).missing.size(), 1);
-  EXPECT_EQ(count_partition(*records.state(0)).chunks, 1);
+  EXPECT_EQ(records.count().chunks, 1);
 }
 
 TEST_CASE("a chunk record that cannot be read or decoded is reported, and its copies are not orphans") {
   for (const bool in_file : {false, true}) {
-    OneChunk records(as_bytes("\x01 truncated"), in_file);
-    records.file = Code::damaged;
+    OneChunk records(in_file ? large_record() : to_vector(as_bytes("\x01 truncated")), in_file);
+    if (in_file) records.damage_value();
     EXPECT_EQ(records.scan().counts.unreadable, 1);
     EXPECT_EQ(records.check_removal(1).unreadable, 1);
     EXPECT(records.compare(1, {records.chunk}).unexpected.empty());
   }
+}
+
+TEST_CASE("a scan reads what has changed or has work pending, and its counts are those of a full scan") {
+  ManyChunks chunks;
+  for (std::uint32_t number = 0; number < 20'000; ++number) chunks.set(number, {1, 2, 3});
+  ScanCursor cursor;
+  EXPECT_EQ(chunks.scan(cursor).counts.chunks, 20'000);
+  EXPECT_EQ(chunks.assessed(), 20'000);
+  for (int idle = 0; idle < 100; ++idle) EXPECT_EQ(chunks.scan(cursor).counts.chunks, 20'000);
+  EXPECT_LT(chunks.assessed(), 100 * 20);
+
+  chunks.set(7, {1});
+  chunks.set(8, {});
+  chunks.set(20'000, {1, 2});
+  for (int again = 0; again < 3; ++again) {
+    const ScanResult found = chunks.scan(cursor);
+    EXPECT_EQ(found.counts.chunks, 20'000);
+    EXPECT_EQ(found.counts.endangered, 1);
+    EXPECT_EQ(found.needs.size(), 2);
+    EXPECT_LT(chunks.assessed(), 500);
+  }
+  chunks.set(7, {1, 2, 3});
+  EXPECT_EQ(chunks.scan(cursor).counts.endangered, 0);
+
+  // Repairs of all chunks take a number of reads that grows with their number, not with its square.
+  for (std::uint32_t number = 0; number < 100'000; ++number) chunks.set(number, {1, 2});
+  (void)chunks.assessed();
+  std::size_t scans = 0;
+  for (ScanResult found; (found = chunks.scan(cursor)).counts.under > 0 && scans < 100; ++scans)
+    for (const RepairTask& task : found.needs) chunks.set(task.chunk, {1, 2, 3});
+  EXPECT_LT(scans, 40);
+  EXPECT_LT(chunks.assessed(), 8 * 100'000);
+  ScanCursor fresh;
+  EXPECT_EQ(chunks.scan(fresh).counts.under, 0);
 }
 
 TEST_CASE("entries and headers are readable with unknown extensions, but not with an unknown format") {
@@ -125,9 +212,9 @@ TEST_CASE("entries and headers are readable with unknown extensions, but not wit
     EXPECT(check_readable(record).is(Code::damaged));
     record.value.push_back(7);
     EXPECT(check_readable(record).ok());
-    EXPECT(has_known_format(kRootDirectory, record.key.name, record.value));
+    EXPECT(has_known_format(record.key.name, record.value));
     record.value.front() = 99;
-    EXPECT(!has_known_format(kRootDirectory, record.key.name, record.value));
+    EXPECT(!has_known_format(record.key.name, record.value));
   }
 }
 

@@ -125,7 +125,7 @@ TEST_CASE("file system records have their specified keys") {
   EXPECT_EQ(partition_key_of(directory, Part()).hex(), directory.hex());
   EXPECT_EQ(partition_key_of(directory, part).short_hex(), kGoldenPartPlace);
   EXPECT_EQ(hash_of("moon.txt"), kGoldenNameHash);
-  EXPECT_EQ(to_hex(entry_key(directory, "moon").name), "106d6f6f6e");
+  EXPECT_EQ(to_hex(entry_key(directory, "moon").name), "206d6f6f6e");
   EXPECT_EQ(to_hex(kRootDirectory.bytes), std::string(62, '0') + "01");
 }
 

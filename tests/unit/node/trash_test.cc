@@ -315,9 +315,6 @@ Task<Status> outgrow_trash(sim::FullClient& client, RemoteTrash& trash, std::siz
 Task<Status> outgrow_disks(sim::FullClient& client, RemoteTrash& trash, const sim::ClusterPlan&) {
   return outgrow_trash(client, trash, 2 * kMiB, 40, seconds(1));
 }
-Task<Status> outgrow_memory(sim::FullClient& client, RemoteTrash& trash, const sim::ClusterPlan&) {
-  return outgrow_trash(client, trash, 0, 600, milliseconds(20));
-}
 
 Task<Status> schedule_one_by_one(sim::FullClient& client, RemoteTrash& trash, const sim::ClusterPlan&) {
   constexpr int kDirectories = 70;
@@ -387,12 +384,6 @@ TEST_CASE("the trash gives way when the disks are full") {
   plan.nodes = 1;
   plan.capacity = 48 * kMiB;
   run_with_trash(plan, outgrow_disks);
-}
-
-TEST_CASE("the trash gives way when the memory for metadata is full") {
-  sim::ClusterPlan plan;
-  plan.metadata_memory = 512 * kKiB;
-  run_with_trash(plan, outgrow_memory);
 }
 
 TEST_CASE("a mount shows snapshots read-only, with inodes of their own") { MountRig().run(read_snapshot_in_mount); }

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "node/model/schema/summary.h"
 #include "node/server/namespace/namespace.h"
 #include "tests/sim/world.h"
 #include "tests/support/local_records.h"
@@ -85,7 +86,7 @@ struct TreeRig {
 
   sim::World world;
   sim::Machine& machine;
-  dht::LocalPartitions partitions;
+  dht::LocalPartitions partitions{16, kSummarizer};
   dht::LocalRecords records;
   Tree tree;
   Namespace names;

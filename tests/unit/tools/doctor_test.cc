@@ -224,17 +224,18 @@ TEST_CASE("a cluster is not healthy while replicas are misplaced or records cann
   EXPECT_EQ(state.problem(), "2 partitions have misplaced replicas");
 }
 
-TEST_CASE("whatever makes stores fail for lack of space is critical") {
+TEST_CASE("a full cache is no finding, but damaged and congested metadata are") {
   remote::ClusterState state = well(3);
   net::MetadataUsage& usage = state.disks[0].metadata;
-  usage.memory_max = 100;
-  usage.memory = 95;
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "of its metadata memory", "--metadata-memory"));
-  usage.memory = 100;
-  usage.snapshots_full = true;
-  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "of its metadata memory", "--metadata-memory"));
-  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "for snapshots", "delete old snapshots"));
-  state = well(3);
+  usage.memory = usage.memory_max = 100;
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::warning, "metadata", ""));
+  usage.damaged = usage.congested = 2;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "2 metadata replicas", "check its disk"));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "stores are delayed", "--metadata-memory"));
+}
+
+TEST_CASE("whatever makes stores fail for lack of space is critical") {
+  remote::ClusterState state = well(3);
   state.nodes[0].disk_available = kMiB;
   EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "", ""));
   state.nodes[1].used = kCapacity - kMiB;

@@ -4,7 +4,8 @@
 #include "base/endian.h"
 #include "base/hash.h"
 #include "dht/cluster/node_state.h"
-#include "dht/partition/state_stream.h"
+#include "dht/groups/group_context.h"
+#include "dht/partition/partition_machine.h"
 #include "node/model/schema/keys.h"
 #include "tests/unit/base/real_world.h"
 #include "tests/unit/tools/support.h"
@@ -12,7 +13,6 @@
 #include "tools/salvage/partition_replay.h"
 #include "tools/salvage/salvage_command.h"
 #include "tools/salvage/sources.h"
-#include "wal/checkpoint.h"
 
 namespace vnetfs::salvage {
 namespace {
@@ -73,51 +73,71 @@ TEST_CASE("after lost entries and sessions, salvage executes commands unless a k
 
 constexpr std::uint32_t kCheckpointedRecords = 3000;
 
-Task<Status> write_checkpoint(Env& env, std::string directory, std::string name) {
-  ByteVector tables, bytes;
-  Encoder encoder(tables);
-  dht::Partition(0).encode_tables(encoder);
-  dht::write_tables(tables, bytes);
-  for (std::uint32_t i = 0; i < kCheckpointedRecords; ++i) {
+// The second checkpoint deletes the first record. Its table is too small to include the first one.
+Task<Status> write_checkpoint(Env& env, std::string directory) {
+  CO_RETURN_IF_ERROR(co_await env.disk().make_directories(directory));
+  dht::PartitionMachineFactory machines(env);
+  const dht::groups::Instance replica{1, directory, machines.make(0, directory)};
+  std::vector<dht::Command> commands(3, command_writing(0, {}));
+  commands[0].kind = dht::CommandKind::open_session;
+  commands[0].operation = {};
+  for (std::uint32_t i = 0; i <= kCheckpointedRecords; ++i) {
     ByteVector value(i % 200);
     env.random().fill(value);
-    dht::write_record(numbered_key(i), 1, value, false, bytes);
+    commands[1].batch.writes.push_back({numbered_key(i), std::move(value)});
   }
-  dht::write_end(kCheckpointedRecords, bytes);
-  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env, directory, name, dht::kStateFormat));
-  CO_RETURN_IF_ERROR(co_await writer->write(bytes));
-  co_return co_await writer->finish();
+  commands[2] = command_writing(1, {dht::Write{numbered_key(0), std::nullopt}});
+  for (std::size_t i = 0; i < commands.size(); ++i) {
+    CO_RETURN_IF_ERROR(replica.machine->apply(i + 1, dht::encode_command(commands[i])));
+    CO_RETURN_IF_ERROR(co_await replica.save(env, i, nullptr));
+  }
+  co_await replica.machine->stop();
+  co_return Status();
+}
+
+CheckpointRemains remains_after(const std::string& file, std::vector<std::uint64_t> offsets, DamageList& damage) {
+  TestDirectory directory;
+  REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_checkpoint(env, directory.path()); }).ok());
+  for (const std::uint64_t offset : offsets)
+    flip_byte(directory / file, std::min(offset, std::filesystem::file_size(directory / file) - 1));
+  return read_checkpoint(directory / "state-2", 0, damage).value();
 }
 
 TEST_CASE("salvage combines checkpoints that are damaged in different blocks") {
-  TestDirectory directory;
   PartitionReplay replay(0);
   DamageList damage;
-  for (const std::uint64_t block : {0u, 3u}) {
-    const std::string name = std::to_string(block);
-    REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_checkpoint(env, directory.path(), name); }).ok());
-    flip_byte(directory / name, block * wal::kCheckpointBlock + 1000);
-    CheckpointRemains remains = read_checkpoint(directory / name, 0, damage).value();
+  for (const std::uint64_t offset : {1000u, 200'000u}) {
+    CheckpointRemains remains = remains_after("table-1", {offset}, damage);
     EXPECT_EQ(remains.lost.size(), 1);
-    EXPECT_GT(remains.state.records().size(), kCheckpointedRecords * 3 / 4);
+    EXPECT_GT(remains.state.records().size(), kCheckpointedRecords - 200);
     replay.take(std::move(remains), 5);
-    EXPECT_EQ(replay.complete(), block == 3);
+    EXPECT_EQ(replay.complete(), offset > 1000);
   }
   EXPECT_EQ(replay.state().records().size(), kCheckpointedRecords);
   EXPECT_EQ(damage.listed().size(), 2);
 }
 
-TEST_CASE("salvage reads the blocks of a checkpoint between two damaged ones") {
-  TestDirectory directory;
+TEST_CASE("salvage does not bring back a record whose deletion another disk knows") {
   DamageList damage;
-  REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_checkpoint(env, directory.path(), "state"); }).ok());
-  flip_byte(directory / "state", 1000);
-  flip_byte(directory / "state", std::filesystem::file_size(directory / "state") - 1);
-  const CheckpointRemains remains = read_checkpoint(directory / "state", 0, damage).value();
+  PartitionReplay replay(0);
+  replay.take(remains_after("table-1", {200'000}, damage), 5);
+  CheckpointRemains without_deletion = remains_after("table-2", {30}, damage);
+  EXPECT(without_deletion.state.records().find(numbered_key(0)) != nullptr);
+  replay.take(std::move(without_deletion), 5);
+  EXPECT(replay.state().records().find(numbered_key(0)) == nullptr);
+  EXPECT_EQ(replay.state().records().size(), kCheckpointedRecords);
+}
+
+TEST_CASE("salvage reads the blocks of a table between two damaged ones, and tables without their checkpoint") {
+  DamageList damage;
+  const CheckpointRemains remains = remains_after("table-1", {1000, UINT64_MAX}, damage);
   REQUIRE_EQ(remains.lost.size(), 2);
   EXPECT(!remains.lost.front().after);
   EXPECT(!remains.lost.back().before);
-  EXPECT_GT(remains.state.records().size(), kCheckpointedRecords / 2);
+  EXPECT_GT(remains.state.records().size(), kCheckpointedRecords - 200);
+  const CheckpointRemains unnamed = remains_after("state-2", {100}, damage);
+  EXPECT(!unnamed.intact());
+  EXPECT_EQ(unnamed.state.records().size(), kCheckpointedRecords);
 }
 
 // The commands of each partition, after the one that opens the session. Without any, the replica has just been created.

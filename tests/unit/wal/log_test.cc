@@ -279,7 +279,7 @@ TEST_CASE("a log of a newer version is refused and not changed") {
 TEST_CASE("invalid options are refused by name") {
   Rig rig;
   Options options = small_options();
-  options.group_bytes = options.segment_bytes / 2;
+  options.group_bytes = options.segment_bytes;
   auto nothing = [](Env&, wal::Log&) -> Task<Result<int>> { co_return 0; };
   auto refused = rig.with_log<int>(nothing, options);
   REQUIRE(refused.is(Code::bad_config));

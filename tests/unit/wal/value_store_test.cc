@@ -282,6 +282,16 @@ TEST_CASE("the configured capacity limits the store like the disk's size") {
   EXPECT(rig.put(id_of(3), bytes_of(1000, 3)).ok());
 }
 
+TEST_CASE("a store whose index has reached its budget is full, until a value is erased") {
+  StoreRig rig;
+  rig.options.index_bytes_max = 2 * sizeof(ValueIndex::Entry);
+  REQUIRE(rig.open().ok());
+  for (const int value : {1, 2, 1}) REQUIRE(rig.put(id_of(value), bytes_of(100, value)).ok());
+  EXPECT(rig.put(id_of(3), bytes_of(100, 3)).is(Code::no_space));
+  REQUIRE(rig.erase(id_of(1), rig.put(id_of(1), bytes_of(100, 1))->number).ok());
+  EXPECT(rig.put(id_of(3), bytes_of(100, 3)).ok());
+}
+
 TEST_CASE("a directory can be used by one store at a time") {
   StoreRig rig;
   REQUIRE(rig.open().ok());

@@ -1,79 +1,49 @@
-#include "dht/partition/record_map.h"
+#include "dht/tables/record_map.h"
 
 #include <algorithm>
-#include <cstring>
-#include <new>
+
+#include "base/check.h"
 
 namespace vnetfs::dht {
 
 namespace {
 
-// Average overhead of malloc.
-constexpr std::size_t kAllocationBytes = 16;
-
-// Keys are compared as strings: the partition key, then the name.
-std::size_t length_of(const KeyView& key) { return Id::kSize + key.name.size(); }
-std::uint8_t byte_of(const KeyView& key, std::size_t at) {
-  return at < Id::kSize ? key.partition_key.bytes[at] : key.name[at - Id::kSize];
-}
-
 // The bytes from `at` on as a big-endian number, padded with zeros. A key with a lower head is below one with a higher
 // head.
-std::uint32_t head_of(const KeyView& key, std::size_t at) {
+std::uint32_t head_of(ByteView key, std::size_t at) {
   std::uint32_t head = 0;
-  for (std::size_t i = at; i < at + sizeof(head); ++i)
-    head = head << 8 | (i < length_of(key) ? byte_of(key, i) : std::uint8_t(0));
+  for (std::size_t i = at; i < at + sizeof(head); ++i) head = head << 8 | (i < key.size() ? key[i] : std::uint8_t(0));
   return head;
 }
 
 // Zero if the key starts with the prefix, otherwise the order of the key relative to all keys that do.
-int compare_beginning(const KeyView& key, ByteView prefix) {
-  const std::size_t in_partition_key = std::min(prefix.size(), Id::kSize);
-  const int order = std::memcmp(key.partition_key.bytes.data(), prefix.data(), in_partition_key);
-  if (order != 0 || prefix.size() == in_partition_key) return order;
-  const ByteView in_name = prefix.subspan(in_partition_key);
-  const std::size_t common = std::min(in_name.size(), key.name.size());
-  const int names = common == 0 ? 0 : std::memcmp(key.name.data(), in_name.data(), common);
-  return names != 0 || common == in_name.size() ? names : -1;
+int compare_beginning(ByteView key, ByteView prefix) {
+  return compare_bytes(key.first(std::min(key.size(), prefix.size())), prefix);
 }
 
 }  // namespace
 
-std::strong_ordering compare(const KeyView& a, const KeyView& b) {
-  int order = std::memcmp(a.partition_key.bytes.data(), b.partition_key.bytes.data(), Id::kSize);
-  if (order != 0) return order <=> 0;
-  const std::size_t common = std::min(a.name.size(), b.name.size());
-  int names = common == 0 ? 0 : std::memcmp(a.name.data(), b.name.data(), common);
-  return names != 0 ? names <=> 0 : a.name.size() <=> b.name.size();
+RecordMap::Cursor::Cursor(const RecordMap& map, ByteView from) {
+  for (const Node* node = map.root_.get(); node;) {
+    const std::size_t at = node->leaf ? look_up(*node, from).at : child_for(*node, from);
+    path_.at(depth_++) = {node, at};
+    node = node->leaf ? nullptr : inner(*node).children[at].get();
+  }
+  leave_finished_nodes();
 }
 
-PackedRecord::PackedRecord(const KeyView& key, Version version, ByteView value, bool in_file)
-    : in_file_(in_file),
-      name_size_(key.name.size() & ((1 << kNameBits) - 1)),
-      value_size_(value.size() & ((1 << kValueBits) - 1)),
-      version_(version),
-      partition_key_(key.partition_key) {
-  std::uint8_t* to = reinterpret_cast<std::uint8_t*>(this + 1);
-  std::copy(key.name.begin(), key.name.end(), to);
-  std::copy(value.begin(), value.end(), to + key.name.size());
+void RecordMap::Cursor::next() {
+  ++path_[depth_ - 1].at;
+  leave_finished_nodes();
 }
 
-PackedRecordPtr PackedRecord::make(const KeyView& key, Version version, ByteView value, bool in_file) {
-  CHECK(key.name.size() >> kNameBits == 0 && value.size() >> kValueBits == 0);
-  void* memory = ::operator new(sizeof(PackedRecord) + key.name.size() + value.size());
-  CHECK(!in_file || value.size() >= sizeof(std::uint32_t));
-  return PackedRecordPtr(new (memory) PackedRecord(key, version, value, in_file));
-}
-
-void PackedRecord::destroy(const PackedRecord* record) {
-  record->~PackedRecord();
-  ::operator delete(const_cast<PackedRecord*>(record));
-}
-
-std::size_t PackedRecord::size() const { return in_file_ ? load_le<std::uint32_t>(value().data()) : value_size_; }
-
-std::size_t PackedRecord::footprint() const {
-  return sizeof(PackedRecord) + name_size_ + value_size_ + kAllocationBytes;
+void RecordMap::Cursor::leave_finished_nodes() {
+  while (depth_ > 0 && top().at == top().node->count)
+    if (--depth_ > 0) ++path_[depth_ - 1].at;
+  while (depth_ > 0 && !top().node->leaf) {
+    path_.at(depth_) = {inner(*top().node).children[top().at].get(), 0};
+    ++depth_;
+  }
 }
 
 void RecordMap::Node::destroy(Node* node) {
@@ -84,7 +54,7 @@ void RecordMap::Node::destroy(Node* node) {
   }
 }
 
-RecordMap::Range RecordMap::narrow(const Node& node, const KeyView& key) {
+RecordMap::Range RecordMap::narrow(const Node& node, ByteView key) {
   const std::size_t first = node.first(), end = node.count;
   const int beginning = compare_beginning(key, ByteView(node.prefix).first(node.common));
   if (beginning != 0) return beginning < 0 ? Range{first, first} : Range{end, end};
@@ -98,20 +68,18 @@ void RecordMap::describe(Node& node) {
   node.common = 0;
   if (node.first() >= node.count) return;
   // Keys are sorted, so what the first and the last have in common is common to all.
-  const KeyView low = node.records[node.first()]->key(), high = node.records[node.count - 1]->key();
-  const std::size_t limit = std::min({kCommonMax, length_of(low), length_of(high)});
-  while (node.common < limit && byte_of(low, node.common) == byte_of(high, node.common)) {
-    node.prefix[node.common] = byte_of(low, node.common);
-    ++node.common;
-  }
-  for (std::size_t i = node.first(); i < node.count; ++i) node.heads[i] = head_of(node.records[i]->key(), node.common);
+  const ByteView low = node.records[node.first()]->sort_key(), high = node.records[node.count - 1]->sort_key();
+  node.common = static_cast<std::uint8_t>(std::min(kCommonMax, common_prefix(low, high)));
+  std::copy_n(low.data(), node.common, node.prefix.data());
+  for (std::size_t i = node.first(); i < node.count; ++i)
+    node.heads[i] = head_of(node.records[i]->sort_key(), node.common);
 }
 
 void RecordMap::insert_record(Node& node, std::size_t at, PackedRecordPtr record) {
   const auto offset = static_cast<std::ptrdiff_t>(at), end = static_cast<std::ptrdiff_t>(node.count);
   std::move_backward(node.records.begin() + offset, node.records.begin() + end, node.records.begin() + end + 1);
   std::move_backward(node.heads.begin() + offset, node.heads.begin() + end, node.heads.begin() + end + 1);
-  const KeyView key = record->key();
+  const ByteView key = record->sort_key();
   node.records[at] = std::move(record);
   ++node.count;
   // With one or two keys the prefix may be as long as a whole key.
@@ -130,24 +98,24 @@ void RecordMap::remove_record(Node& node, std::size_t at) {
   node.records[--node.count] = PackedRecordPtr();
 }
 
-RecordMap::Found RecordMap::look_up(const Node& leaf, const KeyView& key) {
+RecordMap::Found RecordMap::look_up(const Node& leaf, ByteView key) {
   const Range range = narrow(leaf, key);
   const auto records = leaf.records.begin(), end = records + static_cast<std::ptrdiff_t>(range.to);
-  auto below = [](const PackedRecordPtr& record, const KeyView& k) { return compare(record->key(), k) < 0; };
+  auto below = [](const PackedRecordPtr& record, ByteView k) { return compare_bytes(record->sort_key(), k) < 0; };
   const auto at = std::lower_bound(records + static_cast<std::ptrdiff_t>(range.from), end, key, below);
-  return Found{static_cast<std::size_t>(at - records), at != end && (*at)->key() == key};
+  return Found{static_cast<std::size_t>(at - records), at != end && equal((*at)->sort_key(), key)};
 }
 
-std::size_t RecordMap::child_for(const Node& node, const KeyView& key) {
+std::size_t RecordMap::child_for(const Node& node, ByteView key) {
   const Range range = narrow(node, key);
   const auto bounds = node.records.begin();
-  auto above = [](const KeyView& k, const PackedRecordPtr& bound) { return compare(k, bound->key()) < 0; };
+  auto above = [](ByteView k, const PackedRecordPtr& bound) { return compare_bytes(k, bound->sort_key()) < 0; };
   const auto at = std::upper_bound(bounds + static_cast<std::ptrdiff_t>(range.from),
                                    bounds + static_cast<std::ptrdiff_t>(range.to), key, above);
   return static_cast<std::size_t>(at - bounds) - 1;
 }
 
-const PackedRecord* RecordMap::find(const KeyView& key) const {
+const PackedRecord* RecordMap::find(ByteView key) const {
   if (!root_) return nullptr;
   const Node* node = root_.get();
   while (!node->leaf) node = inner(*node).children[child_for(*node, key)].get();
@@ -181,7 +149,7 @@ void RecordMap::put(PackedRecordPtr record) {
   top->count = 2;
   inner(*top).children[0] = std::move(root_);
   inner(*top).children[1] = std::move(right);
-  top->records[1] = PackedRecord::make(first->records[0]->key(), 0, ByteView(), false);
+  top->records[1] = PackedRecord::make({.key = first->records[0]->sort_key()});
   describe(*top);
   root_ = std::move(top);
 }
@@ -189,12 +157,12 @@ void RecordMap::put(PackedRecordPtr record) {
 IntrusivePtr<RecordMap::Node> RecordMap::put_into(IntrusivePtr<Node>& node, PackedRecordPtr& record) {
   make_own(node);
   if (node->leaf) return put_into_leaf(*node, record);
-  const std::size_t at = child_for(*node, record->key());
+  const std::size_t at = child_for(*node, record->sort_key());
   IntrusivePtr<Node> right = put_into(inner(*node).children[at], record);
   if (!right) return right;
   const Node* first = right.get();
   while (!first->leaf) first = inner(*first).children[0].get();
-  PackedRecordPtr bound = PackedRecord::make(first->records[0]->key(), 0, ByteView(), false);
+  PackedRecordPtr bound = PackedRecord::make({.key = first->records[0]->sort_key()});
   const auto offset = static_cast<std::ptrdiff_t>(at) + 1, end = static_cast<std::ptrdiff_t>(node->count);
   auto& children = inner(*node).children;
   std::move_backward(children.begin() + offset, children.begin() + end, children.begin() + end + 1);
@@ -204,7 +172,7 @@ IntrusivePtr<RecordMap::Node> RecordMap::put_into(IntrusivePtr<Node>& node, Pack
 }
 
 IntrusivePtr<RecordMap::Node> RecordMap::put_into_leaf(Node& leaf, PackedRecordPtr& record) {
-  const auto [at, there] = look_up(leaf, record->key());
+  const auto [at, there] = look_up(leaf, record->sort_key());
   record_bytes_ += record->footprint();
   if (there) {
     record_bytes_ -= leaf.records[at]->footprint();
@@ -235,7 +203,7 @@ IntrusivePtr<RecordMap::Node> RecordMap::split(Node& node, bool at_end) {
 
 bool RecordMap::erase(const KeyView& key) {
   if (!find(key)) return false;
-  erase_from(root_, key);
+  erase_from(root_, SortKey(key).view());
   while (!root_->leaf && root_->count == 1) {
     IntrusivePtr<Node> only = inner(*root_).children[0];
     root_ = std::move(only);
@@ -248,7 +216,7 @@ bool RecordMap::erase(const KeyView& key) {
   return true;
 }
 
-void RecordMap::erase_from(IntrusivePtr<Node>& node, const KeyView& key) {
+void RecordMap::erase_from(IntrusivePtr<Node>& node, ByteView key) {
   make_own(node);
   if (node->leaf) return erase_from_leaf(*node, key);
   const std::size_t at = child_for(*node, key);
@@ -256,7 +224,7 @@ void RecordMap::erase_from(IntrusivePtr<Node>& node, const KeyView& key) {
   shrink_child(inner(*node), at);
 }
 
-void RecordMap::erase_from_leaf(Node& leaf, const KeyView& key) {
+void RecordMap::erase_from_leaf(Node& leaf, ByteView key) {
   const std::size_t at = look_up(leaf, key).at;
   record_bytes_ -= leaf.records[at]->footprint();
   --records_;

@@ -1,0 +1,140 @@
+#include "dht/partition/readers.h"
+
+#include <algorithm>
+
+#include "dht/partition/limits.h"
+
+namespace vnetfs::dht {
+
+PriorReader::PriorReader(const Partition& state, const Command& command) : state_(state) {
+  if (has_batch(command.kind)) conditions_ = command.batch.conditions;
+  if (command.kind == CommandKind::batch) writes_ = command.batch.writes;
+  if (command.commit && (command.kind == CommandKind::decide || command.kind == CommandKind::resolve)) {
+    const auto prepared = state.intents().prepared().find(command.transaction);
+    if (prepared != state.intents().prepared().end()) writes_ = prepared->second.batch.writes;
+  }
+  prior_.replaced.reserve(writes_.size() + 1);
+}
+
+bool PriorReader::ready() {
+  for (; !prior_.failed && checked_ < conditions_.size(); ++checked_) {
+    const Condition& condition = conditions_[checked_];
+    if (!(is_range(condition.must) ? check_range(condition) : check_record(condition))) return false;
+  }
+  if (prior_.failed || unloaded_) return !unloaded_;
+  std::vector<PackedRecordPtr>& replaced = prior_.replaced;
+  while (replaced.size() < writes_.size())
+    if (!find_replaced(writes_[replaced.size()].key) || unloaded_) return false;
+  for (std::size_t i = 0; !derived_ && i < writes_.size(); ++i)
+    derive(state_.summarizer(), writes_[i], replaced[i].get(), prior_.derived);
+  derived_ = true;
+  while (replaced.size() < writes_.size() + prior_.derived.size())
+    if (!find_replaced(prior_.derived[replaced.size() - writes_.size()].key)) return false;
+  return true;
+}
+
+void PriorReader::need_value(PackedRecordPtr& record, const TableList& tables) {
+  if (!record || !record->in_file()) return;
+  unloaded_ = &record;
+  unloaded_in_ = tables;
+}
+
+void PriorReader::violated(PackedRecordPtr found, const TableList& tables) {
+  prior_.failed = checked_;
+  prior_.found = std::move(found);
+  need_value(prior_.found, tables);
+}
+
+bool PriorReader::check_record(const Condition& condition) {
+  if (!lookup_) lookup_.emplace(state_.records().view(), condition.key);
+  if (!lookup_->ready()) return false;
+  const PackedRecordPtr record = lookup_->record();
+  const Version version = record ? record->version() : 0;
+  const bool met = condition.must == Must::exist ? version != 0 : version == condition.version;
+  if (!met) violated(record, lookup_->tables());
+  if (checked_ < known_.size() && !(record && record->in_file())) known_[checked_] = record;
+  lookup_.reset();
+  return true;
+}
+
+bool PriorReader::check_range(const Condition& condition) {
+  const auto& [partition_key, from] = condition.key;
+  if (!cursor_ && (condition.must == Must::range_empty || state_.epochs().retained().empty())) {
+    cursor_ = state_.records().scan(partition_key, from, condition.end);
+  } else if (!cursor_) {
+    cursor_ =
+        std::make_unique<RecordCursor>(state_.records().view(), RecordRange::of(partition_key, from, condition.end),
+                                       CursorOptions{.positions = state_.epochs().positions()});
+  }
+  if (!cursor_->ready()) return false;
+  if (!cursor_->done()) violated(cursor_->record(), cursor_->tables());
+  cursor_.reset();
+  return true;
+}
+
+bool PriorReader::find_replaced(const Key& key) {
+  for (std::size_t i = 0; !lookup_ && i < std::min(conditions_.size(), known_.size()); ++i) {
+    if (!known_[i] || conditions_[i].key != key) continue;
+    prior_.replaced.push_back(*known_[i]);
+    return true;
+  }
+  if (!lookup_) lookup_.emplace(state_.records().view(), key);
+  if (!lookup_->ready()) return false;
+  prior_.replaced.push_back(lookup_->record());
+  if (state_.summarizer().applies_to(key.name)) need_value(prior_.replaced.back(), lookup_->tables());
+  lookup_.reset();
+  return true;
+}
+
+Task<Status> PriorReader::fetch(Env& env) {
+  if (lookup_) co_return co_await lookup_->fetch();
+  if (cursor_) co_return co_await cursor_->fetch(env);
+  CO_ASSIGN_OR_RETURN(*unloaded_, co_await with_value(unloaded_in_, *unloaded_));
+  unloaded_ = nullptr;
+  co_return Status();
+}
+
+Task<Result<Prior>> read_prior(Env& env, const Partition& state, const Command& command) {
+  const auto reader = std::make_unique<PriorReader>(state, command);
+  while (!reader->ready()) CO_RETURN_IF_ERROR(co_await reader->fetch(env));
+  co_return reader->take();
+}
+
+PageReader::PageReader(const Partition& state, const Id& partition_key, const ByteVector& from, const ByteVector& end,
+                       ScanLimits limits, Version position)
+    : limits_(limits) {
+  if (position != kPresent) {
+    cursor_ = std::make_unique<RecordCursor>(state.records().view(), RecordRange::of(partition_key, from, end),
+                                             CursorOptions{.positions = {position}});
+    return;
+  }
+  cursor_ = state.records().scan(partition_key, from, end);
+  // The intents must be those of this instant, even if the end of the page is not known yet.
+  ready();
+  page_.writers = state.foreign_writers(partition_key, from, page_.next.empty() ? end : page_.next);
+}
+
+bool PageReader::ready() {
+  while (cursor_) {
+    if ((!page_.records.empty() && page_.records.back()->in_file()) || !cursor_->ready()) return false;
+    const bool full = page_.records.size() >= std::min<std::size_t>(limits_.records, kPageRecordsMax) ||
+                      bytes_ >= std::min<std::size_t>(limits_.bytes, kPageBytesMax);
+    if (cursor_->done() || (full && !page_.records.empty())) {
+      if (!cursor_->done()) page_.next = to_vector(key_in(cursor_->get().key).name);
+      cursor_.reset();
+      break;
+    }
+    bytes_ += cursor_->get().bytes() + 2 * sizeof(std::uint32_t) + sizeof(Version) - sizeof(Section);
+    page_.records.push_back(cursor_->record());
+    cursor_->next();
+  }
+  return true;
+}
+
+Task<Status> PageReader::fetch(Env& env) {
+  if (page_.records.empty() || !page_.records.back()->in_file()) co_return co_await cursor_->fetch(env);
+  CO_ASSIGN_OR_RETURN(page_.records.back(), co_await with_value(cursor_->tables(), page_.records.back()));
+  co_return Status();
+}
+
+}  // namespace vnetfs::dht

@@ -1,0 +1,68 @@
+// Reads what a command depends on, and pages of records. dht/tables/table_cursor.h describes ready() and fetch().
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <span>
+
+#include "dht/partition/partition.h"
+
+namespace vnetfs::dht {
+
+// The partition and the command must outlive it. The result holds only if no command is applied meanwhile.
+class PriorReader {
+ public:
+  PriorReader(const Partition& state, const Command& command);
+
+  bool ready();
+  Task<Status> fetch(Env& env);
+  Prior take() { return std::move(prior_); }
+
+ private:
+  bool check_record(const Condition& condition);
+  bool check_range(const Condition& condition);
+  bool find_replaced(const Key& key);
+  void need_value(PackedRecordPtr& record, const TableList& tables);
+  void violated(PackedRecordPtr found, const TableList& tables);
+
+  const Partition& state_;
+  std::span<const Condition> conditions_;
+  std::span<const Write> writes_;
+  std::uint32_t checked_ = 0;  // conditions
+  // The records of the first conditions, which most writes replace.
+  std::array<std::optional<PackedRecordPtr>, 8> known_;
+  Prior prior_;
+  bool derived_ = false;
+  PackedRecordPtr* unloaded_ = nullptr;  // in `prior_`; its value is needed
+  TableList unloaded_in_;
+  std::unique_ptr<RecordCursor> cursor_;
+  std::optional<RecordLookup> lookup_;
+};
+
+Task<Result<Prior>> read_prior(Env& env, const Partition& state, const Command& command);
+
+struct ScanResult {
+  std::vector<PackedRecordPtr> records;  // with their values
+  ByteVector next;                       // the name to continue from
+  std::vector<TransactionId> writers;    // see ReadResult
+};
+
+// Reads the records as they are when it is created, and does not need the partition afterwards.
+class PageReader {
+ public:
+  // `position`: that of an epoch, or kPresent.
+  PageReader(const Partition& state, const Id& partition_key, const ByteVector& from, const ByteVector& end,
+             ScanLimits limits, Version position = kPresent);
+
+  bool ready();
+  Task<Status> fetch(Env& env);
+  ScanResult take() { return std::move(page_); }
+
+ private:
+  const ScanLimits limits_;
+  std::unique_ptr<RecordCursor> cursor_;  // null when the page is complete
+  ScanResult page_;
+  std::size_t bytes_ = 0;  // of the records in a response
+};
+
+}  // namespace vnetfs::dht

@@ -1,0 +1,88 @@
+#include "dht/tables/record_tree.h"
+
+#include <algorithm>
+
+#include "base/check.h"
+
+namespace vnetfs::dht {
+
+void RecordTree::put(PackedRecordPtr record, const PackedRecord* replaced) {
+  if (record->deleted() && !replaced) return;
+  if (replaced) {
+    --totals_.records;
+    totals_.bytes -= replaced->view().bytes();
+  }
+  if (!record->deleted()) {
+    ++totals_.records;
+    totals_.bytes += record->view().bytes();
+  }
+  gaps_->note_change(*record);
+  view_.buffers.front().put(std::move(record));
+}
+
+void RecordTree::preserve() {
+  if (seal() > 0) preserved_[1] = true;
+}
+
+std::size_t RecordTree::seal() {
+  if (view_.buffers.front().size() > 0) {
+    view_.buffers.emplace(view_.buffers.begin());
+    preserved_.insert(preserved_.begin(), false);
+  }
+  return view_.buffers.size() - 1;
+}
+
+void RecordTree::unseal() {
+  std::vector<RecordMap>& buffers = view_.buffers;
+  while (buffers.size() > 1 && !preserved_[1]) {
+    for (RecordMap::Cursor newer(buffers[0], ByteView()); newer.get(); newer.next())
+      buffers[1].put(PackedRecordPtr(newer.get()));
+    buffers.erase(buffers.begin());
+    preserved_.erase(preserved_.begin());
+  }
+}
+
+void RecordTree::replace(std::size_t buffers, std::span<const TablePtr> tables, TablePtr merged, Version dropped) {
+  CHECK(buffers < view_.buffers.size());
+  view_.buffers.resize(view_.buffers.size() - buffers);
+  preserved_.resize(view_.buffers.size());
+  std::vector<TablePtr> list = *view_.tables;
+  const auto found = std::ranges::search(list, tables);
+  CHECK(found.size() == tables.size() && (buffers == 0 || found.begin() == list.begin()));
+  const auto place = list.erase(found.begin(), found.end());
+  if (merged) list.insert(place, std::move(merged));
+  view_.tables = std::make_shared<const std::vector<TablePtr>>(std::move(list));
+  view_.complete_after = std::max(view_.complete_after, dropped);
+}
+
+void RecordTree::restore(RecordTotals totals, std::vector<TablePtr> tables, Version complete_after) {
+  *this = RecordTree();
+  totals_ = totals;
+  view_.tables = std::make_shared<const std::vector<TablePtr>>(std::move(tables));
+  view_.complete_after = complete_after;
+}
+
+std::unique_ptr<RecordCursor> RecordTree::scan(const Id& partition_key, ByteView from, ByteView end) const {
+  return std::make_unique<RecordCursor>(view_, RecordRange::of(partition_key, from, end), CursorOptions{.gaps = gaps_});
+}
+
+const PackedRecord* RecordTree::find(const KeyView& key) const {
+  CHECK(view_.tables->empty());
+  return RecordLookup(view_, key).record().get();
+}
+
+void RecordTree::visit(const KeyView& from, const std::function<bool(const PackedRecord&)>& f) const {
+  CHECK(view_.tables->empty());
+  for (RecordCursor cursor(view_, RecordRange::between(from), CursorOptions());; cursor.next()) {
+    while (!cursor.ready()) continue;
+    if (cursor.done() || !f(*cursor.record())) return;
+  }
+}
+
+std::size_t RecordTree::buffer_bytes() const {
+  std::size_t bytes = 0;
+  for (const RecordMap& buffer : view_.buffers) bytes += buffer.footprint();
+  return bytes;
+}
+
+}  // namespace vnetfs::dht

@@ -1,0 +1,39 @@
+// Reads what is intact of the checkpoint of a partition and of its tables.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "dht/partition/partition.h"
+#include "tools/salvage/sources.h"
+
+namespace vnetfs::salvage {
+
+// The keys between two keys, without these, in the order in which replicas store them.
+struct KeyRange {
+  std::optional<dht::Key> after, before;  // none: no limit
+
+  bool contains(const dht::KeyView& key) const {
+    return (!after || compare(key, *after) > 0) && (!before || compare(key, *before) < 0);
+  }
+};
+
+struct CheckpointRemains {
+  explicit CheckpointRemains(dht::PartitionNumber number) : state(number) {}
+  dht::Partition state;        // with the present records in memory; large values stay in their files
+  bool has_head = true;        // sessions and transactions
+  std::vector<KeyRange> lost;  // records in these ranges may be missing, outdated or deleted
+
+  bool intact() const { return has_head && lost.empty(); }
+};
+
+// If the checkpoint itself is damaged, all tables in its directory are read. Blocks. Fails only with
+// `unsupported_version`.
+Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage,
+                                          const Cipher* cipher = nullptr);
+
+// Adds or replaces a record of a partition without tables.
+void put_record(dht::Partition& state, dht::PackedRecordPtr record);
+
+}  // namespace vnetfs::salvage
