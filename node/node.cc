@@ -75,9 +75,7 @@ struct Node::Parts {
   std::uint64_t capacity() const;
   Task<Status> open_directory();
   Task<Status> open_device();
-  std::uint64_t stored_bytes() const {
-    return (chunks ? chunks->stats().stored_bytes : 0) + (metadata ? metadata->usage().bytes : 0);
-  }
+  std::uint64_t metadata_bytes() const { return metadata ? metadata->stored_bytes() : 0; }
   DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
   Task<Status> open_membership();
   Task<Status> open_chunks();
@@ -138,7 +136,7 @@ Task<Status> Node::Parts::open_directory() {
                       co_await open_node_cipher(env, options.data, options.metadata_path(), options.encryption));
   env.metrics().gauge("vortex_node_encrypted", "1 if this node encrypts its disk").set(cipher ? 1 : 0);
   data_disk = std::make_unique<DiskMonitor>(env, options.data, "chunks/STORE");
-  data_disk->stored = [this] { return stored_bytes(); };
+  data_disk->stored = [this] { return (chunks ? chunks->stats().live_bytes : 0) + metadata_bytes(); };
   co_return co_await data_disk->open();
 }
 
@@ -246,6 +244,7 @@ Task<Status> Node::Parts::open_chunks() {
   chunk_options.cipher = cipher.get();
   chunk_options.epoch = membership->boot_epoch();
   chunk_options.capacity_bytes = options.capacity;
+  chunk_options.capacity_used_by_others = [this] { return metadata_bytes(); };
   chunk_options.reserve_bytes = chunk_disk().margins().chunks;
   chunk_options.needed_by_others = [this] { return chunk_disk().needs(); };
   // Space is reclaimed by segment, so a small store needs small ones.
@@ -273,6 +272,7 @@ Task<Status> Node::Parts::open_metadata() {
     CO_RETURN_IF_ERROR(co_await meta_disk->open());
   }
   DiskMonitor& disk = meta_disk ? *meta_disk : *data_disk;
+  disk.capacity = options.capacity;
   dht::PartitionMachineFactory::Options tables;
   tables.memory = options.metadata_memory;
   tables.open_files_max = options.metadata_files_max;

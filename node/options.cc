@@ -102,11 +102,12 @@ void declare(Settings& settings, NodeOptions& options) {
                 &check_contact);
   settings.text("zone", options.location.zone, "failure domain, such as a rack; copies are placed in different zones",
                 &check_zone);
-  settings.size("capacity", options.capacity, 0, std::uint64_t(1) << 60, "space for file data; 0 means the whole disk");
-  settings.size(
-      "metadata-memory", options.metadata_memory, 16 * kMiB, std::uint64_t(1) << 44,
-      "memory for buffering and caching metadata, divided among the nodes of the machine; the index of chunks may "
-      "take as much again, at 40 bytes for each");
+  settings.size("capacity", options.capacity, 0, std::uint64_t(1) << 60,
+                "space for chunks, small files and metadata; 0 means the whole disk");
+  settings.size("metadata-memory", options.metadata_memory, 16 * kMiB, std::uint64_t(1) << 44,
+                "memory for buffering and caching metadata, at least 16MiB, divided among the nodes of the machine; "
+                "the index of chunks may "
+                "take as much again, at 40 bytes for each");
   settings.number("partitions", options.partitions, 1, dht::kPartitionsMax,
                   "number of metadata partitions, a power of two; with --create");
   settings.number("replicas", options.replicas, 1, kGroupSizeMax, "copies of all data, an odd number; with --create");

@@ -35,6 +35,7 @@ raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& b
                        .votes_from = votes_from,
                        .append_bytes_max = kAppendBytes,
                        .in_flight_max = kAppendsInFlight,
+                       .backlogged = [&shared](const NodeId& node) { return shared.backlogged(node); },
                        .uncommitted_bytes_max = kUncommittedBytes};
 }
 
@@ -61,6 +62,7 @@ Group::Group(GroupContext& shared, GroupId id, ReplicaImage image, std::shared_p
 GroupView Group::view(WithMembers members) const {
   GroupView view{
       .group = id_, .group_epoch = base_.group_epoch, .self = base_.self, .damaged = fenced_, .stopped = stopped_};
+  view.last_led = last_led_;
   if (fenced_) return view;
   view.role = raft_.role();
   view.term = raft_.term();
@@ -99,11 +101,13 @@ void Group::work(Instant now) {
   note_leadership(now);
   if (context_.listener) report_changes(*context_.listener);
   if (!checkpointing && wants_checkpoint()) context_.want_checkpoint(*this);
+  note_unrest(now);
   schedule_next(now);
 }
 
 void Group::fence() {
   fenced_ = true;
+  context_.rest.disturb(context_.env.now());
   raft_.step_down(context_.env.now());
   context_.schedule(*this);
 }
@@ -132,6 +136,7 @@ void Group::dismiss_removed(const raft::Replica& replica) {
 void Group::note_lost(const raft::Replica& replica) {
   if (std::find(lost_members.begin(), lost_members.end(), replica) == lost_members.end())
     lost_members.push_back(replica);
+  context_.rest.disturb(context_.env.now());
 }
 
 void Group::take_output() {
@@ -254,6 +259,7 @@ Index Group::spared_by(const raft::Replica& member) const {
 }
 
 void Group::checkpointed(const Base& base, wal::Lsn lsn) {
+  context_.rest.disturb(context_.env.now());
   base_ = base;
   base_lsn_ = lsn;
   writes_.positions().forget_to(base.index);
@@ -277,6 +283,7 @@ bool Group::installed(const Base& base, std::shared_ptr<Instance> instance, cons
 
 void Group::abandon() {
   gone = true;
+  context_.rest.disturb(context_.env.now());
   callers_.fail(Error(Code::not_found, "the replica was removed"));
   writes_.clear();
 }
@@ -285,6 +292,13 @@ void Group::schedule_next(Instant now) {
   due_ = fenced_ ? now + kFencedPeriod : raft_.next_tick(now);
   if (!callers_.empty()) due_ = std::min(due_, now + kWaitersPeriod);
   if (auto retry = writes_.retry_at()) due_ = std::min(due_, std::max(*retry, now + kTimerStep));
+}
+
+// A new leader appends an entry, and so does a change of the members.
+void Group::note_unrest(Instant now) {
+  const bool applied = std::exchange(rested_at_, raft_.applied_index()) != raft_.applied_index();
+  if (applied || (!raft_.leader() && !fenced_) || raft_.applied_index() < raft_.log().last_index())
+    context_.rest.disturb(now);
 }
 
 void Group::note_leadership(Instant now) {

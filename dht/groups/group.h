@@ -106,6 +106,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   // As leader: up to which index memory may be released although this member may need later entries.
   Index spared_by(const raft::Replica& member) const;
   void transfer_if_full(Instant now);
+  void note_unrest(Instant now);
   void note_leadership(Instant now);
   void report_changes(GroupListener& listener);
   void schedule_next(Instant now);
@@ -120,6 +121,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   std::optional<Instant> last_led_;
   bool fenced_ = false, stopped_ = false;
   Instant due_{};
+  Index rested_at_ = 0;  // the applied index when the group last worked
   std::uint64_t checkpoints_ = base_.checkpoint;
   std::vector<net::TermEnd> applied_terms_{{base_.term, base_.index}};
   FullDisk disk_;

@@ -98,6 +98,8 @@ class GroupContext {
   // The last index of the snapshot that is being sent to this replica; 0: none.
   virtual raft::Index sending(const Group& group, const raft::Replica& to) const = 0;
   virtual void post(raft::Message message) = 0;
+  // Many entries wait to be sent to this node.
+  virtual bool backlogged(const NodeId& node) const = 0;
   // Informs a replica that the group has removed it.
   virtual void dismiss(Group& group, const raft::Replica& replica) = 0;
 
@@ -122,6 +124,7 @@ class GroupContext {
   // The disk is nearly full: checkpoints are written sooner, so that the log takes up less of it.
   bool short_of_disk = false;
   WriteActivity activity;  // in all groups
+  Rest rest;
 };
 
 }  // namespace vnetfs::dht::groups

@@ -12,7 +12,7 @@ namespace {
 constexpr Duration kStepTimeout = seconds(10);
 constexpr Duration kAfterFailure = milliseconds(500);
 constexpr Duration kBalancePeriod = seconds(1);
-constexpr std::size_t kTransfersAtOnce = 4;
+constexpr std::size_t kTransfersAtOnce = 16;
 // A replica without a leader for this long asks whether it was removed, and repeats that at this interval.
 constexpr Duration kAloneFor = seconds(10);
 }  // namespace
@@ -21,10 +21,12 @@ Task<void> GroupManager::run() {
   while (true) {
     Status slept = co_await sleep_for(env_, options_.period);
     if (!slept.ok()) break;
-    misplaced_ = 0;
-    waiting_.clear();
     if (options_.cut_off) cut_off_ = options_.cut_off();
     host_.avoid_leaderships(!cut_off_.empty());
+    if (may_rest()) continue;
+    looked_at_ = env_.now();
+    misplaced_ = 0;
+    waiting_.clear();
     for (GroupId group : host_.groups()) {
       auto view = host_.view(group);
       if (view && view->role == raft::Role::leader) check_placement(*view);
@@ -34,6 +36,11 @@ Task<void> GroupManager::run() {
     misplaced_gauge_.set(misplaced_);
     if (misplaced_ == 0) balance();
   }
+}
+
+bool GroupManager::may_rest() {
+  if (std::exchange(placement_changes_, placement_.changes()) != placement_.changes()) host_.rest().disturb(env_.now());
+  return misplaced_ == 0 && cut_off_.empty() && host_.rest().excuses(looked_at_, env_.now());
 }
 
 void GroupManager::check_placement(const GroupView& view) {

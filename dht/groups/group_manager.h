@@ -25,6 +25,8 @@ class PlacementView {
   virtual std::size_t replicas() const = 0;
   // Such a node keeps its replicas, but leads only groups that no other voter can lead.
   virtual bool in_maintenance(const NodeId&) const { return false; }
+  // Grows when a member changes.
+  virtual std::uint64_t changes() const { return 0; }
 };
 
 struct GroupManagerOptions {
@@ -50,6 +52,7 @@ class GroupManager {
 
  private:
   Task<void> run();
+  bool may_rest();
   void check_placement(const GroupView& view);
   void check_leaderless(const GroupView& view);
   Step next(const GroupView& view) const;
@@ -71,7 +74,8 @@ class GroupManager {
   std::map<GroupId, Instant> alone_since_;  // replicas without a leader: since when, or when they last asked
   std::vector<NodeId> cut_off_;             // as of this round
   std::size_t misplaced_ = 0;
-  Instant next_balance_{};
+  std::uint64_t placement_changes_ = 0;
+  Instant looked_at_{}, next_balance_{};
   Counter& changes_ = env_.metrics().counter("vortex_raft_membership_changes_total",
                                              "Completed membership changes of groups that this node leads");
   Counter& failures_ =

@@ -93,6 +93,7 @@ class Host::Impl final : public GroupContext {
     return snapshot_sender.sending(group, to);
   }
   void post(raft::Message message) override { transport.post(std::move(message)); }
+  bool backlogged(const NodeId& node) const override { return transport.queued_bytes(node) >= backlog_bytes_; }
   void dismiss(Group& group, const raft::Replica& replica) override { removal_notices.send(group, replica); }
 
   // Each part refers only to those above it, and to this context.
@@ -126,6 +127,7 @@ class Host::Impl final : public GroupContext {
   bool deliver(const raft::Message& message);
   void on_response(const NodeId& node, const net::SendRaftMessagesResponse& response);
 
+  std::size_t backlog_bytes_ = kBacklogBytes;
   TaskGroup tasks_{env.loop()};
 };
 
@@ -196,11 +198,14 @@ Task<void> Host::Impl::run() {
 }
 
 Task<void> Host::Impl::run_housekeeping() {
-  while (true) {
+  for (Instant looked_at{};;) {
     const Duration period = log->congested() ? kCongestedPeriod : kHousekeepingPeriod;
     Status slept = co_await sleep_for(env, period);
     if (!slept.ok()) break;
     snapshot_sender.check(env.now());
+    if (log->congested() || short_of_disk != disk_nearly_full()) rest.disturb(env.now());
+    if (rest.excuses(looked_at, env.now())) continue;
+    looked_at = env.now();
     const ReplicaTotals totals = count_replicas(replicas);
     apply_limits(totals);
     states.maintain(env.now());
@@ -238,6 +243,7 @@ void Host::Impl::apply_limits(const ReplicaTotals& totals) {
   log_tail_bytes = hardly || activity.quiet() ? kLogTailBytesQuiet : share;
   log_for_late_bytes = kLogForLateShares * (hardly ? kLogTailBytesQuiet : share);
   if (!hardly && totals.log_bytes < kLogsForLateBytes) log_for_late_bytes = kLogForLateBytes;
+  backlog_bytes_ = hardly ? 0 : kBacklogBytes;
   leaderships.count_own(totals.leading, totals.disk_full > 0 || disk_nearly_full());
   // To release applied entries, and to write checkpoints.
   if ((activity.quiet() && !was_quiet) || (short_of_disk && !was_short))
@@ -379,6 +385,7 @@ Task<Result<std::unique_ptr<Host>>> Host::open(Env& env, HostOptions options, St
 OldDiskRecovery& Host::old_disk() { return impl_->old_disk; }
 GroupRecovery& Host::recovery() { return impl_->recovery; }
 TermExchange& Host::terms() { return impl_->terms; }
+Rest& Host::rest() { return impl_->rest; }
 
 void Host::start(GroupListener* listener) { impl_->start(listener); }
 Task<void> Host::hand_over(Duration timeout) { return impl_->leaderships.hand_over(timeout); }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "dht/groups/rest.h"
 #include "dht/groups/state_machine.h"
 #include "dht/raft/raft.h"
 #include "net/dispatcher.h"
@@ -57,6 +58,7 @@ struct GroupView {
   bool stopped = false;  // fenced by Group::stop_at_unknown()
   raft::Term term = 0;
   std::optional<NodeId> leader;
+  std::optional<Instant> last_led;    // when it last knew a leader
   raft::Configuration configuration;  // the latest, committed or not
   raft::Configuration decided;        // the latest committed one, which may be joint
   Index commit = 0;
@@ -91,6 +93,7 @@ class Host {
   GroupRecovery& recovery();
   // For the failure detector.
   TermExchange& terms();
+  Rest& rest();
 
   // Starts elections, messages and timers. The listener may be null; it must outlive the host.
   void start(GroupListener* listener);

@@ -12,8 +12,9 @@ namespace vnetfs::dht::groups {
 // Size of a frame of messages. A single message may be larger.
 inline constexpr std::size_t kFrameMessagesBytes = 512 * kKiB;
 inline constexpr std::size_t kUrgentFrameBytes = 64 * kKiB;
-// Messages that wait for one peer. Beyond this the oldest are dropped; Raft repeats what matters.
-inline constexpr std::size_t kPeerQueueBytes = 8 * kMiB;
+// Messages that wait for one peer. Beyond the first size, each group has only one small append on its way there. Beyond
+// the second, the oldest are dropped; Raft repeats them, and all that their groups have sent since.
+inline constexpr std::size_t kBacklogBytes = 2 * kMiB, kPeerQueueBytes = 32 * kMiB;
 // Frames in flight to one peer.
 inline constexpr std::size_t kPeerCallsMax = 4;
 inline constexpr Duration kUrgentSendTimeout = seconds(3);

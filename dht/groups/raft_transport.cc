@@ -37,6 +37,11 @@ void RaftTransport::post(raft::Message message) {
   if (!std::exchange(box.listed, true)) ready_.push_back(node);
 }
 
+std::size_t RaftTransport::queued_bytes(const NodeId& node) const {
+  const auto box = peers_queues_.find(node);
+  return box == peers_queues_.end() ? 0 : box->second.lanes[bulky].bytes;
+}
+
 void RaftTransport::drop_oldest(Queue& queue) {
   queue.bytes -= cost(queue.messages.front());
   queue.messages.pop_front();

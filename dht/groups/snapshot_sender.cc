@@ -9,8 +9,8 @@ namespace vnetfs::dht::groups {
 
 namespace {
 constexpr Duration kOfferTimeout = seconds(2);
-// Between a rejected offer and the next one.
-constexpr Duration kOfferPause = milliseconds(300);
+// Between a rejected offer and the next one. It is random, so that waiting groups do not all try at the same moment.
+constexpr std::uint64_t kOfferPauseMinMs = 100, kOfferPauseSpreadMs = 400;
 }  // namespace
 
 void SnapshotSender::send(const Group& group, const raft::Replica& to) {
@@ -58,7 +58,10 @@ Task<void> SnapshotSender::offer(std::shared_ptr<Transfer> transfer) {
   }
   group.reset();
   // If the replica has caught up by itself, it reports that in reply to the next append.
-  if (!outcome.ok()) (void)(co_await sleep_for(context_.env, kOfferPause)).ok();
+  if (!outcome.ok()) {
+    const Duration pause = milliseconds(kOfferPauseMinMs + context_.env.random().below(kOfferPauseSpreadMs));
+    (void)(co_await sleep_for(context_.env, pause)).ok();
+  }
   end(transfer, true);
 }
 
@@ -82,7 +85,7 @@ void SnapshotSender::end(const std::shared_ptr<Transfer>& transfer, bool failed)
   auto group = context_.find(transfer->group);
   if (!group || !group->raft().is_leader() || group->raft().term() != transfer->term) return;
   if (failed) {
-    context_.metrics.snapshot_failures.add();
+    if (transfer->pieces > 0) context_.metrics.snapshot_failures.add();
     group->raft().snapshot_failed(transfer->to);
   } else {
     // It may need another snapshot, since the log has grown during the transfer.

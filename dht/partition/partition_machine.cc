@@ -39,7 +39,7 @@ class PartitionMachine::Frozen final : public groups::FrozenState {
   Task<Status> save(wal::CheckpointWriter& to) override {
     Compactor::Flush flush = *std::exchange(flush_, std::nullopt);
     CO_ASSIGN_OR_RETURN(machine_.saved_, co_await machine_.compactor_.flush(std::move(flush)));
-    machine_.account();
+    machine_.account_files();
     const ByteVector manifest = encode(PartitionManifest{machine_.saved_->manifest, std::move(head_)});
     co_return co_await to.write(manifest);
   }
@@ -63,8 +63,16 @@ PartitionMachine::~PartitionMachine() { machines_.replace_share(share_, MachineT
 
 void PartitionMachine::account() {
   const RecordTree& records = state_.records();
-  machines_.replace_share(
-      share_, {1, records.view().tables->size(), state_.footprint(), records.buffer_bytes(), share_.retained_bytes});
+  machines_.replace_share(share_, {1, records.view().tables->size(), state_.footprint(), records.buffer_bytes(),
+                                   share_.retained_bytes, share_.disk_bytes});
+}
+
+void PartitionMachine::account_files() {
+  account();
+  MachineTotals now = share_;
+  now.retained_bytes = compactor_.retained_bytes();
+  now.disk_bytes = files_->bytes();
+  machines_.replace_share(share_, now);
 }
 
 void PartitionMachine::report_pause() {
@@ -141,7 +149,7 @@ Task<Status> PartitionMachine::load(wal::CheckpointReader& from) {
   const auto manifest = decode<PartitionManifest>(bytes);
   if (!manifest.ok() || !state_.decode_head(manifest->head)) co_return Error(Code::damaged, "invalid checkpoint");
   CO_RETURN_IF_ERROR(compactor_.restore(manifest->records));
-  account();
+  account_files();
   report_pause();
   co_return Status();
 }
@@ -185,10 +193,7 @@ Task<Status> PartitionMachine::pieces_end() {
 void PartitionMachine::maintain(groups::Index members_have, bool eager) {
   eager_ = eager;
   compactor_.maintain(members_have, eager);
-  MachineTotals now = share_;
-  now.tables = state_.records().view().tables->size();
-  now.retained_bytes = compactor_.retained_bytes();
-  machines_.replace_share(share_, now);
+  account_files();
   machines_.update_gauges();
 }
 
@@ -217,7 +222,7 @@ std::unique_ptr<groups::StateMachine> PartitionMachineFactory::make(groups::Grou
 
 void PartitionMachineFactory::replace_share(MachineTotals& share, const MachineTotals& now) {
   for (auto field : {&MachineTotals::machines, &MachineTotals::tables, &MachineTotals::memory,
-                     &MachineTotals::buffer_bytes, &MachineTotals::retained_bytes})
+                     &MachineTotals::buffer_bytes, &MachineTotals::retained_bytes, &MachineTotals::disk_bytes})
     totals_.*field += now.*field - share.*field;
   share = now;
 }

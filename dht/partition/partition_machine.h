@@ -27,7 +27,7 @@ struct PartitionManifest {
 struct MachineTotals {
   std::uint64_t machines = 0, tables = 0;
   std::uint64_t memory = 0;  // without the cache
-  std::uint64_t buffer_bytes = 0, retained_bytes = 0;
+  std::uint64_t buffer_bytes = 0, retained_bytes = 0, disk_bytes = 0;
 };
 
 class PartitionMachineFactory;
@@ -61,7 +61,6 @@ class PartitionMachine final : public groups::StateMachine {
   Task<void> stop() override { return compactor_.stop(); }
 
   const Partition& state() const { return state_; }
-  std::uint64_t disk_bytes() const { return files_->bytes(); }
   // Checkpoints or merges do not keep up, so that no data should be added now.
   bool congested() const;
   bool scrubbing() const { return compactor_.scrubbing(); }
@@ -70,6 +69,7 @@ class PartitionMachine final : public groups::StateMachine {
   class Frozen;
   Task<Status> prefetch(raft::Content command);
   void account();
+  void account_files();
   void report_pause();
 
   PartitionMachineFactory& machines_;
@@ -112,6 +112,8 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
   // In use, and the budget.
   std::size_t memory() const { return totals_.memory + store_.cache.bytes(); }
   std::size_t memory_max() const { return options_.memory; }
+  // Of the files of all replicas, and of what is about to be written to them.
+  std::uint64_t stored_bytes() const { return totals_.disk_bytes + totals_.buffer_bytes; }
 
  private:
   friend class PartitionMachine;

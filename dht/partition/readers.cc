@@ -6,6 +6,11 @@
 
 namespace vnetfs::dht {
 
+namespace {
+// For each write, in search of one with the same key.
+constexpr std::size_t kConditionsTried = 8;
+}  // namespace
+
 PriorReader::PriorReader(const Partition& state, const Command& command) : state_(state) {
   if (has_batch(command.kind)) conditions_ = command.batch.conditions;
   if (command.kind == CommandKind::batch) writes_ = command.batch.writes;
@@ -13,6 +18,7 @@ PriorReader::PriorReader(const Partition& state, const Command& command) : state
     const auto prepared = state.intents().prepared().find(command.transaction);
     if (prepared != state.intents().prepared().end()) writes_ = prepared->second.batch.writes;
   }
+  known_.resize(conditions_.size());
   prior_.replaced.reserve(writes_.size() + 1);
 }
 
@@ -52,7 +58,7 @@ bool PriorReader::check_record(const Condition& condition) {
   const Version version = record ? record->version() : 0;
   const bool met = condition.must == Must::exist ? version != 0 : version == condition.version;
   if (!met) violated(record, lookup_->tables());
-  if (checked_ < known_.size() && !(record && record->in_file())) known_[checked_] = record;
+  if (!(record && record->in_file())) known_[checked_] = record;
   lookup_.reset();
   return true;
 }
@@ -73,8 +79,10 @@ bool PriorReader::check_range(const Condition& condition) {
 }
 
 bool PriorReader::find_replaced(const Key& key) {
-  for (std::size_t i = 0; !lookup_ && i < std::min(conditions_.size(), known_.size()); ++i) {
+  for (std::size_t tried = 0; !lookup_ && tried < std::min(known_.size(), kConditionsTried); ++tried) {
+    const std::size_t i = (next_known_ + tried) % known_.size();
     if (!known_[i] || conditions_[i].key != key) continue;
+    next_known_ = i + 1;
     prior_.replaced.push_back(*known_[i]);
     return true;
   }

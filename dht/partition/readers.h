@@ -29,8 +29,9 @@ class PriorReader {
   std::span<const Condition> conditions_;
   std::span<const Write> writes_;
   std::uint32_t checked_ = 0;  // conditions
-  // The records of the first conditions, which most writes replace.
-  std::array<std::optional<PackedRecordPtr>, 8> known_;
+  // The records of the conditions. Most writes replace these, in the same order.
+  std::vector<std::optional<PackedRecordPtr>> known_;
+  std::size_t next_known_ = 0;
   Prior prior_;
   bool derived_ = false;
   PackedRecordPtr* unloaded_ = nullptr;  // in `prior_`; its value is needed

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 
 #include "base/time.h"
 #include "dht/raft/configuration.h"
@@ -32,8 +33,15 @@ struct Options {
   Instant votes_from{};
   std::size_t append_bytes_max = 256 * 1024;
   std::size_t in_flight_max = 64;
+  // While much waits to be sent to a node, its replica gets one small append at a time.
+  std::function<bool(const NodeId&)> backlogged = [](const NodeId&) { return false; };
   // Limit for uncommitted entries; beyond it propose() returns `busy`.
   std::size_t uncommitted_bytes_max = 16 * 1024 * 1024;
+
+  std::size_t window_of(const Replica& member) const { return backlogged(member.node) ? 1 : in_flight_max; }
+  std::size_t append_bytes_for(const Replica& member) const {
+    return append_bytes_max / (backlogged(member.node) ? 8 : 1);
+  }
 };
 
 // The state read from disk.

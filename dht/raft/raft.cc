@@ -155,7 +155,7 @@ bool Raft::has_ready() const {
     return true;
   if (role_ != Role::leader || durable_term_ < hard_.term) return false;
   return std::any_of(progress_.begin(), progress_.end(), [this](const auto& member) {
-    return member.second.next <= log_.last_index() && member.second.ready(options_.in_flight_max);
+    return member.second.next <= log_.last_index() && member.second.ready(options_.window_of(member.first));
   });
 }
 

@@ -51,7 +51,7 @@ Result<Index> Raft::propose(ByteVector command) {
 // Everything proposed since the last call is sent in one append per follower.
 void Raft::send_appends() {
   for (auto& [member, progress] : progress_)
-    while (progress.next <= log_.last_index() && progress.ready(options_.in_flight_max)) {
+    while (progress.next <= log_.last_index() && progress.ready(options_.window_of(member))) {
       Index before = progress.next;
       send_append(member, progress, false);
       if (progress.mode != Progress::Mode::pipeline || progress.next == before) break;
@@ -69,9 +69,11 @@ void Raft::send_append(const Replica& to, Progress& progress, bool even_empty) {
   Message append = message_to(to, MessageKind::append);
   append.index = progress.next - 1;
   append.log_term = *before;
-  append.entries = log_.copy_from(progress.next, options_.append_bytes_max);
+  // A member that lacks committed entries may be down or need a snapshot, and would refuse them again and again.
+  const bool only_asks = progress.mode == Progress::Mode::probe && progress.next <= commit_;
+  if (!only_asks) append.entries = log_.copy_from(progress.next, options_.append_bytes_for(to));
   append.commit = commit_;
-  if (append.entries.empty() && !even_empty) return;
+  if (append.entries.empty() && !even_empty && !only_asks) return;
   Index last = append.index + append.entries.size();
   progress.commit_sent = std::min(commit_, last);
   progress.in_flight.push_back(last);

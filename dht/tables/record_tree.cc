@@ -47,9 +47,9 @@ void RecordTree::replace(std::size_t buffers, std::span<const TablePtr> tables, 
   view_.buffers.resize(view_.buffers.size() - buffers);
   preserved_.resize(view_.buffers.size());
   std::vector<TablePtr> list = *view_.tables;
-  const auto found = std::ranges::search(list, tables);
-  CHECK(found.size() == tables.size() && (buffers == 0 || found.begin() == list.begin()));
-  const auto place = list.erase(found.begin(), found.end());
+  const auto first = std::search(list.begin(), list.end(), tables.begin(), tables.end());
+  CHECK((tables.empty() || first != list.end()) && (buffers == 0 || first == list.begin()));
+  const auto place = list.erase(first, first + std::ssize(tables));
   if (merged) list.insert(place, std::move(merged));
   view_.tables = std::make_shared<const std::vector<TablePtr>>(std::move(list));
   view_.complete_after = std::max(view_.complete_after, dropped);

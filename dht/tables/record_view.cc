@@ -40,7 +40,7 @@ bool RecordLookup::ready() {
   while (!found_ && tables_ && (cursor_ || next_table_ < tables_->size())) {
     if (!cursor_) {
       const Table& table = *(*tables_)[next_table_++];
-      if (!range_.may_be_in(table.info())) continue;
+      if (!range_.may_be_in(table)) continue;
       cursor_.emplace(table, range_, caching_);
     }
     if (!cursor_->ready()) return false;
@@ -138,7 +138,7 @@ bool RecordCursor::open_next_section() {
   for (const RecordMap& buffer : view_.buffers)
     if (buffer.size() > 0) sources_.push_back(std::make_unique<Source>(buffer, range_));
   for (const TablePtr& table : *view_.tables)
-    if (table->info().newest > options_.after && range_.may_be_in(table->info()))
+    if (table->info().newest > options_.after && range_.may_be_in(*table))
       sources_.push_back(std::make_unique<Source>(*table, range_, options_.caching));
   for (const auto& source : sources_) waiting_.push_back(source.get());
   return true;

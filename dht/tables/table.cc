@@ -22,6 +22,10 @@ Table::Table(TableInfo info, DataFilePtr file, std::vector<DataFilePtr> value_fi
       value_files_(std::move(value_files)),
       cached_(file_->store().cache) {}
 
+bool Table::lacks_prefix_of(ByteView key) const { return lacking_[key.front()] == key_in(key).partition_key; }
+
+void Table::note_lacking_prefix_of(ByteView key) const { lacking_[key.front()] = key_in(key).partition_key; }
+
 std::size_t Table::bytes_to_read(BlockKind kind, BlockHandle handle, const ReadAhead& ahead) const {
   // An index block may lie between two data blocks.
   const bool in_order = kind == BlockKind::data && handle.offset >= ahead.offset &&

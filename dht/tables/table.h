@@ -1,8 +1,10 @@
 // An immutable file of sorted records.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "dht/tables/replica_files.h"
@@ -52,6 +54,10 @@ class Table {
   BlockPtr cached_block(BlockKind kind, BlockHandle handle, Caching caching, ReadAhead& ahead) const;
   Task<Result<BlockPtr>> read_block(BlockKind kind, BlockHandle handle, Caching caching, ReadAhead& ahead) const;
 
+  // Whether it is known to have no record with the section and partition key of this sort key.
+  bool lacks_prefix_of(ByteView key) const;
+  void note_lacking_prefix_of(ByteView key) const;
+
  private:
   std::size_t bytes_to_read(BlockKind kind, BlockHandle handle, const ReadAhead& ahead) const;
   Result<BlockPtr> take_block(BlockKind kind, BlockHandle handle, ByteView from, Caching caching) const;
@@ -61,6 +67,8 @@ class Table {
   const std::vector<DataFilePtr> value_files_;
   mutable BlockPtr top_;  // from its first use on
   mutable BlockCache::Share cached_;
+  // The latest such partition key of each section. Names come in runs, and most tables have none of their directory.
+  mutable std::array<std::optional<Id>, kSections> lacking_;
 };
 using TablePtr = std::shared_ptr<const Table>;
 // From the newest to the oldest: for any key, a table has no older version than those behind it.

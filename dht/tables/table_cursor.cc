@@ -1,13 +1,15 @@
 #include "dht/tables/table_cursor.h"
 
+#include "base/hash.h"
 #include "dht/tables/filter.h"
 
 namespace vnetfs::dht {
 
-bool SortKeyRange::may_be_in(const TableInfo& table) const {
+bool SortKeyRange::may_be_in(const Table& table) const {
   // The first key of a section is longer than the section's number.
   const unsigned first = from.front(), behind = end.front() + (end.size() > 1 ? 1u : 0u);
-  return first < behind && (table.sections >> first & ((1u << (behind - first)) - 1)) != 0;
+  if (first >= behind || (table.info().sections >> first & ((1u << (behind - first)) - 1)) == 0) return false;
+  return !hash || !table.lacks_prefix_of(from);
 }
 
 BlockKind TableCursor::needed_kind() const {
@@ -39,6 +41,9 @@ bool TableCursor::covers_rest(std::size_t level) const {
 
 void TableCursor::enter(BlockPtr block) {
   if (depth_ == kIndex && range_.hash && !may_contain(block->filter(), *range_.hash)) {
+    // Bounds are as short as possible, so a key leads to an index block that has its prefix if the table has.
+    if (!may_contain(block->filter(), xxh3(range_.from.first(kKeyPrefixBytes))))
+      table_.note_lacking_prefix_of(range_.from);
     levels_[kIndex].cursor.begin(ByteView());
     ++depth_;
     return leave_finished_blocks();

@@ -18,7 +18,7 @@ struct SortKeyRange {
   // The hash of the only key in the range, or of the section and partition key that all its keys begin with.
   std::optional<std::uint64_t> hash;
 
-  bool may_be_in(const TableInfo& table) const;
+  bool may_be_in(const Table& table) const;
 };
 
 class TableCursor {

@@ -110,6 +110,16 @@ def checkpoint_content(path):
     return b"".join(block[CHECKPOINT_HEADER:CHECKPOINT_HEADER + u32(block, 32)] for block in blocks)
 
 
+def data_blocks(checkpoint):
+    """(path, offset, records) of each one in the tables of the checkpoint with this path."""
+    directory, source = os.path.dirname(checkpoint), Input(checkpoint_content(checkpoint))
+    for table in [Table(directory, source) for _ in range(source.fields("QQQQI")[-1])]:
+        for _, _, _, index in table.block(TOP, table.top_offset, table.top_size)[1]:
+            for _, _, _, data in table.block(INDEX, *struct.unpack("<QI", index))[1]:
+                offset, size = struct.unpack("<QI", data)
+                yield os.path.join(directory, f"table-{table.number}"), offset, table.block(DATA, offset, size)[1]
+
+
 def present_records(checkpoint):
     """{(partition key, name): value} of the checkpoint with this path."""
     directory, source = os.path.dirname(checkpoint), Input(checkpoint_content(checkpoint))

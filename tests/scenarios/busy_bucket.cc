@@ -1,5 +1,5 @@
-// A cluster grows from three nodes, and many clients store and read small files in one directory. The work must spread
-// over the nodes.
+// A cluster grows from three nodes, and many clients store and read small files: first in many directories, then in
+// one. The work must spread over the nodes.
 #include <algorithm>
 #include <numeric>
 
@@ -13,17 +13,19 @@ namespace vnetfs::sim {
 namespace {
 
 constexpr Duration kBucketTimeout = seconds(30);
+constexpr std::size_t kBucketsOfClient = 10;
 
 struct BucketLoad {
   std::size_t clients = 0;
   Duration period{0};  // between two files of a client
-  bool running = true;
+  bool running = true, in_one_directory = false;
+  std::size_t clients_ready = 0;
   std::uint64_t stored = 0;
   std::size_t clients_done = 0;
 };
 
-Task<void> store_and_stat(FullClient& client, World* world, BucketLoad* load) {
-  const std::string path = "/bucket/" + client.env.random().id().short_hex();
+Task<void> store_and_stat(FullClient& client, std::string bucket, World* world, BucketLoad* load) {
+  const std::string path = bucket + "/" + client.env.random().id().short_hex();
   const ByteVector content(1, 'x');
   const node::Attributes attributes;
   const auto stored = co_await client.files.store_small(path, content, attributes, client.names.change(kBucketTimeout));
@@ -40,13 +42,18 @@ Task<void> bucket_client(Env& env, World* world, ClusterPlan plan, node::AccessK
   FullClient client(env, plan, key);
   const node::Attributes attributes;
   Status status = co_await client.session.connect(kBucketTimeout);
-  if (status.ok()) {
-    const auto made = co_await client.names.make_directory("/bucket", true, attributes, kBucketTimeout);
+  std::vector<std::string> buckets = {"/bucket"};
+  while (buckets.size() <= kBucketsOfClient) buckets.push_back("/" + env.random().id().short_hex());
+  for (std::size_t i = 0; status.ok() && i < buckets.size(); ++i) {
+    const auto made = co_await client.names.make_directory(buckets[i], true, attributes, kBucketTimeout);
     if (!made.ok()) status = made.error();
   }
+  ++load->clients_ready;
   TaskGroup requests(env.loop());
   while (status.ok() && load->running) {
-    if (requests.size() < 32) requests.spawn(store_and_stat(client, world, load));
+    const std::size_t bucket = load->in_one_directory ? 0 : 1 + env.random().below(kBucketsOfClient);
+    if (load->clients_ready == load->clients && requests.size() < 32)
+      requests.spawn(store_and_stat(client, buckets[bucket], world, load));
     status = co_await sleep_for(env, load->period);
   }
   co_await requests.join();
@@ -74,51 +81,78 @@ bool grow_cluster(Run& run, ClusterPlan& plan, std::size_t nodes) {
     if (!run.expect(joined, FailureKind::liveness, "node " + std::to_string(plan.nodes + 1) + " did not join"))
       return false;
   }
-  // Replicas and leaderships spread.
-  world.run_for(seconds(20));
   return true;
+}
+
+// By how much these counters grow on each node in this time.
+std::vector<std::uint64_t> growth_of(World& world, std::size_t nodes, const std::vector<const char*>& names,
+                                     Duration time) {
+  const std::vector<std::uint64_t> before = counters_of(world, nodes, names);
+  world.run_for(time);
+  std::vector<std::uint64_t> grown = counters_of(world, nodes, names);
+  std::ranges::transform(grown, before, grown.begin(), std::minus());
+  return grown;
+}
+
+void await_balance(Run& run, std::size_t nodes) {
+  const std::vector<const char*> moves = {"vortex_raft_membership_changes_total", "vortex_raft_leaderships_won_total"};
+  for (int round = 0; round < 60; ++round)
+    if (std::ranges::max(growth_of(run.world(), nodes, moves, seconds(3))) == 0) return;
+  run.expect(false, FailureKind::liveness, "replicas or leaderships keep moving");
+}
+
+void check_spread(Run& run, std::size_t nodes) {
+  World& world = run.world();
+  // The nodes find the partitions, and open their sessions.
+  world.run_for(seconds(2));
+  const std::vector<std::uint64_t> served = growth_of(world, nodes, {"vortex_net_requests_total"}, seconds(1));
+  const std::uint64_t all = std::accumulate(served.begin(), served.end(), std::uint64_t(1));
+  const std::uint64_t busiest = std::ranges::max(served) * 100 * nodes / all;
+  run.measure("busiest node (% of the mean)", busiest);
+  run.expect(busiest <= 300, FailureKind::liveness, "a node serves more than three times the mean of requests");
+}
+
+// A node counts if it commits a fiftieth of the files.
+void await_leaders(Run& run, std::size_t nodes, const BucketLoad& load, std::size_t wanted) {
+  World& world = run.world();
+  std::size_t leaders = 0, second = 0;
+  for (; second < 40 && leaders < wanted && world.failure() == FailureKind::none; ++second) {
+    const std::uint64_t stored = load.stored;
+    const auto commands = growth_of(world, nodes, {"vortex_records_commands_total"}, seconds(1));
+    leaders = std::ranges::count_if(commands, [&](std::uint64_t count) { return count * 50 > load.stored - stored; });
+  }
+  run.measure("leaders", leaders);
+  run.measure("seconds until then", second);
+  run.expect(leaders >= wanted, FailureKind::liveness, "the bucket has only " + std::to_string(leaders) + " leaders");
 }
 
 void busy_bucket_on(Run& run, std::size_t nodes, std::uint32_t partitions, std::size_t rate, std::size_t leaders) {
   World& world = run.make_world(WorldOptions());
   ClusterPlan plan{.partitions = partitions};
   if (nodes > 64) plan.topology = dht::Topology::ring;
-  BucketLoad load{.clients = nodes, .period = Duration(seconds(1)) * nodes / rate};
+  BucketLoad load{.clients = nodes, .period = milliseconds(25)};
   KilledAtEnd killed(world);
   const node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none || !grow_cluster(run, plan, nodes)) return;
+  await_balance(run, nodes);
   for (std::size_t number = 1; number <= nodes; ++number) {
     plan.contacts = {number};
     world.add_machine().start(program(bucket_client, &world, plan, key, &load));
   }
-  const std::vector<const char*> commands = {"vortex_records_commands_total"};
-  const std::vector<const char*> requests = {"vortex_net_requests_total"};
-  std::size_t leading = 0;
-  std::vector<std::uint64_t> served;
-  for (int second = 0; second < 40 && leading < leaders && world.failure() == FailureKind::none; ++second) {
-    const auto commands_before = counters_of(world, nodes, commands), before = counters_of(world, nodes, requests);
-    const std::uint64_t stored_before = load.stored;
-    world.run_for(seconds(1));
-    const auto commands_now = counters_of(world, nodes, commands);
-    served = counters_of(world, nodes, requests);
-    leading = 0;
-    for (std::size_t i = 0; i < nodes; ++i) {
-      served[i] -= before[i];
-      leading += (commands_now[i] - commands_before[i]) * 50 > load.stored - stored_before;
-    }
-  }
+  world.run_until([&load] { return load.clients_ready == load.clients; }, 2 * kBucketTimeout);
+  check_spread(run, nodes);
+  load.in_one_directory = true;
+  load.period = Duration(seconds(1)) * nodes / rate;
+  world.run_for(milliseconds(200));
+  await_leaders(run, nodes, load, leaders);
   load.running = false;
   world.run_until([&load] { return load.clients_done == load.clients; }, 2 * kBucketTimeout);
   run.expect(load.clients_done == load.clients, FailureKind::liveness, "a client has failed");
-  run.expect(leading >= leaders, FailureKind::liveness, "the bucket has only " + std::to_string(leading) + " leaders");
-  const std::uint64_t all = std::accumulate(served.begin(), served.end(), std::uint64_t(1));
-  run.measure("leaders", leading);
   run.measure("files", load.stored);
-  run.measure("busiest node (% of the mean)", served.empty() ? 0 : std::ranges::max(served) * 100 * nodes / all);
 }
 
 void busy_bucket(Run& run) { busy_bucket_on(run, 6, 64, 2500, 2); }
-void busy_bucket_300(Run& run) { busy_bucket_on(run, 300, 1024, 12'000, 12); }
+void busy_bucket_300(Run& run) { busy_bucket_on(run, 300, dht::kPartitionsDefault, 12'000, 12); }
 
 const Registration busy_bucket_registration("busy-bucket", "a directory with many changes gets several leaders",
                                             busy_bucket);

@@ -437,22 +437,23 @@ Task<Status> forge_layout(FullClient& root, LimitedClient& editor, Attacks& atta
 
 // With the secret, an administrator would remain a member after the key was revoked.
 Task<Status> search_records(FullClient& root, Attacks& attacks) {
-  net::ReadRecordsRequest request;
-  request.partition_key = dht::DecisionStore::partition_key();
-  request.partition = dht::partition_of(request.partition_key, attacks.plan.partitions);
+  const Id decisions = dht::DecisionStore::partition_key();
+  net::ReadRecordsRequest request{.partition = dht::partition_of(decisions, attacks.plan.partitions)};
+  bool listed = false;
   const net::CallOptions options(kAccessTimeout);
   for (std::size_t tries = 0; tries < 100; ++tries) {
     const NodeId member = root.session.members().members.at(tries % attacks.plan.nodes).id;
     auto reply = co_await root.session.peers().call<net::ReadRecords>(root.session.target(member), request, options);
-    if (!reply.ok()) {
-      CO_RETURN_IF_ERROR(co_await sleep_for(root.env, milliseconds(100)));
-      continue;
+    if (!reply.ok()) CO_RETURN_IF_ERROR(co_await sleep_for(root.env, milliseconds(100)));
+    if (!reply.ok()) continue;
+    for (const net::ReadRecord& record : reply->response.records) {
+      listed = listed || record.partition_key == decisions;
+      attacks.expect(std::ranges::search(record.value, attacks.cluster_secret).empty(), "the secret was read");
     }
-    const std::vector<net::ReadRecord>& records = reply->response.records;
-    attacks.expect(!records.empty() && records.front().partition_key == request.partition_key, "no decision is listed");
-    for (const net::ReadRecord& record : records)
-      attacks.expect(std::ranges::search(record.value, attacks.cluster_secret).empty(),
-                     "an administrator has read the cluster secret");
+    request.partition_key = reply->response.next_partition_key;
+    request.name = reply->response.next_name;
+    if (reply->response.more) continue;
+    attacks.expect(listed, "no decision is listed");
     co_return Status();
   }
   co_return Error(Code::unreachable, "no member returns the records of the decisions");

@@ -178,9 +178,11 @@ Task<Status> try_healthy(remote::Remote& at, Shared& shared) {
   // The reports that first showed a healthy cluster were not all made at the same moment.
   CO_ASSIGN_OR_RETURN(const auto state, co_await read_healthy_state(at, shared.fleet));
   CO_ASSIGN_OR_RETURN(const Survey survey, co_await survey_all(at, shared, state));
-  for (const Copies& copies : survey)
-    if (!is_in_place(copies, shared))
-      co_return Error(Code::damaged, "the cluster is healthy, but " + copies.describe());
+  for (const Copies& copies : survey) {
+    // A scrub in the background may have removed the falsified shard since.
+    const Code code = copies.code.coded() && shared.falsified_shard >= 0 ? Code::busy : Code::damaged;
+    if (!is_in_place(copies, shared)) co_return Error(code, "the cluster is healthy, but " + copies.describe());
+  }
   co_return compare_tolerance(survey, state.tolerates(), Code::damaged);
 }
 

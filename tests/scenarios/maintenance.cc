@@ -155,12 +155,13 @@ class MaintenanceScenario {
 
   bool switch_off_and_on(Machine& client) {
     cut_power_of_chosen();
-    const std::uint64_t stored = archive_.stored, repaired = state_.repair.bytes_done;
+    const std::uint64_t stored = archive_.stored, repaired = state_.repair.done;
     world_.run_for(kLostAfter + seconds(6));
     client.kill();
+    // The store that the power cut has hit may have left its chunk on only one of the other machines.
     if (!expect_done(begin("", "")) ||
         !run_.expect(state_.members.lost.empty(), FailureKind::safety, "a node in maintenance is lost") ||
-        !run_.expect(state_.repair.bytes_done <= repaired, FailureKind::safety,
+        !run_.expect(state_.repair.done <= repaired + 1, FailureKind::safety,
                      "chunks are copied during the maintenance") ||
         !run_.expect(archive_.stored > stored, FailureKind::liveness, "no file was stored during the maintenance"))
       return false;

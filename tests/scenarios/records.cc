@@ -198,6 +198,30 @@ void damage_machine(Run& run, World& world, Dice& dice, std::size_t& flipped, Du
   run.measure("files damaged", flipped);
 }
 
+bool has_intact_tables(Machine& machine) {
+  dht::groups::Host& host = *machine.as<RecordsNode>().host();
+  return std::ranges::none_of(host.groups(), [&host](dht::groups::GroupId group) {
+    const auto* state = static_cast<const dht::PartitionMachine*>(host.machine(group));
+    return !state || state->damage() || state->scrubbing();
+  });
+}
+
+// Scrubs must find all damage, and a leader must replace one follower after the other.
+void damage_in_turns(Run& run, World& world, const RecordsSetup& shared, Dice& dice, std::size_t& flipped) {
+  auto is_repaired = [&] {
+    return all_sound(world, shared) && has_intact_tables(world.machine(1)) && has_intact_tables(world.machine(2)) &&
+           has_intact_tables(world.machine(3));
+  };
+  for (std::size_t victim = 1;; ++victim) {
+    for (std::size_t number = 1; number <= 3; ++number) world.machine(number).as<RecordsNode>().machines().scrub();
+    const bool repaired = world.run_until(is_repaired, seconds(60));
+    run.expect(repaired, FailureKind::liveness, "a damaged replica stays" + describe_replicas(world, shared));
+    if (!repaired || victim > 3) return;
+    world.machine(victim).spawn(damage_tables(&world.machine(victim), &dice, &flipped));
+    world.run_for(seconds(1));
+  }
+}
+
 void records_on(Run& run, bool moving, bool leases = false, bool epochs = false, bool damage = false) {
   WorldOptions options;
   options.clock_ratio_max = 1.25;
@@ -254,6 +278,7 @@ void records_on(Run& run, bool moving, bool leases = false, bool epochs = false,
   for (std::size_t number = 1; number <= 3; ++number) world.find_machine("user" + std::to_string(number))->kill();
   read_and_audit(run, world, shared, workload, audited);
   workload.check();
+  if (damage) damage_in_turns(run, world, shared, dice, flipped);
   run.expect(workload.done > (leases ? 20 : 50) && workload.transfers > 5, FailureKind::liveness,
              "too few operations were done");
   run.measure("commits", workload.done);

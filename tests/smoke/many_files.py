@@ -84,8 +84,8 @@ class Figures:
             with open("/proc/sys/vm/drop_caches", "w") as caches:
                 caches.write("1")
         began = time.monotonic()
-        for number in numbers:
-            self.cluster.run("dev", "start", number)
+        for starting in [self.cluster.start("dev", "start", number) for number in numbers]:
+            starting.communicate()
         until("the cluster does not serve", self.serves, 120)
         report("restart", cold=cold, seconds=round(time.monotonic() - began, 2))
 

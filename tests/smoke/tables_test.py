@@ -71,12 +71,18 @@ def damaged_tables(cluster, node):
     cluster.wait_healthy()
 
 
+def checkpoint_of(replica):
+    return max(glob.glob(replica + "/state-*[0-9]"), key=os.path.getmtime)
+
+
 def refuses_changes_in_damaged_block(cluster, replica):
     """Even if the change is the first to need the block: in the log, it would hold up all later ones."""
     cluster.run("dev", "stop", "1")
-    table = max(glob.glob(replica + "/table-*"), key=os.path.getsize)
+    # Only a removal needs the locations of these contents, and no command that the start replays.
+    table, offset = next((path, offset) for path, offset, records in table_reader.data_blocks(checkpoint_of(replica))
+                         if len(records) > 20 and len({key[:34] for key, *_ in records}) == 1 and records[0][0][33] == CONTENT)
     with open(table, "r+b") as file:
-        file.seek(os.path.getsize(table) * 9 // 10)
+        file.seek(offset + 100)
         file.write(b"damage")
     cluster.run("dev", "start", "1")
     outcomes = set()
@@ -102,7 +108,7 @@ def small_cluster(programs):
         def has_checkpoint():
             try:
                 records.clear()
-                records.update(table_reader.present_records(max(glob.glob(replica + "/state-*[0-9]"), key=os.path.getmtime)))
+                records.update(table_reader.present_records(checkpoint_of(replica)))
             except (FileNotFoundError, ValueError):
                 return False
             return sum(name[0] == ENTRY and name.endswith(b".dat") for _, name in records) == 5000
@@ -126,6 +132,28 @@ def small_cluster(programs):
         refuses_changes_in_damaged_block(cluster, replica)
 
 
+def small_files_fill_the_capacity(programs):
+    def refusal(*words):
+        try:
+            cluster.run(*words)
+        except CommandFailed as failed:
+            return failed.status
+        return None
+
+    with Cluster(programs, 1, transport="plain", flags=("--partitions", "4", "--capacity", "16MiB")) as cluster:
+        cluster.run("bench", "fill", "--count", "10")
+        expect(refusal("bench", "fill", "--count", "10") == 2, "the same files are not filled in again")
+        expect(refusal("bench", "fill", "--filled", "10", "--count", "4000", "--size", "16KiB") == 10, "there is no space")
+        status = cluster.json("status")
+        expect(status["bytes_left"] == 0 and status["bytes_metadata"] < 32 << 20, status)
+        with open(cluster.file("large"), "wb") as file:
+            file.write(os.urandom(1 << 20))
+        expect(refusal("store", cluster.file("large"), "/large") == 10, "nor is there for chunks")
+        cluster.run("rm", "-r", "/bench-fill")
+        cluster.run("trash", "empty", "/")
+        until("the space does not return", lambda: refusal("store", cluster.file("large"), "/large") is None)
+
+
 def main(programs):
     with Cluster(programs, 3, transport="plain", flags=("--partitions", "4", "--metadata-memory", "16MiB")) as cluster:
         cluster.wait_healthy()
@@ -143,6 +171,7 @@ def main(programs):
         damaged_tables(cluster, 2)
         damaged_tables(cluster, 3)
     small_cluster(programs)
+    small_files_fill_the_capacity(programs)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@
 #include "node/client/remote/space_left.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor_hardware.h"
+#include "tools/commands/doctor_metadata.h"
 #include "tools/commands/redundancy.h"
 #include "tools/commands/upgrade_progress.h"
 #include "tools/remote/file_text.h"
@@ -69,7 +70,6 @@ class Doctor {
     for (const Member& member : state_.members.members) {
       check_space(member);
       check_disk(member);
-      check_metadata(member);
       check_replicas(member);
     }
     if (state_.totals_hidden)
@@ -85,7 +85,8 @@ class Doctor {
     check_size();
     check_placement();
     check_tolerance();
-    for (auto check : {diagnose_layout, compare_disks}) std::ranges::move(check(state_), std::back_inserter(findings_));
+    for (auto check : {diagnose_metadata, diagnose_layout, compare_disks})
+      std::ranges::move(check(state_), std::back_inserter(findings_));
     auto more_severe = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
     std::stable_sort(findings_.begin(), findings_.end(), more_severe);
     return std::move(findings_);
@@ -229,20 +230,22 @@ class Doctor {
   void check_space(const Member& member) {
     const net::NodeReport* report = report_of(member.id);
     if (!report || report->capacity == 0 || state_.totals_hidden) return;
-    double share = static_cast<double>(report->used) / static_cast<double>(report->capacity);
+    auto disk = disks_.find(member.id);
+    const std::uint64_t used = report->used + (disk == disks_.end() ? 0 : disk->second->metadata.bytes);
+    const std::uint64_t promised = report->capacity - std::min(report->capacity, used);
+    double share = static_cast<double>(used) / static_cast<double>(report->capacity);
     if (share > kNearlyFull)
       find(Severity::warning, name_of(member) + " is " + human_share(share) + " full",
            "add a node, or restart this one with a larger --capacity");
-    auto disk = disks_.find(member.id);
+    if (promised == 0) return;
     if (disk != disks_.end() && disk->second->nearly_full) return report_full_disk(member, *disk->second);
     const auto little = static_cast<std::uint64_t>(static_cast<double>(report->capacity) * (1 - kDiskNearlyFull));
-    if (report->disk_available < std::max(little, least_space(*report)))
+    if (report->disk_available < std::min(promised, std::max(little, least_space(*report))))
       return find(Severity::warning,
                   name_of(member) + " has " + human_size(report->disk_available) +
                       " left on its disk, beside the reserve for deleting data",
                   kMakeSpace);
-    // Other files may use the space that --capacity reserves for chunks.
-    std::uint64_t promised = report->capacity - std::min(report->capacity, report->used);
+    // Other files may use the space that --capacity reserves.
     if (capacity_given_.contains(member.id) && report->disk_available < promised / 2)
       find(Severity::warning,
            name_of(member) + " has " + human_size(report->disk_available) +
@@ -262,28 +265,6 @@ class Doctor {
     if (found == disks_.end()) return;
     for (const std::string& problem : found->second->problems)
       find(Severity::warning, name_of(member) + ": " + problem, "check its disk; if it fails again, replace it");
-  }
-
-  void check_metadata(const Member& member) {
-    constexpr std::uint64_t kIndexBytesPerChunk = 40;
-    auto found = disks_.find(member.id);
-    if (found == disks_.end()) return;
-    const net::MetadataUsage& usage = found->second->metadata;
-    if (usage.damaged > 0)
-      find(
-          Severity::critical,
-          name_of(member) + " cannot read a part of " + counted(usage.damaged, "metadata replica", "metadata replicas"),
-          "check its disk. Each is replaced when all its other replicas are available and one is intact; if none is, "
-          "copy the files to a new cluster with 'vortex backup' or 'vortex salvage'");
-    const net::NodeReport* report = report_of(member.id);
-    if (report && usage.memory_max > 0 && report->chunks * kIndexBytesPerChunk > usage.memory_max / 5 * 4)
-      find(Severity::warning,
-           name_of(member) + " has " + std::to_string(report->chunks) + " chunks, and refuses more from " +
-               std::to_string(usage.memory_max / kIndexBytesPerChunk) + " on",
-           "restart it with a larger --metadata-memory, or add machines");
-    if (usage.congested > 0)
-      find(Severity::warning, name_of(member) + " cannot write metadata as fast as it changes: stores are delayed",
-           "put its metadata on an SSD (--meta-dir), or restart it with a larger --metadata-memory");
   }
 
   // A node sends heartbeats over its own connections, so it is alive even if no other node can connect to it.

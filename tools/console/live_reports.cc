@@ -44,8 +44,13 @@ nlohmann::json detailed_nodes(const remote::ClusterState& state) {
     fields["chunks"] = node.chunks;
     fields["disk_available"] = node.disk_available;
   }
-  for (const net::DiskReport& disk : state.disks)
+  for (const net::DiskReport& disk : state.disks) {
     if (disk.nearly_full) details[disk.node.hex()]["disk_full"] = true;
+    if (state.totals_hidden) continue;
+    const net::MetadataUsage& usage = disk.metadata;
+    details[disk.node.hex()]["metadata"] = {
+        {"records", usage.records}, {"bytes", usage.bytes}, {"memory", usage.memory}, {"memory_max", usage.memory_max}};
+  }
   for (const NodeId& id : state.members.lost) details[id.hex()]["lost"] = true;
   nlohmann::json nodes = nodes_json(state);
   for (nlohmann::json& node : nodes) {

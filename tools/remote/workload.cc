@@ -156,6 +156,7 @@ class Run {
   Task<Status> stat_filled(std::uint64_t index);
   Task<Status> race(std::uint64_t index);
   Task<void> rename_through(net::Target node, node::FileChange request, Status& status);
+  Task<Status> check_filled();
   Task<Status> prepare();
   Task<Status> remove_files();
 
@@ -273,11 +274,12 @@ Task<Status> Run::fill(std::uint64_t index) {
   const std::uint64_t first = options_.filled + index * kFilledTogether;
   const std::uint64_t end = std::min(first + kFilledTogether, options_.filled + count_);
   const std::uint64_t batch_max = std::min(node::op::AddEntries::kMax, kFilledBatchBytes / (size_ + 1));
+  const node::Attributes attributes{.mode = 0755};
   net::LookUpFileResponse directory;
   for (std::uint64_t next = first; next < end;) {
     if (next == first || next % kFilledTogether == 0) {
       const net::LookUpFileRequest request{.path = directory_ + filled_directory(next)};
-      CO_RETURN_IF_ERROR(co_await on_.names.make_directory(request.path, true, node::Attributes(), on_.timeout));
+      CO_RETURN_IF_ERROR(co_await on_.names.make_directory(request.path, true, attributes, on_.timeout));
       CO_ASSIGN_OR_RETURN(directory, co_await on_.files.look_up(request, on_.timeout));
     }
     node::op::AddEntries batch;
@@ -327,11 +329,24 @@ Task<Status> Run::race(std::uint64_t index) {
   co_return Error(Code::internal, std::string(results[0].ok() ? "both" : "none") + " of two renames succeeded");
 }
 
+Task<Status> Run::check_filled() {
+  const bool fills = kind_.operation == &Run::fill;
+  const std::uint64_t number = options_.filled - (fills ? 0 : 1);
+  const std::string path = directory_ + filled_directory(number) + "/" + filled_name(number);
+  const Result<node::Inode> found = co_await on_.names.stat(path, true, on_.timeout);
+  if (!found.ok() && !found.is(Code::not_found)) co_return found.error();
+  if (found.ok() != fills) co_return Status();
+  co_return Error(Code::invalid_argument, std::string(fills ? "more" : "fewer") + " than " +
+                                              std::to_string(options_.filled) +
+                                              " files were filled: --filled must be the sum of the earlier counts");
+}
+
 Task<Status> Run::prepare() {
   if (kind_.operation == &Run::fill && size_ > kInlineMax)
     co_return Error(Code::invalid_argument, "the files must have at most 64 KiB");
   if (kind_.operation == &Run::stat_filled && options_.filled == 0)
     co_return Error(Code::invalid_argument, "the number of files is not known (use --filled)");
+  if (kind_.stays) CO_RETURN_IF_ERROR(co_await check_filled());
   if (inner_ != directory_) {
     CO_RETURN_IF_ERROR(co_await on_.names.make_directory(inner_, true, node::Attributes(), on_.timeout));
   }

@@ -172,7 +172,7 @@ cli::Command bench_command() {
   return cli::declare(
       "Test cluster", "bench", "[WORKLOAD|COMPONENT...]", "measure the performance of a cluster or of components",
       run_bench,
-      {{"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 4KiB for others)"},
+      {{"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 0 for fill, 4KiB for others)"},
        {"--count", "N", "number of operations"},
        {"--clients", "N", "number of concurrent operations"},
        {"--path", "PATH", "run workloads in this directory of the cluster, with its policy (default: /)"},
@@ -186,7 +186,8 @@ cli::Command bench_command() {
        {"--limits", "", "measure the limits of this machine, too"},
        {"--check", "", "exit with status 1 if a result misses its goal"}},
       "Workloads run on the cluster:" + loads +
-          ".\nThey remove their files, except that fill leaves them in the directory bench-fill.\nComponents need no "
+          ".\nThey remove their files, except that fill leaves them in the directory bench-fill;\nits latencies are "
+          "those of 1,000 files.\nComponents need no "
           "cluster:" +
           names + " (default: all).\nThey are compared with equivalent system calls and library functions.");
 }

@@ -42,6 +42,8 @@ struct ValueStoreOptions {
   std::function<std::uint64_t()> needed_by_others;
   // Maximum size of all segments; 0: limited by the disk only.
   std::uint64_t capacity_bytes = 0;
+  // Returns how much of that others use. May be empty.
+  std::function<std::uint64_t()> capacity_used_by_others;
   // New values are refused when the entries of the index take this much memory.
   std::uint64_t index_bytes_max = UINT64_MAX;
   // Segments are reclaimed when at least this share of their bytes is dead; half of it while space is scarce, and 5%

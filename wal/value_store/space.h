@@ -82,7 +82,9 @@ class Space {
     return left() >= reserve + next + (next - std::min(next, index_file_bytes_)) + bytes;
   }
   bool over_capacity(std::uint64_t bytes) const {
-    return options_.capacity_bytes != 0 && catalog_.stored_bytes() + claimed_ + bytes > options_.capacity_bytes;
+    const std::uint64_t others = options_.capacity_used_by_others ? options_.capacity_used_by_others() : 0;
+    return options_.capacity_bytes != 0 &&
+           catalog_.stored_bytes() + others + claimed_ + bytes > options_.capacity_bytes;
   }
 
   Env& env_;

@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "net/typed_handlers.h"
 #include "node/server/admin/ask_members.h"
+#include "wal/value_store/catalog.h"
 
 namespace vnetfs::node {
 namespace {
@@ -19,6 +20,10 @@ constexpr std::size_t kFailuresKept = 256, kFailureTextMax = 1000;
 void publish_space(Metrics& metrics, const net::DiskReport& disks, const ChunkStore& chunks,
                    std::uint32_t free_permille) {
   metrics.gauge("vortex_space_used_bytes", "Copies of chunks on this node").set(chunks.stats().live_bytes);
+  metrics.gauge("vortex_space_metadata_bytes", "Metadata and small files on this node").set(disks.metadata.bytes);
+  metrics.gauge("vortex_space_chunk_index_ratio", "Share of the memory for the index of chunks that is used")
+      .set(double(chunks.stats().values * sizeof(wal::values::ValueIndex::Entry)) /
+           double(std::max<std::uint64_t>(disks.metadata.memory_max, 1)));
   metrics.gauge("vortex_space_free_ratio", "Share of the space for chunks that is free").set(free_permille / 1000.0);
   metrics.gauge("vortex_space_reclaimable_bytes", "Deleted data that still takes up space")
       .set(disks.bytes_dead + disks.bytes_condemned);
@@ -71,7 +76,8 @@ std::uint64_t DiskReporter::dead_bytes() const {
 
 // Dead data counts as free: no grace period delays its space.
 std::uint32_t DiskReporter::free_permille() const {
-  const std::uint64_t stored = chunks_.stats().stored_bytes;
+  const std::uint64_t metadata = metadata_usage ? metadata_usage().bytes : 0;
+  const std::uint64_t stored = chunks_.stats().stored_bytes + metadata;
   std::uint64_t size = std::max<std::uint64_t>(disks_.data->space().total, 1);
   std::uint64_t left = disks_.data->available_for_chunks();
   if (disks_.capacity > 0) {
@@ -80,9 +86,9 @@ std::uint32_t DiskReporter::free_permille() const {
   }
   double share = static_cast<double>(left + dead_bytes()) / static_cast<double>(size);
   // A disk for metadata may be the system disk, whose other files do not count.
-  if (disks_.metadata != disks_.data && metadata_usage) {
+  if (disks_.metadata != disks_.data) {
     const auto available = static_cast<double>(disks_.metadata->available_for_chunks());
-    share = std::min(share, available / (available + static_cast<double>(metadata_usage().bytes) + 1));
+    share = std::min(share, available / (available + static_cast<double>(metadata) + 1));
   }
   return static_cast<std::uint32_t>(std::min(share, 1.0) * 1000);
 }

@@ -22,7 +22,7 @@ namespace vnetfs::node {
 struct NodeDisks {
   const DiskMonitor* data = nullptr;
   const DiskMonitor* metadata = nullptr;
-  std::uint64_t capacity = 0;  // for chunks, as configured; 0: the whole disk
+  std::uint64_t capacity = 0;  // as configured; 0: the whole disk
 };
 
 class DiskReporter {
@@ -42,7 +42,6 @@ class DiskReporter {
   net::DiskReport report() const;
   // Whether another disk of this machine uses one of the same devices.
   bool shares_device() const { return shares_device_; }
-  // What nodes announce about their memory for metadata.
 
   // A problem that the start of this node has found.
   void add_problem(std::string text);

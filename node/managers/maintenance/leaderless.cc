@@ -21,21 +21,6 @@ class ReplicaRecords final : public HostRecords {
 
 }  // namespace
 
-void LeaderlessPartitions::observe() {
-  const Instant now = env_.now();
-  std::map<dht::groups::GroupId, Instant> led_at;
-  for (dht::groups::GroupId group : host_.groups()) {
-    auto view = host_.view(group, dht::groups::WithMembers::no);
-    auto before = led_at_.find(group);
-    if (view && view->leader) {
-      led_at[group] = now;
-    } else if (before != led_at_.end()) {
-      led_at[group] = before->second;
-    }
-  }
-  led_at_ = std::move(led_at);
-}
-
 Task<std::vector<net::LeaderlessPartition>> LeaderlessPartitions::report(Duration within) {
   const Instant until = env_.now() + within;
   const ReplicaRecords records(host_);
@@ -44,9 +29,7 @@ Task<std::vector<net::LeaderlessPartition>> LeaderlessPartitions::report(Duratio
     auto view = host_.view(group);
     if (!view || view->damaged || view->leader) continue;
     auto& partition = found.emplace_back(net::LeaderlessPartition{group, view->term, view->applied});
-    auto led = led_at_.find(group);
-    const Instant since = led == led_at_.end() ? begun_ : led->second;
-    partition.age_s = static_cast<std::uint64_t>(to_seconds(env_.now() - since));
+    partition.age_s = static_cast<std::uint64_t>(to_seconds(env_.now() - view->last_led.value_or(begun_)));
     for (const dht::raft::Replica& voter : view->configuration.voters) partition.voters.push_back(voter.node);
     if (const dht::Partition* state = records.state(group)) partition.records = state->records().size();
   }

@@ -2,7 +2,6 @@
 // outage, though it may be outdated.
 #pragma once
 
-#include <map>
 #include <vector>
 
 #include "base/env.h"
@@ -18,8 +17,6 @@ class LeaderlessPartitions {
   LeaderlessPartitions(Env& env, dht::groups::Host& host, Placement& placement)
       : env_(env), host_(host), placement_(placement), begun_(env.now()) {}
 
-  // Notes which partitions have a leader. Call it regularly.
-  void observe();
   // Counts the chunks of as many partitions as possible in this time.
   Task<std::vector<net::LeaderlessPartition>> report(Duration within);
 
@@ -28,7 +25,6 @@ class LeaderlessPartitions {
   dht::groups::Host& host_;
   Placement& placement_;
   const Instant begun_;
-  std::map<dht::groups::GroupId, Instant> led_at_;  // when the partition last had a leader
 };
 
 }  // namespace vnetfs::node

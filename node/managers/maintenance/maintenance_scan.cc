@@ -12,7 +12,7 @@ constexpr int kIdleShare = 4;
 constexpr Duration kIdleMax = std::chrono::minutes(1);
 // How often to look for partitions that are due, and the least time between two scans of the same partition.
 constexpr Duration kTick = milliseconds(100);
-constexpr Duration kAgesEvery = seconds(1);
+constexpr Duration kAgesEvery = seconds(1), kAwakeFor = seconds(1);
 // Partitions that the garbage collector processes concurrently, so that one with much garbage does not delay the
 // others.
 constexpr std::size_t kCollectedAtOnce = 4;
@@ -36,6 +36,7 @@ void MaintenanceScanner::start() {
 void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
   auto watched = watched_.find(partition);
   if (watched != watched_.end()) watched->second.prioritize = true;
+  awake_until_ = std::max(env_.now(), all_idle_until_) + kAwakeFor;
 }
 
 PartitionScanOptions MaintenanceScanner::scan_options(dht::PartitionNumber partition) const {
@@ -113,28 +114,40 @@ Task<Status> MaintenanceScanner::scan(std::vector<dht::PartitionNumber> partitio
   const Instant begun = env_.now();
   const std::vector<LedRecords::Newest> held = records_.held();
   for (dht::PartitionNumber partition : partitions) {
-    auto newest = std::ranges::find(held, partition, &LedRecords::Newest::first);
-    const dht::Version version = newest == held.end() ? 0 : newest->second;
+    auto newest = std::ranges::lower_bound(held, partition, {}, &LedRecords::Newest::first);
+    const dht::Version version = newest == held.end() || newest->first != partition ? 0 : newest->second;
     CO_RETURN_IF_ERROR(co_await scan_one(partition, version));
     if (env_.now() - begun >= kTick) break;
   }
   const Duration cost = env_.now() - begun;
   all_idle_until_ = env_.now() + std::min<Duration>(cost, kIdleMax);
   idle_until_ = env_.now() + std::min<Duration>(cost * kIdleShare, kIdleMax);
+  if (cost >= kTick) awake_until_ = idle_until_ + kAwakeFor;
   found_.notify_all();
   if (on_scan_) on_scan_(records_.led());
   co_return Status();
 }
 
+bool MaintenanceScanner::may_rest() {
+  const Instant now = env_.now();
+  if (std::exchange(placement_changes_, placement_.changes()) != placement_.changes())
+    awake_until_ = std::max(now, all_idle_until_) + kAwakeFor;
+  return now >= awake_until_ && now < looked_at_ + options_.period && records_.resting(looked_at_, now);
+}
+
 Task<void> MaintenanceScanner::run() {
   Status waited = co_await sleep_for(env_, options_.quiet);
   while (waited.ok()) {
-    follow_leaderships();
-    record_versions();
     std::vector<dht::PartitionNumber> partitions;
-    if (env_.now() >= all_idle_until_) partitions = due(env_.now() < idle_until_);
+    if (!may_rest()) {
+      looked_at_ = env_.now();
+      follow_leaderships();
+      record_versions();
+      if (env_.now() >= all_idle_until_) partitions = due(env_.now() < idle_until_);
+    }
     if (partitions.empty()) {
-      waited = co_await sleep_for(env_, kTick);
+      // Together with the timers of the groups.
+      waited = co_await sleep_until(env_, rounded_up(env_.now() + kTick / 2, kTick));
     } else {
       waited = co_await scan(std::move(partitions));
     }

@@ -68,6 +68,7 @@ class MaintenanceScanner {
 
   Task<void> run();
   Task<void> collect_garbage();
+  bool may_rest();
   void follow_leaderships();
   bool current(const Watched& watched) const;
   // The partitions to scan now, most urgent first. `urgent`: only those that are marked or whose counts are outdated.
@@ -93,6 +94,9 @@ class MaintenanceScanner {
   std::set<dht::PartitionNumber> collecting_;        // partitions that it is processing
   dht::PartitionNumber collected_last_ = 0;
   Event found_;
+  std::uint64_t placement_changes_ = 0;
+  Instant looked_at_{};
+  Instant awake_until_{};     // since there may be urgent or unfinished scans
   Instant idle_until_{};      // no regular scans before this time
   Instant all_idle_until_{};  // no scans at all before this time
   TaskGroup tasks_;

@@ -27,7 +27,7 @@ constexpr Duration kWatchDiskEvery = seconds(2);
 // A disk with this many read errors within this time is considered to be failing.
 constexpr std::size_t kDiskErrorsMax = 3;
 constexpr Duration kDiskErrorsWithin = std::chrono::hours(24);
-constexpr Duration kWatchLeadersEvery = seconds(2);
+constexpr Duration kPublishEvery = seconds(5);
 // All members scan their records to answer.
 constexpr Duration kDecideTimeout = seconds(120);
 
@@ -138,7 +138,7 @@ void publish_members(Metrics& metrics, dht::Membership& membership) {
     if (member.maintenance) ++in_maintenance;
     if (dht::is_member(member.state)) ++counts[member.health];
     if (member.id == membership.id())
-      metrics.gauge("vortex_space_capacity_bytes", "Space for chunks on this node").set(member.capacity);
+      metrics.gauge("vortex_space_capacity_bytes", "Space for chunks and metadata on this node").set(member.capacity);
   });
   metrics.gauge("vortex_members_in_maintenance", "Members that are in maintenance").set(in_maintenance);
   for (const auto& [health, count] : counts)
@@ -245,7 +245,7 @@ void Managers::start() {
   start_scrub();
   tasks_.spawn(follow_settings());
   tasks_.spawn(watch_disk());
-  tasks_.spawn(watch_leaders());
+  tasks_.spawn(publish_metrics());
 }
 
 void Managers::start_scrub() {
@@ -303,18 +303,17 @@ void Managers::member_changed(const dht::Member& now, const dht::MemberChange& c
                                   std::string(dht::to_string(now.state)));
 }
 
-Task<void> Managers::watch_leaders() {
-  constexpr Duration kPublishEvery = seconds(5);
-  Instant publish_at = env_.now();
-  while (true) {
-    leaderless_.observe();
-    if (env_.now() >= publish_at) {
-      publish_at = env_.now() + kPublishEvery;
-      publish_replication(env_.metrics(), report());
-      publish_tolerance(env_.metrics(), replication_report(), disk_reporter_.shares_device());
-      publish_members(env_.metrics(), membership_);
-    }
-    Status slept = co_await sleep_for(env_, kWatchLeadersEvery);
+Task<void> Managers::publish_metrics() {
+  bool was_growing = false;
+  for (std::uint64_t damage_seen = 0;;) {
+    const std::uint64_t damage = env_.metrics().total("vortex_metadata_damage_total");
+    const bool grows = std::exchange(damage_seen, damage) < damage;
+    if (!std::exchange(was_growing, grows) && grows)
+      events_.add("damage", "metadata on this node is damaged; it is replaced if it has intact replicas");
+    publish_replication(env_.metrics(), report());
+    publish_tolerance(env_.metrics(), replication_report(), disk_reporter_.shares_device());
+    publish_members(env_.metrics(), membership_);
+    Status slept = co_await sleep_for(env_, kPublishEvery);
     if (!slept.ok()) co_return;
   }
 }

@@ -74,7 +74,7 @@ class Managers {
   Task<net::ReplicationReport> count_replication();
   Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, Instant deadline);
   Task<void> follow_settings();
-  Task<void> watch_leaders();
+  Task<void> publish_metrics();
   // Drains the node when its disk is failing.
   Task<void> watch_disk();
   // Why repair or rebalancing is waiting or slow; empty if it is neither.

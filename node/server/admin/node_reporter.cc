@@ -48,7 +48,8 @@ net::NodeReport NodeReporter::report() const {
   if (auto self = membership_.directory().find(membership_.id())) report.capacity = self->capacity;
   wal::values::ValueStoreStats stats = chunks_.stats();
   report.used = stats.live_bytes;
-  report.disk_available = data_disk_.available_for_chunks();
+  const std::uint64_t left = report.capacity - std::min(report.capacity, report.used + metadata_.stored_bytes());
+  report.disk_available = std::min(left, data_disk_.available_for_chunks());
   report.chunks = stats.values;
   report.chunks_damaged = stats.damaged;
   for (dht::groups::GroupId group : metadata_.host().groups()) {

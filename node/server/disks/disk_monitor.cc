@@ -41,6 +41,11 @@ std::uint64_t DiskMonitor::available() const {
   return space_.available - std::min(space_.available, taken);
 }
 
+// As on a disk, metadata has a little more space than chunks.
+bool DiskMonitor::nearly_full() const {
+  return available() < margins_.metadata || (capacity > 0 && stored() > capacity + DiskMargins(capacity).metadata);
+}
+
 Task<Status> DiskMonitor::open() {
   CO_ASSIGN_OR_RETURN(space_, co_await env_.disk().space(directory_));
   margins_ = DiskMargins(space_.total);

@@ -42,11 +42,13 @@ class DiskMonitor {
   std::function<std::uint64_t()> needed;
   // What the node stores. The reserve grows with it; without this function it has its greatest size.
   std::function<std::uint64_t()> stored;
+  // The limit for that; 0: none.
+  std::uint64_t capacity = 0;
   std::uint64_t needs() const { return needed ? needed() : 0; }
   // Free space, without what is needed soon and what the reserve still has to take.
   std::uint64_t available() const;
   std::uint64_t available_for_chunks() const { return available() - std::min(available(), margins_.chunks); }
-  bool nearly_full() const { return available() < margins_.metadata; }
+  bool nearly_full() const;
   // The reserve is in use.
   bool full() const { return reserved_ == 0 && space_.available < 2 * margins_.reserve; }
 

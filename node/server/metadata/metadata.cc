@@ -233,7 +233,8 @@ Redundancy Metadata::durable_at(const Id& partition_key) const {
   const auto partition = dht::partition_of(partition_key, table_.partitions());
   const dht::MemberDirectory& members = membership_.directory();
   dht::Spread voters;
-  if (auto view = host_->view(partition)) {
+  // A new replica knows no members until it has caught up.
+  if (auto view = host_->view(partition); view && !view->configuration.voters.empty()) {
     voters = dht::spread_of(view->configuration.voters, members, &dht::raft::Replica::node);
   } else if (const net::PartitionLocation* known = table_.find(partition)) {
     for (const auto& member : known->members)
@@ -246,16 +247,20 @@ Redundancy Metadata::durable_at(const Id& partition_key) const {
 }
 
 net::MetadataUsage Metadata::usage() const {
-  net::MetadataUsage usage{.memory = machines_.memory(), .memory_max = machines_.memory_max()};
+  net::MetadataUsage usage{.bytes = stored_bytes(), .memory = machines_.memory(), .memory_max = machines_.memory_max()};
   for (dht::groups::GroupId group : host_->groups()) {
     const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group));
     if (!machine) continue;
-    usage.bytes += machine->disk_bytes() + machine->state().records().buffer_bytes();
     usage.records += machine->state().records().size();
     usage.damaged += machine->damage().has_value();
     usage.congested += machine->congested();
   }
   return usage;
+}
+
+void Metadata::scrub() {
+  machines_.scrub();
+  host_->rest().disturb(env_.now());
 }
 
 net::ScrubWork Metadata::with_tables(net::ScrubWork chunks) const {

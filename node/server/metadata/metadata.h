@@ -59,7 +59,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   dht::PartitionTable& table() { return table_; }
   dht::RecordsServer& server() { return *server_; }
   net::MetadataUsage usage() const;
-  void scrub() { machines_.scrub(); }
+  std::uint64_t stored_bytes() const { return machines_.stored_bytes(); }
+  void scrub();
   // Adds whether tables are being verified, and the replicas in which damage was found.
   net::ScrubWork with_tables(net::ScrubWork chunks) const;
   PathSource& paths() { return *paths_; }

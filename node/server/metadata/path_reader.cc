@@ -7,7 +7,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kPathStepsMax = 64;
+constexpr std::size_t kPathStepsMax = 64, kDiskReadsMax = 4;
 // Without an answer in this time, the steps are read one by one, which also finds a new leader.
 constexpr Duration kPathTimeout = seconds(1);
 
@@ -21,73 +21,105 @@ const dht::PackedRecord* certain(const CachedRead& read) {
 
 bool certainly_absent(const CachedRead& read) { return read && !read->record && !read->writer; }
 
-// Whatever moves or removes a directory changes its header in the same transaction as its entry.
-bool has_name_in_root(const dht::Partition& state, const Id& directory, const std::string& name) {
-  const CachedRead read = state.get_cached(key_of(directory, RecordKind::header));
-  const dht::PackedRecord* record = certain(read);
-  if (!record) return false;
-  const auto header = decode_record<DirectoryHeader>(record->value());
-  return header.ok() && header->parent == kRootDirectory && header->name == name;
-}
+// Reads a path at one instant, as far as that needs no disk.
+class PathWalk {
+ public:
+  PathWalk(const dht::Partition& state, std::uint32_t partitions) : state_(state), partitions_(partitions) {}
+
+  net::ReadPathResponse read(const net::ReadPathRequest& request) {
+    net::ReadPathResponse response;
+    Id directory = request.directory;
+    if (!request.name_in_root.empty()) {
+      response.in_root = has_name_in_root(directory, request.name_in_root);
+      if (!response.in_root) return response;
+    }
+    for (const std::string& name : request.names) {
+      std::optional<PathStep> step = read_step(directory, name);
+      if (step) response.steps.push_back(std::move(*step));
+      if (!step || response.steps.size() == kPathStepsMax) break;
+      const std::optional<Entry>& entry = response.steps.back().entry;
+      if (!entry || entry->kind != EntryKind::directory) break;
+      directory = entry->id;
+      if (dht::partition_of(directory, partitions_) != state_.number()) break;
+      const CachedRead part = get(key_of(directory, RecordKind::part));
+      if (const dht::PackedRecord* header = certain(part)) response.steps.back().part_version = header->version();
+    }
+    return response;
+  }
+  // The first record that it has needed from the disk.
+  const std::optional<dht::Key>& missed() const { return missed_; }
+
+ private:
+  CachedRead get(dht::Key key) {
+    CachedRead read = state_.get_cached(key);
+    if (!read && !missed_) missed_ = std::move(key);
+    return read;
+  }
+
+  // Whatever moves or removes a directory changes its header in the same transaction as its entry.
+  bool has_name_in_root(const Id& directory, const std::string& name) {
+    const CachedRead read = get(key_of(directory, RecordKind::header));
+    const dht::PackedRecord* record = certain(read);
+    if (!record) return false;
+    const auto header = decode_record<DirectoryHeader>(record->value());
+    return header.ok() && header->parent == kRootDirectory && header->name == name;
+  }
+
+  std::optional<PathStep> read_step(const Id& directory, const std::string& name) {
+    // A directory that was split has no header here: its entries may be elsewhere.
+    if (!certain(get(key_of(directory, RecordKind::part)))) return std::nullopt;
+    const CachedRead found = get(entry_key(directory, name));
+    // A client may have the entry in its buffer.
+    if (certainly_absent(found) && certainly_absent(get(key_of(directory, RecordKind::write_lease)))) return PathStep();
+    const dht::PackedRecord* record = certain(found);
+    if (!record) return std::nullopt;
+    Result<Entry> entry = decode_entry(record->value());
+    if (!entry.ok()) return std::nullopt;
+    return PathStep{.version = record->version(), .entry = std::move(*entry)};
+  }
+
+  const dht::Partition& state_;
+  const std::uint32_t partitions_;
+  std::optional<dht::Key> missed_;
+};
 
 }  // namespace
 
 PathReader::PathReader(net::Dispatcher& dispatcher, dht::groups::Host& host, net::Peers& peers,
                        const dht::PartitionTable& table, dht::AddressOf address_of)
     : host_(host), peers_(peers), table_(table), address_of_(std::move(address_of)) {
-  dispatcher.on<net::ReadPath>([this](net::RequestContext&, net::ReadPathRequest& request) {
-    return Result<net::ReadPathResponse>(read(request));
-  });
+  dispatcher.on<net::ReadPath>(
+      [this](net::RequestContext, net::ReadPathRequest request) { return read(std::move(request)); });
 }
 
-const dht::Partition* PathReader::leads(dht::PartitionNumber partition) {
+const dht::Partition* PathReader::leads(const Id& directory) {
+  if (table_.partitions() == 0) return nullptr;
+  const dht::PartitionNumber partition = dht::partition_of(directory, table_.partitions());
   if (!host_.may_read_now(partition)) return nullptr;
   const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
   return machine ? &machine->state() : nullptr;
 }
 
-net::ReadPathResponse PathReader::read(const net::ReadPathRequest& request) {
-  net::ReadPathResponse response;
-  if (table_.partitions() == 0) return response;
-  const dht::PartitionNumber partition = dht::partition_of(request.directory, table_.partitions());
-  const dht::Partition* state = leads(partition);
-  Id directory = request.directory;
-  if (!request.name_in_root.empty()) {
-    response.in_root = state && has_name_in_root(*state, directory, request.name_in_root);
-    if (!response.in_root) return response;
+// What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
+// would begin at the root.
+Task<Result<net::ReadPathResponse>> PathReader::read(net::ReadPathRequest request) {
+  for (std::size_t reads = 0;; ++reads) {
+    const dht::Partition* state = leads(request.directory);
+    if (!state) co_return net::ReadPathResponse();
+    PathWalk walk(*state, table_.partitions());
+    net::ReadPathResponse response = walk.read(request);
+    if (!walk.missed() || reads == kDiskReadsMax) co_return response;
+    CO_RETURN_IF_ERROR(co_await dht::read_record(state->records().view(), *walk.missed()));
   }
-  for (const std::string& name : request.names) {
-    if (!state || response.steps.size() == kPathStepsMax) break;
-    if (dht::partition_of(directory, table_.partitions()) != partition) break;
-    // A directory that was split has no header here: its entries may be elsewhere.
-    if (!certain(state->get_cached(key_of(directory, RecordKind::part)))) break;
-    const CachedRead found = state->get_cached(entry_key(directory, name));
-    const dht::PackedRecord* record = certain(found);
-    if (!record && !certainly_absent(found)) break;
-    // A client may have the entry in its buffer.
-    if (!record && !certainly_absent(state->get_cached(key_of(directory, RecordKind::write_lease)))) break;
-    net::PathStep& step = response.steps.emplace_back();
-    if (!record) break;
-    step.version = record->version();
-    auto entry = decode_entry(record->value());
-    if (!entry.ok()) {
-      response.steps.pop_back();
-      break;
-    }
-    step.entry = std::move(*entry);
-    if (step.entry->kind != EntryKind::directory) break;
-    directory = step.entry->id;
-    if (dht::partition_of(directory, table_.partitions()) != partition) break;
-    const CachedRead part = state->get_cached(key_of(directory, RecordKind::part));
-    if (const dht::PackedRecord* header = certain(part)) step.part_version = header->version();
-  }
-  return response;
 }
 
 Task<net::ReadPathResponse> PathReader::ask_leader(net::ReadPathRequest request, Duration timeout) {
   if (table_.partitions() == 0) co_return net::ReadPathResponse();
   const dht::PartitionNumber partition = dht::partition_of(request.directory, table_.partitions());
-  if (leads(partition)) co_return read(request);
+  if (leads(request.directory)) {
+    Result<net::ReadPathResponse> response = co_await read(std::move(request));
+    co_return response.ok() ? std::move(*response) : net::ReadPathResponse();
+  }
   auto leader = table_.next_target(partition, std::vector<NodeId>(), address_of_);
   if (!leader) co_return net::ReadPathResponse();
   const net::CallOptions options(std::min(timeout, kPathTimeout));

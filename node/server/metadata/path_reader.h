@@ -23,9 +23,9 @@ class PathReader final : public PathSource {
  private:
   // An empty response if the leader is not known or does not answer.
   Task<net::ReadPathResponse> ask_leader(net::ReadPathRequest request, Duration timeout);
-  // The steps that this node can answer now, as the leader of the directory's partition.
-  net::ReadPathResponse read(const net::ReadPathRequest& request);
-  const dht::Partition* leads(dht::PartitionNumber partition);
+  // The steps that this node can answer as the leader of the directory's partition.
+  Task<Result<net::ReadPathResponse>> read(net::ReadPathRequest request);
+  const dht::Partition* leads(const Id& directory);
 
   dht::groups::Host& host_;
   net::Peers& peers_;

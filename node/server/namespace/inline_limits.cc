@@ -16,8 +16,12 @@ Task<Result<std::uint32_t>> InlineLimits::max(Id directory, const std::string& n
     cached = &policies_.put(directory, {policy, tree_.env().now() + kPolicyTtl});
   }
   // Small files must be as durable as the policy demands, but metadata may have fewer replicas than chunks.
-  const bool durable = is_durable_(tree_.upload_partition_key(directory, name), cached->policy.replicas_min);
-  co_return durable ? cached->policy.inline_max : 0;
+  const FilePolicy policy = cached->policy;
+  const Id partition_key = tree_.upload_partition_key(directory, name);
+  // The members of a partition that this node has never used become known by a read.
+  if (!is_durable_(partition_key, policy.replicas_min))
+    CO_RETURN_IF_ERROR(co_await tree_.records().get(key_of(partition_key, RecordKind::part), timeout));
+  co_return is_durable_(partition_key, policy.replicas_min) ? policy.inline_max : 0;
 }
 
 }  // namespace vnetfs::node

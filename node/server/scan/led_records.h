@@ -24,6 +24,8 @@ class LedRecords {
   // All partitions of which this node has a replica, leading or not, with the latest version in each.
   using Newest = std::pair<dht::PartitionNumber, dht::Version>;
   virtual std::vector<Newest> held() const = 0;
+  // Whether none of this has changed for a while, and the caller has looked a short time ago.
+  virtual bool resting(Instant /*looked_at*/, Instant /*now*/) const { return false; }
 };
 
 class HostRecords : public LedRecords {
@@ -33,6 +35,7 @@ class HostRecords : public LedRecords {
   const dht::Partition* state(dht::PartitionNumber partition) const override;
   const dht::Partition* followed(dht::PartitionNumber partition) const override;
   std::vector<Newest> held() const override;
+  bool resting(Instant looked_at, Instant now) const override { return host_.rest().excuses(looked_at, now); }
 
  private:
   dht::groups::Host& host_;

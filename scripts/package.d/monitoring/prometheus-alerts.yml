@@ -82,7 +82,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ or $labels.node $labels.instance }} cannot write metadata as fast as it changes; put it on an SSD"
-      - alert: VortexMetadataDamaged
+      - alert: VortexChunkIndexFilling
+        expr: vortex_space_chunk_index_ratio > 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.node $labels.instance }} will soon refuse chunks; give it a larger --metadata-memory"
+      - alert: VortexMetadataDamageFound
         expr: increase(vortex_metadata_damage_total[1h]) > 0
         labels: {severity: warning}
         annotations:

@@ -1,5 +1,6 @@
 // A leader, step by step; the test acts as its followers.
 #include <deque>
+#include <map>
 #include <memory>
 #include <set>
 #include <vector>
@@ -56,8 +57,9 @@ Restored long_log() {
   return restored;
 }
 
-Options options_of(std::size_t uncommitted) {
+Options options_of(std::size_t uncommitted, bool backlogged = false) {
   Options options;
+  options.backlogged = [backlogged](const NodeId&) { return backlogged; };
   options.self = replica(1);
   options.boot_epoch = 1;
   options.uncommitted_bytes_max = uncommitted;
@@ -65,8 +67,8 @@ Options options_of(std::size_t uncommitted) {
 }
 
 struct LeaderRig {
-  explicit LeaderRig(std::size_t uncommitted = kMiB)
-      : dice(1, "raft"), raft(options_of(uncommitted), long_log(), heartbeats, dice, heartbeats.now) {
+  explicit LeaderRig(std::size_t uncommitted = kMiB, bool backlogged = false)
+      : dice(1, "raft"), raft(options_of(uncommitted, backlogged), long_log(), heartbeats, dice, heartbeats.now) {
     for (int i = 0; i < 100 && !raft.is_leader(); ++i) pass(milliseconds(100));
     REQUIRE(raft.is_leader());
   }
@@ -83,6 +85,7 @@ struct LeaderRig {
     }
   }
   void answer(const Message& message) {
+    entries_sent[message.to] += message.entries.size();
     if (message.to != replica(2)) return;
     Message reply;
     reply.from = message.to;
@@ -108,6 +111,7 @@ struct LeaderRig {
   bool follows = true;
   Index has = kLast;  // last index of the second replica
   std::size_t snapshots = 0;
+  std::map<Replica, std::size_t> entries_sent;
 };
 
 }  // namespace
@@ -150,6 +154,27 @@ TEST_CASE("a follower that lost the end of its acknowledged log receives it agai
   for (int i = 0; i < 50; ++i) rig.pass(milliseconds(100));
   EXPECT_EQ(rig.has, rig.raft.log().last_index());
   EXPECT_EQ(rig.raft.commit(), rig.raft.log().last_index());
+}
+
+TEST_CASE("a follower that does not answer is not sent committed entries again and again") {
+  LeaderRig rig;
+  REQUIRE(rig.raft.propose(ByteVector(kKiB)).ok());
+  rig.pass(milliseconds(100));
+  rig.entries_sent.clear();
+  for (int i = 0; i < 100; ++i) rig.pass(milliseconds(100));
+  EXPECT_EQ(rig.entries_sent[replica(3)], 0);
+}
+
+TEST_CASE("a follower with a backlog gets one small append at a time") {
+  for (const bool backlogged : {false, true}) {
+    LeaderRig rig(kMiB, backlogged);
+    rig.pass(milliseconds(100));
+    rig.follows = false;
+    rig.entries_sent.clear();
+    for (int i = 0; i < 20; ++i) REQUIRE(rig.raft.propose(ByteVector(20 * kKiB)).ok());
+    rig.pass(milliseconds(1));
+    EXPECT_EQ(rig.entries_sent[replica(2)], backlogged ? 1 : 20);
+  }
 }
 
 TEST_CASE("a leader's repeated messages do not wait for its own writes") {

@@ -65,6 +65,7 @@ class ReplicaRig final : public RigSurroundings, public GroupContext {
   void want_checkpoint(Group& group) override { checkpointer.request(group); }
   void want_snapshot(Group&, const raft::Replica&) override {}
   raft::Index sending(const Group&, const raft::Replica&) const override { return 0; }
+  bool backlogged(const NodeId&) const override { return false; }
   void post(raft::Message message) override { posted.push_back(std::move(message)); }
   void dismiss(Group&, const raft::Replica& replica) override { dismissed.push_back(replica); }
 

@@ -265,6 +265,7 @@ class Replica {
   }
 
   void scrub() { machines_.scrub(); }
+  std::uint64_t stored_bytes() const { return machines_.stored_bytes(); }
 
   Task<Result<Content>> read_all(Version position) {
     Content content;
@@ -522,7 +523,8 @@ TEST_CASE("the space of replaced and deleted records returns") {
       for (int round = 0; round < 4; ++round) CO_RETURN_IF_ERROR(co_await write_range(replica, 0, 2000, size));
       CO_RETURN_IF_ERROR(co_await write_range(replica, 0, 2000, std::nullopt, 2));
       CO_RETURN_IF_ERROR(co_await replica.settle());
-      EXPECT_LT(replica.machine().disk_bytes(), 1000 * size * 12 / 10);
+      replica.machine().maintain(0, true);
+      EXPECT_LT(replica.stored_bytes(), 1000 * size * 12 / 10);
       CO_RETURN_IF_ERROR(co_await write_range(replica, 1, 2000, std::nullopt, 2));
       CO_RETURN_IF_ERROR(co_await replica.settle());
       CO_ASSIGN_OR_RETURN(const auto files, co_await replica.env().disk().list("replica"));

@@ -234,6 +234,25 @@ TEST_CASE("a full cache is no finding, but damaged and congested metadata are") 
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "stores are delayed", "--metadata-memory"));
 }
 
+TEST_CASE("a full index of chunks is critical, and small files fill the capacity") {
+  remote::ClusterState state = well(3);
+  state.disks[0].metadata.memory_max = 4000;
+  state.nodes[0].chunks = 90;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "will refuse more than 100", "--metadata-memory"));
+  state.nodes[0].chunks = 100;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "their index is full", "--metadata-memory"));
+  state.disks[1].metadata.bytes = kCapacity;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "% full", "--capacity"));
+}
+
+TEST_CASE("too few partitions for the disks are noted") {
+  remote::ClusterState state = well(20);
+  state.members.settings.partitions = 128;
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::note, "partitions are too few", ""));
+  state.members.settings.partitions = 64;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::note, "64 partitions are too few", "--partitions"));
+}
+
 TEST_CASE("whatever makes stores fail for lack of space is critical") {
   remote::ClusterState state = well(3);
   state.nodes[0].disk_available = kMiB;

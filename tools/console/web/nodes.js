@@ -136,13 +136,15 @@ function actions(subject, whole) {
 }
 
 function details(node, whole) {
-  const totals = hasTotals(node);
+  const totals = hasTotals(node), {metadata} = node;
   return html`<div class="details">${facts([
     ['Id', shortId(node.id)],
     ['Capacity', size(node.capacity)],
     node.lost && ['Data', 'replicated elsewhere'],
     totals && ['Chunks', number(node.chunks)],
-    totals && ['Free on disk', size(node.disk_available)],
+    metadata && ['Metadata', `${size(metadata.bytes)} in ${counted(metadata.records, 'record')}`],
+    metadata && ['Memory for it', `${size(metadata.memory)} of ${size(metadata.memory_max)}`],
+    totals && ['Free', size(node.disk_available)],
     node.responds && ['Partitions', `${node.partitions}, leads ${node.leads}`],
     node.responds && ['Up for', duration(node.uptime_s)],
     node.responds && ['Version', node.version],

@@ -25,7 +25,7 @@ function centre() {
   for (const [name, work] of [['Healing', repair], ['Rebalancing', rebalance], ['Converting', status.conversion]])
     if (work.left) return figure(name, percent(progress(work)), work.paused ? 'paused' : pace(work), 'busy');
   const growth = sum([...state.growth.values()], Number);
-  return figure(growth ? `Storing ${rate(growth)}` : 'Used', size(status.bytes_stored),
+  return figure(growth ? `Storing ${rate(growth)}` : 'Used', size(status.bytes_stored + status.bytes_metadata),
     `of ${size(status.bytes_capacity)}`,
     growth ? 'good' : '');
 }
@@ -36,7 +36,7 @@ function totals() {
   if (!status.repair) return nothing;
   const domain = ['zone', 'machine'].find(one => status.tolerates[`${one}s`]) ?? 'disk';
   const mayFail = counted(status.tolerates[`${domain}s`], domain);
-  return html`<div class="totals">${total(size(status.bytes_logical), 'data, counted once')}
+  return html`<div class="totals">${total(size(status.bytes_logical), 'in chunks, counted once')}
     ${total(number(status.chunks), 'chunks')}
     ${status.chunks_coded ? total(size(status.bytes_saved), 'saved by coding')
       : total(`${replicas}×`, 'copies by default')}
@@ -92,7 +92,7 @@ function workView() {
     ${workRow('rebalance', rebalance, 'Nothing to move',
       'No data moves to new nodes or off draining ones until you resume it.')}
     ${conversion.left ? conversionRow(conversion) : nothing}
-    <li><div><strong>Scrub</strong><span class="muted">Reads all chunks again and verifies them</span></div>
+    <li><div><strong>Scrub</strong><span class="muted">Reads and verifies all chunks and metadata</span></div>
       ${may('a') ? html`<button class="small" aria-label="Start scrub" @click=${scrub}>Start</button>` : nothing}</li>
   </ul></section>`;
 }
