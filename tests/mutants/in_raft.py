@@ -70,7 +70,7 @@ def hunt(program):
                 ended = run(program, world, seed, seed)
                 if ended.returncode != 0:
                     seen = re.search(r"at \d+ ms: .*|check failed.*", ended.stdout + ended.stderr)
-                    return seed, world, time.monotonic() - began, seen.group(0) if seen else "failed"
+                    return f"seed {seed} of '{world}'", time.monotonic() - began, seen.group(0) if seen else "failed"
     return None
 
 

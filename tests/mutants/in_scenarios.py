@@ -1,4 +1,4 @@
-"""Plants bugs in a copy of the simulator, and runs scenarios."""
+"""Plants bugs in a copy of the simulator, and runs scenarios; or in a copy of a model test."""
 
 import os
 import re
@@ -19,22 +19,23 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "levels": [("upgrade", 6)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],
-             "machines": [("machines", 4)], "coding": [("coding", 4)],
-             "tables": [("damaged-tables", 4), ("records", 4)]}
+             "machines": [("machines", 4)], "coding": [("coding", 4)]}
+# By folder: the program and the source of a test that compares with a model, on a simulated disk.
+MODEL_TESTS = {"tables": ("test_dht", "tables_test.cc")}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
 # {name: folder}
-PATCHES = {file[:-6]: folder for folder in SCENARIOS for file in sorted(os.listdir(os.path.join(HERE, folder)))}
+PATCHES = {file[:-6]: folder for folder in SCENARIOS | MODEL_TESTS for file in sorted(os.listdir(os.path.join(HERE, folder)))}
 
 
-def commands_of(build):
-    """How BUILD compiles each source or file of several sources, and how it links the simulator."""
-    lines = subprocess.run(["ninja", "-C", build, "-t", "commands", "vortex-sim"], capture_output=True, text=True, check=True).stdout
+def commands_of(build, name):
+    """How BUILD compiles each source or file of several sources, and how it links the program NAME."""
+    lines = subprocess.run(["ninja", "-C", build, "-t", "commands", name], capture_output=True, text=True, check=True).stdout
     compiles, link = {}, None
     for line in lines.splitlines():
         source = re.search(r" -c (\S+)", line)
         if source:
             compiles[os.path.join(build, source.group(1))] = line
-        elif re.search(r" -o bin/vortex-sim\b", line):
+        elif re.search(rf" -o bin/{name}\b", line):
             link = line
     return compiles, link
 
@@ -54,13 +55,13 @@ def unit_with(path, compiles):
             text = file.read()
         if unit == os.path.join(ROOT, path) or line in text:
             return unit, text
-    sys.exit(f"{path} is not part of the simulator")
+    sys.exit(f"{path} is not part of the program")
 
 
-def build_mutant(build, patch, scratch, whole_unit):
+def build_mutant(build, name, patch, scratch, whole_unit):
     with open(patch, encoding="utf-8") as text:
         path = re.search(r"^\+\+\+ b/(.*)$", text.read(), re.M).group(1)
-    compiles, link = commands_of(build)
+    compiles, link = commands_of(build, name)
     unit, text = unit_with(path, compiles)
     mutant = os.path.join(scratch, os.path.basename(path))
     subprocess.run(["cp", os.path.join(ROOT, path), mutant], check=True)
@@ -70,7 +71,7 @@ def build_mutant(build, patch, scratch, whole_unit):
         source = os.path.join(scratch, "unit.cxx")
         with open(source, "w", encoding="utf-8") as file:
             file.write(text.replace(os.path.join(ROOT, path), mutant))
-    target, program = source + ".o", os.path.join(scratch, "vortex-sim")
+    target, program = source + ".o", os.path.join(scratch, name)
     compile_words = words(compiles[unit])
     for flag, value in (("-o", target), ("-c", source), ("-MF", target + ".d"), ("-MT", target)):
         if flag in compile_words:
@@ -96,17 +97,30 @@ def hunt(program, scenarios, rounds):
                 continue
             seen = re.findall(r"seed (\d+): (.*)", ended.stdout + ended.stderr)
             seed, text = min((int(number), text[:140]) for number, text in seen) if seen else ("?", "failed")
-            return seed, scenario, time.monotonic() - began, text
+            return f"seed {seed} of '{scenario}'", time.monotonic() - began, text
     return None
+
+
+def compare_with_model(program, source):
+    began = time.monotonic()
+    ended = subprocess.run([program, f"--source-file=*/{source}", "--abort-after=1"], capture_output=True, text=True, check=False)
+    if ended.returncode == 0:
+        return None
+    case = re.search(r"TEST CASE: +(.*)", ended.stdout)
+    return source, time.monotonic() - began, case.group(1) if case else "failed"
 
 
 def plant_each(build, names):
     def plant(name):
-        patch, scenarios = os.path.join(HERE, PATCHES[name], name + ".patch"), SCENARIOS[PATCHES[name]]
+        folder = PATCHES[name]
+        patch, scenarios = os.path.join(HERE, folder, name + ".patch"), SCENARIOS.get(folder)
         with tempfile.TemporaryDirectory() as scratch:
+            if not scenarios:
+                program, source = MODEL_TESTS[folder]
+                return name, compare_with_model(build_mutant(build, program, patch, scratch, whole_unit=True), source)
             # The patched file alone compiles five times as fast, but its unit may have inlined the original functions.
-            return name, (hunt(build_mutant(build, patch, scratch, whole_unit=False), scenarios, 1)
-                          or hunt(build_mutant(build, patch, scratch, whole_unit=True), scenarios, ROUNDS))
+            return name, (hunt(build_mutant(build, "vortex-sim", patch, scratch, whole_unit=False), scenarios, 1)
+                          or hunt(build_mutant(build, "vortex-sim", patch, scratch, whole_unit=True), scenarios, ROUNDS))
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         yield from pool.map(plant, names)

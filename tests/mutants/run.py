@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """run.py BUILD [NAME…]: plants the bugs of this folder, one at a time, and prints the first seed that detects each. Exits
-with 1 if one is not detected. BUILD contains vortex-sim, built by ninja."""
+with 1 if one is not detected. BUILD contains vortex-sim and test_dht, built by ninja."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ def main(build, *wanted):
         names = [name for name in kind.PATCHES if name in wanted or not wanted]
         for name, found in kind.plant_each(os.path.abspath(build), names) if names else ():
             missed += found is None
-            print(f"{name}:", "seed {} of '{}' after {:.1f} s: {}".format(*found) if found else "NOT DETECTED", flush=True)
+            print(f"{name}:", "{} after {:.1f} s: {}".format(*found) if found else "NOT DETECTED", flush=True)
     if missed:
         sys.exit(f"{missed} bugs were not detected")
 
