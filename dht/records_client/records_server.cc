@@ -150,15 +150,21 @@ bool RecordsServer::may_be_unreadable(PartitionNumber partition, const Command& 
   if (!leading || !(leading->alone || machine(partition)->damage())) return false;
   const Partition& state = machine(partition)->state();
   if (state.records().view().tables->empty()) return false;
-  return command.kind == CommandKind::prepare || !PriorReader(state, command).ready();
+  PriorReader reader(state, command);
+  return command.kind == CommandKind::prepare || !reader.ready() || reader.take().failed;
 }
 
 Task<Status> RecordsServer::check_readable(PartitionNumber partition, Command command) {
   const Partition state = machine(partition)->state().copy();
   if (command.kind == CommandKind::prepare) command.kind = CommandKind::batch;
-  const auto prior = co_await read_prior(env_, state, command);
-  if (!prior.ok()) co_return read_failure(partition, prior.error());
-  co_return Status();
+  while (true) {
+    const auto prior = co_await read_prior(env_, state, command);
+    if (!prior.ok()) co_return read_failure(partition, prior.error());
+    if (!prior->failed) co_return Status();
+    // An earlier command in the log may make this condition hold.
+    std::vector<Condition>& conditions = command.batch.conditions;
+    conditions.erase(conditions.begin(), conditions.begin() + *prior->failed + 1);
+  }
 }
 
 Task<Result<net::ApplyCommandResponse>> RecordsServer::serve(net::ApplyCommandRequest request, Instant deadline) {
