@@ -91,11 +91,11 @@ Task<void> Channel::write_loop() {
 }
 
 void Channel::answer(const MethodInfo& method, std::uint64_t request, Encodable response, Buffer payload) {
-  if (open()) writer_.send_response(method, request, response, std::move(payload));
+  if (open() && request != kNoticeId) writer_.send_response(method, request, response, std::move(payload));
 }
 
 void Channel::answer(const MethodInfo& method, std::uint64_t request, const Error& error) {
-  if (open()) writer_.send_error(method, request, error);
+  if (open() && request != kNoticeId) writer_.send_error(method, request, error);
 }
 
 // One timer serves the deadlines of calls and requests, unresponsive peers and lingering.

@@ -71,6 +71,13 @@ class Channel final : private Admission {
   }
   Status start(PendingCall& call, const MethodInfo& method, Encodable request, Duration timeout, Buffer payload);
 
+  // Sends a notice, of which the caller never learns whether it was executed. Its handler must not be a coroutine.
+  // Notices are outside the window: the caller limits them, for example by queued_bytes().
+  template <class Method>
+  Status notify(const typename Method::Request& request, Buffer payload) {
+    return notify(Method::kInfo, Encodable(request), std::move(payload));
+  }
+
   // No call or request is in progress and nothing is queued.
   bool idle() const { return calls_.count() == 0 && requests_.empty() && writer_.queue().empty(); }
   Instant last_used() const { return last_used_; }
@@ -102,6 +109,7 @@ class Channel final : private Admission {
   Status handle_goodbye(const Frame& frame);
 
   // channel_call.cc
+  Status notify(const MethodInfo& method, Encodable request, Buffer payload);
   void attach(PendingCall& call, const MethodInfo& method, Duration timeout, std::size_t bytes);
   PendingCall& detach(CallTable::Entry& entry);
   void fail(CallTable::Entry& entry, Error error);

@@ -39,6 +39,14 @@ Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable req
   return Status();
 }
 
+Status Channel::notify(const MethodInfo& method, Encodable request, Buffer payload) {
+  CHECK(open() && payload.size() <= method.request_payload_max);
+  RETURN_IF_ERROR(writer_.add_request(method, kNoticeId, request, kCallTimeout, std::move(payload)));
+  last_used_ = env_.now();
+  if (!writer_.corked()) writer_.write_now();
+  return Status();
+}
+
 void Channel::attach(PendingCall& call, const MethodInfo& method, Duration timeout, std::size_t bytes) {
   last_used_ = env_.now();
   if (calls_.count() == 0) timeouts_.call_begun(last_used_);

@@ -105,8 +105,11 @@ bool Channel::admit(const FrameHeader& header) {
   if (header.kind != Kind::request) return true;
   std::size_t bytes = kFrameHeaderSize + header.body_length + header.payload_length;
   if (!serves(header)) return false;
-  if (!requests_.fits(bytes, context_.dispatcher.describe(header.method)->priority) || unread_.busy()) return false;
-  if (env_.buggify("net.answer_busy")) return false;
+  // A member cannot learn that its notice was refused.
+  if (header.request_id != kNoticeId || peer_.role != Role::member) {
+    if (!requests_.fits(bytes, context_.dispatcher.describe(header.method)->priority) || unread_.busy()) return false;
+    if (env_.buggify("net.answer_busy")) return false;
+  }
   requests_.admit(bytes, batch_at_);
   return true;
 }

@@ -43,7 +43,8 @@ Status check_fields(const FrameHeader& header) {
   if (header.reserved != 0 || (header.flags & ~kFlagPayloadChecksum) != 0) return malformed("reserved bits are set");
   if (!(header.flags & kFlagPayloadChecksum) && header.payload_checksum != 0)
     return malformed("payload checksum without its flag");
-  if ((header.request_id == 0) != (header.kind == Kind::goodbye)) return malformed("invalid request id");
+  if (header.kind != Kind::request && (header.request_id == 0) != (header.kind == Kind::goodbye))
+    return malformed("invalid request id");
   switch (header.kind) {
     case Kind::request:
       return check_request_or_response(header, true);

@@ -29,6 +29,9 @@ enum class Kind : std::uint8_t {
 };
 inline constexpr std::uint8_t kKindMax = 7;
 
+// The id of a notice: a request that gets neither a response nor an error.
+inline constexpr std::uint64_t kNoticeId = 0;
+
 // Bits of FrameHeader::flags. All other bits are zero.
 inline constexpr std::uint16_t kFlagPayloadChecksum = 1;  // payload_checksum is set
 
@@ -41,7 +44,7 @@ struct FrameHeader {
   std::uint16_t flags = 0;
   std::uint16_t reserved = 0;
   std::uint32_t deadline_ms = 0;  // requests only: the caller's remaining time, counted from arrival
-  std::uint64_t request_id = 0;   // chosen by the caller, increasing on a connection; 0 only in goodbye
+  std::uint64_t request_id = 0;   // chosen by the caller, increasing on a connection; 0 in goodbye and notices
   std::uint32_t body_length = 0;
   std::uint32_t payload_length = 0;
   std::uint64_t body_checksum = 0;     // XXH3 of the body; 0 when it is empty

@@ -59,11 +59,11 @@ Status SendQueue::finish_frame(Priority priority, std::size_t start, FrameHeader
   if (header.flags & kFlagPayloadChecksum) header.payload_checksum = xxh3(payload);
   store_header(header, segment.bytes.data() + start);
   bytes_ += size;
-  if (is_request(header)) {
+  if (!is_request(header)) {
+    segment.answer_bytes += size;
+  } else if (header.request_id != kNoticeId) {
     if (segment.first_request == 0) segment.first_request = header.request_id;
     segment.last_request = header.request_id;
-  } else {
-    segment.answer_bytes += size;
   }
   segment.payload = std::move(payload);
   return Status();

@@ -27,11 +27,10 @@ Task<void> GroupManager::run() {
     looked_at_ = env_.now();
     misplaced_ = 0;
     waiting_.clear();
-    for (GroupId group : host_.groups()) {
-      auto view = host_.view(group);
-      if (view && view->role == raft::Role::leader) check_placement(*view);
-      if (view) check_leaderless(*view);
-    }
+    for (GroupId group : host_.groups())
+      if (auto view = host_.view(group, WithMembers::no)) check_leaderless(*view);
+    for (GroupId group : host_.led())
+      if (auto view = host_.view(group); view && view->role == raft::Role::leader) check_placement(*view);
     std::erase_if(alone_since_, [this](const auto& entry) { return !host_.view(entry.first); });
     misplaced_gauge_.set(misplaced_);
     if (misplaced_ == 0) balance();
@@ -147,7 +146,7 @@ void GroupManager::balance() {
   if (now < next_balance_) return;
   next_balance_ = now + kBalancePeriod;
   std::vector<GroupView> led;
-  for (GroupId group : host_.groups()) {
+  for (GroupId group : host_.led()) {
     auto view = host_.view(group);
     if (view && view->role == raft::Role::leader && !view->configuration.joint()) led.push_back(std::move(*view));
   }

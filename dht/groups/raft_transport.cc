@@ -1,5 +1,6 @@
 #include "dht/groups/raft_transport.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/endian.h"
@@ -14,6 +15,11 @@ constexpr std::size_t kMessageHead = 192;  // approximate size of a message with
 // needs this peer for its majority would commit nothing meanwhile.
 constexpr unsigned kBusyTries = 3;
 constexpr std::size_t kEntryOverhead = 32;
+
+// A response would tell that the replica does not exist. Raft follows up a lost append with other messages.
+bool is_replication(const raft::Message& message) {
+  return !message.entries.empty() || (message.kind == raft::MessageKind::append_reply && !message.refused);
+}
 }  // namespace
 
 RaftTransport::RaftTransport(Env& env, net::Peers& peers, AddressOf address_of, const Starts& starts,
@@ -48,6 +54,20 @@ void RaftTransport::drop_oldest(Queue& queue) {
   dropped_.add();
 }
 
+template <class Method>
+bool RaftTransport::send_unanswered(const NodeId& node, Queue& queue) {
+  if (env_.now() >= queue.unanswered_until || queue.bytes > kUrgentFrameBytes) return false;
+  net::Channel* channel = peers_.connected(node, net::purpose_of(Method::kInfo));
+  if (!channel || channel->queued_bytes() >= kUnansweredQueueBytes) return false;
+  // It must not overtake a call that waits for space.
+  if (!channel->has_space(queue.bytes, Method::kInfo.priority)) return false;
+  if (!std::ranges::all_of(queue.messages, is_replication)) return false;
+  net::SendRaftMessagesRequest request;
+  Buffer payload = pack(queue, kUrgentFrameBytes, request);
+  if (!channel->notify<Method>(request, std::move(payload)).ok()) lost_.add();
+  return true;
+}
+
 void RaftTransport::flush() {
   for (const NodeId& node : std::exchange(ready_, {})) {
     PeerQueues& box = peers_queues_[node];
@@ -55,6 +75,9 @@ void RaftTransport::flush() {
     for (Lane lane : {urgent, bulky}) {
       Queue& queue = box.lanes[lane];
       if (queue.messages.empty() || queue.calls >= kPeerCallsMax) continue;
+      const bool sent = lane == urgent ? send_unanswered<net::SendUrgentRaftMessages>(node, queue)
+                                       : send_unanswered<net::SendRaftMessages>(node, queue);
+      if (sent) continue;
       ++queue.calls;
       tasks_.spawn(carry(node, box, lane));
     }
@@ -68,6 +91,8 @@ Result<net::Target> RaftTransport::target(const NodeId& node) const {
 }
 
 Buffer RaftTransport::pack(Queue& queue, std::size_t bytes_max, net::SendRaftMessagesRequest& request) {
+  // Everything that the messages acknowledge is durable by now.
+  request = {.start = starts_.id(), .position = starts_.position()};
   packing_.clear();
   Encoder encoder(packing_);
   std::size_t taken = 0;
@@ -84,18 +109,18 @@ Buffer RaftTransport::pack(Queue& queue, std::size_t bytes_max, net::SendRaftMes
     ++request.messages;
   }
   sent_.add(request.messages);
+  frames_.add();
   return Buffer::copy_of(packing_);
 }
 
 template <class Method>
 Task<Status> RaftTransport::send_frame(net::Target to, Queue& queue, std::size_t bytes_max, Duration timeout) {
-  // Everything that the messages acknowledge is durable by now.
-  net::SendRaftMessagesRequest request{.start = starts_.id(), .position = starts_.position()};
+  net::SendRaftMessagesRequest request;
   const net::CallOptions options(timeout, pack(queue, bytes_max, request));
-  frames_.add();
   for (unsigned tries = 1;; ++tries) {
     auto reply = co_await peers_.call<Method>(to, request, options);
     if (reply.ok()) {
+      queue.unanswered_until = env_.now() + kUnansweredTime;
       on_answer_(to.id, reply->response);
       co_return Status();
     }

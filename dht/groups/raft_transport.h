@@ -1,5 +1,5 @@
 // Sends the Raft messages of all groups. Messages to the same node share frames, and small ones are sent before appends
-// with entries.
+// with entries. Under load most frames get no response; the others limit the queues, and find broken connections.
 #pragma once
 
 #include <array>
@@ -49,6 +49,7 @@ class RaftTransport {
     std::deque<raft::Message> messages;
     std::size_t bytes = 0;
     std::size_t calls = 0;
+    Instant unanswered_until{};  // frames need no response until then
   };
   struct PeerQueues {
     std::array<Queue, 2> lanes;
@@ -56,6 +57,9 @@ class RaftTransport {
   };
   static std::size_t cost(const raft::Message& message);
   Buffer pack(Queue& queue, std::size_t bytes_max, net::SendRaftMessagesRequest& request);
+  // Empties the queue into a frame that gets no response, if none is needed.
+  template <class Method>
+  bool send_unanswered(const NodeId& node, Queue& queue);
   void drop_oldest(Queue& queue);
   Task<void> carry(NodeId node, PeerQueues& box, Lane lane);
   template <class Method>

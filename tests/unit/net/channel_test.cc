@@ -92,6 +92,23 @@ TEST_CASE("both ends call over one connection") {
   EXPECT_EQ(as_text(back->response.data), "back");
 }
 
+TEST_CASE("notices are executed in order with calls, and get neither a response nor an error") {
+  PipeWorld world;
+  Dispatcher dispatcher;
+  std::string executed;
+  dispatcher.on<Echo>([&executed](RequestContext&, EchoRequest& request) -> Result<EchoResponse> {
+    executed += as_text(request.data);
+    if (request.data.empty()) return Code::invalid_argument;
+    return EchoResponse();
+  });
+  ChannelPair pair(world, dispatcher);
+  for (const char* text : {"a", "", "b"}) REQUIRE(pair.client->notify<Echo>(echo_request(text), Buffer()).ok());
+  REQUIRE(world.run(pair.client->call<Echo>(echo_request("c"))).ok());
+  EXPECT_EQ(executed, "abc");
+  EXPECT_EQ(world.total("vortex_net_frames_received_total"), 5);
+  EXPECT((pair.client->idle() && pair.server->idle()));
+}
+
 TEST_CASE("frames arrive completely, however the reads are split") {
   for (std::size_t split : {1, 2, 7, 55, 56, 57, 1000}) {
     PipeWorld world;

@@ -356,6 +356,7 @@ Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(MountedInode * own, co_await one.make(mount.root(), "own", FileType::directory));
   const Attributes usual;
   CO_RETURN_IF_ERROR(co_await names.make_directory("/other", false, usual, kTimeout));
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/spare", false, usual, kTimeout));
   auto leave_free = [](std::uint64_t bytes) {
     for (std::size_t number = 1; number <= sim::ClusterPlan().nodes; ++number) {
       sim::Drive& drive = sim::World::current()->machine(number).drive();
@@ -370,6 +371,9 @@ Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
     CO_RETURN_IF_ERROR(stored);
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(10)));
   }
+  // The other nodes hear of it with a change, once all have looked at their disks.
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+  CO_RETURN_IF_ERROR(co_await names.remove("/spare", RemoveWhat::directory, kTimeout));
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kTimeout));
   EXPECT(file->buffered != nullptr);
