@@ -98,8 +98,8 @@ Task<Result<HttpActor::Response>> HttpActor::send(gateway::HttpRequest request, 
     if (colon == std::string_view::npos) continue;
     response.headers[gateway::lower_case(line.substr(0, colon))] = line.substr(colon + 2, line.size() - colon - 3);
   }
-  if (gateway::parse_number(response.headers["content-length"]).value_or(0) > response.body.size())
-    co_return Code::closed;
+  const std::uint64_t length = gateway::parse_number(response.headers["content-length"]).value_or(0);
+  if (request.method != "HEAD" && length > response.body.size()) co_return Code::closed;
   const std::uint64_t status = gateway::parse_number(text.substr(text.find(' ') + 1, 3)).value_or(500);
   if (status >= 300) co_return Error(code_of_status(status), std::to_string(status) + " " + response.body);
   last_version_ = response.headers["x-amz-version-id"];

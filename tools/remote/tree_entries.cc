@@ -9,7 +9,9 @@ namespace vnetfs::remote {
 
 Task<Status> TreeEntries::read_page() {
   if (after_.empty()) after_.emplace_back();
-  net::ListTreeRequest request{.path = path_, .after = after_, .content = content_ == Content::yes};
+  net::ListTreeRequest request{.path = path_};
+  request.query.after = after_;
+  request.query.content = content_ == Content::yes;
   auto page = co_await at_.files.call<net::ListTree>(std::move(request), true, at_.timeout);
   missing_ = page.is(Code::not_found);
   more_ = page.ok() && page->more;

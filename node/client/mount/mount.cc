@@ -60,7 +60,7 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
              ChunkHolders& holders, KernelCache& kernel, MountOptions options)
     : env_(env),
       options_(std::move(options)),
-      client_(env, table_, files, names, session.members(), options_.path, options_.timeout),
+      client_(env, table_, files, names, options_.path, options_.timeout),
       directories_(env, table_, client_, session.members(), kernel),
       session_(session),
       leases_(env, session, files,
@@ -94,7 +94,6 @@ Task<Status> Mount::stop() {
   co_await leases_.stop();
   co_await access_times_.stop();
   co_await directories_.stop();
-  co_await client_.stop();
   co_return stored;
 }
 

@@ -14,9 +14,9 @@ bool is_pinned(const MountedInode& inode) { return inode.file && inode.file->pin
 bool is_leased(const MountedInode* inode) { return inode && inode->file && !inode->file->lease.handle.empty(); }
 }  // namespace
 
-Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string path, bool content) {
+Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
   net::LookUpFileRequest request{.path = path, .content = content};
-  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files.look_up(std::move(request), timeout_));
+  CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout_));
   LookedUp found{std::move(response.inode), std::move(response.content), std::move(response.handle)};
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
   found.in_snapshot = found.handle.empty() && path.find(kSnapshotsName) != std::string::npos;
@@ -25,21 +25,21 @@ Task<Result<LookedUp>> MountClient::ask(RemoteMetadataClient& files, std::string
   co_return found;
 }
 
-MountClient::Request<LookedUp> MountClient::asking(MountedInode& directory, bool content) {
-  return [this, &directory, content](std::string path) { return ask(files_for(directory), std::move(path), content); };
+MountClient::Request<LookedUp> MountClient::asking(bool content) {
+  return [this, content](std::string path) { return ask(std::move(path), content); };
 }
 
 Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) {
   std::string plain = inode.file->handle;
-  if (!is_leased(&inode)) co_return co_await ask(files_, std::move(plain), content);
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, inode.file->lease.handle, content));
+  if (!is_leased(&inode)) co_return co_await ask(std::move(plain), content);
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(inode.file->lease.handle, content));
   found.handle = std::move(plain);
   co_return found;
 }
 
 Task<Status> MountClient::find_root() {
   MountedInode& root = table_.root();
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(files_, root_, false));
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(root_, false));
   if (found.inode.type != FileType::directory) co_return Code::not_directory;
   const bool replaceable = root.id == Id() || (root_removed_ && !root.lease);
   if (found.inode.id != root.id && !replaceable)
@@ -67,7 +67,7 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
     MountedInode* inode = table_.find(named.file);
     if (is_leased(inode) && is_pinned(*inode)) co_return co_await ask_open(*inode, content);
   }
-  auto found = co_await in(directory, name, asking(directory, content));
+  auto found = co_await in(directory, name, asking(content));
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
   co_return found;
 }
@@ -75,12 +75,12 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (&inode == &table_.root()) {
-    auto found = co_await at(inode, asking(inode, content));
+    auto found = co_await at(inode, asking(content));
     if (!found.is(Code::not_found) || inode.snapshot || inode.handle.empty()) co_return found;
     // A directory that is restored from the trash has a new id.
     root_removed_ = true;
     inode.handle.clear();
-    co_return co_await at(inode, asking(inode, content));
+    co_return co_await at(inode, asking(content));
   }
   if (is_pinned(inode)) {
     auto found = co_await ask_open(inode, content);
@@ -98,7 +98,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   }
   // It may be the working directory of a program.
   if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
-    auto found = co_await ask(files_, inode.handle, content);
+    auto found = co_await ask(inode.handle, content);
     if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
   }
   co_return Error(Code::stale, "the file was moved or removed");
@@ -137,10 +137,10 @@ Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::str
 Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileChange change) {
   std::string name = change.path;
   CO_RETURN_IF_ERROR(check_name(name));
-  change.return_directory = true;
+  change.return_directory = ReturnDirectory::always;
   Request<ChangeResult> send = [&](std::string path) {
     change.path = std::move(path);
-    return files_for(directory).apply(change);
+    return files_.apply(change);
   };
   co_return co_await in(directory, std::move(name), std::move(send));
 }
@@ -155,16 +155,16 @@ Task<Result<ChangeResult>> MountClient::unlink(MountedInode& directory, std::str
   return change_in(directory, FileChange(std::move(name), op::Remove(), names_.change(timeout_)));
 }
 
-Task<Result<Inode>> MountClient::replace_small(MountedInode& file, std::string path, ByteVector content,
-                                               AttributeChange attributes, Change change) {
+Task<Result<Inode>> MountClient::replace_small(std::string path, ByteVector content, AttributeChange attributes,
+                                               Change change) {
   op::Store store{std::move(content), {}, std::move(attributes)};
-  return files_for(file).apply_for_inode(std::move(path), std::move(store), std::move(change));
+  return files_.apply_for_inode(std::move(path), std::move(store), std::move(change));
 }
 
 Task<Result<AddedEntries>> MountClient::add_entries(MountedInode& directory, const op::AddEntries& entries,
                                                     Change change) {
   Request<ChangeResult> send = [&](std::string path) {
-    return files_for(directory).apply(FileChange(std::move(path), entries, change));
+    return files_.apply(FileChange(std::move(path), entries, change));
   };
   CO_ASSIGN_OR_RETURN(ChangeResult result, co_await at(directory, std::move(send)));
   co_return std::move(result.added);
@@ -175,7 +175,7 @@ Task<Result<MountClient::SmallFiles>> MountClient::read_small_files(MountedInode
   net::ReadSmallFilesRequest request{.names = std::move(names)};
   Request<net::ReadSmallFilesResponse> send = [&](std::string path) {
     request.directory = std::move(path);
-    return files_for(directory).call<net::ReadSmallFiles>(request, true, timeout_);
+    return files_.call<net::ReadSmallFiles>(request, true, timeout_);
   };
   CO_ASSIGN_OR_RETURN(auto response, co_await at(directory, std::move(send)));
   SmallFiles files;

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "node/client/mount/inode_table.h"
-#include "node/client/mount/leader_routes.h"
 #include "node/client/remote/remote_namespace.h"
 #include "node/model/access/file_handle.h"
 #include "node/model/protocol/client_lease_messages.h"
@@ -29,16 +28,9 @@ struct LookedUp {
 class MountClient {
  public:
   // `root`: the path of the directory that is mounted.
-  MountClient(Env& env, InodeTable& table, RemoteMetadataClient& files, RemoteNamespace& names, Session& members,
-              std::string root, Duration timeout)
-      : env_(env),
-        table_(table),
-        files_(files),
-        names_(names),
-        routes_(env, members, files, timeout),
-        root_(std::move(root)),
-        timeout_(timeout) {}
-  Task<void> stop() { return routes_.stop(); }
+  MountClient(Env& env, InodeTable& table, RemoteMetadataClient& files, RemoteNamespace& names, std::string root,
+              Duration timeout)
+      : env_(env), table_(table), files_(files), names_(names), root_(std::move(root)), timeout_(timeout) {}
   // Awaited before a request names an inode that is buffered.
   std::function<Task<Status>(MountedInode&)> store_buffered;
 
@@ -58,8 +50,7 @@ class MountClient {
   Task<Result<ChangeResult>> create(MountedInode& directory, std::string name, Attributes attributes);
   Task<Result<ChangeResult>> unlink(MountedInode& directory, std::string name);
   // Stores content, mode, owner and times in one step. `too_large` if the directory's policy requires chunks.
-  Task<Result<Inode>> replace_small(MountedInode& file, std::string path, ByteVector content,
-                                    AttributeChange attributes, Change change);
+  Task<Result<Inode>> replace_small(std::string path, ByteVector content, AttributeChange attributes, Change change);
   // Returns those that are stored inline, or some of them, with their names and without handles.
   using SmallFiles = std::vector<std::pair<std::string, LookedUp>>;
   Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
@@ -80,11 +71,10 @@ class MountClient {
   Task<Result<T>> in(MountedInode& directory, std::string name, Request<T> request);
 
  private:
-  RemoteMetadataClient& files_for(const MountedInode& inode) { return routes_.files_for(inode); }
   // The path of the change is a name in the directory.
   Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
-  Task<Result<LookedUp>> ask(RemoteMetadataClient& files, std::string path, bool content);
-  Request<LookedUp> asking(MountedInode& directory, bool content);
+  Task<Result<LookedUp>> ask(std::string path, bool content);
+  Request<LookedUp> asking(bool content);
   // By the handle of a file that is open, without recalling this mount's own write lease.
   Task<Result<LookedUp>> ask_open(MountedInode& inode, bool content);
   Task<Status> refresh_handle(MountedInode& directory);
@@ -93,7 +83,6 @@ class MountClient {
   InodeTable& table_;
   RemoteMetadataClient& files_;
   RemoteNamespace& names_;
-  LeaderRoutes routes_;
   const std::string root_;
   const Duration timeout_;
   bool root_removed_ = false;

@@ -262,7 +262,7 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   const std::uint64_t attributes = file.attribute_changes;
   AttributeChange change = file.attributes.value_or(AttributeChange());
   if (!change.modified) change.modified = options.attributes.modified;
-  auto stored = co_await client_.replace_small(inode, std::move(path), bytes, std::move(change), options.change);
+  auto stored = co_await client_.replace_small(std::move(path), bytes, std::move(change), options.change);
   // If an earlier attempt has succeeded, it may have had other attributes.
   const bool complete = stored.ok() && !options.change.is_retry && file.attribute_changes == attributes;
   if (complete && file.attributes) end_attributes(file);

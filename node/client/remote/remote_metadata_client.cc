@@ -1,8 +1,8 @@
 #include "node/client/remote/remote_metadata_client.h"
 
 #include "base/backoff.h"
+#include "node/model/access/file_handle.h"
 #include "node/model/protocol/refer_time.h"
-#include "node/model/protocol/upload_messages.h"
 
 namespace vnetfs::node {
 
@@ -23,7 +23,26 @@ bool is_repeatable(const FileChange& change) {
 
 Error wrong_number_of_results() { return Error(Code::bad_message, "the response has a wrong number of results"); }
 
+std::string directory_route(const std::string& path) {
+  std::string route = FileHandles::without_handle(path);
+  if (!route.ends_with('/')) route += '/';
+  return route;
+}
+
 }  // namespace
+
+std::string route_of(const net::ChangeFilesRequest& request) {
+  if (request.changes.size() != 1) return std::string();
+  const FileChange& change = request.changes.front();
+  const bool heavy =
+      std::holds_alternative<EditRequest>(change.operation) || std::holds_alternative<op::RemoveTree>(change.operation);
+  return heavy ? std::string() : FileHandles::without_handle(change.path);
+}
+std::string route_of(const net::LookUpFileRequest& request) { return FileHandles::without_handle(request.path); }
+std::string route_of(const net::OpenUploadRequest& request) { return FileHandles::without_handle(request.path); }
+std::string route_of(const net::ListFilesRequest& request) { return directory_route(request.path); }
+std::string route_of(const net::ListTreeRequest& request) { return directory_route(request.path); }
+std::string route_of(const net::ReadSmallFilesRequest& request) { return directory_route(request.directory); }
 
 bool depends_on_names(const Error& refusal) {
   constexpr std::array kCodes = {Code::exists,       Code::not_found,        Code::not_empty,
@@ -33,14 +52,14 @@ bool depends_on_names(const Error& refusal) {
   return std::ranges::count(kCodes, refusal.code()) > 0;
 }
 
-Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vector<Change*> changes, bool repeatable,
-                                        Duration timeout, std::optional<net::Target>* member) {
+Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vector<Change*> changes, std::string route,
+                                        bool repeatable, Duration timeout, std::optional<net::Target>* member) {
   const Instant begun = env_.now();
   Backoff backoff(env_, env_.now() + timeout, kRetryPauseMin, kRetryPauseMax);
   bool unknown = false;
   std::optional<Error> isolation;  // says more than the errors of nodes that are down
-  for (bool chosen = member && *member;; chosen = false) {
-    net::Target target = chosen ? **member : selector_.next();
+  for (auto chosen = member && *member ? *member : selector_.leader_for(route);; chosen.reset()) {
+    net::Target target = chosen ? *chosen : selector_.next();
     if (member) *member = target;
     net::CallOptions options(std::max<Duration>(backoff.left(), milliseconds(1)));
     const Status sent = co_await peers_.send(target, exchange, std::move(options));

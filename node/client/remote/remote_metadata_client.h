@@ -8,6 +8,7 @@
 #include "node/model/protocol/lookup_messages.h"
 #include "node/model/protocol/metadata_client.h"
 #include "node/model/protocol/token_cache.h"
+#include "node/model/protocol/upload_messages.h"
 
 namespace vnetfs::node {
 
@@ -40,6 +41,16 @@ std::vector<Change*> changes_in(Request& request) {
   return changes;
 }
 
+// The name that a request concerns, or the directory with a slash. Empty if its leader should not get the request,
+// because most of the work is other than reading and committing records.
+std::string route_of(const net::ChangeFilesRequest& request);
+std::string route_of(const net::LookUpFileRequest& request);
+std::string route_of(const net::OpenUploadRequest& request);
+std::string route_of(const net::ListFilesRequest& request);
+std::string route_of(const net::ListTreeRequest& request);
+std::string route_of(const net::ReadSmallFilesRequest& request);
+std::string route_of(const auto&) { return std::string(); }
+
 template <class T>
 Task<Status> without_response(Task<Result<T>> call) {
   CO_RETURN_IF_ERROR(co_await std::move(call));
@@ -53,6 +64,8 @@ class NodeSelector {
   virtual net::Target next() = 0;
   // Called once for each next(), also after a failure.
   virtual void ended(const net::Target&) {}
+  // The member that is best for this route_of(), if one is known and can be used at once.
+  virtual std::optional<net::Target> leader_for(std::string_view) { return std::nullopt; }
   virtual void failed(const net::Target& target, const Error& error) = 0;
   // Where the tokens of opened files are kept, if they are needed.
   virtual TokenCache* tokens() { return nullptr; }
@@ -103,8 +116,8 @@ class RemoteMetadataClient final : public MetadataClient {
 
  private:
   // `changes`: the options of the changes in the request.
-  Task<Status> send(const net::Exchange& exchange, std::vector<Change*> changes, bool repeatable, Duration timeout,
-                    std::optional<net::Target>* member);
+  Task<Status> send(const net::Exchange& exchange, std::vector<Change*> changes, std::string route, bool repeatable,
+                    Duration timeout, std::optional<net::Target>* member);
   // One for each chunk, or none: an administrator needs none.
   std::vector<net::ChunkToken> tokens_for(const std::vector<ChunkId>& chunks);
   Task<Result<OpenedFile>> open_at(std::string path, std::optional<net::Target> first, Duration timeout);
@@ -120,7 +133,7 @@ Task<Result<typename Method::Response>> RemoteMetadataClient::call(typename Meth
                                                                    std::optional<net::Target>* member) {
   net::Reply<Method> reply;
   const net::Exchange exchange(request, reply);
-  CO_RETURN_IF_ERROR(co_await send(exchange, changes_in(request), repeatable, timeout, member));
+  CO_RETURN_IF_ERROR(co_await send(exchange, changes_in(request), route_of(request), repeatable, timeout, member));
   co_return std::move(reply.response);
 }
 

@@ -128,6 +128,7 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
 }
 
 Task<void> Session::stop() {
+  co_await routes_.stop();
   co_await tasks_.stop();
   co_await peers_.stop();
 }
@@ -215,6 +216,24 @@ net::Target Session::any_member() {
   if (in_flight_ < kHelpersFromRequests) return gateway_;
   std::size_t turn = turn_++ % (helpers_.size() + 1);
   return turn == 0 ? gateway_ : helpers_[turn - 1];
+}
+
+std::optional<net::Target> Session::leader_target(const NodeId& leader) const {
+  const net::Member* known = member(leader);
+  if (!known || known->health != net::Health::alive || failed_recently(known->address)) return std::nullopt;
+  return known->address == gateway_.address ? gateway_ : net::Target(leader, known->address);
+}
+
+std::optional<net::Target> Session::leader_for(std::string_view route) {
+  if (members_.members.size() < 2) return std::nullopt;
+  const std::optional<NodeId> leader = routes_.leader_for(route);
+  std::optional<net::Target> target = leader ? leader_target(*leader) : std::nullopt;
+  return target && peers_.connected(*target) ? target : std::nullopt;
+}
+
+Task<void> Session::connect_to(NodeId leader, Instant deadline) {
+  std::optional<net::Target> target = leader_target(leader);
+  if (target) (void)(co_await peers_.channel(std::move(*target), net::Purpose::control, deadline)).ok();
 }
 
 const net::Member* Session::member(const NodeId& id) const {

@@ -12,6 +12,7 @@
 #include "net/messages/status.h"
 #include "net/peers.h"
 #include "net/secure_handshaker.h"
+#include "node/client/remote/leader_routes.h"
 #include "node/client/remote/remote_holders.h"
 #include "node/client/remote/remote_metadata_client.h"
 #include "node/model/access/access_key.h"
@@ -57,6 +58,9 @@ class Session final : public NodeSelector, public ClusterView {
   // The same for a request that is not counted, so that ended() does not follow.
   net::Target any_member();
   void ended(const net::Target&) override { decrease(in_flight_); }
+  std::optional<net::Target> leader_for(std::string_view route) override;
+  // Opens the connection that leader_for() demands: no request must wait to find out that a member cannot be reached.
+  Task<void> connect_to(NodeId leader, Instant deadline);
   void failed(const net::Target& target, const Error& error) override;
   const dht::Ring& ring() override { return ring_; }
   net::Target target(const NodeId& node) override;
@@ -78,6 +82,8 @@ class Session final : public NodeSelector, public ClusterView {
   Task<void> ask_for_members(Search& search, net::Target node, Duration timeout);
   void learn(net::ListMembersResponse members);
   const net::Member* member(const NodeId& id) const;
+  // Nothing if it should not be used.
+  std::optional<net::Target> leader_target(const NodeId& leader) const;
   bool failed_recently(const Address& address) const;
   std::vector<net::Target> candidates() const;
   void choose_helpers();
@@ -103,6 +109,7 @@ class Session final : public NodeSelector, public ClusterView {
   static constexpr std::size_t kRefusersMax = 4096;
   LruCache<ChunkId, net::Target> refusers_{kRefusersMax};  // of chunks whose tokens were refused and not renewed yet
   net::WaitQueue refresh_early_;
+  LeaderRoutes routes_{env_, *this};
   TaskGroup tasks_;
 };
 

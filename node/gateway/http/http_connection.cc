@@ -199,7 +199,9 @@ std::string HttpConnection::header_text(const HttpResponse& response, std::optio
   chunked_response_ = !length && has_body(response.status) && request_.takes_chunks;
   // Otherwise, the end of the connection is that of the body.
   keep_alive_ = keep_alive_ && (length || chunked_response_ || !has_body(response.status));
-  std::string text = "HTTP/1.1 " + std::to_string(response.status) + " ";
+  std::string text;
+  text.reserve(kKiB);
+  text.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
   text.append(reason_phrase(response.status)).append("\r\nServer: VortexNetFS\r\nDate: ");
   text.append(http_date(env_.clock().wall_now().time_since_epoch().count())).append("\r\n");
   text.append("X-Content-Type-Options: nosniff\r\n");
@@ -209,9 +211,10 @@ std::string HttpConnection::header_text(const HttpResponse& response, std::optio
   const std::array<const HttpFields*, 2> all = {&response.headers, &added_};
   for (const HttpFields* fields : all) {
     for (const HttpField& field : *fields) {
-      text.append(field.name).append(": ");
+      text.append(field.name).append(": ").append(field.value);
       // Stored values cannot add headers.
-      for (char c : field.value) text.push_back(c == '\r' || c == '\n' || c == '\0' ? ' ' : c);
+      auto ends_line = [](char c) { return c == '\r' || c == '\n' || c == '\0'; };
+      std::replace_if(text.end() - std::ssize(field.value), text.end(), ends_line, ' ');
       text.append("\r\n");
     }
   }

@@ -193,19 +193,27 @@ Task<void> HttpServer::serve_requests(HttpConnection& connection) {
 }
 
 void HttpServer::record(const HttpConnection& connection, Instant begun) {
-  const std::string status = std::to_string(connection.status());
   std::string method = connection.request().method;
   // Any other text would be a new series.
   const bool known = method == "GET" || method == "HEAD" || method == "PUT" || method == "POST" || method == "DELETE";
   if (!known) method = "other";
-  Labels labels = {{"interface", connection.interface()}};
-  metrics_.counter("vortex_http_received_bytes_total", "bytes of bodies received over HTTP", labels)
-      .add(connection.bytes_in());
-  metrics_.counter("vortex_http_sent_bytes_total", "bytes sent over HTTP", labels).add(connection.bytes_out());
-  labels.emplace_back("method", method);
-  metrics_.histogram("vortex_http_request_seconds", "duration of HTTP requests", labels).record(env_.now() - begun);
-  labels.emplace_back("status", status);
-  metrics_.counter("vortex_http_requests_total", "HTTP requests", std::move(labels)).add();
+  std::tuple<std::string, std::string, int> key(connection.interface(), method, connection.status());
+  auto series = series_.find(key);
+  if (series == series_.end()) {
+    Labels labels = {{"interface", connection.interface()}};
+    Counter& received =
+        metrics_.counter("vortex_http_received_bytes_total", "bytes of bodies received over HTTP", labels);
+    Counter& sent = metrics_.counter("vortex_http_sent_bytes_total", "bytes sent over HTTP", labels);
+    labels.emplace_back("method", method);
+    Histogram& duration = metrics_.histogram("vortex_http_request_seconds", "duration of HTTP requests", labels);
+    labels.emplace_back("status", std::to_string(connection.status()));
+    Counter& requests = metrics_.counter("vortex_http_requests_total", "HTTP requests", std::move(labels));
+    series = series_.emplace(std::move(key), Series{received, sent, requests, duration}).first;
+  }
+  series->second.received.add(connection.bytes_in());
+  series->second.sent.add(connection.bytes_out());
+  series->second.requests.add();
+  series->second.duration.record(env_.now() - begun);
 }
 
 Task<void> HttpServer::stop() {

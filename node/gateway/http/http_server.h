@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -32,6 +33,11 @@ class HttpServer {
   Task<void> stop();
 
  private:
+  // The metrics of requests with one interface, method and status.
+  struct Series {
+    Counter &received, &sent, &requests;
+    Histogram& duration;
+  };
   Task<void> accept();
   // Closes a connection if no slot is free. False if the peer has too many.
   bool make_space_for(const std::string& peer);
@@ -47,6 +53,7 @@ class HttpServer {
   std::unique_ptr<Listener> listener_;
   Semaphore slots_;
   std::set<HttpConnection*> connections_;
+  std::map<std::tuple<std::string, std::string, int>, Series> series_;
   bool stopping_ = false;
   TaskGroup accepting_;
   TaskGroup serving_;

@@ -14,13 +14,23 @@ namespace {
 
 std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
 
+// The result tells whether the directory of the name is empty now, unless that is the bucket.
+Task<Result<node::ChangeResult>> remove_name(node::ClientParts& client, std::string path, node::RemoveWhat what,
+                                             node::Precondition only_if) {
+  node::FileChange change(path, node::op::Remove{what}, client.names.change(client.timeout));
+  change.options.only_if = std::move(only_if);
+  if (parent_of(path) != bucket_in(path)) change.return_directory = node::ReturnDirectory::if_empty;
+  return client.files.apply(std::move(change));
+}
+
 // Removes an empty directory. `in_use` if that would lose something that was set by other means than S3.
-Task<Status> remove_plain_directory(node::ClientParts& client, std::string path, const node::Inode& directory) {
+Task<Result<node::ChangeResult>> remove_plain_directory(node::ClientParts& client, std::string path,
+                                                        const node::Inode& directory) {
   auto of_s3 = [](const node::Xattr& xattr) {
     return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute;
   };
   if (!std::ranges::all_of(directory.attributes.xattrs, of_s3)) co_return Code::in_use;
-  Status removed = co_await client.names.remove(std::move(path), node::RemoveWhat::plain_directory, client.timeout);
+  auto removed = co_await remove_name(client, std::move(path), node::RemoveWhat::plain_directory, node::Precondition());
   // It has snapshots.
   if (removed.is(Code::precondition_failed)) co_return Code::in_use;
   co_return removed;
@@ -74,6 +84,12 @@ Task<Result<node::Inode>> set_metadata(node::ClientParts& client, std::string pa
 Task<Status> make_directories_above(node::ClientParts& client, std::string path, ConflictLoop* loop) {
   if (loop) CO_RETURN_IF_ERROR(co_await loop->next("other clients remove the directory; try again"));
   const std::string directory = parent_of(path), bucket = bucket_in(path);
+  if (directory.size() > bucket.size()) {
+    // Usually only the last one is missing.
+    const node::Attributes attributes{.mode = 0755, .xattrs = implied_directory()};
+    const auto last = co_await client.names.make_directory(directory, false, attributes, client.timeout);
+    if (last.ok()) co_return Status();
+  }
   auto there = co_await client.names.stat(bucket, true, client.timeout);
   // A key may have rights for a part of the bucket only.
   if (!there.ok() && !there.is(Code::permission_denied)) co_return there.error();
@@ -90,17 +106,27 @@ Task<Status> make_directories_above(node::ClientParts& client, std::string path,
   co_return Status();
 }
 
-Task<void> remove_implied(node::ClientParts& client, std::string directory) {
+Task<void> remove_implied(node::ClientParts& client, std::string directory, std::optional<node::Inode> empty) {
   const std::size_t bucket = bucket_in(directory).size();
-  while (directory.size() > bucket) {
-    auto content = co_await client.names.list(directory, std::string(), 1, client.timeout);
-    if (!content.ok() || !content->entries.empty()) co_return;
-    auto inode = co_await client.names.stat(directory, false, client.timeout);
-    if (!inode.ok() || !is_implied(*inode)) co_return;
-    Status removed = co_await remove_plain_directory(client, directory, *inode);
-    if (!removed.ok()) co_return;
-    directory = parent_of(directory);
+  for (; directory.size() > bucket; directory = parent_of(directory)) {
+    if (!empty) {
+      auto content = co_await client.names.list(directory, std::string(), 1, client.timeout);
+      if (!content.ok() || !content->entries.empty()) co_return;
+      auto inode = co_await client.names.stat(directory, false, client.timeout);
+      if (!inode.ok()) co_return;
+      empty = std::move(*inode);
+    }
+    if (!is_implied(*empty)) co_return;
+    auto removed = co_await remove_plain_directory(client, directory, *empty);
+    if (!removed.ok() || removed->more) co_return;
+    empty = std::move(removed->directory);
   }
+}
+
+Task<Status> remove_with_implied(node::ClientParts& client, std::string path, node::Precondition only_if) {
+  CO_ASSIGN_OR_RETURN(auto removed, co_await remove_name(client, path, node::RemoveWhat::file, std::move(only_if)));
+  if (!removed.more) co_await remove_implied(client, parent_of(path), std::move(removed.directory));
+  co_return Status();
 }
 
 Task<Result<node::Inode>> make_directory_key(node::ClientParts& client, std::string path,
@@ -119,7 +145,7 @@ Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
     if (inode.ok() || inode.is(Code::not_found) || inode.is(Code::not_directory)) co_return Status();
     co_return inode.error();
   }
-  Status removed = co_await remove_plain_directory(client, path, *inode);
+  Status removed = co_await node::without_response(remove_plain_directory(client, path, *inode));
   if (!removed.is(Code::not_empty) && !removed.is(Code::in_use)) co_return removed;
   node::AttributeChange change;
   change.xattrs = implied_directory();

@@ -27,7 +27,7 @@ bool has_head(const std::unique_ptr<EscapedWalk>& walk, const std::string& text)
 
 // Clears the prefix if there is no key with it.
 Task<Status> look_below(BucketDirectories& directories, WalkedKey& prefix, bool versions) {
-  KeyWalk walk(directories, {.prefix = prefix.key, .versions = versions, .page = kProbePage});
+  KeyWalk walk(directories, {.prefix = prefix.key, .versions = versions, .page = kProbePage, .probed = prefix.inode});
   auto first = co_await walk.next();
   if (first.ok() && !*first) prefix.key.clear();
   co_return Status();
@@ -116,8 +116,8 @@ Task<Status> KeyWalk::begin() {
   const std::string& prefix = query_.prefix;
   if (query_.after > prefix && !query_.after.starts_with(prefix)) co_return Status();
   const std::string directory = natural_directories(prefix);
-  std::optional<node::Inode> self;
-  if (!directory.empty() && directory == prefix && query_.after < prefix) {
+  std::optional<node::Inode> self = query_.probed;
+  if (!self && !directory.empty() && directory == prefix && query_.after < prefix) {
     auto inode = co_await directories_.find(directory);
     if (!inode.ok()) co_return is_absent(inode.error()) ? Status() : inode.error();
     if (inode->type != node::FileType::directory) co_return Status();
@@ -176,7 +176,7 @@ Task<Status> KeyWalk::enter(std::string prefix, std::optional<node::Inode> self)
 }
 
 Task<Status> KeyWalk::read_page(Level& level, std::uint32_t wanted) {
-  const std::uint32_t max = std::min(std::max(wanted, level.least_page), query_.page);
+  const std::uint32_t max = std::max(wanted, std::min(level.least_page, keys_wanted()));
   level.least_page = std::min(4 * level.least_page, query_.page);
   auto listing = co_await directories_.list(level.prefix, level.after, max);
   level.page.erase(level.page.begin(), level.page.begin() + static_cast<std::ptrdiff_t>(level.at));
@@ -243,7 +243,12 @@ Task<Result<std::optional<WalkedKey>>> KeyWalk::next() {
   if (!std::exchange(begun_, true)) CO_RETURN_IF_ERROR(co_await begin());
   while (!levels_.empty()) {
     Level& level = levels_.back();
-    if (level.at == level.page.size() && level.more) CO_RETURN_IF_ERROR(co_await read_page(level, keys_wanted()));
+    // The keys of a directory that is due may be all that is wanted.
+    const bool below = !query_.group && !level.directories.empty();
+    if (level.at == level.page.size() && level.more && !(below && query_.probed)) {
+      const std::uint32_t keys = below ? 0 : keys_wanted();
+      CO_RETURN_IF_ERROR(co_await read_page(level, keys));
+    }
     if (level.escaped) CO_RETURN_IF_ERROR(co_await fill(level, level.escaped));
     if (level.versions) CO_RETURN_IF_ERROR(co_await fill(level, level.versions));
     const std::optional<std::string> rest = level.least();

@@ -62,6 +62,8 @@ class KeyWalk {
     bool group = false;         // return one prefix for each directory behind `prefix`, instead of its keys
     bool versions = false;      // look for noncurrent versions, too
     std::uint32_t page = 1000;  // keys that the caller expects to take; at most so many entries are read at once
+    // If it is set, the caller only wants to know whether this directory, that of `prefix`, has any key.
+    std::optional<node::Inode> probed;
   };
   KeyWalk(BucketDirectories& directories, Query query);
   // The next key; nothing at the end. Directories that were not created on purpose have no key.

@@ -39,7 +39,7 @@ Task<Result<bool>> has_same_content(node::ClientParts& client, const node::Inode
 
 Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
   node::ClientParts& client = versions_.client_;
-  while (at_ < page_.size() || cursor_.more()) {
+  while (at_ < page_.size() || (more_ && cursor_.more())) {
     if (at_ == page_.size()) {
       auto listing = co_await cursor_.next(page_size_);
       if (!listing.ok() && is_absent(listing.error())) break;

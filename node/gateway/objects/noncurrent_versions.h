@@ -27,6 +27,12 @@ class NoncurrentVersions {
         : versions_(versions),
           cursor_(versions.client_.names, versions.directory_, versions.client_.timeout, std::move(after)),
           page_size_(page) {}
+    // Begins with this page, which the caller has read.
+    Reader(const NoncurrentVersions& versions, node::DetailedListing first, std::uint32_t page)
+        : Reader(versions, first.entries.empty() ? std::string() : first.entries.back().name, page) {
+      page_ = std::move(first.entries);
+      more_ = first.more;
+    }
     // Removes the entries that do not count, which interrupted operations have left, as it passes them.
     void remove_leftovers() { removes_ = true; }
     // Nothing at the end.
@@ -38,7 +44,7 @@ class NoncurrentVersions {
     std::uint32_t page_size_;
     std::vector<node::ListedInode> page_;
     std::size_t at_ = 0;
-    bool removes_ = false;
+    bool more_ = true, removes_ = false;
   };
 
   NoncurrentVersions(node::ClientParts& client, std::string directory)

@@ -19,10 +19,9 @@ Task<Result<bool>> remove_escaped(node::ClientParts& client, const KeyPaths& pat
   const auto inode = co_await client.names.stat(paths.escaped, false, client.timeout);
   if (!inode.ok() && is_absent(inode.error())) co_return false;
   if (!inode.ok() && !inode.is(Code::permission_denied)) co_return inode.error();
-  Status removed = co_await remove_file(client, paths.escaped, node::Precondition());
+  Status removed = co_await remove_with_implied(client, paths.escaped, node::Precondition());
   if (!removed.ok() && lacks_escaped(paths, removed.error())) co_return false;
   CO_RETURN_IF_ERROR(std::move(removed));
-  co_await remove_implied(client, parent_of(paths.escaped));
   co_return true;
 }
 
@@ -94,16 +93,18 @@ Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, 
 }
 
 Task<Result<bool>> remove_object_files(node::ClientParts& client, const KeyPaths& paths) {
-  CO_ASSIGN_OR_RETURN(const bool escaped, co_await remove_escaped(client, paths));
-  if (paths.natural.empty()) co_return escaped;
-  Status removed = co_await remove_file(client, paths.natural, node::Precondition());
-  if (removed.ok()) {
-    co_await remove_implied(client, parent_of(paths.natural));
-    co_return true;
+  if (paths.natural.empty()) co_return co_await remove_escaped(client, paths);
+  node::Precondition hides_none;
+  hides_none.other_name = paths.other_name(paths.natural);
+  Status removed = co_await remove_with_implied(client, paths.natural, std::move(hides_none));
+  bool escaped = false;
+  if (removed.is(Code::exists)) {
+    CO_ASSIGN_OR_RETURN(escaped, co_await remove_escaped(client, paths));
+    removed = co_await remove_with_implied(client, paths.natural, node::Precondition());
   }
+  if (removed.ok()) co_return true;
   if (!is_absent(removed.error()) && !removed.is(Code::is_directory)) co_return removed.error();
   if (escaped) co_return true;
-  // It may have been moved between the two attempts.
   co_return co_await remove_escaped(client, paths);
 }
 

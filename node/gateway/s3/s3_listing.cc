@@ -131,8 +131,10 @@ Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with
   CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(request_.bucket, found.key));
   const NoncurrentVersions versions(request_.client, paths.versions);
   bool first = !found.inode && after.empty();
-  NoncurrentVersions::Reader reader(versions, std::move(after),
-                                    query_.max + 1 - static_cast<std::uint32_t>(keys.size()));
+  const std::uint32_t wanted = query_.max + 1 - static_cast<std::uint32_t>(keys.size());
+  auto page = co_await directories_.list(paths.versions.substr(paths.bucket.size() + 1) + "/", after, wanted);
+  if (!page.ok() && !is_absent(page.error())) co_return page.error();
+  NoncurrentVersions::Reader reader(versions, page.ok() ? std::move(*page) : node::DetailedListing(), wanted);
   CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
   const auto label = found.inode ? label_of(*found.inode) : std::nullopt;
   // Usually all entries are earlier than the file, so that none can be its original.
@@ -211,7 +213,9 @@ struct FoundKeys {
 };
 
 Task<Result<FoundKeys>> find_keys(S3Request& request, std::string bucket, const ListQuery& query) {
-  BucketReader directories(request.client, std::move(bucket), request.anonymous ? kAnonymousReadsMax : SIZE_MAX);
+  ReadAhead ahead = query.delimiter == "/" ? ReadAhead::first_keys : ReadAhead::objects;
+  if (query.versions && ahead == ReadAhead::objects) ahead = ReadAhead::versions;
+  BucketReader directories(request.client, std::move(bucket), ahead, request.anonymous ? kAnonymousReadsMax : SIZE_MAX);
   KeyPage page(request, directories, query);
   CO_RETURN_IF_ERROR(co_await page.collect());
   FoundKeys found;

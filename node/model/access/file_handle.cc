@@ -15,6 +15,17 @@ std::size_t FileHandles::size_of(std::string_view path) {
   return path.size() - decoder.left();
 }
 
+std::string FileHandles::without_handle(std::string_view path) {
+  if (!begins(path)) return std::string(path);
+  Decoder decoder(as_bytes(path.substr(1)));
+  Seal seal{};
+  FileHandle handle;
+  decoder(seal, handle);
+  const std::string_view rest = path.substr(path.size() - decoder.left());
+  if (handle.path == "/") handle.path.clear();
+  return std::move(handle.path.append(handle.directory && rest.empty() ? "/" : rest));
+}
+
 FileHandles::Seal FileHandles::seal_of(const FileHandle& handle, const Id& key) {
   const ByteVector message = encode(handle);
   const Id mac = hmac_sha256(key.bytes, message);

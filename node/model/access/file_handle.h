@@ -41,6 +41,8 @@ class FileHandles {
   static bool begins(std::string_view path) { return path.starts_with('\0'); }
   // The size of the handle at the front of a path, which may be invalid.
   static std::size_t size_of(std::string_view path);
+  // The path with that of its handle in place of the handle, which is not verified. A directory's ends with a slash.
+  static std::string without_handle(std::string_view path);
   // If it was looked up through another handle, it expires with that one; otherwise `expires` is 0 and is set here.
   // Empty when no handle can be issued.
   std::string issue(FileHandle handle, const Id& key) const;

@@ -17,8 +17,9 @@ struct Precondition {
   std::optional<std::uint64_t> version;
   std::optional<chunker::Etag> etag;
   // For a file with two possible names, as objects of S3 have: a path from its directory, which may begin with "..".
-  // Storing a new file or renaming fails with `exists` if a regular file has that path. Symbolic links are not
-  // followed. Ignored if it is empty, or the caller may not write there.
+  // Storing a new file or renaming fails with `exists` if a regular file has that path. Removing a file
+  // does if one has it just before. Symbolic links are not followed. Ignored if it is empty, or the caller may not
+  // write there.
   std::string other_name;
   // The node takes these two from a handle.
   std::optional<Id> inode;      // `not_found` when the name belongs to another file

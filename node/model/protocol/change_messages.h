@@ -119,12 +119,19 @@ using FileOperation = std::variant<op::Store, CommitRequest, EditRequest, op::Co
                                    op::MakeSpecial, op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes,
                                    op::Restore, op::AddEntries, op::ApplyPolicy>;
 
+// Saves a request for the directory of the changed name.
+enum class ReturnDirectory : std::uint8_t {
+  no,
+  always,    // after a change of names, a kernel asks for its attributes
+  if_empty,  // a gateway may have to remove it; otherwise the result says `more`
+};
+constexpr ReturnDirectory max_enum_value(ReturnDirectory) { return ReturnDirectory::if_empty; }
+
 struct FileChange {
   std::string path;
   FileOperation operation;
   Change options;
-  // After a change of names, a kernel asks for the attributes of the directory. This saves a mount that request.
-  bool return_directory = false;
+  ReturnDirectory return_directory = ReturnDirectory::no;
 
   FileChange() {}
   FileChange(std::string at, FileOperation what, Change how)
@@ -161,7 +168,7 @@ struct ChangeResult {
   Inode inode;                     // not after renaming and removing
   std::optional<Inode> directory;  // read after the change; none if that has failed
   std::uint64_t removed = 0;       // entries of a tree
-  bool more = false;
+  bool more = false;               // entries are left in the tree, or in the directory
   AddedEntries added;
   std::optional<PolicyProgress> applied;
   VORTEX_FIELDS(code, message, inode, directory, removed, more, added, kExtensions, applied)

@@ -17,12 +17,29 @@ struct DetailedListing {
   VORTEX_FIELDS(entries, more)
 };
 
+struct TreeQuery {
+  static constexpr std::uint32_t kEntriesMax = 2048;
+  static constexpr std::size_t kSkippedMax = 8;
+  // Where to continue: the names of directories below the listed one, and then the name after which to go on in the
+  // last of them, or an empty one for its beginning.
+  std::vector<std::string> after;
+  std::uint32_t max = 1000;              // entries
+  std::uint32_t files_max = UINT32_MAX;  // entries other than directories
+  std::uint32_t below_max = UINT32_MAX;  // entries of each directory below the listed one, at most
+  std::vector<std::string> skipped;      // the names of directories whose entries are all left out
+  bool content = false;                  // include the content of small files
+
+  TreeQuery() {}
+  VORTEX_FIELDS(after, max, files_max, below_max, skipped, content)
+};
+
 struct TreeListed {
   std::uint32_t depth = 0;  // 0: in the listed directory
   std::string name;
   Inode inode;
   std::optional<ByteVector> content;  // of a small file, if it was asked for
-  VORTEX_FIELDS(depth, name, inode, content)
+  bool abridged = false;              // a directory of which entries may have been left out
+  VORTEX_FIELDS(depth, name, inode, content, abridged)
 };
 struct TreePage {
   std::vector<TreeListed> entries;  // by name, and after each directory what is below it
@@ -30,13 +47,14 @@ struct TreePage {
   VORTEX_FIELDS(entries, more)
 };
 
+// One more entry always fits a response.
+inline constexpr std::size_t kListingBytesMax = 640 * kKiB;
+
 // Leaves what does not fit a response to the next page.
 template <class Page>
 void fit_to_response(Page& page) {
-  // One more entry always fits.
-  constexpr std::size_t kBytesMax = 640 * kKiB;
   std::size_t count = 0;
-  for (std::size_t bytes = 0; count < page.entries.size() && bytes < kBytesMax; ++count) {
+  for (std::size_t bytes = 0; count < page.entries.size() && bytes < kListingBytesMax; ++count) {
     const auto& entry = page.entries[count];
     bytes += entry.name.size() + estimated_size(entry.inode);
     if constexpr (std::is_same_v<Page, TreePage>) bytes += entry.content ? entry.content->size() : 0;

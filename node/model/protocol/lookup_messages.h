@@ -35,12 +35,8 @@ struct ListFilesRequest {
 // below it. Symbolic links below the directory are not followed.
 struct ListTreeRequest {
   std::string path;
-  // Where to continue: the names of directories below the path, and then the name after which to go on in the last of
-  // them, or an empty one for its beginning.
-  std::vector<std::string> after;
-  std::uint32_t max = 1000;
-  bool content = false;  // include the content of small files
-  VORTEX_FIELDS(path, after, max, content)
+  node::TreeQuery query;
+  VORTEX_FIELDS(path, query)
 };
 
 // Returns the partition key of a name's entry, or of a directory's own entries.
@@ -72,16 +68,21 @@ struct ReadSmallFilesResponse {
   VORTEX_FIELDS(files)
 };
 
-// Tells to which file or directory a name belongs, without recalling its write lease.
+// Tells to which file or directory a name belongs, without recalling its write lease. Any permission suffices.
 struct IdentifyFileRequest {
   std::string path;
   VORTEX_FIELDS(path)
 };
+// It serves requests for the names from this hash on (hash_of()) without asking another member.
+struct PartLeader {
+  std::uint32_t first_hash = 0;
+  NodeId leader;  // zero: not known
+  VORTEX_FIELDS(first_hash, leader)
+};
 struct IdentifyFileResponse {
   Id file;
-  // Of a directory's entries, as far as the member knows. It serves requests for them without asking another one.
-  std::optional<NodeId> leader;
-  VORTEX_FIELDS(file, leader)
+  std::vector<PartLeader> leaders;  // of a directory, in the order of the hashes
+  VORTEX_FIELDS(file, leaders)
 };
 
 // Asks the leader of a directory's partition for the entries of these names, each in the directory that the one before

@@ -100,6 +100,14 @@ const dht::Partition* PathReader::leads(const Id& directory) {
   return machine ? &machine->state() : nullptr;
 }
 
+bool PathReader::seems_to_exist(const dht::Key& key) {
+  if (table_.partitions() == 0) return false;
+  const dht::PartitionNumber partition = dht::partition_of(key.partition_key, table_.partitions());
+  const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
+  const CachedRead read = machine ? machine->state().get_cached(key) : std::nullopt;
+  return read && read->record;
+}
+
 // What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
 // would begin at the root.
 Task<Result<net::ReadPathResponse>> PathReader::read(net::ReadPathRequest request) {

@@ -19,6 +19,7 @@ class PathReader final : public PathSource {
              dht::AddressOf address_of);
 
   Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) override;
+  bool seems_to_exist(const dht::Key& key) override;
 
  private:
   // An empty response if the leader is not known or does not answer.

@@ -180,7 +180,7 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (tx.seen) {
     slot = std::move(*tx.seen);
     tx.seen.reset();
-  } else if (may_be_new && tx.retries() == 0 && !change.is_retry) {
+  } else if (may_be_new && tx.retries() == 0 && !change.is_retry && !tx.seems_taken(at.directory.id, at.name)) {
     // A retry must read the name: if that is a symbolic link, the record of the operation is at its target.
     CO_ASSIGN_OR_RETURN(slot.location, co_await tx.location_to_change(at.directory, at.name));
   } else {
@@ -220,6 +220,10 @@ Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const 
 Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
                         const Attributes& attributes) {
   if (tx.seen) co_return Code::exists;
+  if (tx.seems_taken(at.directory.id, at.name)) {
+    CO_ASSIGN_OR_RETURN(const Slot slot, co_await tx.find_to_change(at.directory, at.name));
+    if (slot.exists()) co_return Code::exists;
+  }
   auto parent = co_await tx.load_header(at.directory.id);
   if (parent.is(Code::stale)) co_return tx.removed(at.directory);
   if (!parent.ok()) co_return parent.error();

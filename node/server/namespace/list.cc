@@ -18,6 +18,7 @@ struct PartPage {
   PartState state;
   std::vector<Listed> entries;
   ByteVector covered_to;
+  std::optional<DirectoryHeader> header;
   Status status;
 };
 
@@ -41,6 +42,15 @@ Status take_entries(std::vector<dht::Record> records, std::vector<Listed>& out) 
   return Status();
 }
 
+Status take_markers(const std::vector<dht::Record>& records, PartPage& page) {
+  for (const dht::Record& record : records) {
+    if (name_in(record.key, RecordKind::entry)) break;
+    if (!name_in(record.key, RecordKind::header)) continue;
+    ASSIGN_OR_RETURN(page.header, decode_record<DirectoryHeader>(record.value));
+  }
+  return DirectoryParts::read_markers(records, page.state);
+}
+
 Task<Status> read_part(dht::Records& records, PartPage& page, std::string after, dht::ScanLimits limits,
                        Duration timeout) {
   const Id key = page.state.partition_key;
@@ -51,7 +61,7 @@ Task<Status> read_part(dht::Records& records, PartPage& page, std::string after,
     // The first page includes the part's markers, which are read at the same moment.
     CO_ASSIGN_OR_RETURN(scanned, co_await records.scan(key, begin_of(RecordKind::write_lease),
                                                        end_of(RecordKind::entry), limits, timeout));
-    CO_RETURN_IF_ERROR(DirectoryParts::read_markers(scanned.records, page.state));
+    CO_RETURN_IF_ERROR(take_markers(scanned.records, page));
   }
   // The markers may have filled it.
   const bool no_entries = scanned.records.empty() || !name_in(scanned.records.back().key, RecordKind::entry);
@@ -85,12 +95,19 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
     listing.more = true;
     if (covered_to.empty() || page.covered_to < covered_to) covered_to = page.covered_to;
   }
+  if (PartPage& only = pages.front(); pages.size() == 1) {
+    if (only.header) listing.directory = directory_inode(std::move(*only.header), std::span(&only.state, 1));
+    listing.more = listing.more || only.entries.size() > max;
+    if (only.entries.size() > max) only.entries.resize(max);
+    listing.entries = std::move(only.entries);
+    return listing;
+  }
   // Entries are large, so they are moved only once.
   std::vector<Listed*> all;
   for (PartPage& page : pages)
     for (Listed& listed : page.entries) all.push_back(&listed);
   auto by_name = [](const Listed* a, const Listed* b) { return a->name < b->name; };
-  if (pages.size() > 1) std::stable_sort(all.begin(), all.end(), by_name);
+  std::stable_sort(all.begin(), all.end(), by_name);
   // An entry that was moved meanwhile is found in both parts.
   auto same = [](const Listed* a, const Listed* b) { return a->name == b->name; };
   all.erase(std::unique(all.begin(), all.end(), same), all.end());
@@ -115,11 +132,14 @@ Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string a
   limits.bytes = kListBytes;
   // Parts whose entries are moving are read before the parts that receive them, so that no entry is missed.
   for (PartPage& page : pages)
-    if (page.state.moving) co_await read_into(tx.records(), page, after, limits, tx.left());
-  TaskGroup group(tx.tree().env().loop());
-  for (PartPage& page : pages)
-    if (!page.state.moving) group.spawn(read_into(tx.records(), page, after, limits, tx.left()));
-  co_await join_or_cancel(group);
+    if (page.state.moving || pages.size() == 1)
+      page.status = co_await read_part(tx.records(), page, after, limits, tx.left());
+  if (pages.size() > 1) {
+    TaskGroup group(tx.tree().env().loop());
+    for (PartPage& page : pages)
+      if (!page.state.moving) group.spawn(read_into(tx.records(), page, after, limits, tx.left()));
+    co_await join_or_cancel(group);
+  }
   for (PartPage& page : pages) {
     if (page.status.ok()) continue;
     if (!page.status.is(Code::stale)) co_return page.status.error();

@@ -20,6 +20,8 @@ class PathSource {
   // as one node has, which may be none: then they are read one by one. The version of a directory's entry in the root
   // may be an earlier one, unless it is the last name.
   virtual Task<std::vector<PathStep>> read_path(Id directory, std::vector<std::string> names, Duration timeout) = 0;
+  // A guess from what a replica on this node has in memory.
+  virtual bool seems_to_exist(const dht::Key& key) = 0;
 };
 
 }  // namespace vnetfs::node

@@ -1,11 +1,11 @@
 // Removing names.
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/trash_changes.h"
 
 namespace vnetfs::node {
 
 namespace {
-constexpr std::size_t kLeftOperationsMax = 10'000;
 
 Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Tree::Trash& trash,
                          bool is_rmdir) {
@@ -13,6 +13,14 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   if (!slot.exists()) co_return Code::not_found;
   if ((slot.entry.kind == EntryKind::directory) != is_rmdir)
     co_return is_rmdir ? Code::not_directory : Code::is_directory;
+  const std::string& other_name = change.only_if.other_name;
+  if (!other_name.empty() && permits_other_name(at.caller, at.path, other_name)) {
+    // As a condition, it would make a transaction of most removals in a directory that is split.
+    NamespacePlan unused(at);
+    Status free = co_await plan_other_name(tx.tree(), unused, at.directory.id, other_name, tx.left());
+    if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(free));
+  }
   NamespacePlan plan(at);
   plan.in_part(slot.location);
   Status planned = co_await plan_removal(tx, plan, slot, change.only_if, change.pinned_by, trash);
@@ -27,10 +35,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
     if (here) co_return Code::not_empty;
   }
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
-  if (is_rmdir) {
-    tx.tree().parts().forget(slot.entry.id);
-    (void)(co_await tx.tree().forget_operations(slot.entry.id, kLeftOperationsMax)).ok();
-  }
+  if (is_rmdir) tx.tree().parts().forget(slot.entry.id);
   co_return Inode();
 }
 

@@ -144,24 +144,6 @@ Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duratio
   co_return Status();
 }
 
-Task<Status> Tree::forget_operations(Id partition_key, std::size_t max) {
-  ByteVector from = begin_of(RecordKind::operation);
-  for (std::size_t seen = 0; seen < max && !from.empty();) {
-    dht::ScanLimits limits{.records = 100};
-    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(partition_key, from, end_of(RecordKind::operation),
-                                                               limits, kMaintenanceTimeout));
-    BatchPlan plan;
-    for (const dht::Record& record : page.records) {
-      plan.require_version(record.key, record.version);
-      plan.erase(record.key);
-    }
-    if (!page.records.empty()) CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), kMaintenanceTimeout));
-    seen += page.records.size();
-    from = std::move(page.next);
-  }
-  co_return Status();
-}
-
 void Tree::entry_made(const EntryLocation& location) {
   const bool check_size =
       location.old_partition_key.has_value() || env_.random().below(options_.parts.count_one_in) == 0;

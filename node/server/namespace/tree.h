@@ -103,9 +103,6 @@ class Tree {
   Id upload_partition_key(const Id& directory, const std::string& name) {
     return parts_.locate(directory, name).partition_key;
   }
-  // Removes up to `max` operation records of a removed directory. Others are removed by the garbage collector when they
-  // are old enough.
-  Task<Status> forget_operations(Id partition_key, std::size_t max);
 
   // Called with each release record that this object has written, so that it is processed soon.
   void on_release(std::function<void(const dht::Key&)> observer) { on_release_ = std::move(observer); }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <list>
+#include <map>
 
 #include "base/bounded_tasks.h"
 
@@ -17,10 +18,7 @@ constexpr std::size_t kInodeBytes = 200;  // an estimate for an inode that was n
 class TreeLister {
  public:
   TreeLister(Tree& tree, const TreeQuery& query, Duration timeout)
-      : tree_(tree),
-        content_(query.content),
-        max_(std::clamp<std::size_t>(query.max, 1, TreeQuery::kEntriesMax)),
-        deadline_(tree.env().now() + timeout) {}
+      : tree_(tree), query_(query), deadline_(tree.env().now() + timeout) {}
 
   Task<Result<TreePage>> run(Id directory, std::vector<std::string> after);
   // Moves the position behind a page from which all entries had to be left out.
@@ -33,8 +31,20 @@ class TreeLister {
     Id directory;
     std::string name;  // of the entry, or after which the rest begins
     std::optional<Entry> entry;
+    std::size_t bytes = 0;  // of the entry in a response
   };
   using Items = std::list<Item>;
+  // What a page has left.
+  struct Room {
+    std::size_t entries, files, bytes = kListingBytesMax;
+    bool any() const { return entries > 0 && files > 0 && bytes > 0; }
+    void take(const Item& item);
+  };
+  // What was learnt of a directory with its first entries.
+  struct Entered {
+    std::optional<Inode> inode;
+    bool abridged = false;
+  };
 
   Task<Status> resume(Id directory, std::vector<std::string> after);
   // Reads the first directories, and leaves out what cannot get into the page any more.
@@ -42,18 +52,26 @@ class TreeLister {
   Task<Status> read_rest(Items::iterator rest, std::size_t max);
   std::size_t size_of(const Item& item) const;
   Task<Result<TreePage>> describe_all();
-  Task<Status> describe(Item& item, std::optional<TreeListed>& out);
+  // Takes the inode from what was read already, if that suffices.
+  bool describe_known(Item& item, TreeListed& out);
+  Task<Status> describe(Item& item, TreeListed& out);
   Duration left() const { return std::max<Duration>(deadline_ - tree_.env().now(), Duration(1)); }
 
   Tree& tree_;
-  const bool content_;
-  const std::size_t max_;
+  const TreeQuery& query_;
   const Instant deadline_;
   Items next_;  // in the order of the listing
-  std::vector<Item> page_;
-  std::size_t bytes_ = 0;  // of the page
+  Items page_;
+  Room room_{std::clamp(query_.max, 1u, TreeQuery::kEntriesMax), std::max(query_.files_max, 1u)};
+  std::map<Id, Entered> entered_;
   LeaseReader lease_reader_;
 };
+
+void TreeLister::Room::take(const Item& item) {
+  --entries;
+  files -= item.entry->kind != EntryKind::directory;
+  bytes -= std::min(bytes, item.bytes);
+}
 
 Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
   if (after.empty()) after.emplace_back();
@@ -69,47 +87,71 @@ Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
 }
 
 Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max) {
+  const bool limited = rest->depth > 0 && query_.below_max != UINT32_MAX;
+  if (limited) max = std::min<std::size_t>(max, query_.below_max);
   auto listing = co_await tree_.list(rest->directory, rest->name, max, left());
   if (!listing.ok() && !listing.is(Code::not_found)) co_return listing.error();
   if (!listing.ok()) listing = Listing();
+  Entered& entered = entered_[rest->directory];
+  if (listing->directory) entered.inode = std::move(listing->directory);
+  entered.abridged = entered.abridged || (limited && listing->more);
+  if (!listing->entries.empty()) rest->name = listing->entries.back().name;
   for (Listed& listed : listing->entries) {
-    rest->name = listed.name;
-    const Item& item =
-        *next_.insert(rest, Item{rest->depth, rest->directory, std::move(listed.name), std::move(listed.entry)});
-    if (item.entry->kind == EntryKind::directory) next_.insert(rest, Item{rest->depth + 1, item.entry->id});
+    Item& item = *next_.insert(rest, Item{rest->depth, rest->directory, std::move(listed.name)});
+    item.entry = std::move(listed.entry);
+    item.bytes = size_of(item);
+    const bool enters = item.entry->kind == EntryKind::directory && query_.below_max > 0 &&
+                        std::ranges::count(query_.skipped, item.name) == 0;
+    if (enters) next_.insert(rest, Item{rest->depth + 1, item.entry->id});
   }
-  if (!listing->more) next_.erase(rest);
+  if (!listing->more || limited) next_.erase(rest);
   co_return Status();
 }
 
 Task<Status> TreeLister::read_next() {
   std::vector<Items::iterator> unread;
-  std::size_t entries = page_.size(), bytes = bytes_;
+  Room room = room_;
   auto item = next_.begin();
   // One entry behind the page remains, which shows that more follows.
   for (bool full = false; item != next_.end() && !full; ++item) {
     if (!item->entry && unread.size() < kDirectoriesAtOnce) unread.push_back(item);
     if (!item->entry) continue;
-    full = entries++ >= max_ || bytes >= TreeQuery::kBytesMax;
-    bytes += size_of(*item);
+    full = !room.any();
+    if (!full) room.take(*item);
   }
   next_.erase(item, next_.end());
   BoundedTasks tasks(tree_.env().loop(), kDirectoriesAtOnce);
-  std::size_t max = max_ - page_.size();
-  for (Items::iterator rest : unread) co_await tasks.start(read_rest(rest, std::exchange(max, kEntriesAhead)));
+  std::size_t max = std::min(room_.entries, room_.files);
+  for (Items::iterator rest : unread) {
+    co_await tasks.start(read_rest(rest, max));
+    max = std::min(max, kEntriesAhead);
+  }
   co_return co_await tasks.join();
 }
 
 std::size_t TreeLister::size_of(const Item& item) const {
   const std::optional<Inode>& inode = item.entry->inode;
   if (!inode) return item.name.size() + kInodeBytes;
-  return item.name.size() + estimated_size(*inode) + (content_ && inode->small() ? inode->size : 0);
+  return item.name.size() + estimated_size(*inode) + (query_.content && inode->small() ? inode->size : 0);
 }
 
-// Leaves `out` empty if the entry was removed since it was listed.
-Task<Status> TreeLister::describe(Item& item, std::optional<TreeListed>& out) {
+bool TreeLister::describe_known(Item& item, TreeListed& out) {
   Entry& entry = *item.entry;
-  TreeListed listed;
+  out.depth = item.depth;
+  if (entry.kind == EntryKind::directory) {
+    const auto entered = entered_.find(entry.id);
+    out.abridged = entered == entered_.end() || entered->second.abridged;
+    if (entered != entered_.end()) entry.inode = std::exchange(entered->second.inode, std::nullopt);
+  }
+  if (!entry.inode || (query_.content && entry.inode->small())) return false;
+  out.name = std::move(item.name);
+  out.inode = std::move(*entry.inode);
+  return true;
+}
+
+// Leaves `out` without a name if the entry was removed since it was listed.
+Task<Status> TreeLister::describe(Item& item, TreeListed& out) {
+  Entry& entry = *item.entry;
   Result<Inode> inode = Code::not_found;
   if (entry.kind == EntryKind::directory) {
     inode = co_await tree_.directory(entry.id, left());
@@ -117,38 +159,38 @@ Task<Status> TreeLister::describe(Item& item, std::optional<TreeListed>& out) {
     inode = co_await tree_.lookup(item.directory, item.name, left(), std::nullopt, std::nullopt, lease_reader_);
     // What is below it was not listed, but the caller would continue there.
     if (inode.ok() && inode->type == FileType::directory) co_return Status();
-  } else if (content_ && entry.inode->small()) {
+  } else {
     // Any version says that it exists; reading does not compare it.
     Slot slot{.location = tree_.parts().locate(item.directory, item.name), .version = 1, .entry = entry};
     auto small = co_await tree_.read_small(item.directory, item.name, left(), std::move(slot));
     const bool read = small.ok() && small->inode.small();
-    if (read) listed.content = std::move(small->bytes);
+    if (read) out.content = std::move(small->bytes);
     // Otherwise the caller asks for the content, and learns what has happened.
     inode = read ? std::move(small->inode) : std::move(*entry.inode);
-  } else {
-    inode = std::move(*entry.inode);
   }
   if (!inode.ok()) co_return inode.is(Code::not_found) ? Status() : inode.error();
-  listed.depth = item.depth;
-  listed.name = std::move(item.name);
-  listed.inode = std::move(*inode);
-  out = std::move(listed);
+  out.name = std::move(item.name);
+  out.inode = std::move(*inode);
   co_return Status();
 }
 
 Task<Result<TreePage>> TreeLister::describe_all() {
-  std::vector<std::optional<TreeListed>> described(page_.size());
+  TreePage page{.entries = std::vector<TreeListed>(page_.size()), .more = !next_.empty()};
   lease_reader_ = LeaseReader::for_listing(tree_.env().now(), left());
   BoundedTasks tasks(tree_.env().loop(), kInodesAtOnce);
-  for (std::size_t i = 0; i < page_.size(); ++i) co_await tasks.start(describe(page_[i], described[i]));
+  auto out = page.entries.begin();
+  for (auto item = page_.begin(); item != page_.end(); ++item, ++out)
+    if (!describe_known(*item, *out)) co_await tasks.start(describe(*item, *out));
   CO_RETURN_IF_ERROR(co_await tasks.join());
-  TreePage page{.more = !next_.empty()};
   std::uint32_t depth_max = UINT32_MAX;  // what is below a removed directory is left out, too
-  for (std::size_t i = 0; i < page_.size(); ++i) {
-    if (page_[i].depth > depth_max) continue;
-    depth_max = described[i] ? UINT32_MAX : page_[i].depth;
-    if (described[i]) page.entries.push_back(std::move(*described[i]));
+  for (TreeListed& listed : page.entries) {
+    if (listed.depth > depth_max) {
+      listed.name.clear();
+    } else {
+      depth_max = listed.name.empty() ? listed.depth : UINT32_MAX;
+    }
   }
+  std::erase_if(page.entries, [](const TreeListed& listed) { return listed.name.empty(); });
   co_return page;
 }
 
@@ -156,15 +198,14 @@ Task<Result<TreePage>> TreeLister::run(Id directory, std::vector<std::string> af
   // The other half is for the inodes.
   const Instant enough = tree_.env().now() + left() / 2;
   CO_RETURN_IF_ERROR(co_await resume(directory, std::move(after)));
-  while (!next_.empty() && page_.size() < max_ && bytes_ < TreeQuery::kBytesMax) {
+  while (!next_.empty() && room_.any()) {
     if (!next_.front().entry) {
       if (!page_.empty() && tree_.env().now() >= enough) break;
       CO_RETURN_IF_ERROR(co_await read_next());
       continue;
     }
-    bytes_ += size_of(next_.front());
-    page_.push_back(std::move(next_.front()));
-    next_.pop_front();
+    room_.take(next_.front());
+    page_.splice(page_.end(), next_, next_.begin());
   }
   co_return co_await describe_all();
 }

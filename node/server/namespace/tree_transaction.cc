@@ -100,6 +100,11 @@ Task<Result<Slot>> TreeTransaction::find_file_to_change(const FoundDirectory& di
   co_return slot;
 }
 
+bool TreeTransaction::seems_taken(const Id& directory, const std::string& name) {
+  PathSource* paths = tree_.options().paths;
+  return paths != nullptr && paths->seems_to_exist(parts_.locate(directory, name).key());
+}
+
 Task<Result<EntryLocation>> TreeTransaction::location_to_change(const FoundDirectory& directory, std::string name) {
   EntryLocation location = parts_.locate(directory.id, name);
   if (location.old_partition_key) CO_RETURN_IF_ERROR(co_await parts_.move_name(location, left()));
@@ -173,10 +178,12 @@ Task<Result<Inode>> TreeTransaction::inode_of(Slot slot) {
     co_return std::move(loaded.inode);
   }
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(slot.entry.id));
-  // Creating and removing entries changes the directory's modification time, which its parts record, so that concurrent
-  // changes do not conflict in the header.
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded));
-  Inode inode = to_inode(std::move(loaded.header));
+  co_return directory_inode(std::move(loaded.header), parts);
+}
+
+Inode directory_inode(DirectoryHeader header, std::span<const PartState> parts) {
+  Inode inode = to_inode(std::move(header));
   std::optional<FileTime> part_time;
   for (const PartState& part : parts)
     if (part.modified) part_time = std::max(part_time.value_or(*part.modified), *part.modified);
@@ -184,7 +191,7 @@ Task<Result<Inode>> TreeTransaction::inode_of(Slot slot) {
     inode.attributes.modified = *part_time;
     inode.attributes.changed = std::max(inode.attributes.changed, *part_time);
   }
-  co_return inode;
+  return inode;
 }
 
 Task<Result<ByteVector>> TreeTransaction::content_of(Id partition_key, Inode inode) {

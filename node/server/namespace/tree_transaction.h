@@ -42,6 +42,8 @@ class TreeTransaction {
   Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name);
   // Also finds a file that has lost this name, but has an inode record of its own.
   Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file);
+  // Whether reading the name is likely to save a commit that would find it taken.
+  bool seems_taken(const Id& directory, const std::string& name);
   // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
   Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name);
   // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
@@ -65,7 +67,7 @@ class TreeTransaction {
   Task<Result<CommitOutcome>> commit(NamespacePlan& plan, const Change& change);
 
   bool unknown = false;               // an earlier attempt may have been executed
-  bool directory_gone = false;        // it was removed, and its records of operations with it
+  bool directory_gone = false;        // it was removed, and its splits are not known any more
   std::optional<Slot> seen;           // the existing entry that made the last attempt fail
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 
@@ -83,5 +85,9 @@ class TreeTransaction {
   unsigned retries_ = 0;
   std::optional<Part> asked_;  // this part and its parents have no record of the operation
 };
+
+// Creating and removing entries changes a directory's modification time, which its parts record, so that concurrent
+// changes do not conflict in the header.
+Inode directory_inode(DirectoryHeader header, std::span<const PartState> parts);
 
 }  // namespace vnetfs::node

@@ -17,8 +17,9 @@ struct Listed {
   Entry entry;
 };
 struct Listing {
-  std::vector<Listed> entries;  // by name
-  bool more = false;            // continue after the last name
+  std::vector<Listed> entries;     // by name
+  bool more = false;               // continue after the last name
+  std::optional<Inode> directory;  // its own inode, if that was read with the entries
 };
 
 // The rights of the client that gives something a new name, which restrict links from then on (LinkRights). May be

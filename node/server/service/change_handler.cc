@@ -246,6 +246,20 @@ bool is_timed(const FileOperation& operation) {
          std::holds_alternative<EditRequest>(operation) || std::holds_alternative<op::AddEntries>(operation);
 }
 
+Task<void> add_directory(Namespace& names, const Caller& caller, const FileChange& change, ChangeResult& result) {
+  std::string directory = directory_part(change.path);
+  if (directory.size() > 1) directory.pop_back();
+  if (change.return_directory == ReturnDirectory::if_empty) {
+    auto listing = co_await names.list(caller, directory, std::string(), 1, kDirectoryAfterTimeout);
+    if (!listing.ok()) co_return;
+    result.more = !listing->entries.empty();
+    if (!result.more) result.directory = std::move(listing->directory);
+    co_return;
+  }
+  auto after = co_await names.stat(caller, std::move(directory), FollowSymlinks::yes, kDirectoryAfterTimeout);
+  if (after.ok()) result.directory = std::move(*after);
+}
+
 Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::RequestContext context,
                                                     net::ChangeFilesRequest request) {
   const Caller caller = service.caller_of(context);
@@ -270,13 +284,8 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
                                     context);
   ChangeExecutor executor(service, caller, change, response.results.front());
   CO_RETURN_IF_ERROR(co_await std::visit(executor, change.operation));
-  if (change.return_directory) {
-    std::string directory = directory_part(change.path);
-    if (directory.size() > 1) directory.pop_back();
-    auto after =
-        co_await service.names().stat(caller, std::move(directory), FollowSymlinks::yes, kDirectoryAfterTimeout);
-    if (after.ok()) response.results.front().directory = std::move(*after);
-  }
+  if (change.return_directory != ReturnDirectory::no)
+    co_await add_directory(service.names(), caller, change, response.results.front());
   co_return response;
 }
 

@@ -14,8 +14,6 @@ namespace vnetfs::node {
 
 namespace {
 
-// Directories are read ahead of the page.
-constexpr std::size_t kTreeEntriesInMemory = 4 * TreeQuery::kEntriesMax;
 constexpr std::size_t kSmallFilesAtOnce = 16;
 
 net::ChunkTokens tokens_for(const ChunkTokenSealer& sealer, const OpenedFile& file, const net::PeerInfo& client) {
@@ -64,13 +62,13 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
                                           net::ListTreeRequest request) {
   Caller caller = service.caller_of(context);
   auto too_long = [](const std::string& name) { return name.size() > kNameMax; };
-  if (request.after.size() > kPathMax / 2 + 1 || std::ranges::any_of(request.after, too_long))
+  TreeQuery& query = request.query;
+  if (query.skipped.size() > TreeQuery::kSkippedMax) co_return Code::too_large;
+  if (query.after.size() > kPathMax / 2 + 1 || std::ranges::any_of(query.after, too_long))
     co_return Error(Code::invalid_path, "the tree is too deep to be listed");
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, kTreeEntriesInMemory));
-  TreeQuery query;
-  query.after = std::move(request.after);
-  query.max = request.max;
-  query.content = request.content;
+  // Directories are read ahead of the page.
+  const std::size_t entries = TreeQuery::kEntriesMax + 2 * std::min(query.max, TreeQuery::kEntriesMax);
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, entries));
   const Duration timeout = time_left(service.env(), context);
   CO_ASSIGN_OR_RETURN(
       TreePage page, co_await service.list_tree(std::move(caller), std::move(request.path), std::move(query), timeout));
@@ -129,16 +127,25 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
 
 Task<Result<net::IdentifyFileResponse>> identify_file(Namespace* names, LeaderOfKey leader_of, Caller caller,
                                                       net::IdentifyFileRequest request, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const Resolved at, co_await names->resolve(std::move(caller), std::move(request.path),
-                                                                 Permission::read, FollowSymlinks::no, timeout));
-  if (at.file) co_return Error(Code::invalid_argument, "a file handle is not a name");
-  net::IdentifyFileResponse response{.file = at.directory.id};
-  if (!at.root()) {
-    CO_ASSIGN_OR_RETURN(const auto entry, co_await names->tree().entry(at.directory.id, at.name, timeout));
-    if (!entry) co_return Code::not_found;
-    response.file = entry->id;
+  auto at = co_await names->resolve(caller, request.path, Permission::read, FollowSymlinks::no, timeout);
+  if (at.is(Code::permission_denied))
+    at = co_await names->resolve(caller, request.path, Permission::write, FollowSymlinks::no, timeout);
+  if (!at.ok()) co_return at.error();
+  if (at->file) co_return Error(Code::invalid_argument, "a file handle is not a name");
+  net::IdentifyFileResponse response{.file = at->directory.id};
+  if (!at->root()) {
+    if (!at->slot) {
+      CO_ASSIGN_OR_RETURN(at->slot, co_await names->tree().slot(at->directory.id, at->name, timeout));
+    }
+    if (!at->slot->exists()) co_return Code::not_found;
+    response.file = at->slot->entry.id;
+    if (at->slot->entry.kind != EntryKind::directory) co_return response;
   }
-  response.leader = leader_of(response.file);
+  CO_ASSIGN_OR_RETURN(const auto parts, co_await names->tree().parts().all(response.file, timeout));
+  for (const PartState& state : parts) {
+    const auto first_hash = static_cast<std::uint32_t>(std::uint64_t(state.part.prefix) << (32 - state.part.depth));
+    if (state.fork == 0) response.leaders.push_back({first_hash, leader_of(state.partition_key).value_or(NodeId())});
+  }
   co_return response;
 }
 

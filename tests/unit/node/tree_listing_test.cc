@@ -29,7 +29,7 @@ struct ListedRig : FileRig {
     }
     return listed.more;
   }
-  std::vector<std::string> all(const std::string& path, std::size_t max, TreeQuery query = TreeQuery()) {
+  std::vector<std::string> all(const std::string& path, std::uint32_t max, TreeQuery query = TreeQuery()) {
     query.max = max;
     query.content = true;
     std::vector<std::string> found;
@@ -57,7 +57,31 @@ TEST_CASE("a tree is listed in the same order with pages of any size, also if di
   }
   std::ranges::sort(expected);
   REQUIRE(rig.run([&](Env&) { return rig.tree.parts().split(top, Part(), seconds(10)); }).ok());
-  for (std::size_t max : {1u, 2u, 7u, 40u, 1000u}) EXPECT(rig.all("/t", max) == expected);
+  for (std::uint32_t max : {1u, 2u, 7u, 40u, 1000u}) EXPECT(rig.all("/t", max) == expected);
+}
+
+TEST_CASE("the listing of a tree says of which directories it leaves entries out") {
+  ListedRig rig;
+  for (const char* path : {"/t", "/t/a", "/t/a/b", "/t/empty", "/t/one"}) rig.mkdir(path);
+  for (const char* path : {"/t/a/b/1", "/t/a/b/2", "/t/a/c", "/t/one/1", "/t/z"})
+    REQUIRE(rig.store(path, as_bytes("x")).ok());
+  auto names = [&rig](const TreeQuery& query) {
+    const TreePage page =
+        rig.run([&](Env&) { return rig.service.list_tree(rig.root, "/t", query, seconds(5)); }).value();
+    std::string text;
+    for (const TreeListed& entry : page.entries) text += entry.name + (entry.abridged ? "+ " : " ");
+    return text + (page.more ? "more" : "end");
+  };
+  TreeQuery query;
+  EXPECT_EQ(names(query), "a b 1 2 c empty one 1 z end");
+  query.below_max = 1;
+  EXPECT_EQ(names(query), "a+ b+ 1 empty one 1 z end");
+  query.below_max = 0;
+  EXPECT_EQ(names(query), "a+ empty+ one+ z end");
+  query = TreeQuery();
+  query.skipped = {"b"};
+  query.files_max = 2;
+  EXPECT_EQ(names(query), "a b+ c empty one 1 more");
 }
 
 TEST_CASE("the listing of a tree continues behind a directory that has gone") {

@@ -1,0 +1,133 @@
+// Counts what each kind of request costs, so that no change makes one more expensive unnoticed. Each figure is the
+// median of requests that are sent one after the other, and the sum over three nodes and the gateway.
+#include <algorithm>
+#include <array>
+
+#include "base/metrics.h"
+#include "tests/scenarios/s3_bucket.h"
+#include "tests/sim/drive.h"
+
+// Of jemalloc, which builds with sanitizers do not have.
+extern "C" int mallctl(const char*, void*, std::size_t*, void*, std::size_t) __attribute__((weak));
+
+namespace vnetfs::sim {
+
+namespace {
+
+constexpr Duration kCostsLatency = milliseconds(1);
+constexpr std::size_t kCostsRequests = 51, kCostsListed = 600;
+
+// Round trips include the client's. Calls are those that read or write a connection, and all calls of a disk.
+// Allocations include those of the simulator and the client. Limits that vary with the seed have a margin.
+constexpr std::array kCostNames = {"round trips", "frames", "commits", "calls", "allocations"};
+using Costs = std::array<std::uint64_t, kCostNames.size()>;
+
+struct CostedRequest {
+  std::string name, method;
+  std::string target;  // '#' stands for the number of the request
+  std::size_t size;
+  Costs max;
+};
+
+const std::vector<CostedRequest> kCostedRequests = {
+    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
+    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {6, 16, 2, 52, 1700}},
+    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {13, 70, 5, 205, 4200}},
+    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520}},
+    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510}},
+    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {6, 16, 2, 50, 2050}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 63'000}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 71'000}},
+};
+
+std::uint64_t allocations_so_far() {
+  if (!mallctl) return 0;
+  std::uint64_t epoch = 1, requests = 0;
+  std::size_t size = sizeof requests;
+  mallctl("thread.tcache.flush", nullptr, nullptr, nullptr, 0);
+  mallctl("epoch", nullptr, nullptr, &epoch, sizeof epoch);
+  CHECK(mallctl("stats.arenas.4096.small.nrequests", &requests, &size, nullptr, 0) == 0);
+  return requests;
+}
+
+Costs costs_so_far(World& world) {
+  Costs costs{};
+  for (std::size_t number = 1; number <= world.machines(); ++number) {
+    Machine& machine = world.machine(number);
+    auto counted = [&machine](const char* name) { return machine.env().metrics().counter(name, "").value(); };
+    costs[1] += counted("vortex_net_frames_received_total");
+    costs[2] += counted("vortex_raft_proposals_total");
+    costs[3] += counted("vortex_net_reads_total") + counted("vortex_net_writes_total") + machine.drive().calls();
+  }
+  costs[4] = allocations_so_far();
+  return costs;
+}
+
+Task<Result<Costs>> costs_of(Env& env, World& world, S3Client& s3, const CostedRequest& kind, std::size_t number) {
+  std::string target = kind.target, body(kind.size, 0);
+  if (const std::size_t at = target.find('#'); at != std::string::npos) target.replace(at, 1, std::to_string(number));
+  env.random().fill(MutableBytes(reinterpret_cast<std::uint8_t*>(body.data()), body.size()));
+  const Costs before = costs_so_far(world);
+  const Instant begun = env.now();
+  CO_RETURN_IF_ERROR(co_await s3.ask(kind.method, std::move(target), std::move(body)));
+  // That of the client takes no time, since it is on the machine of the gateway.
+  const std::uint64_t round_trips = 1 + (env.now() - begun) / (2 * kCostsLatency);
+  // What follows the response belongs to it.
+  const Duration afterwards = (kind.size > kInlineMax ? 12 : 1) * kCostsLatency;
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, afterwards));
+  Costs costs = costs_so_far(world);
+  std::ranges::transform(costs, before, costs.begin(), std::minus());
+  costs[0] = round_trips;
+  co_return costs;
+}
+
+Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& kind) {
+  World& world = run.world();
+  std::vector<Costs> all;
+  const std::size_t requests = kind.target.starts_with('?') ? 3 : kCostsRequests;
+  for (std::size_t number = 0; number < requests; ++number) {
+    CO_ASSIGN_OR_RETURN(all.emplace_back(), co_await costs_of(env, world, s3, kind, number));
+  }
+  // With tiny buffers and caches, most requests read or write tables.
+  const std::size_t checked = world.buggified().empty() ? kCostNames.size() : 3;
+  for (std::size_t i = 0; i < checked; ++i) {
+    std::ranges::sort(all, {}, [i](const Costs& costs) { return costs[i]; });
+    const std::uint64_t median = all[all.size() / 2][i];
+    const std::string name = kind.name + ": " + kCostNames[i];
+    run.measure(name, median);
+    if (median > kind.max[i])
+      co_return features::violation(name + ": " + std::to_string(median) + ", not " + std::to_string(kind.max[i]));
+  }
+  co_return Status();
+}
+
+Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
+  for (std::size_t number = 0; number < kCostsListed; ++number)
+    CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/listed/" + std::to_string(number) + "/data", ""));
+  CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/stays", ""));
+  CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/own/stays", ""));
+  for (const CostedRequest& kind : kCostedRequests) CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind));
+  co_return Status();
+}
+
+void s3_costs(Run& run) {
+  WorldOptions options;
+  const Delay instant{microseconds(1), Duration(0), 0, Duration(0)};
+  options.network.latency = {kCostsLatency, Duration(0), 0, Duration(0)};
+  options.network.read_splits = 0;
+  options.network.window = 4 * kMiB;
+  options.network.writes_now = true;
+  options.pool_delay = options.drive.read = options.drive.write = options.drive.sync = options.drive.names = instant;
+  options.drive.cached = 1;
+  run.make_world(options);
+  run_in_bucket(run, std::bind_front(check_all_costs, std::ref(run)));
+}
+
+const Registration s3_costs_registration("s3-costs", "no request of S3 needs more messages or commits than it should",
+                                         s3_costs);
+
+}  // namespace
+
+}  // namespace vnetfs::sim
