@@ -1,13 +1,6 @@
 #include "tools/remote/workload.h"
 
-#include <sys/resource.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cmath>
-#include <cstring>
-#include <fstream>
-#include <sstream>
 
 #include "base/join_or_cancel.h"
 #include "base/limits.h"
@@ -21,18 +14,11 @@ namespace vnetfs::remote {
 
 namespace {
 
-constexpr std::size_t kPatternSize = 8 * kMiB;
 constexpr std::size_t kOverwritten = 4 * kKiB;
 
 // Files in a directory of `fill`, and directories in one above them.
 constexpr std::uint64_t kFilledTogether = 1000;
 constexpr std::size_t kFilledBatchBytes = 256 * kKiB;
-
-std::uint64_t scrambled(std::uint64_t number) {
-  std::uint64_t drawn = (number + 1) * 0x9e3779b97f4a7c15u;
-  drawn = (drawn ^ drawn >> 30) * 0xbf58476d1ce4e5b9u;
-  return drawn ^ drawn >> 27;
-}
 
 std::string filled_directory(std::uint64_t number) {
   const std::uint64_t directory = number / kFilledTogether;
@@ -41,25 +27,21 @@ std::string filled_directory(std::uint64_t number) {
 
 std::string filled_name(std::uint64_t number) { return to_hex(encode(scrambled(number))) + ".dat"; }
 
-// Incompressible data without duplicate chunks.
 class PatternSource final : public node::ByteSource {
  public:
-  PatternSource(const ByteVector& pattern, std::uint64_t size, std::uint64_t stamp)
+  PatternSource(const Pattern& pattern, std::uint64_t size, std::uint64_t stamp)
       : pattern_(pattern), left_(size), stamp_(stamp) {}
   Task<Result<node::Piece>> read(MutableBytes into) override {
     node::Piece piece;
-    std::size_t at = static_cast<std::size_t>(read_ % pattern_.size());
-    piece.bytes = static_cast<std::size_t>(std::min<std::uint64_t>({into.size(), left_, pattern_.size() - at}));
-    std::copy_n(pattern_.data() + at, piece.bytes, into.data());
-    std::uint64_t mark = stamp_ ^ (read_ * 0x9e3779b97f4a7c15u);
-    std::memcpy(into.data(), &mark, std::min(piece.bytes, sizeof mark));
+    piece.bytes = static_cast<std::size_t>(std::min<std::uint64_t>(into.size(), left_));
+    pattern_.fill(into.first(piece.bytes), stamp_, read_);
     left_ -= piece.bytes;
     read_ += piece.bytes;
     co_return piece;
   }
 
  private:
-  const ByteVector& pattern_;
+  const Pattern& pattern_;
   std::uint64_t left_, read_ = 0;
   const std::uint64_t stamp_;
 };
@@ -80,32 +62,6 @@ class CountingSink final : public node::ByteSink {
   std::uint64_t count_ = 0;
 };
 
-double processor_time_of(int pid) {
-  std::ifstream file("/proc/" + std::to_string(pid) + "/stat");
-  std::string line;
-  std::getline(file, line);
-  // The fields follow the name, which ends at the last parenthesis.
-  std::istringstream rest(line.substr(std::min(line.rfind(')') + 1, line.size())));
-  std::string skipped;
-  for (int i = 0; i < 11; ++i) rest >> skipped;
-  double user = 0, system = 0;
-  rest >> user >> system;
-  return (user + system) / static_cast<double>(::sysconf(_SC_CLK_TCK));
-}
-
-double own_processor_time() {
-  rusage usage{};
-  ::getrusage(RUSAGE_SELF, &usage);
-  auto seconds_of = [](const timeval& time) { return double(time.tv_sec) + double(time.tv_usec) / 1e6; };
-  return seconds_of(usage.ru_utime) + seconds_of(usage.ru_stime);
-}
-
-double sum_of(const std::vector<int>& nodes) {
-  double sum = 0;
-  for (int pid : nodes) sum += processor_time_of(pid);
-  return sum;
-}
-
 // A single run of a workload.
 class Run {
  public:
@@ -124,10 +80,9 @@ class Run {
         options_(std::move(options)),
         kind_(kind),
         size_(options_.size.value_or(kind.size)),
-        count_(options_.count.value_or(options_.seconds && !kind.prepares ? UINT64_MAX / 2 : kind.count)),
-        clients_(std::clamp<std::uint64_t>(options_.clients.value_or(kind.clients), 1, 4096)),
-        pattern_(kPatternSize) {
-    on.env.random().fill(pattern_);
+        count_(options_.count.value_or(options_.seconds && !kind.prepares ? Load::kEndless : kind.count)),
+        load_(on.env, options_, kind.clients),
+        pattern_(on.env.random()) {
     Id id = on.env.random().id();
     directory_ = options_.parent + (options_.parent.ends_with('/') ? "bench-" : "/bench-") + id.short_hex();
     if (kind.stays) directory_.replace(directory_.size() - id.short_hex().size(), std::string::npos, "fill");
@@ -139,9 +94,9 @@ class Run {
 
  private:
   std::string name(std::uint64_t index) const { return inner_ + "/" + std::to_string(index); }
-  // Runs `count` operations with `clients_` workers.
-  Task<Status> all(Operation what, std::uint64_t count, bool timed);
-  Task<void> worker(Operation what, std::uint64_t count, bool timed, Status& status);
+  Load::Operation bound(Operation what) {
+    return [this, what](std::uint64_t index, std::size_t) { return (this->*what)(index); };
+  }
 
   Task<Status> store(std::uint64_t index);
   Task<Status> create(std::uint64_t index);
@@ -158,20 +113,18 @@ class Run {
   Task<void> rename_through(net::Target node, node::FileChange request, Status& status);
   Task<Status> check_filled();
   Task<Status> prepare();
+  Task<Result<WorkloadRun>> measure();
   Task<Status> remove_files();
 
   Remote& on_;
   const WorkloadOptions options_;
   const Kind kind_;
-  const std::uint64_t size_, count_, clients_;
-  ByteVector pattern_;
+  const std::uint64_t size_, count_;
+  Load load_;
+  const Pattern pattern_;
   std::string directory_, inner_;
   std::string overwritten_;  // the file, and its number of blocks
   std::uint64_t blocks_ = 0;
-  std::uint64_t next_ = 0;
-  Instant begun_{};
-  std::vector<double> latencies_;  // in milliseconds
-  WorkloadRun run_;
 };
 
 const std::vector<Run::Kind> Run::kKinds = {
@@ -200,7 +153,7 @@ Task<Status> Run::store(std::uint64_t index) {
   options.change = on_.names.change(on_.timeout);
   node::Storer storer(on_.env, on_.files, on_.holders);
   CO_ASSIGN_OR_RETURN(const auto stored, co_await storer.store(name(index), source, options));
-  run_.bytes += stored.size;
+  load_.add_bytes(stored.size);
   co_return Status();
 }
 
@@ -223,7 +176,7 @@ Task<Status> Run::fetch(std::uint64_t index) {
   node::Fetcher fetcher(on_.env, on_.files, on_.holders);
   CO_RETURN_IF_ERROR(co_await fetcher.fetch(name(index), sink, options));
   if (sink.count() != size_) co_return Error(Code::damaged, "a file has the wrong size");
-  run_.bytes += sink.count();
+  load_.add_bytes(sink.count());
   co_return Status();
 }
 
@@ -240,7 +193,7 @@ Task<Status> Run::list(std::uint64_t) {
     CO_ASSIGN_OR_RETURN(const auto page, co_await cursor.next());
     seen += page.size();
   }
-  run_.ops += seen;
+  load_.add_entries(seen);
   co_return Status();
 }
 
@@ -261,11 +214,11 @@ Task<Status> Run::overwrite(std::uint64_t index) {
   const std::uint64_t drawn = scrambled(index);
   node::EditRequest request;
   request.ranges.push_back(node::FileRange{drawn % blocks_ * kOverwritten, kOverwritten});
-  request.bytes = to_vector(ByteView(pattern_).subspan(drawn % (kPatternSize - kOverwritten), kOverwritten));
+  request.bytes = to_vector(pattern_.bytes().subspan(drawn % (Pattern::kSize - kOverwritten), kOverwritten));
   store_le(request.bytes.data(), index);
   store_le(request.bytes.data() + kOverwritten - sizeof index, index);
   CO_RETURN_IF_ERROR(co_await on_.files.edit(overwritten_, std::move(request), on_.names.change(on_.timeout)));
-  run_.bytes += kOverwritten;
+  load_.add_bytes(kOverwritten);
   co_return Status();
 }
 
@@ -286,10 +239,10 @@ Task<Status> Run::fill(std::uint64_t index) {
     do {
       node::NewEntry& entry = batch.entries.emplace_back(node::NewEntry{filled_name(next), scrambled(next)});
       entry.attributes.modified = on_.env.clock().wall_now().time_since_epoch().count();
-      entry.content = to_vector(ByteView(pattern_).subspan(scrambled(next) % (kPatternSize - size_), size_));
+      entry.content = to_vector(pattern_.bytes().subspan(scrambled(next) % (Pattern::kSize - size_), size_));
     } while (++next < end && next % kFilledTogether != 0 && batch.entries.size() < batch_max);
-    run_.ops += batch.entries.size();
-    run_.bytes += batch.entries.size() * size_;
+    load_.add_entries(batch.entries.size());
+    load_.add_bytes(batch.entries.size() * size_);
     node::FileChange request(directory.handle, std::move(batch), on_.names.change(on_.timeout));
     CO_RETURN_IF_ERROR(co_await on_.files.apply(std::move(request)));
   }
@@ -351,7 +304,7 @@ Task<Status> Run::prepare() {
     CO_RETURN_IF_ERROR(co_await on_.names.make_directory(inner_, true, node::Attributes(), on_.timeout));
   }
   const Operation make = size_ == 0 ? &Run::create : &Run::store;
-  if (kind_.prepares) co_return co_await all(make, count_, false);
+  if (kind_.prepares) co_return co_await load_.run(bound(make), count_, load_.clients());
   if (kind_.operation != &Run::overwrite) co_return Status();
   overwritten_ = options_.file.empty() ? name(0) : options_.file;
   if (options_.file.empty()) CO_RETURN_IF_ERROR(co_await store(0));
@@ -361,27 +314,12 @@ Task<Status> Run::prepare() {
   co_return Status();
 }
 
-Task<void> Run::worker(Operation what, std::uint64_t count, bool timed, Status& status) {
-  while (status.ok() && next_ < count) {
-    Instant begun = on_.env.now();
-    bool late = timed && options_.seconds && to_seconds(begun - begun_) >= *options_.seconds;
-    if (late) co_return;
-    std::uint64_t index = next_++;
-    Status done = co_await (this->*what)(index);
-    if (!done.ok() && status.ok()) status = std::move(done);
-    if (!timed) continue;
-    latencies_.push_back(to_seconds(on_.env.now() - begun) * 1e3);
-  }
-}
-
-Task<Status> Run::all(Operation what, std::uint64_t count, bool timed) {
-  next_ = 0;
-  begun_ = on_.env.now();
-  Status status;
-  TaskGroup workers(on_.env.loop());
-  for (std::uint64_t i = 0; i < clients_; ++i) workers.spawn(worker(what, count, timed, status));
-  co_await workers.join();
-  co_return status;
+Task<Result<WorkloadRun>> Run::measure() {
+  CO_RETURN_IF_ERROR(co_await prepare());
+  std::uint64_t rounds = count_;
+  if (kind_.operation == &Run::list) rounds = std::min(load_.clients(), count_);
+  if (kind_.operation == &Run::fill) rounds = (count_ - 1) / kFilledTogether + 1;
+  co_return co_await load_.measure(bound(kind_.operation), rounds);
 }
 
 Task<Status> Run::remove_files() {
@@ -394,35 +332,11 @@ Task<Status> Run::remove_files() {
 Task<Result<WorkloadRun>> Run::run() {
   node::Attributes attributes{.mode = 0755};
   CO_RETURN_IF_ERROR(co_await on_.names.make_directory(directory_, kind_.stays, attributes, on_.timeout));
-  Status status = co_await prepare();
-  std::string_view workload = kind_.name;
-  run_ = WorkloadRun();
-  double client_before = own_processor_time(), nodes_before = sum_of(options_.nodes);
-  Instant begun = on_.env.now();
-  std::uint64_t rounds = workload == "list" ? std::min<std::uint64_t>(clients_, count_) : count_;
-  if (workload == "fill") rounds = (count_ - 1) / kFilledTogether + 1;
-  if (status.ok()) status = co_await all(kind_.operation, rounds, true);
-  run_.seconds = to_seconds(on_.env.now() - begun);
-  run_.client_cpu_s = own_processor_time() - client_before;
-  run_.nodes_cpu_s = sum_of(options_.nodes) - nodes_before;
+  Result<WorkloadRun> figures = co_await measure();
   Status removed;
   if (!kind_.stays) removed = co_await remove_files();
-  CO_RETURN_IF_ERROR(std::move(status));
-  CO_RETURN_IF_ERROR(std::move(removed));
-  run_.workload = options_.workload;
-  run_.clients = clients_;
-  if (workload != "list" && workload != "fill") run_.ops = latencies_.size();
-  std::sort(latencies_.begin(), latencies_.end());
-  auto share = [this](double part) {
-    if (latencies_.empty()) return 0.0;
-    auto rank = static_cast<std::size_t>(std::ceil(part * static_cast<double>(latencies_.size())));
-    return latencies_[std::clamp<std::size_t>(rank, 1, latencies_.size()) - 1];
-  };
-  run_.p50_ms = share(0.5);
-  run_.p90_ms = share(0.9);
-  run_.p99_ms = share(0.99);
-  run_.max_ms = share(1);
-  co_return run_;
+  if (figures.ok()) CO_RETURN_IF_ERROR(std::move(removed));
+  co_return figures;
 }
 
 }  // namespace
