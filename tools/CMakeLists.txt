@@ -16,8 +16,8 @@ vortex_tool(common FOLDERS cli remote commands)
 target_compile_definitions(vortex_tools_common PRIVATE VORTEX_VERSION="${PROJECT_VERSION}" VORTEX_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
 
 # Commands that process much data. The benches set our code beside the bare libraries.
-vortex_tool(data FOLDERS backup bench salvage
-            LIBRARIES vortex_tools_common OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4)
+vortex_tool(data FOLDERS backup bench s3_client salvage
+            LIBRARIES vortex_tools_common vortex_signing OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4)
 vortex_compile_O1_inline(vortex_tools_data)
 
 vortex_tool(vortex FOLDERS dev mount vortex LIBRARIES vortex_tools_data PkgConfig::FUSE3)

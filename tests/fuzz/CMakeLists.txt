@@ -52,3 +52,6 @@ foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_
   target_sources(s3_fuzz PRIVATE ${source})
 endforeach()
 target_link_libraries(s3_fuzz PRIVATE PkgConfig::PUGIXML nlohmann_json::nlohmann_json)
+foreach(name tools/s3_client/response node/gateway/http/http_message node/gateway/http/uri)
+  target_sources(s3_response_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/${name}.cc)
+endforeach()

@@ -1,7 +1,12 @@
 """A part of commands_test.py: the workloads of `vortex bench`, and commands and options that are rarely used."""
 
+import http.server
+import json
 import os
 import re
+import socket
+import subprocess
+import threading
 
 from cluster import until
 from mounts import expect, read, write
@@ -22,6 +27,69 @@ def workloads(cluster):
     runs = cluster.json("bench", "list", "mixed", "--count", "50")["runs"]
     expect([run["ops"] for run in runs] == [50, 50], f"each entry counts once: {runs}")
     expect(not [e for e in cluster.json("ls", "/")["entries"] if e["path"].startswith("/bench")], "the benchmark leaves no files")
+
+
+def s3_bench(cluster, *words, **variables):
+    """The runs or the error of `vortex bench`, which gets nothing but the variables for S3."""
+    variables = dict(re.findall(r"(\w+)=(\S+)", read(cluster.data + "/s3.env").decode())) | variables
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("VORTEX_", "AWS_"))} | variables
+    report = json.loads(subprocess.run([cluster.vortex_program, "--json", "bench", *map(str, words)], env=environment,
+                                       capture_output=True, check=False).stdout)
+    return report["error"]["message"] if "error" in report else [(run["ops"], run["bytes"]) for run in report["runs"]]
+
+
+def s3_workloads(cluster):
+    endpoints = [f"--endpoint=http://127.0.0.1:{cluster.base_port + 1000 + node}" for node in range(3)]
+    for words, wanted in (("s3-put s3-overwrite s3-get s3-head s3-delete --count 20 --size 5000", [(20, 100_000)] * 3 + [(20, 0)] * 2),
+                          ("s3-list --count 1010", [(1010, 0)]),
+                          ("s3-list s3-list-delimiter --count 30 --keys tens", [(30, 0), (3, 0)]),
+                          ("s3-list-delimiter --count 10 --keys own --prefix a&b+c", [(10, 0)]),
+                          ("s3-list --count 3 --keys deep", [(3, 0)]),
+                          ("s3-overwrite s3-delete --count 5 --versioned", [(5, 5 * 4096), (5, 0)]),
+                          ("s3-multipart --count 1 --size 9MiB", [(1, 9 << 20)])):
+        runs = s3_bench(cluster, *words.split(), *endpoints)
+        expect(runs == wanted, f"{words}: {runs}")
+    runs = s3_bench(cluster, "s3-mixed", "--count", 20, "--size", "1MiB")
+    expect(runs[0][0] == 20, f"mixed sizes: {runs}")
+    expect(b"vortex-bench" not in cluster.run("ls", "/"), "the benchmark leaves no buckets")
+
+
+class EmptyListing(http.server.BaseHTTPRequestHandler):
+    """Answers everything with a listing in chunks, and closes the connection."""
+
+    def do_GET(self):
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n4\r\n<R/>\r\n0\r\n\r\n")
+
+
+def s3_failures(cluster):
+    def fails(says, *words, **variables):
+        message = s3_bench(cluster, *words, **variables)
+        expect(says in message, f"{words} fails with '{says}': {message}")
+
+    kept = ("--keep", "--prefix", "kept")
+    s3_bench(cluster, "s3-put", "--count", 2, *kept)
+    expect(s3_bench(cluster, "s3-get", "--filled", 2, "--count", 4, *kept) == [(4, 4 * 4096)], "objects can be used again")
+    fails("the listing ends before", "s3-list", "--filled", 2, "--keys", "own", "--keep")
+    fails("of the listing should be", "s3-list", "--filled", 1, *kept)
+    for workload in ("s3-get", "s3-head"):
+        fails("wrong size", workload, "--filled", 2, "--size", 4097, *kept)
+    cluster.run("store", "-", cluster.json("ls", "/vortex-bench/kept")["entries"][0]["path"], stdin=bytes(4096))
+    fails("the content is wrong", "s3-get", "--filled", 2, *kept)
+    fails("has no versioning", "s3-put", "--versioned", "--bucket", "vortex-bench")
+    cluster.run("rm", "-r", "/vortex-bench")
+
+    fails("SignatureDoesNotMatch", "s3-put", AWS_SECRET_ACCESS_KEY="wrong")
+    fails("expected http://", "s3-put", "--endpoint", "https://localhost")
+    with socket.socket() as silent:
+        silent.bind(("127.0.0.1", 0))
+        url = f"http://127.0.0.1:{silent.getsockname()[1]}"
+        fails("refused", "s3-put", "--endpoint", url)
+        silent.listen()
+        fails("has not responded", "s3-put", "--endpoint", url, "--timeout", 0.2)
+    with http.server.HTTPServer(("127.0.0.1", 0), EmptyListing) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        fails("the listing ends before", "s3-list", "--filled", 1, "--keep", "--endpoint", f"http://127.0.0.1:{server.server_port}")
+        server.shutdown()
 
 
 def replaced_entries(cluster):
@@ -87,4 +155,4 @@ def distribution(cluster):
     cluster.run("rebalance", "resume")
 
 
-PARTS = (workloads, replaced_entries, single_files, unnamed_snapshot, distribution)
+PARTS = (workloads, s3_workloads, s3_failures, replaced_entries, single_files, unnamed_snapshot, distribution)

@@ -132,6 +132,11 @@ Environment process_environment() {
   };
 }
 
+Result<Duration> timeout_of(const Invocation& invocation) {
+  ASSIGN_OR_RETURN(double timeout, invocation.number("--timeout", to_seconds(kDefaultTimeout), kTimeoutLeast));
+  return std::chrono::duration_cast<Duration>(std::chrono::duration<double>(std::min(timeout, kTimeoutMost)));
+}
+
 Result<ConnectionSettings> connection_settings(const Invocation& invocation, const Environment& environment,
                                                Output& out) {
   ASSIGN_OR_RETURN(Sources sources, collect(invocation, environment));
@@ -152,9 +157,7 @@ Result<ConnectionSettings> connection_settings(const Invocation& invocation, con
   } else if (sources.transport && sources.transport != "tls") {
     return Error(Code::bad_config, "invalid transport '" + *sources.transport + "': expected tls or plain");
   }
-  ASSIGN_OR_RETURN(double timeout, invocation.number("--timeout", to_seconds(settings.timeout), kTimeoutLeast));
-  settings.timeout =
-      std::chrono::duration_cast<Duration>(std::chrono::duration<double>(std::min(timeout, kTimeoutMost)));
+  ASSIGN_OR_RETURN(settings.timeout, timeout_of(invocation));
   ASSIGN_OR_RETURN(settings.log_level, log_level_of(invocation));
   return settings;
 }

@@ -16,17 +16,22 @@ namespace vnetfs::cli {
 
 class Output;
 
+inline constexpr Duration kDefaultTimeout = seconds(30);
+
 struct ConnectionSettings {
   std::vector<Address> addresses;  // at least one
   node::AccessKeyText key;
   net::Transport transport = net::Transport::tls;
-  Duration timeout = seconds(30);
+  Duration timeout = kDefaultTimeout;
   LogLevel log_level = LogLevel::warn;
 };
 
 // The value of an environment variable, if it is set and not empty.
 using Environment = std::function<std::optional<std::string>(const std::string&)>;
 Environment process_environment();
+
+// The value of --timeout.
+Result<Duration> timeout_of(const Invocation& invocation);
 
 // Flags take precedence over VORTEX_CONNECT and VORTEX_KEY, and these over the configuration file. That file is the
 // first of --config, VORTEX_CONFIG, ~/.config/vortex/client.json, /etc/vortex/client.json and that of a local server.

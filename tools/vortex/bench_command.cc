@@ -6,10 +6,13 @@
 
 #include "base/units.h"
 #include "tools/bench/bench.h"
+#include "tools/cli/connection.h"
+#include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/dev/cluster.h"
 #include "tools/remote/workload.h"
+#include "tools/s3_client/workload.h"
 #include "tools/vortex/commands.h"
 
 namespace vnetfs {
@@ -57,8 +60,8 @@ std::vector<int> local_nodes(const cli::Invocation& invocation) {
   return pids;
 }
 
-Result<remote::WorkloadOptions> workload_options(const cli::Invocation& invocation) {
-  remote::WorkloadOptions options;
+Result<remote::LoadOptions> load_options(const cli::Invocation& invocation) {
+  remote::LoadOptions options;
   if (const auto size = invocation.text("--size")) {
     ASSIGN_OR_RETURN(options.size, parse_size(*size));
   }
@@ -69,33 +72,62 @@ Result<remote::WorkloadOptions> workload_options(const cli::Invocation& invocati
   }
   ASSIGN_OR_RETURN(const double filled, invocation.number("--filled", 0, 0));
   options.filled = static_cast<std::uint64_t>(filled);
-  options.file = invocation.text("--file").value_or("");
-  options.parent = invocation.text("--path").value_or("");
   options.nodes = local_nodes(invocation);
+  return options;
+}
+
+Result<s3_client::WorkloadOptions> s3_options(const cli::Invocation& invocation) {
+  ASSIGN_OR_RETURN(remote::LoadOptions load, load_options(invocation));
+  s3_client::WorkloadOptions options{std::move(load)};
+  const cli::Environment variable = cli::process_environment();
+  std::vector<std::string> urls = invocation.texts("--endpoint");
+  if (const auto url = variable("AWS_ENDPOINT_URL"); url && urls.empty()) urls.push_back(*url);
+  if (urls.empty()) return Error(Code::bad_config, "no S3 server given (use --endpoint or set AWS_ENDPOINT_URL)");
+  for (const std::string& url : urls) {
+    ASSIGN_OR_RETURN(options.endpoints.emplace_back(), s3_client::parse_endpoint(url));
+  }
+  const auto key = variable("AWS_ACCESS_KEY_ID"), secret = variable("AWS_SECRET_ACCESS_KEY");
+  if (!key || !secret)
+    return Error(Code::bad_config, "no S3 credentials given (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)");
+  const std::string region = variable("AWS_REGION").value_or(variable("AWS_DEFAULT_REGION").value_or("us-east-1"));
+  options.credentials = {*key, *secret, region};
+  ASSIGN_OR_RETURN(options.timeout, cli::timeout_of(invocation));
+  ASSIGN_OR_RETURN(options.shape, s3_client::parse_key_shape(invocation.text("--keys").value_or("flat")));
+  options.versioned = invocation.has("--versioned");
+  options.bucket = invocation.text("--bucket").value_or(options.versioned ? "vortex-bench-versioned" : "vortex-bench");
+  options.prefix = invocation.text("--prefix").value_or("");
+  options.keep = invocation.has("--keep");
   return options;
 }
 
 using Runs = std::vector<remote::WorkloadRun>;
 
-Task<Status> run_on(remote::Remote& on, remote::WorkloadOptions options, std::vector<std::string> names, Runs* runs) {
+// The type of the options selects the run_workload() of `remote` or of `s3`.
+template <class Target, class Options>
+Task<Status> run_on(Target& on, Options options, std::vector<std::string> names, Runs* runs) {
   for (const std::string& name : names) {
     options.workload = name;
-    auto run = co_await remote::run_workload(on, options);
+    auto run = co_await run_workload(on, options);
     if (!run.ok()) co_return std::move(run).error().with_context(name);
     runs->push_back(std::move(*run));
   }
   co_return Status();
 }
 
-Result<Runs> run_workloads(const cli::Invocation& invocation, cli::Output& out, const std::vector<std::string>& names) {
-  Runs runs;
-  if (names.empty()) return runs;
-  ASSIGN_OR_RETURN(remote::WorkloadOptions options, workload_options(invocation));
+Status run_cluster_workloads(const cli::Invocation& invocation, cli::Output& out, const std::vector<std::string>& names,
+                             Runs& runs) {
+  ASSIGN_OR_RETURN(remote::LoadOptions load, load_options(invocation));
+  const remote::WorkloadOptions options{std::move(load), invocation.text("--file").value_or(""),
+                                        invocation.text("--path").value_or("")};
   auto body = [&](remote::Remote& on, const cli::Invocation&, cli::Output&) {
     return run_on(on, options, names, &runs);
   };
-  RETURN_IF_ERROR(remote::run_with_cluster(invocation, out, body));
-  return runs;
+  return remote::run_with_cluster(invocation, out, body);
+}
+
+Status run_s3_workloads(const cli::Invocation& invocation, const std::vector<std::string>& names, Runs& runs) {
+  ASSIGN_OR_RETURN(const s3_client::WorkloadOptions options, s3_options(invocation));
+  return cli::run_in_event_loop([&](Env& env) { return run_on(env, options, names, &runs); });
 }
 
 nlohmann::json json_of(const remote::WorkloadRun& run) {
@@ -128,14 +160,16 @@ std::string table_of(const Runs& runs) {
 Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
   ASSIGN_OR_RETURN(bench::Options options, options_of(invocation));
   std::vector<Part> wanted;
-  std::vector<std::string> loads;
-  const std::vector<std::string> known_loads = remote::workloads();
+  std::vector<std::string> loads, s3_loads;
+  const std::vector<std::string> known_loads = remote::workloads(), known_s3_loads = s3_client::workloads();
   for (const std::string& argument : invocation.arguments) {
     auto part = std::ranges::find(kParts, argument, &Part::name);
     bool load = std::ranges::find(known_loads, argument) != known_loads.end();
+    bool s3_load = std::ranges::find(known_s3_loads, argument) != known_s3_loads.end();
     if (load) loads.push_back(argument);
+    if (s3_load) s3_loads.push_back(argument);
     if (part != kParts.end()) wanted.push_back(*part);
-    if (load || part != kParts.end()) continue;
+    if (load || s3_load || part != kParts.end()) continue;
     out.hint("'vortex help bench' lists the workloads and components");
     return Error(Code::invalid_argument, "unknown benchmark '" + argument + "'");
   }
@@ -143,10 +177,12 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
   if (all_parts) wanted = kParts;
 
   std::optional<bench::Limits> limits;
-  if (loads.empty() || invocation.has("--limits")) {
+  if ((loads.empty() && s3_loads.empty()) || invocation.has("--limits")) {
     ASSIGN_OR_RETURN(limits, bench::measure_limits(options));
   }
-  ASSIGN_OR_RETURN(Runs runs, run_workloads(invocation, out, loads));
+  Runs runs;
+  if (!loads.empty()) RETURN_IF_ERROR(run_cluster_workloads(invocation, out, loads, runs));
+  if (!s3_loads.empty()) RETURN_IF_ERROR(run_s3_workloads(invocation, s3_loads, runs));
   std::vector<bench::Report> reports;
   for (const Part& part : wanted) {
     reports.push_back({.part = part.name});
@@ -166,18 +202,25 @@ Status run_bench(const cli::Invocation& invocation, cli::Output& out) {
 }  // namespace
 
 cli::Command bench_command() {
-  std::string names, loads;
+  std::string names, loads, s3_loads;
   for (const Part& part : kParts) names += " " + std::string(part.name);
   for (const std::string& load : remote::workloads()) loads += " " + load;
+  for (const std::string& load : s3_client::workloads()) s3_loads += " " + load;
   return cli::declare(
       "Test cluster", "bench", "[WORKLOAD|COMPONENT...]", "measure the performance of a cluster or of components",
       run_bench,
-      {{"--size", "SIZE", "file size (default: 1GiB for large workloads and overwrite, 0 for fill, 4KiB for others)"},
+      {{"--size", "SIZE", "file size (default: 1GiB for large ones and overwrite, 0 for fill, mostly 4KiB)"},
        {"--count", "N", "number of operations"},
        {"--clients", "N", "number of concurrent operations"},
        {"--path", "PATH", "run workloads in this directory of the cluster, with its policy (default: /)"},
        {"--file", "PATH", "let overwrite destroy the content of this file instead of a temporary one"},
-       {"--filled", "N", "number of files that fill has created so far: it continues, and stat-filled reads them"},
+       {"--filled", "N", "number of files that fill has created so far, or of S3 objects that were kept"},
+       {"--endpoint", "URL", "send S3 requests to this server; can be repeated (default: AWS_ENDPOINT_URL)"},
+       {"--bucket", "NAME", "use this bucket, and create it if necessary (default: vortex-bench)"},
+       {"--versioned", "", "use a bucket with versions (default: vortex-bench-versioned)"},
+       {"--keys", "flat|tens|own|deep", "choose the shape of S3 keys (default: flat)"},
+       {"--prefix", "NAME", "begin S3 keys with NAME/ (default: a random name)"},
+       {"--keep", "", "do not remove the S3 objects"},
        {"--seconds", "S", "maximum duration of a measurement; below 1, components use less data"},
        {"--rounds", "N", "repeat component measurements N times and use the median"},
        {"--only", "TEXT", "run only component measurements whose name contains TEXT"},
@@ -189,7 +232,18 @@ cli::Command bench_command() {
           ".\nThey remove their files, except that fill leaves them in the directory bench-fill;\nits latencies are "
           "those of 1,000 files.\nComponents need no "
           "cluster:" +
-          names + " (default: all).\nThey are compared with equivalent system calls and library functions.");
+          names +
+          " (default: all).\nThey are compared with equivalent system calls and library functions.\n\n"
+          "These workloads run on any S3 server, over plain HTTP, with AWS_ACCESS_KEY_ID and "
+          "AWS_SECRET_ACCESS_KEY:\n " +
+          s3_loads +
+          "\ns3-multipart uploads 64 MiB in parts of 8 MiB. s3-mixed has 60% GET, 20% HEAD and 20% PUT, with sizes up "
+          "to 4 MiB.\n"
+          "Listings count keys; their latencies are those of whole listings.\n"
+          "Keys have one prefix (flat), one for every ten (tens), the form ID/data (own), or eight levels (deep).\n"
+          "To use objects again, store them with s3-put --keep --prefix NAME. Then give the same --prefix, --keys and "
+          "--size,\n"
+          "and their number as --filled.");
 }
 
 }  // namespace vnetfs

@@ -35,6 +35,8 @@ std::string iso_date(std::int64_t ns) {
   return formatted(ns, "%Y-%m-%dT%H:%M:%S.") + milliseconds + "Z";
 }
 
+std::string basic_date(std::int64_t ns) { return formatted(ns, "%Y%m%dT%H%M%SZ"); }
+
 std::string log_date(std::int64_t ns) { return formatted(ns, "%d/%b/%Y:%H:%M:%S +0000"); }
 
 std::optional<std::int64_t> parse_http_date(std::string_view text) { return parsed(text, "%a, %d %b %Y %H:%M:%S GMT"); }

@@ -108,9 +108,7 @@ Status check_headers(const HttpRequest& request, const Signature& signature) {
 std::string time_in_date(std::string_view header) {
   const auto time = parse_http_date(std::string(header.substr(0, header.rfind(' '))) + " GMT");
   if (!time || *time < 0 || *time > INT64_MAX / 1'000'000'000) return std::string();
-  std::string text = iso_date(*time * 1'000'000'000);
-  std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
-  return text.substr(0, text.find('.')) + "Z";
+  return basic_date(*time * 1'000'000'000);
 }
 
 }  // namespace

@@ -1,0 +1,46 @@
+// Reads any bytes as the response of an S3 server. The result must not depend on the pieces in which they arrive.
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+
+#include "base/check.h"
+#include "tools/s3_client/response.h"
+
+namespace {
+
+using namespace vnetfs;
+
+std::optional<s3_client::Response> parsed(ByteView all, std::size_t piece, bool answers_head) {
+  s3_client::ResponseParser parser(answers_head);
+  while (!all.empty() && !parser.ended()) {
+    const std::size_t offered = std::min(piece, all.size());
+    ByteView bytes = all.first(offered);
+    const Result<ByteView> data = parser.parse(bytes);
+    if (!data.ok()) return std::nullopt;
+    CHECK(bytes.size() < offered && data->size() <= offered - bytes.size());
+    parser.response().text += as_text(*data);
+    all = all.subspan(offered - bytes.size());
+  }
+  parser.close();
+  if (!parser.ended()) return std::nullopt;
+  return parser.response();
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const ByteView bytes(data, size);
+  for (const bool answers_head : {false, true}) {
+    const auto whole = parsed(bytes, size, answers_head), pieces = parsed(bytes, 1 + size % 7, answers_head);
+    CHECK(whole.has_value() == pieces.has_value());
+    if (!whole) continue;
+    CHECK(whole->status >= 200 && whole->status == pieces->status && whole->keep_alive == pieces->keep_alive);
+    CHECK(whole->headers == pieces->headers && whole->text == pieces->text);
+    CHECK(!answers_head || whole->text.empty());
+  }
+  for (const std::string_view content : s3_client::xml_elements(as_text(bytes), "Key")) {
+    CHECK(content.find("</Key>") == std::string_view::npos);
+    CHECK(s3_client::xml_unescaped(content).size() <= content.size());
+  }
+  return 0;
+}

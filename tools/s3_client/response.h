@@ -1,0 +1,69 @@
+// Parses the responses of an S3 server: HTTP/1.1, and the few elements of XML that a client needs.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "base/result.h"
+#include "node/gateway/http/http_message.h"
+
+namespace vnetfs::s3_client {
+
+// All lines before, between or behind the data of a response.
+inline constexpr std::size_t kResponseLinesMax = 64 * kKiB;
+
+struct Response {
+  unsigned status = 0;
+  gateway::HttpFields headers;          // names in lower case
+  std::optional<std::uint64_t> length;  // the value of Content-Length
+  bool keep_alive = true;
+  std::string text;  // the body, if the client has kept it
+
+  // The first header with this name; empty if there is none.
+  std::string_view header(std::string_view name) const;
+};
+
+// One response. It skips interim ones, such as "100 Continue".
+class ResponseParser {
+ public:
+  // A response to HEAD has no body.
+  explicit ResponseParser(bool answers_head) : answers_head_(answers_head) {}
+
+  // Removes at least one byte from the front of `bytes`, and returns those of them that are data of the body. Fails
+  // with `bad_message`. Do not call it without bytes, after a failure, or when ended().
+  Result<ByteView> parse(ByteView& bytes);
+  // The server has closed the connection. That ends a body without a length.
+  void close();
+  bool ended() const { return state_ == State::ended; }
+  Response& response() { return response_; }
+
+ private:
+  enum class State { status, headers, body, body_until_close, chunk_size, chunk, chunk_end, trailers, ended };
+  Status read_line(std::string_view line);
+  Status read_status(std::string_view line);
+  Status read_header(std::string_view line);
+  Status read_chunk_size(std::string_view line);
+  State state_after_headers();
+
+  const bool answers_head_;
+  State state_ = State::status;
+  Response response_;
+  bool chunked_ = false;
+  std::uint64_t left_ = 0;      // of the body or the chunk
+  std::string line_;            // what has arrived of the current line
+  std::size_t line_bytes_ = 0;  // since the last data
+};
+
+// The contents of all elements <name> without attributes, as they are written.
+std::vector<std::string_view> xml_elements(std::string_view xml, std::string_view name);
+// Replaces the references to the five characters that XML reserves.
+std::string xml_unescaped(std::string_view text);
+// The text of the first element <name>; empty if there is none.
+std::string xml_text(std::string_view xml, std::string_view name);
+
+}  // namespace vnetfs::s3_client
