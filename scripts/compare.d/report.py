@@ -1,0 +1,118 @@
+"""Makes the table and the chart from the results."""
+
+import json
+import math
+import statistics
+from xml.sax.saxutils import escape
+
+from rows import ROWS
+from systems import SYSTEMS
+
+# These colours can be read on white and on black.
+GREY, OURS, OURS_TOO, PEER = "#737d88", "#2f81f7", "#79b0f8", "#9198a1"
+COLUMNS, PANEL_WIDTH, NAME_WIDTH, BAR_WIDTH, LINE_HEIGHT = 3, 300, 86, 140, 15
+
+
+class Results:
+    def __init__(self, path, systems, rows):
+        lines = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
+        self.lines = [line for line in lines if line["system"] in systems and line["row"] in rows]
+        self.systems = [name for name in SYSTEMS if any(line["system"] == name for line in self.lines)]
+        # Rounds with other sizes have other labels, and so rows of their own.
+        self.rows = sorted({(line["row"], line["label"]) for line in self.lines}, key=lambda row: (list(ROWS).index(row[0]), row[1]))
+
+    def of(self, system, label):
+        return [line for line in self.lines if line["system"] == system and line["label"] == label]
+
+    def median(self, system, label):
+        values = [line["value"] for line in self.of(system, label) if "value" in line]
+        return statistics.median(values) if values else None
+
+    def text(self, system, label):
+        lines, median = self.of(system, label), self.median(system, label)
+        failures = sum("error" in line and line["code"] != "unsupported" for line in lines)
+        if median is not None:
+            return figure(median) + (f" ({failures} failed)" if failures else "")
+        return "failed" if failures else "not supported" if lines else ""
+
+    def ratio(self, system, row, label):
+        """Above 1, the system is better than the best peer."""
+        ours = self.median(system, label)
+        peers = [value for name in self.systems if not SYSTEMS[name].is_ours and (value := self.median(name, label))]
+        if not ours or not peers:
+            return None
+        return min(peers) / ours if row.less_is_better else ours / max(peers)
+
+    def versions(self, system):
+        return ", ".join(sorted({line["version"] for line in self.lines if line["system"] == system}))
+
+    def rounds(self):
+        counts = {len(self.of(system, label)) for system in self.systems for _, label in self.rows} - {0} or {0}
+        return "1 round" if counts == {1} else " to ".join(map(str, sorted({min(counts), max(counts)}))) + " rounds"
+
+
+def figure(value):
+    return f"{value:,.0f}" if value >= 100 else f"{value:.1f}" if value >= 10 else f"{value:.2f}"
+
+
+def ratio_cell(results, system, row, label):
+    ratio = results.ratio(system, row, label)
+    goal = row.coded_goal if system == "vortex-coded" else row.goal
+    if ratio is None:
+        return ""
+    return f"**{figure(ratio)}**" if goal and ratio < goal else figure(ratio)
+
+
+def table(results):
+    systems = [SYSTEMS[name] for name in results.systems]
+    ours = [name for name in results.systems if SYSTEMS[name].is_ours]
+    empty = [""] * (len(ours) + 1)
+    ratios = ["ratio" if name == "vortex" else f"ratio {SYSTEMS[name].title}" for name in ours]
+    lines = [["", *(system.title for system in systems), *ratios, "goal"],
+             ["---", *["---:"] * (len(systems) + len(empty))],
+             ["version", *map(results.versions, results.systems), *empty],
+             ["redundancy", *(system.redundancy for system in systems), *empty],
+             ["synced before the answer", *("yes" if system.syncs else "no" for system in systems), *empty]]
+    for name, label in results.rows:
+        row = ROWS[name]
+        goal = f"{row.goal or ''}" + (f"; with 2+1 {row.coded_goal}" if row.coded_goal and "vortex-coded" in ours else "")
+        lines.append([f"{label}, {row.unit}", *(results.text(system, label) for system in results.systems),
+                      *(ratio_cell(results, system, row, label) for system in ours), goal])
+    others = statistics.median([line["run"]["other_cores"] for line in results.lines if "run" in line] or [0])
+    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + (
+        f"\nMedians of {results.rounds()}; × 64 means 64 connections. A ratio above 1 is better than the best peer of the row,\n"
+        f"and a bold one misses its goal. TLS is between the nodes. Other processes and the kernel used {max(others, 0):.0%} of a core.\n")
+
+
+def svg_text(x, y, text, attributes=""):
+    return f'<text x="{x:.0f}" y="{y}" {attributes}>{escape(text)}</text>'
+
+
+def panel(results, systems, row, label, x, y):
+    yield svg_text(x, y, label, 'font-weight="bold"')
+    yield svg_text(x + NAME_WIDTH, y + LINE_HEIGHT - 1, row.unit + (", less is better" if row.less_is_better else ""), 'font-size="10"')
+    longest = max(results.median(system, label) or 0 for system in systems) or 1
+    for line, system in enumerate(systems, 2):
+        base, width = y + line * LINE_HEIGHT, (results.median(system, label) or 0) / longest * BAR_WIDTH
+        colour = OURS if system == "vortex" else OURS_TOO if SYSTEMS[system].is_ours else PEER
+        yield svg_text(x, base, SYSTEMS[system].title)
+        yield f'<rect x="{x + NAME_WIDTH}" y="{base - 10}" width="{width:.1f}" height="11" fill="{colour}"/>'
+        yield svg_text(x + NAME_WIDTH + width + 4, base, results.text(system, label))
+
+
+def chart(results):
+    """A panel for each row, with a bar for each system that runs all rows."""
+    systems = [name for name in results.systems if not SYSTEMS[name].rows]
+    rows = results.rows if systems else []
+    notes = [f"Three nodes of each system on one machine; medians of {results.rounds()}. × 64 means 64 connections. TLS is between the nodes."]
+    for syncs, words in ((True, "Synced before the answer"), (False, "Not synced")):
+        if titles := [f"{system.title} ({system.redundancy})" for system in map(SYSTEMS.get, systems) if system.syncs == syncs]:
+            notes.append(f"{words}: {', '.join(titles)}.")
+    parts = [svg_text(8, (line + 1) * LINE_HEIGHT + 2, note) for line, note in enumerate(notes)]
+    top, panel_height = (len(notes) + 3) * LINE_HEIGHT, (len(systems) + 3) * LINE_HEIGHT
+    for index, (name, label) in enumerate(rows):
+        parts += panel(results, systems, ROWS[name], label, 8 + index % COLUMNS * PANEL_WIDTH, top + index // COLUMNS * panel_height)
+    width, height = COLUMNS * PANEL_WIDTH, top + math.ceil(len(rows) / COLUMNS) * panel_height - LINE_HEIGHT
+    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" role="img" '
+                      f'font-family="Helvetica, Arial, sans-serif" font-size="12" fill="{GREY}">',
+                      "<title>S3 on VortexNetFS and on other object stores</title>", *parts, "</svg>\n"])

@@ -1,0 +1,54 @@
+"""The rows of the comparison, in the order in which they are measured."""
+
+from dataclasses import dataclass
+
+
+@dataclass
+class Row:
+    label: str  # {large}, {parts} and {keys} depend on the options, here and in `words`
+    unit: str
+    goal: float = None  # for our result, as a multiple of the best peer's
+    words: str = ""  # of `vortex bench`
+    source: str = None  # the row whose objects this one uses
+    listed: float = 0  # the keys that it lists, as a share of --listed
+    coded_goal: float = None  # with the code 2+1
+
+    @property
+    def less_is_better(self):
+        return "/s" not in self.unit
+
+    def value_of(self, run):
+        return run["latency_ms"]["p99"] if self.unit == "ms" else run["mb_s" if self.unit == "MB/s" else "ops_s"]
+
+
+ROWS = {
+    "start": Row("start to first PUT", "s", 1),
+    "idle": Row("processor when idle", "% of a core", 0.25),
+    "put-1": Row("PUT 4 KiB × 1", "ops/s", 4, "s3-put --clients 1"),
+    "put-p99": Row("PUT 4 KiB × 1, 99th percentile", "ms", 1.5, "s3-put --clients 1"),
+    "put": Row("PUT 4 KiB × 64", "ops/s", 10, "s3-put"),
+    "put-own": Row("PUT 4 KiB × 64, a prefix for each", "ops/s", 6, "s3-put --keys own"),
+    "put-deep": Row("PUT 4 KiB × 64, deep prefixes", "ops/s", None, "s3-put --keys deep"),
+    "get-1": Row("GET 4 KiB × 1", "ops/s", 3, "s3-get --clients 1", "put"),
+    "get": Row("GET 4 KiB × 64", "ops/s", 6, "s3-get", "put"),
+    "get-deep": Row("GET 4 KiB × 64, deep prefixes", "ops/s", None, "s3-get --keys deep", "put-deep"),
+    "head": Row("HEAD × 64", "ops/s", 2.5, "s3-head", "put"),
+    "overwrite": Row("overwrite 4 KiB × 64", "ops/s", None, "s3-overwrite", "put"),
+    "versioned": Row("overwrite 4 KiB × 64, with versions", "ops/s", None, "s3-overwrite --versioned"),
+    "put-256k": Row("PUT 256 KiB × 32", "MB/s", 2.5, "s3-put --size 256KiB --clients 32"),
+    "get-256k": Row("GET 256 KiB × 32", "MB/s", 2, "s3-get --size 256KiB --clients 32", "put-256k"),
+    "put-1m": Row("PUT 1 MiB × 16", "MB/s", 1, "s3-put --size 1MiB --clients 16", coded_goal=1.5),
+    "get-1m": Row("GET 1 MiB × 16", "MB/s", 1.5, "s3-get --size 1MiB --clients 16", "put-1m"),
+    "put-large": Row("PUT {large} MiB × 1", "MB/s", 1, "s3-put --size {large}MiB --clients 1 --count 1", coded_goal=1.5),
+    "get-large": Row("GET {large} MiB × 1", "MB/s", 1.5, "s3-get --size {large}MiB --clients 1 --count 1", "put-large"),
+    "multipart": Row("upload {parts} MiB in parts × 4", "MB/s", None, "s3-multipart --size {parts}MiB"),
+    "mixed": Row("mixed, 1 KiB to 4 MiB × 32", "ops/s", None, "s3-mixed"),
+    "memory": Row("memory after load", "MiB", 1),
+    "delete": Row("DELETE × 64", "ops/s", 6, "s3-delete", "put"),
+    "delete-own": Row("DELETE × 64, a prefix for each", "ops/s", 4, "s3-delete --keys own", "put-own"),
+    "list": Row("list {keys:,} keys of one prefix", "keys/s", 8, "s3-list --keys flat", listed=1),
+    "list-tens": Row("list {keys:,} keys, ten for each prefix", "keys/s", 2, "s3-list --keys tens", listed=0.4),
+    "list-own": Row("list {keys:,} keys ID/data", "keys/s", 2, "s3-list --keys own", listed=0.1),
+    "list-delimiter": Row("list {keys:,} keys ID/data, delimiter", "keys/s", 2, "s3-list-delimiter --keys own", listed=0.1),
+    "list-deep": Row("list {keys:,} keys, deep prefixes", "keys/s", None, "s3-list --keys deep", listed=0.02),
+}
