@@ -85,16 +85,16 @@ Task<Status> make_directories_above(node::ClientParts& client, std::string path,
   if (loop) CO_RETURN_IF_ERROR(co_await loop->next("other clients remove the directory; try again"));
   const std::string directory = parent_of(path), bucket = bucket_in(path);
   if (directory.size() > bucket.size()) {
-    // Usually only the last one is missing.
+    // The node marks the missing parents as implied, too, and does not create the bucket.
     const node::Attributes attributes{.mode = 0755, .xattrs = implied_directory()};
-    const auto last = co_await client.names.make_directory(directory, false, attributes, client.timeout);
+    const auto last = co_await client.names.make_directory(directory, true, attributes, client.timeout);
     if (last.ok()) co_return Status();
   }
   auto there = co_await client.names.stat(bucket, true, client.timeout);
   // A key may have rights for a part of the bucket only.
   if (!there.ok() && !there.is(Code::permission_denied)) co_return there.error();
   if (there.ok() && there->type != node::FileType::directory) co_return Code::not_found;
-  // One after another, since only the last directory of a path that is created as a whole gets the attributes.
+  // One after another, since an object may have the name of any of them.
   for (std::size_t end = bucket.size(); end < directory.size();) {
     end = std::min(directory.find('/', end + 1), directory.size());
     auto made = co_await make_one_directory(client, directory.substr(0, end), implied_directory());

@@ -2,6 +2,7 @@
 
 #include "base/bounded_tasks.h"
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/snapshot.h"
 
 namespace vnetfs::node {
@@ -182,9 +183,11 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
   CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
   caller.own(attributes);
   if (parsed.root()) co_return co_await stat(std::move(caller), "/", FollowSymlinks::yes, change.timeout);
-  // Then it may not create any of the directories above either.
-  if (!caller.may(Permission::write, parsed))
-    co_return co_await mkdir_last(std::move(caller), std::move(path), std::move(attributes), std::move(change), false);
+  // Usually the parent exists. A caller that may not create the directory may not create any above it either.
+  auto last = co_await mkdir_last(caller, path, attributes, change, false);
+  if (!last.is(Code::not_found) || !caller.may(Permission::write, parsed)) co_return last;
+  Attributes usual = attributes;
+  std::erase_if(usual.xattrs, [](const Xattr& xattr) { return xattr.name != kImpliedAttribute; });
   Path upper;
   bool unmade = false;  // a missing parent that the caller may not create
   // The directory `upper`. Nothing once a symbolic link leads there: then each step resolves the whole path.
@@ -193,16 +196,16 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
     upper.names.push_back(parsed.names[i]);
     // A key for a single file may write to its upload, but not to the directory of all uploads (private_uploads.h).
     const bool of_uploads = i + 2 == parsed.names.size() && parsed.names[i] == kUploadsDirectory;
-    if (!of_uploads && !caller.may(Permission::write, upper)) {
-      unmade = true;
+    const bool forbidden = !of_uploads && !caller.may(Permission::write, upper);
+    // A key does not imply its bucket.
+    if (forbidden || (i == 0 && !usual.xattrs.empty())) {
+      unmade = forbidden;
       co_await enter(directory, parsed.names[i], change.timeout);
       continue;
     }
     // The operation id belongs to the last directory only.
     Change each = change;
     each.operation.reset();
-    Attributes usual = attributes;
-    usual.xattrs.clear();
     const Path& permitted = of_uploads ? parsed : upper;
     auto made = co_await mkdir_in(caller, directory, upper, permitted, usual, std::move(each));
     if (made.ok()) unmade = false;

@@ -56,7 +56,7 @@ class ChangeExecutor {
   Task<Status> operator()(op::MakeSpecial& file) {
     return take(names_.make_special(caller_, path_, {file.type, file.device}, file.attributes, options_));
   }
-  // For a batch, in which the parent is usually there and the directory is not. Takes no snapshot.
+  // Takes no snapshot.
   Task<Status> make_new_directory(op::MakeDirectory& directory);
 
  private:
@@ -94,19 +94,14 @@ Task<Status> ChangeExecutor::operator()(op::MakeDirectory& directory) {
   if (service_.may_be_snapshot(path_)) {
     CO_ASSIGN_OR_RETURN(made, co_await service_.make_snapshot(caller_, path_, options_));
   }
-  if (!made) {
-    const auto make = directory.parents ? &Namespace::mkdir_all : &Namespace::mkdir;
-    CO_ASSIGN_OR_RETURN(made, co_await std::invoke(make, names_, caller_, path_, directory.attributes, options_));
-  }
+  if (!made) co_return co_await make_new_directory(directory);
   result_.inode = std::move(*made);
   co_return Status();
 }
 
 Task<Status> ChangeExecutor::make_new_directory(op::MakeDirectory& directory) {
-  const Status made = co_await take(names_.mkdir(caller_, path_, directory.attributes, options_));
-  const bool unusual = made.is(Code::exists) || made.is(Code::not_found) || made.is(Code::permission_denied);
-  if (!directory.parents || !unusual) co_return made;
-  co_return co_await take(names_.mkdir_all(caller_, path_, directory.attributes, options_));
+  const auto make = directory.parents ? &Namespace::mkdir_all : &Namespace::mkdir;
+  return take(std::invoke(make, names_, caller_, path_, directory.attributes, options_));
 }
 
 Task<Status> ChangeExecutor::operator()(op::Rename& rename) {
