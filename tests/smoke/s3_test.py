@@ -436,6 +436,12 @@ def public_buckets(cluster, s3, other):
     expect_status(s3.ask("PUT", "/site", {"acl": ""}, headers={"x-amz-acl": "public-read"}), 200, "publish with a list")
     expect([status("/site"), status("/site/marked"), status("/site/page"), status("/site", versions="")] == [200, 200, 401, 401],
            "the list and the marked objects are public")
+    for number in range(11):
+        put(s3, f"/site/deep/{number}/" + "d/" * 400 + "object")
+    expect(status("/site", prefix="deep/", delimiter="/") == 200, "directories that are read ahead do not make it fail")
+    writer = with_key(cluster, s3, "w:/missing")
+    for key in ("object", "a/b/object", "a/b/"):
+        expect_refusal(writer.ask("PUT", "/missing/" + key), "NoSuchBucket", "a key that may only write creates no bucket")
 
 
 def ranges_and_gzip(s3):

@@ -16,21 +16,21 @@ constexpr std::size_t kEntriesAheadMax = 4 * node::TreeQuery::kEntriesMax;
 
 }  // namespace
 
-Status BucketReader::count_reads(std::size_t reads) {
-  if (reads_left_ < reads) return Error(Code::busy, "the listing has to read too many directories; ask for fewer keys");
-  reads_left_ -= reads;
+Status BucketReader::count_read() {
+  if (reads_left_ == 0) return Error(Code::busy, "the listing has to read too many directories; ask for fewer keys");
+  --reads_left_;
   return Status();
 }
 
-node::TreeQuery BucketReader::query_for(std::string after, std::uint32_t max) const {
+node::TreeQuery BucketReader::query_for(const std::string& directory, std::string after, std::uint32_t max) const {
   node::TreeQuery query;
   query.after.push_back(std::move(after));
+  query.below = reads_ahead_left_ > 0 ? ahead_.below : node::Below::nothing;
   query.files_max = max;
-  query.max = ahead_ == ReadAhead::nothing ? max : kEntriesForFile * max;
-  if (ahead_ == ReadAhead::nothing) query.below_max = 0;
-  if (ahead_ == ReadAhead::first_keys) query.below_max = 1;
+  query.max = query.below == node::Below::nothing ? max : kEntriesForFile * max;
+  if (ahead_.prefix.starts_with(directory)) query.entered = ahead_.prefix.substr(directory.size());
   query.skipped.emplace_back(node::kUploadsDirectory);
-  if (ahead_ != ReadAhead::versions) query.skipped.emplace_back(kVersionsDirectory);
+  if (!ahead_.versions) query.skipped.emplace_back(kVersionsDirectory);
   return query;
 }
 
@@ -57,7 +57,7 @@ Result<BucketDirectories::Listing> BucketReader::divide(const std::string& direc
     entry.name = std::move(listed.name);
     entry.inode = std::move(listed.inode);
     if (entry.inode.type != node::FileType::directory) continue;
-    if (ahead_ != ReadAhead::nothing) RETURN_IF_ERROR(count_reads(1));
+    if (!listed.abridged || listed.depth > 0) reads_ahead_left_ -= reads_ahead_left_ > 0;
     open.emplace_back(open.back().first + entry.name + "/", Listing{.more = listed.abridged});
   }
   leave(0, page.more);
@@ -71,15 +71,15 @@ Task<Result<BucketDirectories::Listing>> BucketReader::list(std::string director
     entries_ahead_ -= 1 + known.mapped().entries.size();
     if (after.empty()) co_return std::move(known.mapped());
   }
-  CO_RETURN_IF_ERROR(count_reads(1));
-  net::ListTreeRequest request{.path = root_ + "/" + directory, .query = query_for(std::move(after), max)};
+  CO_RETURN_IF_ERROR(count_read());
+  net::ListTreeRequest request{.path = root_ + "/" + directory, .query = query_for(directory, std::move(after), max)};
   CO_ASSIGN_OR_RETURN(node::TreePage page,
                       co_await client_.files.call<net::ListTree>(std::move(request), true, client_.timeout));
   co_return divide(directory, std::move(page));
 }
 
 Task<Result<node::Inode>> BucketReader::find(std::string path) {
-  CO_RETURN_IF_ERROR(count_reads(1));
+  CO_RETURN_IF_ERROR(count_read());
   co_return co_await client_.names.stat(root_ + "/" + path, false, client_.timeout);
 }
 

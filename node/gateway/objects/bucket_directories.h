@@ -19,28 +19,34 @@ class BucketDirectories {
 };
 
 // What the caller will need of the directories below those that it lists.
-enum class ReadAhead { nothing, first_keys, objects, versions };
+struct ReadAhead {
+  node::Below below = node::Below::nothing;
+  std::string prefix;  // of the keys
+  bool versions = false;
+  ReadAhead() {}
+};
 
 // One request reads a directory and those below it, which are kept until they are asked for.
 class BucketReader final : public BucketDirectories {
  public:
-  // `root`: the path of the bucket. After `reads_max` reads of directories and names, all others fail with `busy`.
-  BucketReader(node::ClientParts& client, std::string root, ReadAhead ahead = ReadAhead::nothing,
+  // `root`: the path of the bucket. After `reads_max` reads of directories and names, all others fail with `busy`. As
+  // many directories are read ahead.
+  BucketReader(node::ClientParts& client, std::string root, ReadAhead ahead = ReadAhead(),
                std::size_t reads_max = SIZE_MAX)
-      : client_(client), root_(std::move(root)), ahead_(ahead), reads_left_(reads_max) {}
+      : client_(client), root_(std::move(root)), ahead_(std::move(ahead)), reads_left_(reads_max) {}
   Task<Result<Listing>> list(std::string directory, std::string after, std::uint32_t max) override;
   Task<Result<node::Inode>> find(std::string path) override;
 
  private:
-  Status count_reads(std::size_t reads);
-  node::TreeQuery query_for(std::string after, std::uint32_t max) const;
+  Status count_read();
+  node::TreeQuery query_for(const std::string& directory, std::string after, std::uint32_t max) const;
   // Returns the entries of the directory itself, and keeps the others.
   Result<Listing> divide(const std::string& directory, node::TreePage page);
 
   node::ClientParts& client_;
   const std::string root_;
   const ReadAhead ahead_;
-  std::size_t reads_left_;
+  std::size_t reads_left_, reads_ahead_left_ = reads_left_;
   std::map<std::string, Listing> read_ahead_;  // the first pages of directories
   std::size_t entries_ahead_ = 0;              // these directories and their entries
 };

@@ -91,6 +91,12 @@ Task<Status> make_directories_above(node::ClientParts& client, std::string path,
     if (last.ok()) co_return Status();
   }
   auto there = co_await client.names.stat(bucket, true, client.timeout);
+  if (there.is(Code::permission_denied)) {
+    // A key that may only write can still learn whether the bucket exists.
+    const net::IdentifyFileRequest request{.path = bucket + "/"};
+    const auto named = co_await client.files.call<net::IdentifyFile>(request, true, client.timeout);
+    if (named.is(Code::not_found)) co_return named.error();
+  }
   // A key may have rights for a part of the bucket only.
   if (!there.ok() && !there.is(Code::permission_denied)) co_return there.error();
   if (there.ok() && there->type != node::FileType::directory) co_return Code::not_found;

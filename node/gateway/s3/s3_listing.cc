@@ -213,8 +213,10 @@ struct FoundKeys {
 };
 
 Task<Result<FoundKeys>> find_keys(S3Request& request, std::string bucket, const ListQuery& query) {
-  ReadAhead ahead = query.delimiter == "/" ? ReadAhead::first_keys : ReadAhead::objects;
-  if (query.versions && ahead == ReadAhead::objects) ahead = ReadAhead::versions;
+  ReadAhead ahead;
+  ahead.below = query.delimiter == "/" ? node::Below::first_entries : node::Below::read_ahead;
+  ahead.prefix = query.prefix;
+  ahead.versions = query.versions;
   BucketReader directories(request.client, std::move(bucket), ahead, request.anonymous ? kAnonymousReadsMax : SIZE_MAX);
   KeyPage page(request, directories, query);
   CO_RETURN_IF_ERROR(co_await page.collect());

@@ -17,6 +17,16 @@ struct DetailedListing {
   VORTEX_FIELDS(entries, more)
 };
 
+// What is listed of the directories below the one that was asked for.
+enum class Below : std::uint8_t {
+  everything,
+  nothing,
+  // As far as it can be read at once. Nothing there recalls a lease, or makes the request fail.
+  read_ahead,
+  first_entries,  // the same, but only the first entry of each directory, and only if that is implied by keys of S3
+};
+constexpr Below max_enum_value(Below) { return Below::first_entries; }
+
 struct TreeQuery {
   static constexpr std::uint32_t kEntriesMax = 2048;
   static constexpr std::size_t kSkippedMax = 8;
@@ -25,12 +35,13 @@ struct TreeQuery {
   std::vector<std::string> after;
   std::uint32_t max = 1000;              // entries
   std::uint32_t files_max = UINT32_MAX;  // entries other than directories
-  std::uint32_t below_max = UINT32_MAX;  // entries of each directory below the listed one, at most
-  std::vector<std::string> skipped;      // the names of directories whose entries are all left out
-  bool content = false;                  // include the content of small files
+  Below below = Below::everything;
+  std::string entered;               // in the listed directory, only those whose names begin like this are entered
+  std::vector<std::string> skipped;  // no directory with one of these names is entered
+  bool content = false;              // include the content of small files
 
   TreeQuery() {}
-  VORTEX_FIELDS(after, max, files_max, below_max, skipped, content)
+  VORTEX_FIELDS(after, max, files_max, below, entered, skipped, content)
 };
 
 struct TreeListed {

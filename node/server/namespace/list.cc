@@ -11,7 +11,6 @@ namespace {
 
 constexpr std::size_t kListMax = 10'000;
 constexpr std::uint32_t kPartPageMin = 16;
-constexpr std::uint32_t kListBytes = 1 * kMiB;
 
 // One part's page: all its entries from the cursor up to `covered_to`; empty means up to the end.
 struct PartPage {
@@ -122,14 +121,15 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
   return listing;
 }
 
-Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string after, std::size_t max, bool& recalled) {
+Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string after, std::size_t max,
+                                std::uint32_t bytes, bool& recalled) {
   std::vector<PartPage> pages;
   for (PartState& state : tx.tree().parts().cached(directory)) pages.push_back({.state = state});
   dht::ScanLimits limits;
   std::size_t share = max + 5;
   if (pages.size() > 1) share = std::max<std::size_t>(kPartPageMin, max * 5 / 4 / pages.size());
   limits.records = static_cast<std::uint32_t>(share);
-  limits.bytes = kListBytes;
+  limits.bytes = bytes;
   // Parts whose entries are moving are read before the parts that receive them, so that no entry is missed.
   for (PartPage& page : pages)
     if (page.state.moving || pages.size() == 1)
@@ -154,8 +154,9 @@ Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string a
 
 }  // namespace
 
-Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t max, Duration timeout) {
+Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t max, Duration timeout, ListOptions how) {
   TreeTransaction tx(*this, timeout);
+  tx.recalls = how.recalls;
   max = std::clamp<std::size_t>(max, 1, kListMax);
   // Whether the entries that clients had buffered when the listing began are stored.
   bool recalled = options_.leases == nullptr || parts_.is_split(directory);
@@ -165,7 +166,7 @@ Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t ma
     CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, root.lease));
   }
   while (true) {
-    auto listing = co_await list_page(tx, directory, after, max, recalled);
+    auto listing = co_await list_page(tx, directory, after, max, how.bytes, recalled);
     if (!listing.is(Code::stale)) {
       // A page can be empty although more follows; then read on.
       if (!listing.ok() || !listing->more || !listing->entries.empty()) co_return listing;

@@ -68,7 +68,8 @@ class Tree {
                                      std::optional<LeaseReader> reader = std::nullopt);
   // Entries with names greater than `after`, in order. An entry that exists during the whole listing is returned
   // exactly once.
-  Task<Result<Listing>> list(Id directory, std::string after, std::size_t max, Duration timeout);
+  Task<Result<Listing>> list(Id directory, std::string after, std::size_t max, Duration timeout,
+                             ListOptions how = ListOptions());
 
   // Creates or replaces a file, which takes the modification time (0: now) and, unless it is a copy, any xattrs. Other
   // attributes are for new files. `exists` without such a condition: it is a link. `content` must outlive the call.

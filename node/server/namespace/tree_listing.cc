@@ -5,6 +5,7 @@
 #include <map>
 
 #include "base/bounded_tasks.h"
+#include "node/model/schema/object_names.h"
 
 namespace vnetfs::node {
 
@@ -12,8 +13,13 @@ namespace {
 
 // Directories that are read at once. Of all but the first, only so many entries are read: the page may end before.
 constexpr std::size_t kDirectoriesAtOnce = 32, kEntriesAhead = 32;
+constexpr Duration kReadAheadTimeout = milliseconds(250);
 constexpr std::size_t kInodesAtOnce = 64;
 constexpr std::size_t kInodeBytes = 200;  // an estimate for an inode that was not read yet
+
+bool is_implied(const Inode& directory) {
+  return std::ranges::count(directory.attributes.xattrs, kImpliedAttribute, &Xattr::name) > 0;
+}
 
 class TreeLister {
  public:
@@ -32,6 +38,7 @@ class TreeLister {
     std::string name;  // of the entry, or after which the rest begins
     std::optional<Entry> entry;
     std::size_t bytes = 0;  // of the entry in a response
+    bool ends_page = false;
   };
   using Items = std::list<Item>;
   // What a page has left.
@@ -49,7 +56,14 @@ class TreeLister {
   Task<Status> resume(Id directory, std::vector<std::string> after);
   // Reads the first directories, and leaves out what cannot get into the page any more.
   Task<Status> read_next();
-  Task<Status> read_rest(Items::iterator rest, std::size_t max);
+  Task<Status> read_rest(Items::iterator rest, std::size_t max, std::size_t bytes);
+  // Returns false if the rest of the directory is left out.
+  bool add_entries(Items::iterator rest, std::vector<Listed> entries);
+  bool enters(const Item& item) const;
+  bool is_read_ahead(const Item& item) const { return item.depth > 0 && query_.below != Below::everything; }
+  Duration timeout_for(const Item& item) const {
+    return is_read_ahead(item) ? std::min(left(), kReadAheadTimeout) : left();
+  }
   std::size_t size_of(const Item& item) const;
   Task<Result<TreePage>> describe_all();
   // Takes the inode from what was read already, if that suffices.
@@ -64,11 +78,12 @@ class TreeLister {
   Items page_;
   Room room_{std::clamp(query_.max, 1u, TreeQuery::kEntriesMax), std::max(query_.files_max, 1u)};
   std::map<Id, Entered> entered_;
+  const TreeListed* unread_ = nullptr;  // the first entry that could not be read ahead: the page ends before it
   LeaseReader lease_reader_;
 };
 
 void TreeLister::Room::take(const Item& item) {
-  --entries;
+  entries = item.ends_page ? 0 : entries - 1;
   files -= item.entry->kind != EntryKind::directory;
   bytes -= std::min(bytes, item.bytes);
 }
@@ -86,25 +101,41 @@ Task<Status> TreeLister::resume(Id directory, std::vector<std::string> after) {
   co_return Status();
 }
 
-Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max) {
-  const bool limited = rest->depth > 0 && query_.below_max != UINT32_MAX;
-  if (limited) max = std::min<std::size_t>(max, query_.below_max);
-  auto listing = co_await tree_.list(rest->directory, rest->name, max, left());
-  if (!listing.ok() && !listing.is(Code::not_found)) co_return listing.error();
-  if (!listing.ok()) listing = Listing();
-  Entered& entered = entered_[rest->directory];
-  if (listing->directory) entered.inode = std::move(listing->directory);
-  entered.abridged = entered.abridged || (limited && listing->more);
-  if (!listing->entries.empty()) rest->name = listing->entries.back().name;
-  for (Listed& listed : listing->entries) {
+bool TreeLister::enters(const Item& item) const {
+  return item.entry->kind == EntryKind::directory && query_.below != Below::nothing &&
+         (item.depth > 0 || item.name.starts_with(query_.entered)) &&
+         std::ranges::count(query_.skipped, item.name) == 0;
+}
+
+bool TreeLister::add_entries(Items::iterator rest, std::vector<Listed> entries) {
+  if (!entries.empty()) rest->name = entries.back().name;
+  for (Listed& listed : entries) {
+    // A client may have a write lease on such a file.
+    if (is_read_ahead(*rest) && listed.entry.kind == EntryKind::linked) return false;
     Item& item = *next_.insert(rest, Item{rest->depth, rest->directory, std::move(listed.name)});
     item.entry = std::move(listed.entry);
     item.bytes = size_of(item);
-    const bool enters = item.entry->kind == EntryKind::directory && query_.below_max > 0 &&
-                        std::ranges::count(query_.skipped, item.name) == 0;
-    if (enters) next_.insert(rest, Item{rest->depth + 1, item.entry->id});
+    item.ends_page = item.depth == 0 && item.name > query_.entered && !item.name.starts_with(query_.entered);
+    if (enters(item)) next_.insert(rest, Item{rest->depth + 1, item.entry->id});
   }
-  if (!listing->more || limited) next_.erase(rest);
+  return true;
+}
+
+Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max, std::size_t bytes) {
+  const bool only_first = rest->depth > 0 && query_.below == Below::first_entries;
+  if (only_first) max = 1;
+  ListOptions how;
+  how.bytes = static_cast<std::uint32_t>(bytes);
+  how.recalls = !is_read_ahead(*rest);
+  auto listing = co_await tree_.list(rest->directory, rest->name, max, timeout_for(*rest), how);
+  if (listing.is(Code::not_found)) listing = Listing();
+  if (!listing.ok() && (!is_read_ahead(*rest) || listing.is(Code::cancelled))) co_return listing.error();
+  Entered& entered = entered_[rest->directory];
+  if (listing.ok() && listing->directory) entered.inode = std::move(listing->directory);
+  const bool wanted = listing.ok() && (!only_first || (entered.inode && is_implied(*entered.inode)));
+  if (!wanted || !add_entries(rest, std::move(listing->entries)) || (only_first && listing->more))
+    entered.abridged = true;
+  if (entered.abridged || !listing->more) next_.erase(rest);
   co_return Status();
 }
 
@@ -121,10 +152,11 @@ Task<Status> TreeLister::read_next() {
   }
   next_.erase(item, next_.end());
   BoundedTasks tasks(tree_.env().loop(), kDirectoriesAtOnce);
-  std::size_t max = std::min(room_.entries, room_.files);
+  std::size_t max = std::min(room_.entries, room_.files), bytes = room_.bytes;
   for (Items::iterator rest : unread) {
-    co_await tasks.start(read_rest(rest, max));
+    co_await tasks.start(read_rest(rest, max, bytes));
     max = std::min(max, kEntriesAhead);
+    bytes = kListingBytesMax / kDirectoriesAtOnce;
   }
   co_return co_await tasks.join();
 }
@@ -154,7 +186,7 @@ Task<Status> TreeLister::describe(Item& item, TreeListed& out) {
   Entry& entry = *item.entry;
   Result<Inode> inode = Code::not_found;
   if (entry.kind == EntryKind::directory) {
-    inode = co_await tree_.directory(entry.id, left());
+    inode = co_await tree_.directory(entry.id, timeout_for(item));
   } else if (entry.kind == EntryKind::linked) {
     inode = co_await tree_.lookup(item.directory, item.name, left(), std::nullopt, std::nullopt, lease_reader_);
     // What is below it was not listed, but the caller would continue there.
@@ -168,7 +200,12 @@ Task<Status> TreeLister::describe(Item& item, TreeListed& out) {
     // Otherwise the caller asks for the content, and learns what has happened.
     inode = read ? std::move(small->inode) : std::move(*entry.inode);
   }
-  if (!inode.ok()) co_return inode.is(Code::not_found) ? Status() : inode.error();
+  if (inode.is(Code::not_found)) co_return Status();
+  if (!inode.ok() && (!is_read_ahead(item) || inode.is(Code::cancelled))) co_return inode.error();
+  if (!inode.ok()) {
+    if (!unread_ || &out < unread_) unread_ = &out;
+    co_return Status();
+  }
   out.name = std::move(item.name);
   out.inode = std::move(*inode);
   co_return Status();
@@ -182,6 +219,9 @@ Task<Result<TreePage>> TreeLister::describe_all() {
   for (auto item = page_.begin(); item != page_.end(); ++item, ++out)
     if (!describe_known(*item, *out)) co_await tasks.start(describe(*item, *out));
   CO_RETURN_IF_ERROR(co_await tasks.join());
+  if (unread_) page.entries.resize(static_cast<std::size_t>(unread_ - page.entries.data()));
+  page_.resize(page.entries.size());
+  page.more = page.more || unread_;
   std::uint32_t depth_max = UINT32_MAX;  // what is below a removed directory is left out, too
   for (TreeListed& listed : page.entries) {
     if (listed.depth > depth_max) {

@@ -114,7 +114,8 @@ Task<Result<EntryLocation>> TreeTransaction::location_to_change(const FoundDirec
 
 Task<Status> TreeTransaction::await_lease(Id directory, std::optional<WriteLease> lease) {
   if (!lease || tree_.options().leases == nullptr) co_return Status();
-  Status ended = co_await tree_.options().leases->await_end(directory, *lease, deadline());
+  Status ended = Code::busy;
+  if (recalls) ended = co_await tree_.options().leases->await_end(directory, *lease, deadline());
   if (ended.is(Code::busy)) co_return Error(Code::busy, "another client has not stored its files in the directory yet");
   co_return ended;
 }

@@ -68,6 +68,7 @@ class TreeTransaction {
 
   bool unknown = false;               // an earlier attempt may have been executed
   bool directory_gone = false;        // it was removed, and its splits are not known any more
+  bool recalls = true;                // false: await_lease() fails at once
   std::optional<Slot> seen;           // the existing entry that made the last attempt fail
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 

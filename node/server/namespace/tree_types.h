@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/limits.h"
 #include "node/model/access/rights.h"
 #include "node/model/schema/inode.h"
 
@@ -15,6 +16,11 @@ namespace vnetfs::node {
 struct Listed {
   std::string name;
   Entry entry;
+};
+struct ListOptions {
+  std::uint32_t bytes = 1 * kMiB;  // for each part of the directory, and one more entry
+  bool recalls = true;             // false: `busy` if a client has a write lease on the directory
+  ListOptions() {}
 };
 struct Listing {
   std::vector<Listed> entries;     // by name

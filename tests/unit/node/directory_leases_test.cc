@@ -352,11 +352,12 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
 
 Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
   Mount& mount = one.mount;
-  RemoteNamespace& names = two.client.names;
   CO_ASSIGN_OR_RETURN(MountedInode * own, co_await one.make(mount.root(), "own", FileType::directory));
+  RemoteNamespace& names = two.client.names;
   const Attributes usual;
-  CO_RETURN_IF_ERROR(co_await names.make_directory("/other", false, usual, kTimeout));
-  CO_RETURN_IF_ERROR(co_await names.make_directory("/spare", false, usual, kTimeout));
+  constexpr int kOthers = 12;
+  for (int number = 0; number < kOthers; ++number)
+    CO_RETURN_IF_ERROR(co_await names.make_directory("/other" + std::to_string(number), false, usual, kTimeout));
   auto leave_free = [](std::uint64_t bytes) {
     for (std::size_t number = 1; number <= sim::ClusterPlan().nodes; ++number) {
       sim::Drive& drive = sim::World::current()->machine(number).drive();
@@ -364,16 +365,16 @@ Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
     }
   };
   leave_free(4 * kMiB);
-  // Until the nodes have noticed.
-  for (const ByteVector filler(500, 'x');;) {
-    auto stored = co_await two.client.files.store_small("/other/filler", filler, usual, names.change(kTimeout));
-    if (stored.is(Code::no_space)) break;
-    CO_RETURN_IF_ERROR(stored);
-    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(10)));
+  // Until all leaders have noticed. New names keep the lease in use.
+  const ByteVector filler(500, 'x');
+  for (int refusing = 0, names_made = 0; refusing < kOthers;) {
+    const std::string path = "/other" + std::to_string(refusing) + "/filler";
+    auto stored = co_await two.client.files.store_small(path, filler, usual, names.change(kTimeout));
+    if (!stored.ok() && !stored.is(Code::no_space)) co_return stored.error();
+    refusing += !stored.ok();
+    CO_RETURN_IF_ERROR(co_await one.make(*own, std::to_string(++names_made), FileType::regular));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(50)));
   }
-  // The other nodes hear of it with a change, once all have looked at their disks.
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
-  CO_RETURN_IF_ERROR(co_await names.remove("/spare", RemoveWhat::directory, kTimeout));
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kTimeout));
   EXPECT(file->buffered != nullptr);
@@ -384,6 +385,21 @@ Task<Status> wait_for_disks(Env& env, BufferingKernel& one, FakeKernel& two) {
   const std::string text = co_await content_at(two, "/own/new");
   EXPECT_EQ(text, "closed");
   EXPECT_EQ(mount.entries().losses(), 0u);
+  co_return Status();
+}
+
+Task<Status> read_ahead_beside_lease(Env&, BufferingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(MountedInode * outer, co_await one.make(one.mount.root(), "outer", FileType::directory));
+  CO_ASSIGN_OR_RETURN(MountedInode * own, co_await one.make(*outer, "own", FileType::directory));
+  CO_RETURN_IF_ERROR(co_await one.mount.sync(*outer));
+  CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*own, "new", "closed"));
+  net::ListTreeRequest request{.path = "/outer"};
+  request.query.below = Below::read_ahead;
+  CO_ASSIGN_OR_RETURN(TreePage page, co_await two.client.files.call<net::ListTree>(request, true, kTimeout));
+  EXPECT((page.entries.size() == 1 && page.entries.front().abridged && file->buffered != nullptr));
+  request.query.below = Below::everything;
+  CO_ASSIGN_OR_RETURN(page, co_await two.client.files.call<net::ListTree>(request, true, kTimeout));
+  EXPECT_EQ(page.entries.size(), 2u);
   co_return Status();
 }
 
@@ -481,6 +497,10 @@ TEST_CASE("a short page of a directory with many snapshots has an entry") { Moun
 
 TEST_CASE("buffered entries that a full partition refuses are stored when there is space") {
   MountRig().run(with_buffering<wait_for_disks>);
+}
+
+TEST_CASE("a listing that reads ahead leaves out a directory with buffered entries, and does not recall its lease") {
+  MountRig().run(with_buffering<read_ahead_beside_lease>);
 }
 
 TEST_CASE("buffered entries that a quota refuses are stored when there is room") {

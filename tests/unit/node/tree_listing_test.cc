@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "node/model/schema/object_names.h"
 #include "node/server/metadata/partition_sizes.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/node/file_rig.h"
@@ -62,7 +63,11 @@ TEST_CASE("a tree is listed in the same order with pages of any size, also if di
 
 TEST_CASE("the listing of a tree says of which directories it leaves entries out") {
   ListedRig rig;
-  for (const char* path : {"/t", "/t/a", "/t/a/b", "/t/empty", "/t/one"}) rig.mkdir(path);
+  Attributes implied;
+  implied.xattrs.emplace_back().name = kImpliedAttribute;
+  for (const char* path : {"/t", "/t/a", "/t/a/b", "/t/empty"})
+    REQUIRE(rig.run([&](Env&) { return rig.names.mkdir(rig.root, path, implied, Change()); }).ok());
+  rig.mkdir("/t/one");
   for (const char* path : {"/t/a/b/1", "/t/a/b/2", "/t/a/c", "/t/one/1", "/t/z"})
     REQUIRE(rig.store(path, as_bytes("x")).ok());
   auto names = [&rig](const TreeQuery& query) {
@@ -74,9 +79,14 @@ TEST_CASE("the listing of a tree says of which directories it leaves entries out
   };
   TreeQuery query;
   EXPECT_EQ(names(query), "a b 1 2 c empty one 1 z end");
-  query.below_max = 1;
-  EXPECT_EQ(names(query), "a+ b+ 1 empty one 1 z end");
-  query.below_max = 0;
+  query.below = Below::first_entries;
+  EXPECT_EQ(names(query), "a+ b+ 1 empty one+ z end");
+  query.below = Below::read_ahead;
+  query.entered = "e";
+  EXPECT_EQ(names(query), "a+ empty one+ more");
+  query.entered = "o";
+  EXPECT_EQ(names(query), "a+ empty+ one 1 z end");
+  query.below = Below::nothing;
   EXPECT_EQ(names(query), "a+ empty+ one+ z end");
   query = TreeQuery();
   query.skipped = {"b"};
