@@ -1,5 +1,6 @@
 """A part of commands_test.py: the workloads of `vortex bench`, and commands and options that are rarely used."""
 
+import functools
 import http.server
 import json
 import os
@@ -29,9 +30,16 @@ def workloads(cluster):
     expect(not [e for e in cluster.json("ls", "/")["entries"] if e["path"].startswith("/bench")], "the benchmark leaves no files")
 
 
+@functools.cache
+def s3_variables(cluster):
+    key = cluster.json("key", "create", "rw:/")
+    return {"AWS_ACCESS_KEY_ID": key["s3_access_key_id"], "AWS_SECRET_ACCESS_KEY": key["s3_secret_access_key"],
+            "AWS_ENDPOINT_URL": f"http://127.0.0.1:{cluster.base_port + 1000}"}
+
+
 def s3_bench(cluster, *words, **variables):
     """The runs or the error of `vortex bench`, which gets nothing but the variables for S3."""
-    variables = dict(re.findall(r"(\w+)=(\S+)", read(cluster.data + "/s3.env").decode())) | variables
+    variables = s3_variables(cluster) | variables
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("VORTEX_", "AWS_"))} | variables
     report = json.loads(subprocess.run([cluster.vortex_program, "--json", "bench", *map(str, words)], env=environment,
                                        capture_output=True, check=False).stdout)
