@@ -69,7 +69,14 @@ def recover(cluster, files):
     until("the other nodes are not taken for dead", lambda: "considered it dead" not in outcome(cluster, *own, "recover")[1])
     first = cluster.json(*own, "recover", "0", "--yes-lose-data", node=3)["rebuilt"]
     expect([each["id"] for each in first] == [0], f"only the named partition is rebuilt: {first}")
-    cluster.run(*own, "recover", "--all", "--yes-lose-data", node=3)
+
+    # With a partition, the node may begin to watch the others, and must then find them dead again.
+    def recovers_all():
+        ended, told = outcome(cluster, *own, "recover", "--all", "--yes-lose-data")
+        expect(ended == 0 or (ended == REFUSED and "considered it dead" in told), f"recover --all: {ended}, {told}")
+        return ended == 0
+
+    until("the other partitions are not rebuilt", recovers_all)
     again = cluster.json(*own, "recover", "0", "--yes-lose-data", node=3)
     expect(again["rebuilt"] == [] and again["partitions"] == [], f"a second run does nothing: {again}")
     recoveries = cluster.json(*own, "recover", node=3)["recoveries"]
