@@ -28,7 +28,14 @@ Task<void> store_and_stat(FullClient& client, std::string bucket, World* world, 
   const std::string path = bucket + "/" + client.env.random().id().short_hex();
   const ByteVector content(1, 'x');
   const node::Attributes attributes;
-  const auto stored = co_await client.files.store_small(path, content, attributes, client.names.change(kBucketTimeout));
+  auto stored = co_await client.files.store_small(path, content, attributes, client.names.change(kBucketTimeout));
+  if (stored.is(Code::too_large)) {
+    // The member does not know of enough voters of the partition, and demands a chunk.
+    node::MemorySource source(content);
+    node::Storer storer(client.env, client.files, client.holders);
+    const node::StoreOptions options;
+    stored = co_await storer.store(path, source, options);
+  }
   Result<node::Inode> found = Code::cancelled;
   if (stored.ok()) found = co_await client.names.stat(path, true, kBucketTimeout);
   if (!found.ok()) {
