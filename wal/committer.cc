@@ -329,7 +329,7 @@ void Committer::publish(PendingGroup& written, const GroupHeader& header) {
   apply(written);
   if (segments_.retire(filling_->number)) request_empty_group();
   live_segments_.set(segments_.live());
-  segments_.group_durable(written.number);
+  segments_.group_durable(written.number, header.end());
   written.waiting.finish(Status());
   admit();
 }

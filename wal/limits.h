@@ -34,11 +34,12 @@ inline constexpr std::uint32_t kSegmentSpanMax = 1024 * 1024;
 inline constexpr std::size_t kLiveSegmentsMaxMax = kSegmentSpanMax / 2;
 inline constexpr std::size_t kLiveSegmentsMaxDefault = 512;
 inline constexpr std::size_t kSparesMinDefault = 1;
-inline constexpr std::size_t kSparesMaxDefault = 16;
+// More than a busy host retires at once, so that it creates no segments.
+inline constexpr std::size_t kSparesMaxDefault = 48;
 // Callers that wait for space.
 inline constexpr std::size_t kAppendQueueMax = 64 * 1024;
 // Bytes zeroed at a time while a segment is created; bytes read at a time during recovery.
-inline constexpr std::size_t kPrepareStep = 1 * kMiB;
+inline constexpr std::size_t kPrepareStep = 128 * kKiB;
 inline constexpr std::size_t kReadWindow = 1 * kMiB;
 
 static_assert(kSegmentBytesDefault >= 2 * kGroupBytesDefault, "any group fits a segment beside its reserve");

@@ -9,6 +9,9 @@ namespace vnetfs::wal {
 
 namespace {
 constexpr std::string_view kSuffix = ".wal";
+// A new segment is complete when this fraction of the current one is used. It advances after a pause, too.
+constexpr std::size_t kFilledByShare = 2;
+constexpr Duration kFillingPauseMax = milliseconds(10);
 
 Task<bool> task_cancelled() {
   auto state = co_await asio::this_coro::cancellation_state;
@@ -86,8 +89,10 @@ bool Segments::retire(std::uint64_t recorded_by) {
   return any;
 }
 
-void Segments::group_durable(std::uint64_t number) {
+void Segments::group_durable(std::uint64_t number, Lsn end) {
   durable_ = number;
+  written_ = end.offset();
+  if (paused_at_ && !filling_is_ahead(*paused_at_)) demand_.wake();
   reuse_retired();
 }
 
@@ -190,11 +195,28 @@ Task<Status> Segments::fill(std::string path, Slot& slot) {
   Buffer zeros = Buffer::allocate(std::min(kPrepareStep, options_.segment_bytes));
   std::memset(zeros.writable().data(), 0, zeros.size());
   for (std::size_t at = 0; at < options_.segment_bytes; at += zeros.size()) {
-    if (co_await task_cancelled()) co_return Code::cancelled;
+    CO_RETURN_IF_ERROR(co_await pause_filling(at));
     ByteView piece = zeros.view().first(std::min(zeros.size(), options_.segment_bytes - at));
     CO_RETURN_IF_ERROR(co_await slot.file->write_at(at, std::span(&piece, 1)));
   }
   co_return co_await slot.file->sync();
+}
+
+// A request during the filling means that the log is waiting for this segment.
+bool Segments::filling_is_ahead(std::size_t filled) const {
+  return !spare_requested_ && filled > written_ * kFilledByShare;
+}
+
+Task<Status> Segments::pause_filling(std::size_t filled) {
+  if (filling_is_ahead(filled)) {
+    paused_at_ = filled;
+    const TimerId timer = env_.clock().call_at(env_.now() + kFillingPauseMax, [this] { demand_.wake(); });
+    co_await demand_.wait();
+    env_.clock().cancel(timer);
+    paused_at_.reset();
+  }
+  if (co_await task_cancelled()) co_return Code::cancelled;
+  co_return Status();
 }
 
 }  // namespace vnetfs::wal

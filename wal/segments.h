@@ -59,7 +59,7 @@ class Segments {
   // Takes the oldest segments out of use if no owner needs them. They become spares when group `recorded_by`, which
   // records the new oldest segment, is durable. Returns whether there were any.
   bool retire(std::uint64_t recorded_by);
-  void group_durable(std::uint64_t number);
+  void group_durable(std::uint64_t number, Lsn end);
   // While pinned, no segment is reused, so that old segments can be read.
   void pin() { ++pins_; }
   void unpin();
@@ -91,6 +91,9 @@ class Segments {
   std::size_t spares_kept() const { return releasing_spares_ ? options_.spares_min : options_.spares_max; }
   bool needs_spare() const { return spares_.size() + retired_.size() < options_.spares_min; }
   Task<Status> fill(std::string path, Slot& slot);
+  // Commits wait behind the zeros of a new segment, so these are written in small steps between the commits.
+  Task<Status> pause_filling(std::size_t filled);
+  bool filling_is_ahead(std::size_t filled) const;
   // prepare(), unless too little space would remain.
   Task<Result<Slot>> prepare_spare();
   Task<void> remove_one();
@@ -105,6 +108,8 @@ class Segments {
   std::deque<Slot> obsolete_;  // to be deleted
   std::uint64_t next_slot_ = 0;
   std::uint64_t durable_ = 0;
+  std::uint64_t written_ = 0;             // bytes of the current segment
+  std::optional<std::size_t> paused_at_;  // bytes of the segment that is being created
   std::size_t pins_ = 0;
   bool spare_requested_ = true;
   bool releasing_spares_ = false;

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "tests/sim/drive.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wal/rig.h"
@@ -31,4 +33,57 @@ TEST_CASE("a directory that cannot be synced does not fill up with unused segmen
   INFO(why);
   REQUIRE(files.ok());
   EXPECT_LE(*files, 3u);
+}
+
+namespace {
+Task<Result<bool>> is_filling(Env& env) {
+  CO_ASSIGN_OR_RETURN(const auto entries, co_await env.disk().list("wal"));
+  auto unfinished = [](const DirectoryEntry& entry) { return entry.name.ends_with(kUnfinishedSuffix); };
+  co_return std::ranges::any_of(entries, unfinished);
+}
+
+// A disk so fast that only pauses take time.
+void make_instant(sim::WorldOptions& options) {
+  const sim::Delay instant{microseconds(1), Duration(0), 0, Duration(0)};
+  options.drive.read = options.drive.write = options.drive.sync = options.drive.names = instant;
+}
+
+template <class Body>
+void with_new_log(Body body) {
+  sim::WorldOptions options;
+  make_instant(options);
+  sim::World world(1, options);
+  auto task = [](Env& env, Body work) -> Task<Status> {
+    CO_ASSIGN_OR_RETURN(auto log, co_await wal::Log::open(env, "wal", Options()));
+    const Status status = co_await work(env, *log);
+    co_await log->stop();
+    co_return status;
+  };
+  EXPECT(world.run(world.add_machine(), task, body).ok());
+}
+}  // namespace
+
+TEST_CASE("an idle log fills its spare segment slowly, but to its end") {
+  with_new_log([](Env& env, wal::Log&) -> Task<Status> {
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(100)));
+    CO_ASSIGN_OR_RETURN(const bool early, co_await is_filling(env));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
+    CO_ASSIGN_OR_RETURN(const bool late, co_await is_filling(env));
+    EXPECT(early);
+    EXPECT(!late);
+    co_return Status();
+  });
+}
+
+TEST_CASE("a busy log never waits for a pause in the filling of a segment") {
+  with_new_log([](Env& env, wal::Log& log) -> Task<Status> {
+    for (const std::size_t size : {16 * kKiB, 1400 * kKiB}) {
+      for (std::size_t bytes = 0; bytes < 3 * kSegmentBytesDefault; bytes += size) {
+        const Instant begun = env.now();
+        CO_RETURN_IF_ERROR(co_await append_text(log, 1, std::string(size, 'z')));
+        EXPECT(env.now() - begun < milliseconds(9));
+      }
+    }
+    co_return Status();
+  });
 }
