@@ -8,6 +8,7 @@ import sys
 import time
 from pathlib import Path
 
+from delay import delayed
 from rows import ROWS
 from systems import S3_PORTS, SYSTEMS, Failure, set_up_network
 
@@ -19,6 +20,14 @@ def remove_data(options, name, listed):
         with contextlib.suppress(OSError):
             os.remove(path)
     os.sync()
+
+
+def evict_from_page_cache(directory):
+    os.sync()
+    for path in directory.rglob("*"):
+        if path.is_file():
+            with open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def machine_seconds():
@@ -33,7 +42,7 @@ class Round:
         self.rows = [row for row in self.system.rows or ROWS if row in options.rows]
         self.ports = S3_PORTS[turn % 3:] + S3_PORTS[:turn % 3]  # a single client uses another node in each round
         self.cluster = self.version = self.start_seconds = None
-        self.runs = {}  # by the words of the row
+        self.runs = {}  # by the words and the delay of the row
         self.succeeded = True
 
     def keys(self, row):
@@ -83,8 +92,9 @@ class Round:
     def run(self, name):
         """The result of `vortex bench` for a row. It runs once, even if several rows need it."""
         row = ROWS[name]
-        if row.words in self.runs:
-            return self.runs[row.words]
+        key = (row.words, row.delay_ms)
+        if key in self.runs:
+            return self.runs[key]
         words = self.filled_in(row.words, row).split()
         if row.listed:
             words += ["--prefix", words[-1], "--filled", self.keys(row)]
@@ -94,14 +104,15 @@ class Round:
             words += ["--prefix", name]
         began, machine, nodes, times = time.monotonic(), machine_seconds(), self.cluster.processor_seconds(), os.times()
         try:
-            run = self.bench(*words, "--seconds", self.options.seconds, "--timeout", 120)
+            with delayed(row.delay_ms):
+                run = self.bench(*words, "--seconds", self.options.seconds, "--timeout", 120)
         finally:
             self.settle()
         # These two include the preparation and the time to settle.
         run["cpu_s"]["nodes"] = nodes = self.cluster.processor_seconds() - nodes
         client = sum(os.times()[:4]) - sum(times[:4])
         run["other_cores"] = (machine_seconds() - machine - nodes - client) / (time.monotonic() - began)
-        self.runs[row.words] = run
+        self.runs[key] = run
         return run
 
     def idle_percent(self):
@@ -144,10 +155,11 @@ class Round:
             began = time.monotonic()
             with self.running(directory, grace_seconds=15):
                 for shape, keys in shapes.items():
-                    self.cluster.retry(self.bench, "s3-put", "--size", 0, "--clients", 32, "--keys", shape, "--prefix", shape, "--count", keys)
+                    self.cluster.retry(self.bench, "s3-put", "--clients", 32, "--keys", shape, "--prefix", shape, "--count", keys)
                 self.settle(60)
             marker.write_text(contents)
             print(f"filling {self.name}: {time.monotonic() - began:.0f} s", file=sys.stderr)
+        evict_from_page_cache(directory)
         with self.running(directory, grace_seconds=15):
             self.settle(10)
             for name in names:

@@ -10,8 +10,9 @@ class Row:
     goal: float = None  # for our result, as a multiple of the best peer's
     words: str = ""  # of `vortex bench`
     source: str = None  # the row whose objects this one uses
-    listed: float = 0  # the keys that it lists, as a share of --listed
+    listed: float = 0  # the keys that it finds in the cluster for listings, as a share of --listed
     coded_goal: float = None  # with the code 2+1
+    delay_ms: float = 0  # the round trip between any two programs, including the client
 
     @property
     def less_is_better(self):
@@ -44,11 +45,19 @@ ROWS = {
     "multipart": Row("upload {parts} MiB in parts × 4", "MB/s", None, "s3-multipart --size {parts}MiB"),
     "mixed": Row("mixed, 1 KiB to 4 MiB × 32", "ops/s", None, "s3-mixed"),
     "memory": Row("memory after load", "MiB", 1),
+    "get-1ms": Row("GET 4 KiB × 1, 1 ms apart", "ops/s", None, "s3-get --clients 1", "put", delay_ms=1),
+    "put-1ms": Row("PUT 4 KiB × 1, 1 ms apart", "ops/s", None, "s3-put --clients 1", delay_ms=1),
+    "get-20ms": Row("GET 4 KiB × 3, 20 ms apart", "ops/s", None, "s3-get --clients 3", "put", delay_ms=20),
+    "put-20ms": Row("PUT 4 KiB × 3, 20 ms apart", "ops/s", None, "s3-put --clients 3", delay_ms=20),
+    "put-256k-20ms": Row("PUT 256 KiB × 3, 20 ms apart", "MB/s", None, "s3-put --size 256KiB --clients 3", delay_ms=20),
     "delete": Row("DELETE × 64", "ops/s", 6, "s3-delete", "put"),
     "delete-own": Row("DELETE × 64, a prefix for each", "ops/s", 4, "s3-delete --keys own", "put-own"),
+    "list-cold": Row("list {keys:,} keys, cold cache", "keys/s", None, "s3-list --count 1 --keys tens", listed=0.4),
+    "get-cold": Row("GET 4 KiB × 64, cold cache", "ops/s", None, "s3-get --count 5000 --keys flat", listed=1),
     "list": Row("list {keys:,} keys of one prefix", "keys/s", 8, "s3-list --keys flat", listed=1),
     "list-tens": Row("list {keys:,} keys, ten for each prefix", "keys/s", 2, "s3-list --keys tens", listed=0.4),
     "list-own": Row("list {keys:,} keys ID/data", "keys/s", 2, "s3-list --keys own", listed=0.1),
     "list-delimiter": Row("list {keys:,} keys ID/data, delimiter", "keys/s", 2, "s3-list-delimiter --keys own", listed=0.1),
     "list-deep": Row("list {keys:,} keys, deep prefixes", "keys/s", None, "s3-list --keys deep", listed=0.02),
+    "list-20ms": Row("list {keys:,} keys ID/data, 20 ms apart", "keys/s", None, "s3-list --keys own", listed=0.1, delay_ms=20),
 }

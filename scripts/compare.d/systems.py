@@ -34,6 +34,9 @@ def ip(words):
 def set_up_network():
     ip("link set lo up")
     ip(f"address add {MINIO_HOST}/32 dev lo")
+    # Makes room for the rule of a delay.
+    ip("rule add priority 2 table local")
+    ip("rule delete priority 0")
 
 
 class Cluster:

@@ -33,7 +33,7 @@ const std::vector<CostedRequest> kCostedRequests = {
     {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
     {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
     {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {6, 16, 2, 52, 1700}},
-    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {13, 70, 5, 205, 4200}},
+    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {12, 64, 5, 193, 4050}},
     {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520}},
     {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510}},
     {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980}},

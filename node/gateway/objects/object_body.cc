@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/pool.h"
 #include "node/gateway/http/uri.h"
 
 namespace vnetfs::gateway {
@@ -11,15 +10,13 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kDecodeBuffer = 256 * kKiB;
-// Hashing this much takes longer than handing it to another thread.
-constexpr std::size_t kPooledHashMin = 128 * kKiB;
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr std::size_t kSha256Digits = 64;
 
 }  // namespace
 
 ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures)
-    : connection_(connection), md5_digest_(make_md5()) {
+    : connection_(connection), digests_(connection.env()), md5_(digests_.add(make_md5())) {
   const HttpRequest& request = connection.request();
   const std::string_view payload = request.header("x-amz-content-sha256");
   if (payload.starts_with("STREAMING-")) {
@@ -30,7 +27,7 @@ ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signat
     length_expected_ = parse_number(request.header("x-amz-decoded-content-length"));
   } else if (payload.size() == kSha256Digits) {
     sha256_expected_ = std::string(payload);
-    sha256_.emplace();
+    sha256_ = digests_.add(make_checksum("x-amz-checksum-sha256"));
   }
   if (std::ranges::count(request.headers, "content-md5", &HttpField::name) > 0)
     md5_expected_ = request.header("content-md5");
@@ -45,7 +42,7 @@ void ObjectBody::expect_checksum(const HttpRequest& request) {
     if (field.name == checksum_expected_.name && field.value.empty()) continue;
     if (checksum_) refused_ = &s3::kUnverifiableChecksum;
     checksum_expected_ = field;
-    checksum_ = make_checksum(field.name);
+    checksum_ = digests_.add(make_checksum(field.name));
     if (!checksum_) refused_ = &s3::kUnverifiableChecksum;
   }
 }
@@ -83,20 +80,14 @@ Task<Result<node::Piece>> ObjectBody::read(MutableBytes into) {
     CO_ASSIGN_OR_RETURN(piece.bytes, co_await connection_.read_body(into));
   }
   if (piece.bytes == 0) {
+    CO_RETURN_IF_ERROR(co_await digests_.flush());
     ended_ = true;
     CO_RETURN_IF_ERROR(check_end());
     co_return piece;
   }
-  const ByteView bytes = into.first(piece.bytes);
-  length_ += bytes.size();
-  auto hash = [this, bytes, piece] {
-    md5_digest_->update(bytes);
-    if (sha256_) sha256_->update(bytes);
-    if (checksum_) checksum_->update(bytes);
-    return piece;
-  };
-  if (bytes.size() < kPooledHashMin) co_return hash();
-  co_return co_await connection_.env().pool().run(hash);
+  length_ += piece.bytes;
+  CO_RETURN_IF_ERROR(co_await digests_.update(into.first(piece.bytes)));
+  co_return piece;
 }
 
 Task<Result<std::size_t>> ObjectBody::read_decoded(MutableBytes into) {
@@ -128,10 +119,10 @@ Task<Result<std::size_t>> ObjectBody::read_end() {
 }
 
 Status ObjectBody::check_end() {
-  const ByteVector md5 = md5_digest_->finish();
+  const ByteVector md5 = md5_->finish();
   labels_.etag = to_hex(md5);
   if (length_expected_ && *length_expected_ != length_) return refuse(s3::kIncompleteBody);
-  if (sha256_ && to_hex(sha256_->finish().bytes) != sha256_expected_) return refuse(s3::kContentSha256Mismatch);
+  if (sha256_ && to_hex(sha256_->finish()) != sha256_expected_) return refuse(s3::kContentSha256Mismatch);
   if (md5_expected_) {
     const auto expected = from_base64(*md5_expected_);
     if (!expected || expected->size() != md5.size()) return refuse(s3::kInvalidDigest);
@@ -169,20 +160,25 @@ Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, Transfer
   co_return Reply();
 }
 
+HashedSource::HashedSource(Env& env, node::ByteSource& source, ObjectChecksum checksum)
+    : source_(source),
+      expected_(std::move(checksum)),
+      digests_(env),
+      md5_(digests_.add(make_md5())),
+      checksum_(digests_.add(make_checksum(std::string(kChecksumPrefix) + expected_.algorithm))) {}
+
 Task<Result<node::Piece>> HashedSource::read(MutableBytes into) {
   CO_ASSIGN_OR_RETURN(const node::Piece piece, co_await source_.read(into));
-  if (piece.bytes > 0) md5_->update(into.first(piece.bytes));
-  if (piece.bytes > 0 && checksum_) checksum_->update(into.first(piece.bytes));
-  if (piece.bytes == 0 && !expected_.value.empty() && labels().checksum != expected_)
+  CO_RETURN_IF_ERROR(co_await digests_.update(into.first(piece.bytes)));
+  if (piece.bytes > 0) co_return piece;
+  CO_RETURN_IF_ERROR(co_await digests_.flush());
+  if (labels_.etag.empty()) {
+    labels_.etag = to_hex(md5_->finish());
+    if (checksum_) labels_.checksum = ObjectChecksum{expected_.algorithm, to_base64(checksum_->finish())};
+  }
+  if (!expected_.value.empty() && labels_.checksum != expected_)
     co_return Error(Code::damaged, "the checksum that was sent does not match the content");
   co_return piece;
-}
-
-const ContentLabels& HashedSource::labels() {
-  if (!labels_.etag.empty()) return labels_;
-  labels_.etag = to_hex(md5_->finish());
-  if (checksum_) labels_.checksum = ObjectChecksum{expected_.algorithm, to_base64(checksum_->finish())};
-  return labels_;
 }
 
 }  // namespace vnetfs::gateway

@@ -8,8 +8,8 @@
 
 #include "node/client/transfer/stream.h"
 #include "node/gateway/http/aws_chunks.h"
-#include "node/gateway/http/digest.h"
 #include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/pooled_digests.h"
 #include "node/gateway/http/reply.h"
 #include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -23,7 +23,7 @@ class ObjectBody final : public node::ByteSource {
 
   Task<Result<node::Piece>> read(MutableBytes into) override;
   // The headers with checksums describe something else than this body.
-  void ignore_checksums() { checksum_.reset(); }
+  void ignore_checksums() { checksum_ = nullptr; }
   // Reads the whole body. `too_large` if it has more than `max` bytes.
   Task<Result<std::string>> read_text(std::size_t max);
   // Reads the first byte ahead. False after an error, which the next read returns.
@@ -52,8 +52,8 @@ class ObjectBody final : public node::ByteSource {
   std::optional<std::string> md5_expected_;
   HttpField checksum_expected_;  // an empty value follows behind the body
   std::optional<std::uint64_t> length_expected_;
-  std::optional<Sha256> sha256_;
-  std::unique_ptr<Digest> md5_digest_, checksum_;
+  PooledDigests digests_;
+  Digest *md5_, *sha256_ = nullptr, *checksum_ = nullptr;
   ContentLabels labels_;
   std::uint64_t length_ = 0;
   bool ended_ = false;
@@ -73,19 +73,16 @@ Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, Transfer
 class HashedSource final : public node::ByteSource {
  public:
   // `checksum`: its algorithm may be empty. If it has a value, another one makes the last read fail with `damaged`.
-  HashedSource(node::ByteSource& source, ObjectChecksum checksum)
-      : source_(source),
-        expected_(std::move(checksum)),
-        md5_(make_md5()),
-        checksum_(make_checksum("x-amz-checksum-" + expected_.algorithm)) {}
+  HashedSource(Env& env, node::ByteSource& source, ObjectChecksum checksum);
   Task<Result<node::Piece>> read(MutableBytes into) override;
   // At the end of the source.
-  const ContentLabels& labels();
+  const ContentLabels& labels() const { return labels_; }
 
  private:
   node::ByteSource& source_;
   const ObjectChecksum expected_;
-  std::unique_ptr<Digest> md5_, checksum_;
+  PooledDigests digests_;
+  Digest *md5_, *checksum_;
   ContentLabels labels_;
 };
 

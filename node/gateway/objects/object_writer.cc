@@ -8,6 +8,8 @@ namespace {
 
 // With a smaller window, storing waits for the disks most of the time.
 constexpr std::size_t kStoreWindowMin = 8 * kMiB, kStoreWindowMax = 48 * kMiB, kStorePipeline = 16 * kMiB;
+// Inside a cluster, sending a smaller chunk in vain takes no longer than asking first.
+constexpr std::size_t kGatewayProbeFrom = 512 * kKiB;
 
 }  // namespace
 
@@ -18,6 +20,7 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   options.record_timeout = client.timeout;
   options.window_bytes = std::clamp<std::uint64_t>(size.value_or(UINT64_MAX), kStoreWindowMin, kStoreWindowMax);
   options.pipeline_bytes = kStorePipeline;
+  options.send.probe_from = kGatewayProbeFrom;
   return options;
 }
 

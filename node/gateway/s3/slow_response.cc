@@ -103,7 +103,7 @@ Task<Reply> copy_content(S3Request& request, node::SourceRange range, const std:
   std::optional<DecryptingSource> decrypted;
   node::ByteSource* plain = &content;
   if (decryptor) plain = &decrypted.emplace(*decryptor, content);
-  HashedSource hashed(*plain, {.algorithm = std::move(algorithm)});
+  HashedSource hashed(request.client.env, *plain, {.algorithm = std::move(algorithm)});
   if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
   co_return co_await store(hashed);
 }

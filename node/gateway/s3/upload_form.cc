@@ -163,7 +163,7 @@ Task<Reply> UploadForm::store(S3Request& request) {
   options.attributes.xattrs = std::move(*metadata);
   const auto checksum = checksum_among(fields);
   if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
-  HashedSource hashed(*this, *checksum);
+  HashedSource hashed(request.client.env, *this, *checksum);
   ObjectTarget target = target_of(request, std::move(paths), ObjectConditions());
   ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
   writer.use_target(target);

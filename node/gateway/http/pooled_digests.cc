@@ -1,0 +1,63 @@
+#include "node/gateway/http/pooled_digests.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/pool.h"
+
+namespace vnetfs::gateway {
+
+PooledDigests::PooledDigests(Env& env) : pool_(env.pool()), job_(std::make_shared<Job>(env.loop())) {}
+
+void PooledDigests::Job::hash(ByteView bytes) {
+  for (const auto& digest : digests) digest->update(bytes);
+}
+
+Digest* PooledDigests::add(std::unique_ptr<Digest> digest) {
+  CHECK(length_ == 0);
+  return digest ? job_->digests.emplace_back(std::move(digest)).get() : nullptr;
+}
+
+Task<Status> PooledDigests::update(ByteView bytes) {
+  length_ += bytes.size();
+  if (length_ <= kOnLoopMax) job_->hash(std::exchange(bytes, ByteView()));
+  while (!bytes.empty()) {
+    const ByteView part = bytes.first(std::min(bytes.size(), kBlockBytes - filling_.size()));
+    filling_.reserve(kBlockBytes);
+    filling_.insert(filling_.end(), part.begin(), part.end());
+    bytes = bytes.subspan(part.size());
+    if (filling_.size() < kBlockBytes) break;
+    CO_RETURN_IF_ERROR(co_await wait_for_job());
+    start_job();
+  }
+  co_return Status();
+}
+
+Task<Status> PooledDigests::flush() {
+  if (length_ <= kOnLoopMax) co_return Status();
+  CO_RETURN_IF_ERROR(co_await wait_for_job());
+  if (!filling_.empty()) start_job();
+  co_return co_await wait_for_job();
+}
+
+Task<Status> PooledDigests::wait_for_job() {
+  while (job_->running) {
+    const bool woken = co_await job_->done.wait();
+    if (!woken) co_return Code::cancelled;
+  }
+  co_return Status();
+}
+
+void PooledDigests::start_job() {
+  CHECK(!job_->running);
+  job_->running = true;
+  std::swap(job_->block, filling_);
+  filling_.clear();
+  auto done = [job = job_] {
+    job->running = false;
+    job->done.wake();
+  };
+  pool_.submit([job = job_] { job->hash(job->block); }, std::move(done));
+}
+
+}  // namespace vnetfs::gateway
