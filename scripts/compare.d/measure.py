@@ -79,7 +79,7 @@ class Round:
             cluster.start(**self.system.settings)
             for port in S3_PORTS:
                 cluster.wait_for_port(port)
-                cluster.retry(lambda: self.bench("s3-put", "--count", 1, "--timeout", 5, ports=[port]))
+                cluster.retry(lambda: self.bench("s3-put", "--prefix", f"first-{port}", "--count", 1, "--timeout", 5, ports=[port]))
                 if port == S3_PORTS[0]:
                     self.start_seconds = time.monotonic() - began
             cluster.wait_until_complete()
@@ -139,7 +139,7 @@ class Round:
             before_load = [name for name in names if name in ("start", "idle")]
             for name in before_load:
                 self.measure(name)
-            self.cluster.retry(self.bench, "s3-put", "--clients", 16, "--seconds", self.options.seconds / 3)  # warms up
+            self.cluster.retry(self.bench, "s3-put", "--prefix", "warm", "--clients", 16, "--seconds", self.options.seconds / 3)  # warms up
             self.settle()
             for name in names[len(before_load):]:
                 self.measure(name)

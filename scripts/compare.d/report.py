@@ -13,10 +13,21 @@ GREY, OURS, OURS_TOO, PEER = "#737d88", "#2f81f7", "#79b0f8", "#9198a1"
 COLUMNS, PANEL_WIDTH, NAME_WIDTH, BAR_WIDTH, LINE_HEIGHT = 3, 300, 86, 140, 15
 
 
+class BadResults(Exception):
+    pass
+
+
+def read_lines(path):
+    for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+        try:
+            yield json.loads(line)
+        except ValueError as error:
+            raise BadResults(f"line {number} of {path} is damaged") from error
+
+
 class Results:
     def __init__(self, path, systems, rows):
-        lines = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
-        self.lines = [line for line in lines if line["system"] in systems and line["row"] in rows]
+        self.lines = [line for line in read_lines(path) if line["system"] in systems and line["row"] in rows]
         self.systems = [name for name in SYSTEMS if any(line["system"] == name for line in self.lines)]
         # Rounds with other sizes have other labels, and so rows of their own.
         self.rows = sorted({(line["row"], line["label"]) for line in self.lines}, key=lambda row: (list(ROWS).index(row[0]), row[1]))
@@ -63,12 +74,18 @@ def ratio_cell(results, system, row, label):
     return f"**{figure(ratio)}**" if goal and ratio < goal else figure(ratio)
 
 
+def conditions(results):
+    tls = ' "With TLS" means between the nodes.' if "vortex-tls" in results.systems else ""
+    return f"Three nodes of each system on one machine; medians of {results.rounds()}. × 64 means 64 connections.{tls}"
+
+
 def table(results):
     systems = [SYSTEMS[name] for name in results.systems]
     ours = [name for name in results.systems if SYSTEMS[name].is_ours]
-    empty = [""] * (len(ours) + 1)
-    ratios = ["ratio" if name == "vortex" else f"ratio {SYSTEMS[name].title}" for name in ours]
-    lines = [["", *(system.title for system in systems), *ratios, "goal"],
+    compared = ours if len(ours) < len(systems) else []
+    empty = [""] * (len(compared) + 1) if compared else []
+    ratios = ["ratio" if name == "vortex" else f"ratio {SYSTEMS[name].title}" for name in compared] + ["goal for the ratio"]
+    lines = [["", *(system.title for system in systems), *ratios[:len(empty)]],
              ["---", *["---:"] * (len(systems) + len(empty))],
              ["version", *map(results.versions, results.systems), *empty],
              ["redundancy", *(system.redundancy for system in systems), *empty],
@@ -77,11 +94,12 @@ def table(results):
         row = ROWS[name]
         goal = f"{row.goal or ''}" + (f"; with 2+1 {row.coded_goal}" if row.coded_goal and "vortex-coded" in ours else "")
         lines.append([f"{label}, {row.unit}", *(results.text(system, label) for system in results.systems),
-                      *(ratio_cell(results, system, row, label) for system in ours), goal])
+                      *(ratio_cell(results, system, row, label) for system in compared), *([goal] if compared else [])])
     others = statistics.median([line["run"]["other_cores"] for line in results.lines if "run" in line] or [0])
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + (
-        f"\nMedians of {results.rounds()}; × 64 means 64 connections. A ratio above 1 is better than the best peer of the row,\n"
-        f"and a bold one misses its goal. TLS is between the nodes. Other processes and the kernel used {max(others, 0):.0%} of a core.\n")
+    notes = [conditions(results), f"Other processes and the kernel used {max(others, 0):.0%} of a core."]
+    if compared:
+        notes.append("A ratio above 1 is better than the best peer of the row, and a bold one misses its goal.")
+    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + "".join(f"\n{note}" for note in notes) + "\n"
 
 
 def svg_text(x, y, text, attributes=""):
@@ -104,7 +122,7 @@ def chart(results):
     """A panel for each row, with a bar for each system that runs all rows."""
     systems = [name for name in results.systems if not SYSTEMS[name].rows]
     rows = results.rows if systems else []
-    notes = [f"Three nodes of each system on one machine; medians of {results.rounds()}. × 64 means 64 connections. TLS is between the nodes."]
+    notes = [conditions(results)]
     for syncs, words in ((True, "Synced before the answer"), (False, "Not synced")):
         if titles := [f"{system.title} ({system.redundancy})" for system in map(SYSTEMS.get, systems) if system.syncs == syncs]:
             notes.append(f"{words}: {', '.join(titles)}.")

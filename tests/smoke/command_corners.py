@@ -76,8 +76,10 @@ def s3_failures(cluster):
 
     kept = ("--keep", "--prefix", "kept")
     s3_bench(cluster, "s3-put", "--count", 2, *kept)
-    expect(s3_bench(cluster, "s3-get", "--filled", 2, "--count", 4, *kept) == [(4, 4 * 4096)], "objects can be used again")
-    fails("the listing ends before", "s3-list", "--filled", 2, "--keys", "own", "--keep")
+    expect(s3_bench(cluster, "s3-get", "--filled", 2, "--count", 4, "--prefix", "kept") == [(4, 4 * 4096)], "objects can be used again")
+    expect(s3_bench(cluster, "s3-list", "--filled", 2, "--count", 3, *kept) == [(6, 0)], "and are not removed by that")
+    fails("the listing ends before", "s3-list", "--filled", 2, "--keys", "own", "--prefix", "none")
+    fails("need --prefix", "s3-put", "--keep")
     fails("of the listing should be", "s3-list", "--filled", 1, *kept)
     for workload in ("s3-get", "s3-head"):
         fails("wrong size", workload, "--filled", 2, "--size", 4097, *kept)

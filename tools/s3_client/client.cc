@@ -32,7 +32,8 @@ Error refusal_of(const Response& response) {
 }  // namespace
 
 Result<Address> parse_endpoint(std::string_view url) {
-  const Error invalid(Code::invalid_argument, "invalid endpoint '" + std::string(url) + "': expected http://HOST:PORT");
+  const Error invalid(Code::invalid_argument, "invalid endpoint '" + std::string(url) +
+                                                  "': expected http://HOST:PORT (HTTPS is not supported)");
   constexpr std::string_view kScheme = "http://";
   if (!url.starts_with(kScheme)) return invalid;
   url.remove_prefix(kScheme.size());

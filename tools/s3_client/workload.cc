@@ -107,7 +107,7 @@ class S3Run {
   const Pattern pattern_;
   std::deque<Client> clients_;
   std::uint64_t objects_;  // all objects that may exist have lower numbers
-  bool created_bucket_ = false;
+  bool created_bucket_ = false, versioned_ = options_.versioned;
   std::vector<std::string> entries_;                 // what a listing must return
   std::pair<Client*, std::uint64_t> last_change_{};  // with the number of the object
 };
@@ -217,7 +217,8 @@ Task<Status> S3Run::list(Client& client, std::uint64_t) {
     for (const std::string_view entry : entries) {
       if (seen == entries_.size() || xml_unescaped(entry) != entries_[seen])
         co_return wrong_response(request, "entry " + std::to_string(seen + 1) + " of the listing should be " +
-                                              (seen == entries_.size() ? "absent" : entries_[seen]));
+                                              (seen == entries_.size() ? "absent" : entries_[seen]) +
+                                              " (are there other objects with this prefix?)");
       ++seen;
     }
     const gateway::HttpField token{"continuation-token", xml_text(page.text, "NextContinuationToken")};
@@ -278,7 +279,8 @@ Task<Status> S3Run::open_bucket() {
   Client& client = clients_.front();
   Request versioning = for_bucket("GET", {{"versioning", ""}});
   const Result<Response> found = co_await client.send(versioning);
-  if (found.ok() && options_.versioned && xml_text(found->text, "Status") != "Enabled")
+  if (found.ok()) versioned_ = xml_text(found->text, "Status") == "Enabled";
+  if (options_.versioned && !versioned_)
     co_return Error(Code::invalid_argument, "the bucket " + options_.bucket + " has no versioning (use a new one)");
   if (found.ok()) co_return Status();
   if (!found.is(Code::not_found)) co_return found.error();
@@ -308,7 +310,8 @@ Task<Result<WorkloadRun>> S3Run::measure() {
   if (kind_.operation == &S3Run::remove) count = std::min(options_.count.value_or(prepared_), prepared_);
   if (kind_.operation == &S3Run::list) {
     entries_ = sorted_entries();
-    count = options_.seconds ? Load::kEndless : load_.clients();
+    // Unless the keys exist already, `count` is their number.
+    if (options_.filled == 0 || !options_.count) count = options_.seconds ? Load::kEndless : load_.clients();
   }
   CO_ASSIGN_OR_RETURN(const WorkloadRun figures, co_await load_.measure(bound(kind_.operation), count));
   CO_RETURN_IF_ERROR(co_await check_last_change());
@@ -316,8 +319,11 @@ Task<Result<WorkloadRun>> S3Run::measure() {
 }
 
 Task<Status> S3Run::clean_up() {
-  const Operation what = options_.versioned ? &S3Run::remove_versions : &S3Run::remove;
-  CO_RETURN_IF_ERROR(co_await load_.run(bound(what), objects_, kPreparingClients));
+  const Load::Operation remove_own = [this](std::uint64_t index, std::size_t client) {
+    const std::uint64_t object = options_.filled + index;
+    return versioned_ ? remove_versions(clients_[client], object) : remove(clients_[client], object);
+  };
+  CO_RETURN_IF_ERROR(co_await load_.run(remove_own, objects_ - options_.filled, kPreparingClients));
   const Request request = for_bucket("DELETE", {});
   if (created_bucket_) CO_RETURN_IF_ERROR(co_await clients_.front().send(request));
   co_return Status();
@@ -327,8 +333,10 @@ Task<Result<WorkloadRun>> S3Run::run() {
   Result<WorkloadRun> figures = co_await measure();
   Status removed;
   if (!options_.keep) removed = co_await clean_up();
-  if (figures.ok()) CO_RETURN_IF_ERROR(std::move(removed));
-  co_return figures;
+  if (removed.ok() || (!figures.ok() && objects_ == options_.filled)) co_return figures;
+  const Error& first = figures.ok() ? removed.error() : figures.error();
+  co_return Error(first.code(),
+                  std::string(first.message()) + "; objects may remain below " + options_.bucket + "/" + prefix_);
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ struct WorkloadOptions : remote::LoadOptions {
 
 std::vector<std::string> workloads();
 // Creates the bucket and the objects that it needs, unless they exist (`filled`). The first failure or wrong response
-// ends the run. Afterwards it removes the objects, and the bucket if it has created it.
+// ends the run. Afterwards it removes the objects and the bucket that it has created.
 Task<Result<remote::WorkloadRun>> run_workload(Env& env, WorkloadOptions options);
 
 }  // namespace vnetfs::s3_client

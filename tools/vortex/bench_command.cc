@@ -97,6 +97,8 @@ Result<s3_client::WorkloadOptions> s3_options(const cli::Invocation& invocation)
   options.bucket = invocation.text("--bucket").value_or(options.versioned ? "vortex-bench-versioned" : "vortex-bench");
   options.prefix = invocation.text("--prefix").value_or("");
   options.keep = invocation.has("--keep");
+  if (options.prefix.empty() && (options.keep || options.filled > 0))
+    return Error(Code::invalid_argument, "--keep and --filled need --prefix");
   return options;
 }
 
@@ -243,7 +245,8 @@ cli::Command bench_command() {
           "Keys have one prefix (flat), one for every ten (tens), the form ID/data (own), or eight levels (deep).\n"
           "To use objects again, store them with s3-put --keep --prefix NAME. Then give the same --prefix, --keys and "
           "--size,\n"
-          "and their number as --filled.");
+          "and their number as --filled. Of these workloads, only s3-delete removes them.\n"
+          "In VortexNetFS, what a benchmark has removed stays in the trash like any other file.");
 }
 
 }  // namespace vnetfs
