@@ -1,5 +1,6 @@
 #include "wal/segments.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdio>
 
@@ -12,6 +13,8 @@ constexpr std::string_view kSuffix = ".wal";
 // A new segment is complete when this fraction of the current one is used. It advances after a pause, too.
 constexpr std::size_t kFilledByShare = 2;
 constexpr Duration kFillingPauseMax = milliseconds(10);
+// Spares beyond the minimum take at most this fraction of the free space.
+constexpr std::uint64_t kSparesShare = 32;
 
 Task<bool> task_cancelled() {
   auto state = co_await asio::this_coro::cancellation_state;
@@ -130,6 +133,7 @@ void Segments::release_spares() {
 Task<void> Segments::keep_spares(std::function<void()> changed) {
   changed_ = std::move(changed);
   while (true) {
+    if (spares_.size() > options_.spares_min) co_await update_spares_affordable();
     if (co_await task_cancelled()) co_return;
     if (!obsolete_.empty() || spares_.size() > spares_kept()) {
       co_await remove_one();
@@ -149,6 +153,13 @@ Task<void> Segments::keep_spares(std::function<void()> changed) {
       if (!woken) co_return;
     }
   }
+}
+
+Task<void> Segments::update_spares_affordable() {
+  const auto space = co_await env_.disk().space(directory_);
+  if (!space.ok()) co_return;
+  const std::uint64_t affordable = space->available / kSparesShare / options_.segment_bytes;
+  spares_affordable_ = std::clamp<std::uint64_t>(affordable, options_.spares_min, options_.spares_max);
 }
 
 Task<void> Segments::remove_one() {

@@ -88,7 +88,8 @@ class Segments {
     std::uint64_t recorded_by = 0;
   };
   Live& at(SegmentId id);
-  std::size_t spares_kept() const { return releasing_spares_ ? options_.spares_min : options_.spares_max; }
+  std::size_t spares_kept() const { return releasing_spares_ ? options_.spares_min : spares_affordable_; }
+  Task<void> update_spares_affordable();
   bool needs_spare() const { return spares_.size() + retired_.size() < options_.spares_min; }
   Task<Status> fill(std::string path, Slot& slot);
   // Commits wait behind the zeros of a new segment, so these are written in small steps between the commits.
@@ -111,6 +112,7 @@ class Segments {
   std::uint64_t written_ = 0;             // bytes of the current segment
   std::optional<std::size_t> paused_at_;  // bytes of the segment that is being created
   std::size_t pins_ = 0;
+  std::size_t spares_affordable_ = options_.spares_max;
   bool spare_requested_ = true;
   bool releasing_spares_ = false;
   std::optional<Error> failure_;

@@ -42,16 +42,12 @@ Task<Result<bool>> is_filling(Env& env) {
   co_return std::ranges::any_of(entries, unfinished);
 }
 
-// A disk so fast that only pauses take time.
-void make_instant(sim::WorldOptions& options) {
-  const sim::Delay instant{microseconds(1), Duration(0), 0, Duration(0)};
-  options.drive.read = options.drive.write = options.drive.sync = options.drive.names = instant;
-}
-
+// On a disk so fast that only pauses take time.
 template <class Body>
 void with_new_log(Body body) {
   sim::WorldOptions options;
-  make_instant(options);
+  const sim::Delay instant{microseconds(1), Duration(0), 0, Duration(0)};
+  options.drive.read = options.drive.write = options.drive.sync = options.drive.names = instant;
   sim::World world(1, options);
   auto task = [](Env& env, Body work) -> Task<Status> {
     CO_ASSIGN_OR_RETURN(auto log, co_await wal::Log::open(env, "wal", Options()));
@@ -86,4 +82,21 @@ TEST_CASE("a busy log never waits for a pause in the filling of a segment") {
     }
     co_return Status();
   });
+}
+
+TEST_CASE("retired segments are kept for reuse only if the disk has much space") {
+  auto files_after_truncation = [](std::uint64_t capacity) {
+    Rig rig;
+    rig.machine.drive().set_capacity(capacity);
+    auto body = [](Env& env, wal::Log& log) -> Task<Result<std::size_t>> {
+      while (log.live_segments() < 12) CO_RETURN_IF_ERROR(co_await append_text(log, 1, std::string(8000, 'z')));
+      CO_RETURN_IF_ERROR(co_await log.truncate(1, log.end()));
+      CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(10)));
+      CO_ASSIGN_OR_RETURN(const auto entries, co_await env.disk().list("wal"));
+      co_return entries.size();
+    };
+    return rig.with_log<std::size_t>(body).value();
+  };
+  EXPECT_GE(files_after_truncation(1 * kGiB), 12u);
+  EXPECT_LE(files_after_truncation(2 * kMiB), 4u);
 }
