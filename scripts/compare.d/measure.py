@@ -148,18 +148,19 @@ class Round:
         """These have a cluster of their own, which is filled once and restarted for each round."""
         directory = self.options.data / f"listings-{self.name}"
         shapes = {ROWS[name].words.split()[-1]: self.keys(ROWS[name]) for name in names}
-        contents = json.dumps([shapes, os.stat(self.system.find_program(self.options)).st_mtime])
+        contents = shapes | {"program": os.stat(self.system.find_program(self.options)).st_mtime}
         marker = directory / "filled.json"
-        if not marker.exists() or marker.read_text() != contents:
+        if not marker.exists() or not contents.items() <= json.loads(marker.read_text()).items():
             shutil.rmtree(directory, ignore_errors=True)
             began = time.monotonic()
             with self.running(directory, grace_seconds=15):
                 for shape, keys in shapes.items():
                     self.cluster.retry(self.bench, "s3-put", "--clients", 32, "--keys", shape, "--prefix", shape, "--count", keys)
                 self.settle(60)
-            marker.write_text(contents)
+            marker.write_text(json.dumps(contents))
             print(f"filling {self.name}: {time.monotonic() - began:.0f} s", file=sys.stderr)
-        evict_from_page_cache(directory)
+        if any(name.endswith("-cold") for name in names):
+            evict_from_page_cache(directory)
         with self.running(directory, grace_seconds=15):
             self.settle(10)
             for name in names:
