@@ -98,7 +98,7 @@ def s3_failures(cluster):
         fails("has not responded", "s3-put", "--endpoint", url, "--timeout", 0.2)
     with http.server.HTTPServer(("127.0.0.1", 0), EmptyListing) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        fails("the listing ends before", "s3-list", "--filled", 1, "--keep", "--endpoint", f"http://127.0.0.1:{server.server_port}")
+        fails("the listing ends before", "s3-list", "--filled", 1, *kept, "--endpoint", f"http://127.0.0.1:{server.server_port}")
         server.shutdown()
 
 
