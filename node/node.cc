@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include <algorithm>
+#include "node/model/schema/departure.h"
 #include "node/model/schema/summary.h"
 
 #include "base/deadline.h"
@@ -161,6 +162,7 @@ Task<Status> Node::Parts::open() {
   tree.paths = &metadata->paths();
   tree.trash.partitions = [this] { return metadata->table().partitions(); };
   tree.trash.kept = options.trash;
+  tree.trash.departed_kept = std::clamp<Duration>(options.reclaim_grace, kDepartedKept / 6, kDepartedKept);
   tree.quotas = open_quotas();
   write_leases =
       std::make_unique<WriteLeaseService>(env, metadata->records(), *membership, [this] { return has_space(); });

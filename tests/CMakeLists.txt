@@ -79,7 +79,7 @@ if(TARGET test_node)
   # The messages of the file system contain manifests.
   target_link_libraries(test_net PRIVATE vortex_chunker)
   # Mounts are tested with simulated nodes.
-  target_sources(test_node PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/full_node.cc)
+  target_sources(test_node PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/full_node.cc ${CMAKE_CURRENT_SOURCE_DIR}/scenarios/deep_check.cc)
 endif()
 set(groups_base 2)
 set(groups_net 3)

@@ -43,7 +43,7 @@
   X(149, RenewSession, RenewSessionRequest, Empty, 8 * kKiB, 0, 0, frame, true, client, normal) \
   X(150, EndSession, EndSessionRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
   X(151, ListSessions, ListSessionsRequest, ListSessionsResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(171, PinOpenFile, PinOpenFileRequest, Empty, 16 * kKiB, 0, 0, frame, false, client, normal) \
+  X(171, PinOpenFile, PinOpenFileRequest, PinOpenFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(172, LockFile, LockFileRequest, LockFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(173, UnlockFile, UnlockFileRequest, Empty, 1 * kKiB, 0, 0, frame, false, client, normal) \
   X(174, CancelAttempt, CancelAttemptRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal)
@@ -58,10 +58,9 @@
 #define VORTEX_CLIENT_LEASE_MESSAGES(X) \
   X(158, WatchLeases, WatchLeasesRequest, WatchLeasesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(159, CacheDirectory, CacheDirectoryRequest, CacheDirectoryResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
-  X(240, AcquireWriteLease, AcquireWriteLeaseRequest, AcquireWriteLeaseResponse, 16 * kKiB, 0, 0, frame, true, client, normal) \
-  X(241, ReturnWriteLease, ReturnWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
-  X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
-  X(243, RecallWriteLease, RecallWriteLeaseRequest, Empty, 1 * kKiB, 0, 0, frame, true, member, normal) \
+  X(241, ReturnWriteLease, ReturnWriteLeaseRequest, Empty, 2 * kKiB, 0, 0, frame, true, client, normal) \
+  X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 128 * kKiB, 0, 0, frame, true, client, normal) \
+  X(243, RecallWriteLease, RecallWriteLeaseRequest, Empty, 2 * kKiB, 0, 0, frame, true, member, normal) \
   X(290, LeaseDirectory, LeaseDirectoryRequest, LeaseDirectoryResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(292, RecallDirectories, RecallDirectoriesRequest, RecallDirectoriesResponse, 1 * kKiB, 0, 0, frame, true, member, normal)
 // clang-format on

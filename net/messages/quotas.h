@@ -76,13 +76,19 @@ struct CountUsageRequest {
   std::vector<UsageSource> sources;
   VORTEX_FIELDS(sources)
 };
+// The key of a record with the write lease of a file or directory.
+struct LeasedRecordKey {
+  Id partition_key;
+  ByteVector name;
+  VORTEX_FIELDS(partition_key, name)
+};
 struct CountUsageResponse {
   std::uint64_t bytes = 0, files = 0;
   std::uint64_t directories = 0;  // among `files`
   std::uint64_t work = 0;         // records that were read, and some more for each read
   std::vector<UsageSource> rest;  // of the sources, and below them: not counted yet
   std::vector<Id> linked;         // files with inode records, whose sizes are not counted yet
-  std::vector<Id> leased;         // files and directories with write leases
+  std::vector<LeasedRecordKey> leased;
   VORTEX_FIELDS(bytes, files, directories, work, rest, linked, leased)
 };
 

@@ -14,8 +14,6 @@ MountOptions mount_options(const Path& directory, Duration timeout) {
   MountOptions options;
   options.path = directory.to_string();
   options.timeout = timeout;
-  // Nothing is used without a lease.
-  options.files.valid = options.files.lease_after = Duration(0);
   return options;
 }
 
@@ -172,11 +170,6 @@ Task<Result<OpenFiles::Descriptor>> ProgramSession::try_open(std::vector<std::st
     CO_ASSIGN_OR_RETURN(OpenFiles::Opened opened, co_await files().open(*inode, how.truncate));
     file = std::move(opened.descriptor);
   }
-  // Files in snapshots stay anyway.
-  if (file->inode().snapshot) co_return file;
-  Status pinned = co_await files().pins().pin(*file);
-  if (pinned.is(Code::not_found)) co_return Code::stale;
-  CO_RETURN_IF_ERROR(pinned);
   co_return file;
 }
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/model/protocol/edit_request.h"
 #include "node/model/schema/chunk_record.h"
+#include "node/model/schema/departure.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/new_entry.h"
 #include "node/model/schema/patches.h"
@@ -96,6 +97,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<FileLocks>(input);
   try_record<LockHold>(input);
   try_record<WriteLease>(input);
+  try_record<Departure>(input);
   try_record<QuotaRecord>(input);
   try_record<SnapshotRecord>(input);
   try_record<TrashRecord>(input);

@@ -22,7 +22,6 @@ struct TimedOperation {
   bool known = false;    // if false, it may have happened at any time after it began, or never
   bool refused = false;  // it had no effect
   Duration begun{0}, ended{0};
-  std::optional<std::size_t> follows;  // the position of an operation that precedes it, whatever their times are
 
   std::string times() const {
     return std::to_string(begun / milliseconds(1)) + " to " + (known ? std::to_string(ended / milliseconds(1)) : "?");
@@ -105,7 +104,6 @@ class CellHistory {
         const Operation& operation = operations_[i];
         // An operation that began after another one ended cannot precede it.
         if (is_done(i) || operation.known != known || operation.begun > first_end) continue;
-        if (operation.follows && !is_done(*operation.follows)) continue;
         auto next = operation.apply(cells);
         if (next && search(done | std::uint64_t(1) << i, *next)) return true;
       }

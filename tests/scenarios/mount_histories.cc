@@ -1,13 +1,7 @@
 // Programs on three mounts read, write, append to, truncate, lock and rename the same files, while nodes and mounts
-// suffer all faults. Each history must be linearizable, where an operation lasts as long as docs/reference/mount.md
-// allows:
-//
-//   a read after open() or lock      from the beginning of that call
-//   a later read                     from one second before it began, but after the program's own changes
-//   a change of a file just opened   until it is stored: at the latest, until close() succeeds
-//   a change of a file open for 1 s  until it returns; if its write lease is lost, it happens later or never
-//   a change under a lock            until it is stored, and only to the content that was read under that lock
-//   an operation on names            as long as the call; a file that is renamed over another one is complete
+// suffer all faults. Each history must be linearizable, where every operation lasts as long as its call. A change whose
+// write lease is lost happens later or never. A change under a lock applies to the content that was read under it. A
+// file that is renamed over another one is complete, and one that was found can be opened and used.
 #include "base/join_or_cancel.h"
 #include "node/model/protocol/session_messages.h"
 #include "tests/scenarios/check_history.h"
@@ -25,7 +19,6 @@ constexpr std::size_t kHistoryMounts = 3, kHistoriesOfKind = 4, kHistoryNames = 
 // The rest of a history is left for operations that have been decided on, and for the last reads.
 constexpr std::size_t kHistoryFull = 48;
 constexpr std::size_t kPutCell = 100;
-constexpr Duration kOneSecondOfSlowClock = milliseconds(1250);
 
 struct EditedFile {
   std::string name;      // or that with a `~`
@@ -67,6 +60,12 @@ struct MountedMachine {
   Machine& machine;
 
   Duration now() const { return histories.world.now(); }
+  // The error of a call for a file that was looked up at this time. Only a long outage may take the file away.
+  void check_usable(const Status& used, Duration found) const {
+    const bool gone = used.is(Code::stale) || used.is(Code::not_found);
+    if (gone && now() < found + node::kSessionTrusted && mount.files().pins().sessions_lost() == 0)
+      histories.world.violation(FailureKind::safety, "a file that was found is gone: " + used.error().to_string());
+  }
   // Now and then, the machine is silent until its session may have ended.
   Task<Status> risk_silence() {
     if (histories.silences == 0 || !env.random().chance(0.1)) co_return Status();
@@ -87,16 +86,16 @@ class FileProgram {
     name_ = file_.name + (entry.is(Code::not_found) ? "~" : "");
     if (entry.is(Code::not_found)) entry = co_await names.look_up(names.root(), name_);
     if (!entry.ok()) co_return entry.error();
-    current_at_ = here_.now();
-    CO_ASSIGN_OR_RETURN(open_, co_await mount_.open(*entry->inode));
+    auto opened = co_await mount_.open(*entry->inode);
+    if (!opened.ok()) here_.check_usable(opened.error(), found_);
+    CO_ASSIGN_OR_RETURN(open_, std::move(opened));
     losses_ = losses();
     co_return Status();
   }
 
   Task<Status> read() {
     EditOperation operation;
-    operation.begun = std::max(current_at_, here_.now() - kOneSecondOfSlowClock);
-    operation.follows = last_change_;
+    operation.begun = here_.now();
     CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await mount_.read(*open_));
     operation.seen = cells_of(file_.cell, bytes);
     if (!operation.seen) here_.histories.world.violation(FailureKind::safety, file_.name + " has a partial write");
@@ -109,18 +108,18 @@ class FileProgram {
   Task<Status> use_briefly() {
     if (here_.env.random().chance(0.4)) co_return co_await read();
     if (here_.env.random().chance(0.1)) co_return co_await rename();
-    CO_RETURN_IF_ERROR(co_await change(Visible::when_stored));
+    CO_RETURN_IF_ERROR(co_await change(Locked::no));
     if (here_.env.random().chance(0.9)) co_return Status();
     co_return co_await rename();
   }
 
   Task<Status> use_for_long() {
-    CO_RETURN_IF_ERROR(co_await sleep_for(here_.env, node::OpenFilesOptions().lease_after));
+    CO_RETURN_IF_ERROR(co_await sleep_up_to(here_.env, 1000));
     for (std::uint64_t left = 1 + here_.env.random().below(6); left > 0 && has_space(); --left) {
       if (here_.env.random().chance(0.4)) {
         CO_RETURN_IF_ERROR(co_await read());
       } else {
-        CO_RETURN_IF_ERROR(co_await change(Visible::at_once));
+        CO_RETURN_IF_ERROR(co_await change(Locked::no));
         here_.histories.leased += (*open_)->unsaved();
         if ((*open_)->unsaved()) CO_RETURN_IF_ERROR(co_await here_.risk_silence());
       }
@@ -135,13 +134,12 @@ class FileProgram {
     node::AdvisoryLock lock;
     lock.kind = file_.lock;
     lock.exclusive = here_.env.random().chance(0.8);
-    current_at_ = here_.now();
     const node::ClientSession::Ticket ticket = mount_.files().session().new_ticket();
     CO_ASSIGN_OR_RETURN(const net::LockOutcome outcome, co_await mount_.files().locks().lock(*open_, lock, ticket));
     if (outcome != net::LockOutcome::granted) co_return Code::busy;
     CO_RETURN_IF_ERROR(co_await read());
     CO_RETURN_IF_ERROR(co_await here_.risk_silence());
-    if (lock.exclusive) CO_RETURN_IF_ERROR(co_await change(Visible::under_lock));
+    if (lock.exclusive) CO_RETURN_IF_ERROR(co_await change(Locked::yes));
     CO_RETURN_IF_ERROR(co_await mount_.files().locks().unlock(*open_, lock));
     co_return confirm();
   }
@@ -161,7 +159,7 @@ class FileProgram {
   }
 
  private:
-  enum class Visible { when_stored, at_once, under_lock };
+  enum class Locked { no, yes };
 
   bool has_space() const { return file_.operations.size() < kHistoryFull; }
   std::uint64_t losses() { return (*open_)->losses + (*open_)->lease.losses; }
@@ -170,17 +168,13 @@ class FileProgram {
   Status confirm() {
     if (losses() != losses_) return Code::expired;
     if ((*open_)->unsaved()) return Status();
-    for (EditOperation* operation : std::exchange(unconfirmed_, {})) {
-      operation->known = true;
-      if (operation->ended == Duration(0)) operation->ended = here_.now();
-    }
+    for (EditOperation* operation : std::exchange(unconfirmed_, {})) operation->known = true;
     return Status();
   }
 
-  Task<Status> change(Visible visible) {
+  Task<Status> change(Locked locked) {
     using Kind = EditOperation::Kind;
     Random& random = here_.env.random();
-    last_change_ = file_.operations.size();
     EditOperation& operation = file_.operations.emplace_back();
     const std::uint64_t choice = random.below(7);
     operation.kind = choice < 3 ? Kind::write : choice < 6 ? Kind::append : Kind::resize;
@@ -188,7 +182,7 @@ class FileProgram {
     operation.count = operation.kind == Kind::resize ? random.below(kCellsWritten) : 1 + random.below(3);
     operation.value = ++here_.histories.values;
     operation.begun = here_.now();
-    if (visible == Visible::under_lock) operation.seen = seen_;
+    if (locked == Locked::yes) operation.seen = seen_;
     node::OpenFiles::WritePosition place;
     place.append = operation.kind == Kind::append;
     place.offset = place.append ? (*open_)->size() : operation.from * file_.cell;
@@ -198,7 +192,7 @@ class FileProgram {
       CO_RETURN_IF_ERROR(
           co_await mount_.write(*open_, place, cell_bytes(file_.cell, operation.value, operation.count)));
     }
-    if (visible == Visible::at_once) operation.ended = here_.now();
+    operation.ended = here_.now();
     unconfirmed_.push_back(&operation);
     co_return confirm();
   }
@@ -207,7 +201,9 @@ class FileProgram {
   Task<Status> rename() {
     node::Mount& names = mount_.names();
     std::string other = file_.name + (name_ == file_.name ? "~" : "");
-    return names.rename(names.root(), name_, names.root(), std::move(other), node::RenameMode::replace);
+    Status renamed =
+        co_await names.rename(names.root(), name_, names.root(), std::move(other), node::RenameMode::replace);
+    co_return renamed.is(Code::not_found) ? Status() : renamed;
   }
 
   MountedMachine& here_;
@@ -215,8 +211,7 @@ class FileProgram {
   EditedFile& file_;
   std::string name_;
   SimulatedMount::Descriptor open_;
-  Duration current_at_{0};  // reads show at least the content of that time
-  std::optional<std::size_t> last_change_;
+  const Duration found_ = here_.now();
   std::optional<Cells> seen_;
   std::vector<EditOperation*> unconfirmed_;
   std::uint64_t losses_ = 0;  // when the file was opened
@@ -240,9 +235,18 @@ class NameProgram {
     operation.file = static_cast<std::uint16_t>(entry->status.uid);
     CO_RETURN_IF_ERROR(end(operation, Status()));
     if (entry->status.gid == 0) co_return Status();
-    CO_ASSIGN_OR_RETURN(SimulatedMount::Descriptor open, co_await here_.mount.open(*entry->inode));
+    const Status read = co_await read_found(*entry->inode, operation.file);
+    here_.check_usable(read, operation.begun);
+    co_return read;
+  }
+
+  // Other machines may move, replace and remove the file at any time.
+  Task<Status> read_found(node::MountedInode& inode, std::uint16_t number) {
+    if (here_.env.random().chance(0.3)) CO_RETURN_IF_ERROR(co_await sleep_up_to(here_.env, 1500));
+    CO_ASSIGN_OR_RETURN(SimulatedMount::Descriptor open, co_await here_.mount.open(inode));
+    if (here_.env.random().chance(0.3)) CO_RETURN_IF_ERROR(co_await sleep_up_to(here_.env, 3000));
     CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await here_.mount.read(*open));
-    if (bytes != cell_bytes(kPutCell, operation.file, 1))
+    if (bytes != cell_bytes(kPutCell, number, 1))
       here_.histories.world.violation(FailureKind::safety, "a file that has replaced another one is not complete");
     co_return Status();
   }
@@ -323,7 +327,9 @@ Task<void> edit_files(MountedMachine& here, bool locks) {
   while (alive.ok() && !here.histories.stopping) {
     if (EditedFile* file = current_of(locks ? here.histories.locked : here.histories.unlocked)) {
       FileProgram program(here, *file);
+      const Duration found = here.now();
       Status used = co_await program.open();
+      const bool opened = used.ok();
       if (used.ok() && locks) {
         used = co_await program.use_locked();
       } else if (used.ok() && here.env.random().chance(0.3)) {
@@ -331,6 +337,7 @@ Task<void> edit_files(MountedMachine& here, bool locks) {
       } else if (used.ok()) {
         used = co_await program.use_briefly();
       }
+      if (opened) here.check_usable(used, found);
       co_await program.close();
     }
     alive = co_await sleep_up_to(here.env, 600);
@@ -353,6 +360,7 @@ Task<void> run_history_mount(Env& env, ClusterPlan plan, node::AccessKeyText key
                              Machine* machine) {
   node::MountOptions options;
   options.timeout = seconds(5);
+  options.entries.lease_after = static_cast<unsigned>(env.random().below(2));
   SimulatedMount mount(env, plan, key, options);
   MountedMachine here{env, mount, *histories, *machine};
   Status started = co_await mount.start(), alive;
@@ -482,8 +490,7 @@ void mount_histories(Run& run) {
   }
 }
 
-const Registration mount_histories_registration("mount-histories",
-                                                "mounts are as consistent as docs/reference/mount.md promises",
+const Registration mount_histories_registration("mount-histories", "several mounts behave like a single machine",
                                                 mount_histories);
 
 }  // namespace

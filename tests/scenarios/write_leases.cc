@@ -75,7 +75,6 @@ struct LeasingClient final : node::KernelCache {
         mount(env, client.files, client.names, session, client.holders, *this, options()) {}
   static node::MountOptions options() {
     node::MountOptions options;
-    options.files.lease_after = Duration(0);
     return options;
   }
   Task<void> drop_pages(node::MountedInode&) override { co_return; }

@@ -20,9 +20,10 @@ namespace {
 using node::Mount;
 using node::MountedInode;
 using node::OpenFiles;
+using Reply = KernelAttributes::Reply;
 
 constexpr unsigned kBackgroundRequests = 256;
-constexpr unsigned kNoReplace = 1, kExchange = 2;  // RENAME_NOREPLACE and RENAME_EXCHANGE
+constexpr unsigned kNoReplace = 1, kExchange = 2, kWhiteout = 4;  // the flags of renameat2()
 
 // A name that is too long is refused here: the cluster does not distinguish it from other invalid names.
 bool too_long(fuse_req_t request, const std::string& name) {
@@ -33,11 +34,10 @@ bool too_long(fuse_req_t request, const std::string& name) {
 
 fuse_entry_param entry_of(FuseServer& server, const Mount::Entry& entry) {
   fuse_entry_param out = tell_kernel(server, *entry.inode);
-  out.attr = stat_of(server.files().access_times().shown(*entry.inode, entry.status));
-  out.attr_timeout = server.validity(entry.status.leased_until);
-  // A path has several directories, so asking for their names each time would make all programs slower.
-  const bool asks_again = entry.cached && !entry.inode->directory();
-  out.entry_timeout = asks_again ? 0 : server.validity(Instant());
+  const auto shown = server.attributes().show(*entry.inode, entry.status, Reply::to_kernel);
+  out.attr = shown.attributes;
+  out.attr_timeout = shown.timeout;
+  out.entry_timeout = server.attributes().name_timeout(entry);
   return out;
 }
 
@@ -46,18 +46,20 @@ void reply_entry(fuse_req_t request, const Result<Mount::Entry>& entry) {
   if (!entry.ok()) return fail(request, entry.error());
   const Instant began = server.now();
   const fuse_entry_param out = entry_of(server, *entry);
+  server.attributes().note_look_up(fuse_req_ctx(request)->pid, *entry);
   // An interrupted caller does not learn of the inode.
   const bool told = fuse_reply_entry(request, &out) == 0;
   server.check_suspended(began, *entry->inode);
   if (!told) server.inodes().forget(out.ino, 1);
 }
 
-void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node::FileStatus>& status) {
+void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node::FileStatus>& status, Reply reply) {
   if (!status.ok()) return fail(request, status.error());
   FuseServer& server = server_of(request);
   const Instant began = server.now();
-  const struct stat out = stat_of(server.files().access_times().shown(inode, *status));
-  fuse_reply_attr(request, &out, server.validity(status->leased_until));
+  const auto shown = server.attributes().show(inode, *status, reply);
+  if (shown.ignored) server.outdate_request(inode);
+  fuse_reply_attr(request, &shown.attributes, shown.timeout);
   server.check_suspended(began, inode);
 }
 
@@ -138,13 +140,18 @@ Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, 
                   std::string to_name, unsigned flags) {
   if (too_long(request, name) || too_long(request, to_name)) co_return;
   node::RenameMode mode = node::RenameMode::replace;
+  const node::NewInode owner = new_inode(request, node::FileType::character_device, 0);
+  std::optional<node::Attributes> whiteout;
+  if ((flags & kWhiteout) != 0) whiteout = node::Attributes{.uid = owner.uid, .gid = owner.gid};
+  flags &= ~kWhiteout;
   if (flags == kNoReplace) mode = node::RenameMode::no_replace;
   if (flags == kExchange) mode = node::RenameMode::exchange;
   if (flags != 0 && mode == node::RenameMode::replace) co_return refuse(request, EINVAL);
   MountedInode& to_parent = server.inode(to_number);
   KernelInodes& inodes = server.inodes();
   const fuse_ino_t moved = inodes.number_at(parent, name), replaced = inodes.number_at(to_parent, to_name);
-  const Status renamed = co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode);
+  const Status renamed =
+      co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode, whiteout);
   inodes.record_name(moved);
   inodes.record_name(replaced);
   reply_status(request, renamed);
@@ -158,15 +165,20 @@ Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode
 
 // Attributes.
 
-Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info) {
-  reply_attributes(request, inode, co_await server.files().status(inode));
+Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
+  // Only reads, writes and seeks name their file.
+  const Reply reply = info.fh != 0 ? Reply::to_kernel : Reply::to_program;
+  if (const auto known = server.attributes().status_in_call(fuse_req_ctx(request)->pid, inode))
+    co_return reply_attributes(request, inode, *known, reply);
+  reply_attributes(request, inode, co_await server.files().status(inode, node::DropPages::by_reply), reply);
 }
 
 Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, struct stat values, int to_set,
                           fuse_file_info) {
   if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && too_large(request, values.st_size, 0)) co_return;
   AttributeRequest wanted = change_of(values, to_set, server.wall_now());
-  reply_attributes(request, inode, co_await server.files().set(inode, std::move(wanted.change), wanted.size));
+  reply_attributes(request, inode, co_await server.files().set(inode, std::move(wanted.change), wanted.size),
+                   Reply::to_change);
 }
 
 // Extended attributes and access control lists.
@@ -185,6 +197,7 @@ bool keeps_set_group(fuse_req_t request, std::uint32_t gid) {
 
 Task<void> get_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name,
                    std::size_t size_max) {
+  if (server.attributes().is_plain_in_call(fuse_req_ctx(request)->pid, inode)) co_return refuse(request, ENODATA);
   auto acl = co_await node::read_acl(server.files(), inode, std::move(name));
   if (!acl.ok()) co_return fail(request, acl.error());
   if (*acl) co_return reply_bytes(request, **acl, size_max);
@@ -269,7 +282,9 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   const bool exclusive = (info.flags & O_EXCL) != 0;
   Status inherited = co_await node::inherit_acls(server.files(), parent, made, fuse_req_ctx(request)->umask);
   if (!inherited.ok()) co_return fail(request, inherited.error());
-  auto created = co_await server.files().create(parent, std::move(name), std::move(made), exclusive);
+  Task<Result<Mount::Created>> creation = name == "/" ? server.files().create_unnamed(parent, std::move(made))
+                                                      : server.files().create(parent, name, std::move(made), exclusive);
+  auto created = co_await std::move(creation);
   if (!created.ok()) co_return fail(request, created.error());
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
   info.keep_cache = 1;
@@ -301,6 +316,11 @@ Task<void> read(FuseServer& server, fuse_req_t request, MountedInode&, std::size
   OpenFiles::Use& use = use_of(info);
   note_read(server, use, info.flags);
   use->watch.uncached_from = UINT64_MAX;
+  if (use.direct) {
+    // The kernel has not asked for the attributes. It may have locked pages, for mmap().
+    const auto current = co_await server.open_files().status(use.inode(), node::DropPages::later);
+    if (!current.ok()) co_return fail(request, current.error());
+  }
   auto bytes = co_await server.open_files().read(use, static_cast<std::uint64_t>(offset), size);
   if (!bytes.ok()) co_return fail(request, bytes.error());
   std::vector<iovec> parts;
@@ -323,6 +343,8 @@ void on_flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
 }
 
 Task<void> seek(FuseServer& server, fuse_req_t request, MountedInode&, off_t offset, int whence, fuse_file_info info) {
+  const auto current = co_await server.open_files().status(use_of(info).inode());
+  if (!current.ok()) co_return fail(request, current.error());
   auto found = co_await server.open_files().find(use_of(info), static_cast<std::uint64_t>(offset), whence == SEEK_HOLE);
   if (!found.ok()) co_return refuse(request, found.is(Code::not_found) ? ENXIO : errno_of(found.error()));
   fuse_reply_lseek(request, static_cast<off_t>(*found));
@@ -338,6 +360,7 @@ Task<void> copy(FuseServer& server, fuse_req_t request, MountedInode&, off_t fro
 }
 Task<Status> change_range(FuseServer& server, node::OpenFiles::Use& use, int mode, node::Mount::Allocation range) {
   node::OpenFiles& files = server.open_files();
+  CO_RETURN_IF_ERROR(co_await files.status(use.inode()));
   if ((mode & FALLOC_FL_PUNCH_HOLE) == 0) {
     auto space = co_await server.options().space();
     if (space.is(Code::cancelled)) co_return space.error();
@@ -483,12 +506,12 @@ Task<void> read_space(FuseServer& server, fuse_req_t request, MountedInode& inod
 }
 
 void on_init(void* server, fuse_conn_info* connection) {
-  // Splicing needs blocking pipes. The kernel removes set-user-ID bits itself, through setattr. This program says when
-  // pages are outdated.
+  // Splicing needs blocking pipes. The kernel removes set-user-ID bits itself, through setattr.
   connection->want &= ~static_cast<unsigned>(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE |
-                                             FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_AUTO_INVAL_DATA);
-  connection->want |=
-      connection->capable & (FUSE_CAP_EXPLICIT_INVAL_DATA | FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_EXPORT_SUPPORT);
+                                             FUSE_CAP_HANDLE_KILLPRIV);
+  // Only then does it ask for the attributes before it reads from its pages.
+  connection->want |= connection->capable & FUSE_CAP_AUTO_INVAL_DATA;
+  connection->want |= connection->capable & (FUSE_CAP_CACHE_SYMLINKS | FUSE_CAP_EXPORT_SUPPORT);
   // The umask does not apply in a directory with a default access control list.
   connection->want |= connection->capable & (FUSE_CAP_POSIX_ACL | FUSE_CAP_DONT_MASK);
   connection->max_background = kBackgroundRequests;

@@ -60,6 +60,15 @@ bool was_killed(int thread) {
   return (flags & kSignaled) != 0;
 }
 
+// libfuse 3.14 does not know FUSE_TMPFILE of protocol 7.37. It is FUSE_CREATE with the name "/".
+ssize_t read_request(int device, void* bytes, std::size_t size, void*) {
+  constexpr std::uint32_t kTemporaryFile = 51;
+  const ssize_t got = ::read(device, bytes, size);
+  auto* header = static_cast<fuse_in_header*>(bytes);
+  if (got >= ssize_t(sizeof(*header)) && header->opcode == kTemporaryFile) header->opcode = FUSE_CREATE;
+  return got;
+}
+
 // In a list of options.
 std::string escaped(std::string_view value) {
   std::string out;
@@ -169,7 +178,7 @@ FuseServer::~FuseServer() {
 Status FuseServer::mount() {
   if (options_.handles) RETURN_IF_ERROR(handles_.open(*options_.handles));
   std::string settings = "fsname=" + escaped(options_.source) + ",subtype=vortex,default_permissions";
-  if (::geteuid() == 0) settings += ",allow_other";
+  if (::geteuid() == 0 || options_.allows_others) settings += ",allow_other";
   if (options_.read_only) settings += ",ro";
   if (!options_.executes) settings += ",noexec";
   if (!options_.access_times) settings += ",noatime";
@@ -188,7 +197,7 @@ Status FuseServer::mount() {
   const int device = fuse_session_fd(session_);
   ::fcntl(device, F_SETFL, ::fcntl(device, F_GETFL) | O_NONBLOCK);
   fuse_custom_io io{};
-  io.read = [](int from, void* bytes, std::size_t size, void*) { return ::read(from, bytes, size); };
+  io.read = read_request;
   io.writev = write_reply;
   if (fuse_session_custom_io(session_, &io, device) != 0) return Error(Code::failed, "cannot initialize FUSE");
   return Status();
@@ -326,6 +335,7 @@ Task<void> FuseServer::begin_serving() {
 Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) {
   mount_ = &mount;
   inodes_.emplace(env_, mount, *options_.trash, handles_);
+  attributes_.emplace(env_, mount.access_times(), options_.attributes);
   ready_ = std::move(ready);
   group_.spawn(watch_closes());
   Status received = co_await receive();
@@ -344,9 +354,8 @@ Task<void> FuseServer::notify(node::MountedInode& inode, off_t offset) {
   });
 }
 
-double FuseServer::validity(Instant leased_until) const {
-  if (leased_until == Instant()) return to_seconds(options_.valid);
-  return to_seconds(std::max(leased_until - env_.now(), Duration(0)));
+void FuseServer::outdate_request(node::MountedInode& inode) {
+  fuse_lowlevel_notify_inval_inode(session_, inodes_->number_of(inode), -1, 0);
 }
 
 void FuseServer::check_suspended(Instant began, node::MountedInode& told) {
@@ -377,7 +386,24 @@ Task<void> FuseServer::expire(std::vector<node::MountedInode*> inodes) {
   }
 }
 
-Task<void> FuseServer::drop_pages(node::MountedInode& inode) { return notify(inode, 0); }
+// The kernel ignores the replies that it is waiting for, so a read would end at the old size. Storing the last byte is
+// the only other way to tell it the new one.
+Task<void> FuseServer::drop_pages(node::MountedInode& inode) {
+  node::FileUse use(open_files(), inode);
+  co_await notify(inode, 0);
+  if (!use->watch.grown || use->descriptors == 0 || use->size() == 0) co_return;
+  const std::uint64_t offset = use->size() - 1;
+  const auto last = co_await open_files().read(use, offset, 1);
+  if (!last.ok() || last->empty() || last->front().size() == 0) co_return;
+  std::function<void()> work = [&, number = inodes_->number_of(inode), byte = *last->front().data()]() mutable {
+    fuse_bufvec buffer{.count = 1, .buf = {{.size = 1, .mem = &byte}}};
+    fuse_lowlevel_notify_store(session_, number, static_cast<off_t>(offset), &buffer, FUSE_BUF_NO_SPLICE);
+    // A program may have overwritten the byte meanwhile.
+    fuse_lowlevel_notify_inval_inode(session_, number, static_cast<off_t>(offset), 1);
+  };
+  co_await notifier_.run(std::move(work));
+  if (use->size() == offset + 1) use->watch.grown = false;
+}
 
 // Without an offset, the pages stay.
 Task<void> FuseServer::drop_attributes(node::MountedInode& inode) { return notify(inode, -1); }

@@ -13,6 +13,7 @@
 #include "net/messages/mount_reports.h"
 #include "node/client/mount/mount.h"
 #include "tools/mount/connection_guard.h"
+#include "tools/mount/kernel_attributes.h"
 #include "tools/mount/kernel_inodes.h"
 #include "tools/mount/listings.h"
 #include "tools/mount/notifier.h"
@@ -24,10 +25,10 @@ struct FuseOptions {
   std::string source = "vortex";       // shown as the device in the list of mounts
   std::optional<std::string> handles;  // the path of the HandleTable, if the mount is exported
   bool read_only = false;
-  bool executes = true;      // programs may be started from it
-  bool access_times = true;  // reading updates them
-  // How long the kernel may use names and attributes without asking again.
-  Duration valid = seconds(1);
+  bool executes = true;        // programs may be started from it
+  bool access_times = true;    // reading updates them
+  bool allows_others = false;  // other users may use it, as in any mount of root
+  AttributeOptions attributes;
   std::function<std::string()> location;  // of the mounted directory; see mounted_path.h
   std::function<Task<Result<node::ClusterSpace>>()> space;
   TrashView* trash = nullptr;  // must be set, and outlive the server
@@ -63,8 +64,9 @@ class FuseServer final : public node::KernelCache {
   ClosedListings& closed_listings() { return closed_listings_; }
   const FuseOptions& options() const { return options_; }
   Instant now() const { return env_.now(); }
-  // How long the kernel may use what is replied now: until a lease ends, or without one, as long as configured.
-  double validity(Instant leased_until) const;
+  KernelAttributes& attributes() { return *attributes_; }
+  // The kernel does not take the attributes of the next reply, if it has asked for them before.
+  void outdate_request(node::MountedInode& inode);
   // Call it after a reply with attributes, with the time when it began: if this process was suspended meanwhile, the
   // kernel would use them for too long.
   void check_suspended(Instant began, node::MountedInode& told);
@@ -104,7 +106,8 @@ class FuseServer final : public node::KernelCache {
   ConnectionGuard guard_;
   node::Mount* mount_ = nullptr;
   HandleTable handles_;
-  std::optional<KernelInodes> inodes_;  // set with `mount_`
+  std::optional<KernelInodes> inodes_;  // these two are set with `mount_`
+  std::optional<KernelAttributes> attributes_;
   ClosedListings closed_listings_;
   std::function<void()> ready_;
   net::MountCounts counts_;

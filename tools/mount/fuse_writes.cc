@@ -63,6 +63,7 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
   FuseServer& server = server_of(request);
   node::OpenFiles::Use& use = use_of(*info);
   const ByteView bytes = as_bytes(std::string_view(data, size));
+  server.attributes().note_written(use.inode(), std::max(use->size(), static_cast<std::uint64_t>(offset) + size));
   KernelWrite write;
   write.place.offset = static_cast<std::uint64_t>(offset);
   write.place.append = (info->flags & O_APPEND) != 0 && info->writepage == 0;

@@ -163,7 +163,8 @@ std::string numbered_path(const std::string& path, std::uint64_t number) {
 TrashedFiles find_trashed_files(Metadata& metadata) {
   std::multimap<node::FileTime, const dht::PackedRecord*, std::greater<>> latest_first;
   metadata.records().visit(dht::Key(), [&latest_first](const dht::PackedRecord& record) {
-    if (const auto label = node::trash_label_in(record.key().name)) latest_first.emplace(label->removed, &record);
+    const auto label = node::trash_label_in(record.key().name);
+    if (label && node::is_listed_in_trash(record.key().name)) latest_first.emplace(label->removed, &record);
     return true;
   });
   TrashedFiles trash;

@@ -22,7 +22,7 @@ namespace {
 
 using remote::Remote;
 
-constexpr Duration kSpaceValid = seconds(5);
+constexpr Duration kSpaceValid = seconds(5), kRelaxedBy = seconds(1);
 constexpr Duration kMountConnectsAgain = milliseconds(250);
 // Files that are created in quick succession, before further ones are buffered.
 constexpr unsigned kBufferedAfter = 8;
@@ -101,6 +101,20 @@ Task<Status> start_mount(Remote& remote, node::Mount& mounted, const cli::Invoca
   co_return Status();
 }
 
+Result<mount::AttributeOptions> attribute_options(const cli::Invocation& invocation) {
+  mount::AttributeOptions options;
+  const std::string consistency = invocation.text("--consistency").value_or("strict");
+  if (consistency != "strict" && consistency != "relaxed")
+    return Error(Code::invalid_argument, "--consistency must be 'strict' or 'relaxed'");
+  if (consistency == "relaxed") options.valid = kRelaxedBy;
+  for (auto [name, number] : {std::pair("--uid", &options.uid), std::pair("--gid", &options.gid)}) {
+    ASSIGN_OR_RETURN(const std::optional<std::uint64_t> given, invocation.whole_number(name));
+    if (given >= UINT32_MAX) return Error(Code::invalid_argument, std::string(name) + " must be less than 4294967295");
+    if (given) *number = static_cast<std::uint32_t>(*given);
+  }
+  return options;
+}
+
 Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation& invocation, cli::Output& out,
                    mount::Background& background) {
   const std::string path = invocation.text("--path").value_or("/");
@@ -115,9 +129,12 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
   options.read_only = invocation.has("--read-only");
   options.executes = !invocation.has("--noexec");
   options.access_times = !options.read_only && !invocation.has("--noatime");
+  options.allows_others = invocation.has("--allow-other");
+  CO_ASSIGN_OR_RETURN(options.attributes, attribute_options(invocation));
+  node::MountOptions files;
+  files.files.valid = options.attributes.valid;
   options.space = [&space] { return space.read(); };
   auto server = std::make_unique<mount::FuseServer>(remote.env, std::move(options));
-  node::MountOptions files;
   files.path = path;
   files.timeout = remote.timeout;
   if (invocation.text("--sync") != "close") files.entries.lease_after = kBufferedAfter;
@@ -142,6 +159,7 @@ Task<Status> serve(Remote& remote, std::string directory, const cli::Invocation&
 Status mount_directory(const cli::Invocation& invocation, cli::Output& out) {
   const std::string sync = invocation.text("--sync").value_or("fsync");
   if (sync != "fsync" && sync != "close") return Error(Code::invalid_argument, "--sync must be 'fsync' or 'close'");
+  RETURN_IF_ERROR(attribute_options(invocation));
   ASSIGN_OR_RETURN(std::string directory, mount::prepare_mount_point(invocation.arguments[0]));
   out.put("mountpoint", directory);
   mount::Background background;
@@ -179,6 +197,11 @@ std::vector<cli::Command> mount_commands() {
        {"--noatime", "", "do not update the time of access when a file is read"},
        {"--noexec", "", "do not allow starting programs from the mount"},
        {"--sync", "WHEN", "the call that waits until files are durable: fsync or close (default: fsync)"},
+       {"--consistency", "LEVEL",
+        "strict, or relaxed: faster, but others see changes up to 2 s late (default: strict)"},
+       {"--allow-other", "", "let other users of this machine use the mount, as if root had made it"},
+       {"--uid", "NUMBER", "show this user as the owner of all files"},
+       {"--gid", "NUMBER", "show this group as the group of all files"},
        {"--handles", "FILE", "keep file handles valid for an NFS server, with a table in this local file"},
        {"--source", "NAME", "the device that 'mount' and 'df' show (default: vortex)"},
        {"--retry", "", "mount also if no node responds yet, and keep trying to connect"},

@@ -48,7 +48,7 @@ Task<Result<FilePolicy>> Mount::policy_of(MountedInode& file) {
   const InodePin stays(table_, directory);
   if (policy_.directory != directory.id || env_.now() >= policy_.until) {
     CO_ASSIGN_OR_RETURN(const LookedUp found, co_await client_.find(directory, false));
-    policy_ = {directory.id, found.inode.policy.value_or(FilePolicy()), env_.now() + options_.files.valid};
+    policy_ = {directory.id, found.inode.policy.value_or(FilePolicy()), env_.now() + kHeadroomValid};
   }
   co_return policy_.policy;
 }

@@ -15,8 +15,6 @@ namespace {
 constexpr std::size_t kBufferedEntriesMax = 4096, kBufferedBytesMax = 16 * kMiB, kBufferedLevelsMax = 16;
 constexpr std::size_t kLeasedDirectoriesMax = 1024;
 constexpr Duration kEntryStuck = seconds(2);
-// For so long after a lease has ended here, the attributes of its directory are used.
-constexpr Duration kAttributesLast = seconds(1);
 
 // The buffered directories from this one upwards, and at least the size of its path.
 struct BufferedPath {
@@ -41,21 +39,29 @@ std::size_t bytes_of(const Attributes& attributes, const ByteVector& content) {
 }
 
 BufferedEntries::BufferedEntries(Env& env, InodeTable& table, MountClient& client, ClientSession& session,
-                                 HeldLeases& leases, BufferOptions options)
+                                 HeldLeases& leases, DirectoryCache& directories, BufferOptions options)
     : env_(env),
       table_(table),
       client_(client),
       session_(session),
       leases_(leases),
+      directories_(directories),
       options_(options),
       changed_(env.loop()),
       group_(env.loop()) {}
 
 const Inode* BufferedEntries::inode(const MountedInode& inode) const {
   if (inode.buffered && !inode.buffered->sent) return &inode_of(inode);
-  if (!inode.lease || inode.lease->state == DirectoryLease::State::acquiring) return nullptr;
-  const std::optional<Instant>& ended = inode.lease->ended;
-  return is_leased(inode) || (ended && env_.now() < *ended + kAttributesLast) ? &inode.lease->inode : nullptr;
+  return is_held(inode) ? &inode.lease->inode : nullptr;
+}
+
+bool BufferedEntries::covers(const MountedInode& file) const {
+  return file.buffered && (!file.buffered->sent || file.buffered->leased) && is_leased(*file.buffered->directory);
+}
+
+bool BufferedEntries::is_named(const MountedInode& inode) const {
+  const MountedInode& directory = *inode.names->directory;
+  return is_held(directory) && inode.named_at >= directory.lease->granted;
 }
 
 Task<Result<const Inode*>> BufferedEntries::look_up(MountedInode& directory, std::string name) {
@@ -125,6 +131,8 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
     DirectoryLease& own = add_lease(inode);
     own.state = DirectoryLease::State::held;
     own.defaults = lease.defaults;
+    own.hold = lease.hold;
+    own.granted = env_.now();
   }
   bytes_ += bytes_of(made.attributes, buffered.content);
   inode_of(inode) = std::move(made);

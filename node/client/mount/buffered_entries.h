@@ -9,6 +9,7 @@
 #include "base/event.h"
 #include "base/task_group.h"
 #include "node/client/mount/buffered_entry.h"
+#include "node/client/mount/directory_cache.h"
 #include "node/client/mount/held_leases.h"
 #include "node/client/mount/mount_client.h"
 #include "node/model/protocol/client_lease_messages.h"
@@ -28,13 +29,19 @@ class BufferedEntries {
  public:
   // The arguments must outlive it.
   BufferedEntries(Env& env, InodeTable& table, MountClient& client, ClientSession& session, HeldLeases& leases,
-                  BufferOptions options);
+                  DirectoryCache& directories, BufferOptions options);
+  // Told that an open file was stored with a lease, as in FileLeases::adopt().
+  std::function<void(MountedInode& file, Instant confirmed)> on_leased;
   // Stores all entries, and returns the error if any are lost. The leases end with the session.
   Task<Status> stop();
 
   // -- without requests; inodes are valid until the caller waits for anything --
   // Null if that requires a request.
   const Inode* inode(const MountedInode& inode) const;
+  // True if other clients cannot find the file before they have recalled a lease under which it may be changed.
+  bool covers(const MountedInode& file) const;
+  // True if the lease of its directory shows that the inode still has its newest name.
+  bool is_named(const MountedInode& inode) const;
   // For a directory with a lease. `unsupported` if a request is necessary, and may follow now.
   Task<Result<const Inode*>> look_up(MountedInode& directory, std::string name);
   // The same. Sets the seed and the times of the entry.
@@ -73,6 +80,8 @@ class BufferedEntries {
   using EntryPtr = std::shared_ptr<BufferedEntry>;
   static Inode& inode_of(const MountedInode& inode) { return inode.lease ? inode.lease->inode : inode.buffered->inode; }
   FileTime wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
+  // True if no other client can have changed the directory.
+  bool is_held(const MountedInode& directory) const;
   // True if the lease shows which names the directory has, and others may be added.
   bool is_leased(const MountedInode& directory) const;
   // The cluster does not store entries in time, so no more are buffered.
@@ -92,7 +101,8 @@ class BufferedEntries {
   op::AddEntries take_batch(MountedInode& directory, std::vector<MountedInode*>& batch);
   Task<Result<AddedEntries>> send(MountedInode& directory, op::AddEntries request);
   static void note_failure(DirectoryLease& lease, const Error& error);
-  void note_stored(MountedInode& inode, AddedEntry added, bool go_on);
+  // `confirmed`: when the request was sent; not set if the lease is to end.
+  void note_stored(MountedInode& inode, AddedEntry added, Instant confirmed);
   void give_up(MountedInode& inode, const Error& why);
   void remove(MountedInode& inode, Status result);
 
@@ -113,6 +123,7 @@ class BufferedEntries {
   MountClient& client_;
   ClientSession& session_;
   HeldLeases& leases_;
+  DirectoryCache& directories_;
   const BufferOptions options_;
   std::map<std::uint64_t, MountedInode*> entries_, waiting_;  // by number: all, and those that are not due
   std::uint64_t last_ = 0;                                    // number

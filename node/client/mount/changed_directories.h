@@ -1,5 +1,6 @@
 // The attributes of directories as the cluster has returned them with a change of their names. The kernel asks for them
-// before it uses such a directory again, which then costs no request.
+// before it uses such a directory again, which then costs no request. They are not under a lease, so only a mount with
+// relaxed consistency has them.
 #pragma once
 
 #include <optional>

@@ -26,8 +26,6 @@ constexpr Duration kReadAgain = kDirectoryCacheTtl * 3 / 4;
 constexpr Duration kKernelCacheMax = seconds(2);
 constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
 constexpr Duration kIdle = kDirectoryCacheTtl;
-// Entries of a listing whose attributes are requested one by one.
-constexpr std::size_t kUnknownMax = 16;
 
 }  // namespace
 
@@ -67,20 +65,8 @@ DirectoryCache::DirectoryPtr DirectoryCache::find(const Id& directory) {
   return cached;
 }
 
-DirectoryCache::DirectoryPtr DirectoryCache::find_with_attributes(const Id& directory) {
-  DirectoryPtr cached = find(directory);
-  if (!cached) return nullptr;
-  std::size_t unknown = 0;
-  for (const CachedDirectory::Entry& entry : cached->entries)
-    if (!entry.covered && (entry.inode.type != FileType::directory || !find(entry.inode.id))) ++unknown;
-  return unknown <= kUnknownMax ? cached : nullptr;
-}
-
 const Inode* DirectoryCache::inode(const MountedInode& inode) {
-  if (inode.directory()) {
-    const DirectoryPtr cached = find(inode.id);
-    return cached ? &cached->inode : nullptr;
-  }
+  if (const DirectoryPtr cached = find(inode.id)) return &cached->inode;
   for (const MountedName* name = inode.names; name != nullptr; name = name->next) {
     const DirectoryPtr cached = find(name->directory->id);
     const CachedDirectory::Entry* entry = cached ? cached->find(name->name) : nullptr;
@@ -95,7 +81,7 @@ Result<const Inode*> DirectoryCache::look_up(const Id& directory, std::string_vi
   const CachedDirectory::Entry* entry = cached->find(name);
   if (entry == nullptr) return name == kSnapshotsName ? Code::unsupported : Code::not_found;
   if (entry->covered) return &entry->inode;
-  const DirectoryPtr below = entry->inode.type == FileType::directory ? find(entry->inode.id) : nullptr;
+  const DirectoryPtr below = find(entry->inode.id);
   if (!below) return Code::unsupported;
   return &below->inode;
 }
@@ -109,7 +95,20 @@ void DirectoryCache::note_told(MountedInode& inode, Duration valid) {
   inode.told_until = std::max(inode.told_until, env_.now() + valid);
 }
 
+Task<void> DirectoryCache::expire(MountedInode& inode) {
+  if (inode.told_until <= env_.now()) co_return;
+  std::vector<MountedInode*> told(1, &inode);
+  co_await kernel_.expire(std::move(told));
+}
+
 // --- reading directories ---
+
+void DirectoryCache::missed(MountedInode& inode) {
+  const bool pinned = inode.file && inode.file->pinned;
+  const bool apart = inode.type == FileType::regular && inode.names != nullptr && find(inode.names->directory->id);
+  MountedInode& kept = pinned || apart ? inode : inode.nearest_directory(inode);
+  if (kept.directory() || kept.type == FileType::regular) missed(kept, Miss::look_up);
+}
 
 void DirectoryCache::missed(MountedInode& directory, Miss what) {
   const Instant now = env_.now();
@@ -122,7 +121,7 @@ void DirectoryCache::missed(MountedInode& directory, Miss what) {
 void DirectoryCache::begin_reading(MountedInode& directory) {
   const Instant now = env_.now();
   // No read lease covers the former, and it would recall the write lease of the latter.
-  if (directory.snapshot || directory.lease) return;
+  if (directory.snapshot || directory.lease || (directory.file && directory.file->lease.in_inode)) return;
   if (now < directory.cache_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
   if (!reading_.try_emplace(directory.id, false).second) return;
   directory.cache_after = now + kReadPause;
@@ -172,7 +171,7 @@ Task<Status> DirectoryCache::read_entries(MountedInode& directory, CachedDirecto
       CachedDirectory::Entry& entry = into.entries.emplace_back();
       entry.inode = std::move(file.inode);
       entry.name = std::move(file.name);
-      entry.covered = file.in_entry;
+      entry.covered = file.in_entry && !entry.inode.lease;
     }
     if (!page.more || page.entries.empty()) co_return Status();
     if (into.bytes >= kDirectoryBytesMax) co_return Error(Code::too_large, "the directory is too large to be cached");

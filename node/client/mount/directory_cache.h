@@ -45,8 +45,6 @@ class DirectoryCache {
   // What these functions return is current at this moment, and null if that is not known.
   using DirectoryPtr = std::shared_ptr<const CachedDirectory>;
   DirectoryPtr find(const Id& directory);
-  // Only if the attributes of nearly all entries are known, too.
-  DirectoryPtr find_with_attributes(const Id& directory);
   // The inode of a file or directory; valid until the caller waits for anything.
   const Inode* inode(const MountedInode& inode);
   // The inode to which a name belongs, equally valid. `not_found` if there is no such name, `unsupported` if a request
@@ -59,12 +57,16 @@ class DirectoryCache {
 
   // The kernel is told attributes. Returns until when it may use them.
   Instant tell(MountedInode& inode);
-  // The same for those that no lease covers: they are used for this time.
+  // The same for those that no read lease covers: they are used for this time.
   void note_told(MountedInode& inode, Duration valid);
+  // Ends that early.
+  Task<void> expire(MountedInode& inode);
 
   // A request was necessary because the directory is not cached. After several of them, it is read as a whole.
-  enum class Miss : unsigned { look_up = 1, listing = 4 };
+  enum class Miss : unsigned { look_up = 1, listing = 7 };
   void missed(MountedInode& directory, Miss what);
+  // The same for the attributes of any inode. A file with a record of its own is kept by itself.
+  void missed(MountedInode& inode);
   // This mount changes the directory, so that keeping it would only cause recalls.
   static void changes(MountedInode& directory) { directory.misses = 0; }
   std::size_t size() const { return cached_.size(); }

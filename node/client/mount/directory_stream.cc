@@ -47,7 +47,7 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
 
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
   if (position == 0) {
-    cached_ = directories_.find_with_attributes(directory_.id);
+    cached_ = directories_.find(directory_.id);
     if (!cached_) directories_.missed(directory_, DirectoryCache::Miss::listing);
     names_.clear();
     ends_.clear();

@@ -121,11 +121,14 @@ op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<
     MountedInode& inode = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
     BufferedEntry& buffered = *inode.buffered;
     buffered.sent = env_.now();
+    buffered.leased =
+        inode.type == FileType::regular && inode.file && (inode.file->descriptors > 0 || inode.file->unsaved());
     NewEntry entry{.name = buffered.name,
                    .seed = buffered.seed,
                    .type = inode.type,
                    .attributes = inode_of(inode).attributes,
-                   .device = buffered.inode.device.value_or(0)};
+                   .device = buffered.inode.device.value_or(0),
+                   .leased = buffered.leased};
     entry.content.swap(buffered.content);
     bytes += encode(request.entries.emplace_back(entry)).size() + (inode.directory() ? kPathMax : 0);
     entry.content.swap(buffered.content);
@@ -135,8 +138,8 @@ op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<
   }
   const FileTime modified = lease.inode.attributes.modified;
   if (std::exchange(lease.stored_modified, modified) != modified) request.modified = modified;
-  const HeldLeases::HeldLease& held = leases_.held(directory.id);
-  request.session = held.secret;
+  const WriteLease& held = leases_.held(directory.id).lease;
+  request.session = held.session;
   request.hold = held.hold;
   return request;
 }
@@ -185,7 +188,7 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
     const std::uint64_t losses = losses_;
     for (std::size_t i = 0; i < batch.size(); ++i) {
       if (added.ok() && !added->entries[i].id.is_zero()) {
-        note_stored(*batch[i], std::move(added->entries[i]), go_on);
+        note_stored(*batch[i], std::move(added->entries[i]), go_on ? sent : Instant());
       } else {
         give_up(*batch[i], why);
       }
@@ -200,7 +203,7 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
   return_if_done(directory);
 }
 
-void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, bool go_on) {
+void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, Instant confirmed) {
   const InodePin stays(table_, inode);
   MountedInode& directory = *inode.buffered->directory;
   Inode& stored = inode_of(inode);
@@ -213,11 +216,15 @@ void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, bool go
   stored.id = added.id;
   stored.version = added.version;
   names_ += directory.lease->stored.insert(hash_of(inode.buffered->name)).second;
+  const bool leased = inode.buffered->leased;
   remove(inode, Status());
+  inode.named_at = env_.now();
+  if (leased || inode.directory()) leases_.inherit(inode.id, directory.id);
+  if (leased) on_leased(inode, confirmed);
   if (!inode.directory()) return;
   inode.handle = std::move(added.handle);
   inode.handle_until = directory.handle_until;
-  if (!leases_.inherit(inode.id, directory.id) || !go_on) end_lease(inode);
+  if (!leases_.is_heard(inode.id) || confirmed == Instant()) end_lease(inode);
   begin_storing(inode);
   return_if_done(inode);
 }

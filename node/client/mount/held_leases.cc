@@ -3,120 +3,100 @@
 #include <algorithm>
 
 #include "base/decrease.h"
-#include "node/model/schema/write_lease.h"
 
 namespace vnetfs::node {
-
-namespace {
-constexpr Duration kLeaseRequestTimeout = seconds(3);
-}  // namespace
 
 HeldLeases::HeldLeases(Env& env, ClientSession& session, RemoteMetadataClient& files, Recalled recalled)
     : env_(env), session_(session), files_(files), recalled_(std::move(recalled)), tasks_(env.loop()) {}
 
-template <class Method>
-Task<Result<typename Method::Response>> HeldLeases::ask(Id file, typename Method::Request request) {
-  HeldLease lease;
-  CO_ASSIGN_OR_RETURN(lease.secret, co_await session_.session(kLeaseRequestTimeout));
-  if (leases_.size() - inherited_ >= WriteLease::kOfSessionMax)
-    co_return Error(Code::too_large, "too many write leases");
-  lease.hold = env_.random().id();
-  lease.member = members_left_;
-  const bool added = leases_.emplace(file, lease).second;
-  CHECK_MSG(added, "a file has one lease at a time");
-  Session& members = session_.members();
-  if (!member_) member_ = members.any_member();
-  const net::Target member = *member_;
+Task<Result<WriteLease>> HeldLeases::prepare(Id file) {
+  const Instant deadline = env_.now() + kLeaseRequestTimeout;
+  WriteLease lease;
+  CO_ASSIGN_OR_RETURN(lease.session, co_await session_.session(kLeaseRequestTimeout));
   const std::uint64_t number = members_left_;
-  request.session = lease.secret;
-  request.hold = lease.hold;
-  const net::CallOptions options(kLeaseRequestTimeout);
-  auto reply = co_await members.peers().template call<Method>(member, std::move(request), options);
-  const bool same_member = number == members_left_;
-  if (reply.ok()) {
-    if (same_member && !std::exchange(watching_, true)) tasks_.spawn(watch(member, lease.secret, number));
-    co_return std::move(reply->response);
+  const net::Target member = member_ ? *member_ : session_.members().any_member();
+  if (!member_) {
+    auto channel = co_await session_.members().peers().channel(member, net::Purpose::control, deadline);
+    if (!channel.ok()) co_return channel.error();
+    if (number != members_left_ || tasks_.cancelled()) co_return Code::busy;
+    if (!member_) member_id_ = (*channel)->peer().id;
   }
-  leases_.erase(file);
-  // The names of a directory are counted under its lease.
-  const bool too_many = reply.is(Code::too_large) && std::is_same_v<Method, net::AcquireWriteLease>;
-  const bool refused =
-      reply.is(Code::in_use) || reply.is(Code::permission_denied) || reply.is(Code::unsupported) || too_many;
-  // Otherwise it may have been granted.
-  if (!refused) return_later(file, lease);
-  if (!refused && same_member && !watching_) recall_all();
+  lease.hold = env_.random().id();
+  lease.member = member_id_;
+  const HeldLease held{lease, number};
+  const bool added = leases_.emplace(file, held).second;
+  CHECK_MSG(added, "a file has one lease at a time");
+  if (!member_) tasks_.spawn(watch(member_.emplace(member), lease.session, number));
+  co_return lease;
+}
+
+bool HeldLeases::is_heard(const Id& file) { return early_.erase(file) == 0 && held(file).member == members_left_; }
+
+Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, std::string handle) {
+  CO_ASSIGN_OR_RETURN(const WriteLease lease, co_await prepare(directory));
+  Result<net::Reply<net::LeaseDirectory>> reply = Code::unreachable;
+  net::LeaseDirectoryRequest request{lease.session, std::move(handle), lease.hold};
+  const net::CallOptions options(kLeaseRequestTimeout);
+  if (member_) reply = co_await session_.members().peers().call<net::LeaseDirectory>(*member_, request, options);
+  if (reply.ok()) co_return std::move(reply->response);
+  forget(directory);
+  const bool refused = reply.is(Code::in_use) || reply.is(Code::permission_denied) || reply.is(Code::unsupported);
+  // Otherwise it may have been granted: the names of a directory are counted under its lease.
+  if (!refused) return_later({lease.session, {directory, lease.hold}});
   co_return std::move(reply).error();
 }
 
-Task<Result<net::AcquireWriteLeaseResponse>> HeldLeases::acquire(Id file, std::string handle) {
-  return ask<net::AcquireWriteLease>(file, {.handle = std::move(handle)});
-}
-
-Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, std::string handle) {
-  return ask<net::LeaseDirectory>(directory, {.directory = std::move(handle)});
-}
-
-bool HeldLeases::inherit(const Id& directory, const Id& parent) {
-  HeldLease lease = held(parent);
-  lease.inherited = true;
-  const bool added = leases_.emplace(directory, lease).second;
-  inherited_ += added;
-  return added && lease.member == members_left_;
-}
-
-Task<void> HeldLeases::give_back(Id file) {
-  auto held = leases_.extract(file);
+Task<void> HeldLeases::return_directory(Id directory) {
+  auto held = leases_.extract(directory);
   if (held.empty()) co_return;
-  const HeldLease lease = held.mapped();
-  if (lease.inherited) decrease(inherited_);
-  const Status returned = co_await send_return(file, lease, kLeaseRequestTimeout);
-  if (!returned.ok()) return_later(file, lease);
+  const net::ReturnWriteLeaseRequest request{held.mapped().lease.session, {directory, held.mapped().lease.hold}};
+  const Status returned = co_await send_return(request, kLeaseRequestTimeout);
+  if (!returned.ok()) return_later(request);
 }
 
-Task<Status> HeldLeases::send_return(Id file, HeldLease lease, Duration timeout) {
-  net::ReturnWriteLeaseRequest request{.session = lease.secret, .lease = {file, lease.hold}};
+Task<Status> HeldLeases::send_return(net::ReturnWriteLeaseRequest request, Duration timeout) {
   std::optional<net::Target> first = member_;
   CO_RETURN_IF_ERROR(co_await files_.call<net::ReturnWriteLease>(std::move(request), true, timeout, &first));
   co_return Status();
 }
 
 // If this fails, too, the lease is revoked when another client needs the file.
-void HeldLeases::return_later(const Id& file, const HeldLease& lease) {
-  if (returning_ < WriteLease::kOfSessionMax && !tasks_.cancelled()) tasks_.spawn(keep_returning(file, lease));
+void HeldLeases::return_later(net::ReturnWriteLeaseRequest request) {
+  if (returning_ < WriteLease::kOfSessionMax && !tasks_.cancelled()) tasks_.spawn(keep_returning(std::move(request)));
 }
 
-Task<void> HeldLeases::keep_returning(Id file, HeldLease lease) {
+Task<void> HeldLeases::keep_returning(net::ReturnWriteLeaseRequest request) {
   ++returning_;
-  (void)(co_await send_return(file, lease, kWriteLeaseRevoked)).ok();
+  (void)(co_await send_return(std::move(request), kWriteLeaseRevoked)).ok();
   decrease(returning_);
 }
 
 void HeldLeases::recall_all() {
   member_.reset();
   ++members_left_;
-  watching_ = false;
+  early_.clear();
   std::vector<Id> files;
   for (const auto& [file, lease] : leases_) files.push_back(file);
   for (const Id& file : files) recalled_(file);
 }
 
-Task<void> HeldLeases::confirm_stored(HeldLease recall) {
+Task<void> HeldLeases::confirm_stored(net::ReturnWriteLeaseRequest recall) {
   Status stored;
   if (store_directories) stored = co_await store_directories();
   // The entries are sent again, and the member repeats its recall.
   if (!stored.ok()) co_return;
-  (void)(co_await send_return(Id(), recall, kLeaseRequestTimeout)).ok();
+  (void)(co_await send_return(std::move(recall), kLeaseRequestTimeout)).ok();
 }
 
 void HeldLeases::pass_on(const net::LeasedFile& recall, const Id& secret) {
-  HeldLease other{.secret = secret, .hold = recall.hold};
-  if (recall.file.is_zero()) return tasks_.spawn(confirm_stored(other));
-  auto held = leases_.find(recall.file);
-  if (held != leases_.end() && held->second.hold == recall.hold) return recalled_(recall.file);
-  // It may be that of a new directory whose id is not known here yet. The recall will be repeated.
-  if (std::ranges::any_of(leases_, [&](const auto& each) { return each.second.hold == recall.hold; })) return;
+  if (recall.file.is_zero()) return tasks_.spawn(confirm_stored({secret, recall}));
+  auto is_recalled = [&recall](const auto& each) { return each.second.lease.hold == recall.hold; };
+  if (auto held = leases_.find(recall.file); held != leases_.end() && is_recalled(*held)) return recalled_(recall.file);
   // It was returned meanwhile, or granted after its request had been given up.
-  return_later(recall.file, other);
+  if (std::ranges::none_of(leases_, is_recalled)) return return_later({secret, recall});
+  // It may be that of a new file whose id is not known here yet. In any case, the recall will be repeated.
+  if (early_.size() == WriteLease::kOfSessionMax) early_.clear();
+  early_.insert(recall.file);
 }
 
 Task<void> HeldLeases::watch(net::Target member, Id secret, std::uint64_t number) {

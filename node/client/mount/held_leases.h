@@ -1,15 +1,19 @@
-// The write leases of a client session: acquires and returns them, and learns of their recalls (docs/design/leases.md).
+// The write leases of a client session, and their recalls (docs/design/write-leases.md).
 #pragma once
 
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "node/client/remote/client_session.h"
 #include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
+
+// Without a lease by then, changes are stored at once.
+inline constexpr Duration kLeaseRequestTimeout = seconds(3);
 
 class HeldLeases {
  public:
@@ -21,48 +25,48 @@ class HeldLeases {
   // The remaining leases end with the session.
   Task<void> stop() { return tasks_.stop(); }
 
-  // For a file that the session keeps open, and has no lease on. Fails within seconds: then store changes at once.
-  Task<Result<net::AcquireWriteLeaseResponse>> acquire(Id file, std::string handle);
-  // The same for a directory.
-  Task<Result<net::LeaseDirectoryResponse>> acquire_directory(Id directory, std::string handle);
-  // A new directory has got a lease like that of its parent. Returns false if its recalls cannot be received.
-  bool inherit(const Id& directory, const Id& parent);
+  // Returns a lease for a change to take, and waits for its recalls until forget(). For a file that does not exist yet,
+  // any unique id will do.
+  Task<Result<WriteLease>> prepare(Id file);
+  void forget(const Id& file) { leases_.erase(file); }
+  // A new file or directory has got a lease like that which is held under `other`.
+  void inherit(const Id& file, const Id& other) { leases_.emplace(file, held(other)); }
+  // False if it was recalled before its id was known, or if its recalls cannot be received.
+  bool is_heard(const Id& file);
   struct HeldLease {
-    Id secret;  // of the session
-    Id hold;
+    WriteLease lease;          // with the secret of the session
     std::uint64_t member = 0;  // identifies the one that passes its recalls on
-    bool inherited = false;
   };
-  // Until give_back() is called.
+  bool contains(const Id& file) const { return leases_.contains(file); }
   const HeldLease& held(const Id& file) const { return leases_.at(file); }
+
+  Task<Result<net::LeaseDirectoryResponse>> acquire_directory(Id directory, std::string handle);
+  // Call it when the entries are stored. If this takes long, it continues in the background.
+  Task<void> return_directory(Id directory);
   // Awaited when a member asks that the entries of all directories are stored. May be empty.
   std::function<Task<Status>()> store_directories;
-  // Call it when the changes are stored. If this takes long, it continues in the background.
-  Task<void> give_back(Id file);
-  // The next leases may come from another member, and belong to another session.
+
+  // The next leases may name another member, and belong to another session.
   void recall_all();
 
  private:
-  // Sets the session and the hold of the request.
-  template <class Method>
-  Task<Result<typename Method::Response>> ask(Id file, typename Method::Request request);
   void pass_on(const net::LeasedFile& recall, const Id& secret);
-  Task<void> confirm_stored(HeldLease recall);
+  Task<void> confirm_stored(net::ReturnWriteLeaseRequest recall);
   Task<void> watch(net::Target member, Id secret, std::uint64_t number);
-  Task<Status> send_return(Id file, HeldLease lease, Duration timeout);
-  void return_later(const Id& file, const HeldLease& lease);
-  Task<void> keep_returning(Id file, HeldLease lease);
+  Task<Status> send_return(net::ReturnWriteLeaseRequest request, Duration timeout);
+  void return_later(net::ReturnWriteLeaseRequest request);
+  Task<void> keep_returning(net::ReturnWriteLeaseRequest request);
 
   Env& env_;
   ClientSession& session_;
   RemoteMetadataClient& files_;
   const Recalled recalled_;
   std::map<Id, HeldLease> leases_;     // by file; also those that are being acquired
-  std::optional<net::Target> member_;  // has granted all leases that are not recalled
-  std::uint64_t members_left_ = 0;     // identifies `member_`
-  bool watching_ = false;              // `member_`
-  std::size_t inherited_ = 0;
-  std::size_t returning_ = 0;  // in the background
+  std::set<Id> early_;                 // files that were recalled before their ids were known here
+  std::optional<net::Target> member_;  // is watched, and named by all leases that are not recalled
+  NodeId member_id_;
+  std::uint64_t members_left_ = 0;  // identifies `member_`
+  std::size_t returning_ = 0;       // in the background
   TaskGroup tasks_;
 };
 

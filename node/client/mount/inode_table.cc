@@ -45,6 +45,8 @@ MountedInode& InodeTable::add(MountedInode& directory, std::string_view name, co
 void InodeTable::add(MountedInode& directory, std::string_view name, MountedInode& inode) {
   if (auto known = names_.find(Key{&directory, name}); known != names_.end() && known->second->inode == &inode) {
     // Requests use the first name. Other clients may have removed the others, or given them to other files.
+    if (inode.names == known->second.get()) return;
+    inode.named_at = Instant();
     unlink(*known->second);
     known->second->next = std::exchange(inode.names, known->second.get());
     return;
@@ -56,6 +58,8 @@ void InodeTable::add(MountedInode& directory, std::string_view name, MountedInod
   pin(directory);
   const Key key{&directory, fresh->name};
   names_.emplace(key, std::move(fresh));
+  inode.named_at = Instant();
+  drop_former(inode);
   decrease(inode.pins);
 }
 
@@ -70,9 +74,20 @@ void InodeTable::remove(MountedInode& directory, std::string_view name) {
   if (found == names_.end()) return;
   std::unique_ptr<MountedName> gone = std::move(found->second);
   names_.erase(found);
+  MountedInode& inode = *gone->inode;
+  const bool newest = inode.names == gone.get();
   unlink(*gone);
-  drop_if_unused(*gone->inode);
+  if (newest) inode.named_at = Instant();
+  if (newest && !inode.directory() && !inode.former) {
+    pin(directory);
+    inode.former = std::move(gone);
+  }
+  drop_if_unused(inode);
   unpin(directory);
+}
+
+void InodeTable::drop_former(MountedInode& inode) {
+  if (const std::unique_ptr<MountedName> former = std::move(inode.former)) unpin(*former->directory);
 }
 
 void InodeTable::change_id(MountedInode& inode, const Id& id) {
@@ -113,6 +128,7 @@ void InodeTable::drop_if_unused(MountedInode& inode) {
   auto entry = inodes_.find(inode.id);
   std::unique_ptr<MountedInode> gone = std::move(entry->second);
   inodes_.erase(entry);
+  drop_former(*gone);
   while (gone->names != nullptr) {
     MountedInode& directory = *gone->names->directory;
     auto name = names_.find(Key{&directory, gone->names->name});

@@ -43,7 +43,10 @@ struct MountedInode {
   std::uint64_t known = 0;          // references of the kernel
   std::size_t pins = 0;             // names in it, and operations that use it
   MountedName* names = nullptr;     // newest first
-  std::string handle;               // of a directory; empty if unknown
+  Instant named_at{};               // it had the newest one at this time, or later
+  // Of a file without names: the one that it had last. From there it can be followed (pinned_files.h).
+  std::unique_ptr<MountedName> former;
+  std::string handle;  // of a directory; empty if unknown
   Instant handle_until{};
   chunker::Etag cached{};   // the content of which the kernel may have pages
   std::uint64_t shown = 0;  // the version whose attributes the kernel may have
@@ -108,6 +111,7 @@ class InodeTable {
   };
   void drop_if_unused(MountedInode& inode);
   void unlink(MountedName& name);
+  void drop_former(MountedInode& inode);
 
   MountedInode root_;
   std::unordered_map<Id, std::unique_ptr<MountedInode>> inodes_;

@@ -19,18 +19,16 @@ constexpr Duration kLeasedAgain = seconds(1), kAskedAgain = seconds(30);
 constexpr unsigned kNamesForCreation = 1000;
 // Programs wait for a lease for this time, and then go on without it.
 constexpr Duration kGrantAwaited = milliseconds(250);
-// A lease is not used for longer without a sign that it exists: its recalls may get lost between the members, and those
-// of a new directory are not understood before its id is known.
-constexpr Duration kUnheardMax = seconds(5);
-static_assert(2 * kUnheardMax < kWriteLeaseRevoked);
-
 }  // namespace
 
 bool BufferedEntries::is_leased(const MountedInode& directory) const {
+  return is_held(directory) && !directory.lease->ended;
+}
+
+bool BufferedEntries::is_held(const MountedInode& directory) const {
   const DirectoryLease* lease = directory.lease.get();
-  if (lease == nullptr || lease->state != DirectoryLease::State::held || lease->ended || !session_.valid())
-    return false;
-  return (directory.buffered && !directory.buffered->sent) || env_.now() < lease->confirmed + kUnheardMax;
+  if (lease == nullptr || lease->state != DirectoryLease::State::held || !session_.valid()) return false;
+  return (directory.buffered && !directory.buffered->sent) || env_.now() < lease->confirmed + kWriteLeaseTrusted;
 }
 
 void BufferedEntries::note_created(MountedInode& directory, MountedInode& created) {
@@ -89,6 +87,8 @@ Task<void> BufferedEntries::acquire(MountedInode& directory) {
   }
   DirectoryLease& lease = *directory.lease;
   lease.state = DirectoryLease::State::held;
+  lease.granted = env_.now();
+  lease.hold = leases_.held(directory.id).lease.hold;
   lease.inode = std::move(granted->inode);
   lease.stored_modified = lease.inode.attributes.modified;
   lease.defaults = granted->defaults;
@@ -151,7 +151,8 @@ void BufferedEntries::return_if_done(MountedInode& directory) {
 Task<void> BufferedEntries::return_lease(MountedInode& directory) {
   // The caller still uses the lease.
   co_await yield(env_.loop());
-  co_await leases_.give_back(directory.id);
+  co_await directories_.expire(directory);
+  co_await leases_.return_directory(directory.id);
   remove_lease(directory);
 }
 

@@ -74,8 +74,6 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   const std::uint64_t number = wanted.owner = number_owner(use, wanted);
   const bool wrote = use->lock_owners[number].writes();
   if (lost_locks(use->lock_owners[number])) co_return locks_lost();
-  // A change has one handle: that of a lock, or that of a lease.
-  CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(use));
   // A program that gives up its exclusive lock for a shared one lets others read.
   if (!wanted.exclusive && wrote) CO_RETURN_IF_ERROR(co_await files_.write_back().store(use.inode()));
   // The handle for changes under the lock must stay valid when the file is renamed.
@@ -93,7 +91,7 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   owner.session = files_.pins().sessions_lost();
   note_granted(owner, wanted, std::move(answer.handle));
   // The previous owner of the lock may have changed the file.
-  Status current = co_await files_.refresh_pages(use.inode());
+  Status current = co_await files_.validate(use.inode(), Duration(0));
   if (current.ok()) co_return answer.outcome;
   // What the owner had locked before could be in the same range, and stays.
   if (first) (void)(co_await release_lock(use, wanted)).ok();

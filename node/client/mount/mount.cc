@@ -9,48 +9,9 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::uint32_t kSetGroup = 02000;
-
-// Keeps a file's changes from being stored while its name changes.
-class PausedWriteBack {
- public:
-  explicit PausedWriteBack(OpenFiles& files) : files_(files) {}
-  ~PausedWriteBack() {
-    if (use_) files_.write_back().release(use_->inode());
-  }
-  PausedWriteBack(const PausedWriteBack&) = delete;
-  PausedWriteBack& operator=(const PausedWriteBack&) = delete;
-  // Does nothing if the file has no state.
-  Task<Status> hold(MountedInode* inode) {
-    if (inode == nullptr || !inode->file) co_return Status();
-    auto use = std::make_unique<OpenFiles::Use>(files_, *inode);
-    CO_RETURN_IF_ERROR(co_await files_.write_back().hold(*inode));
-    use_ = std::move(use);
-    co_return Status();
-  }
-
- private:
-  OpenFiles& files_;
-  OpenFiles::Descriptor use_;
-};
-
-// False if another client has given the name to another file. That one is not open here, so it must not be pinned for
-// this mount when it is removed: it would never be released.
-Task<bool> still_named(MountClient& client, const MountedInode& inode, MountedInode& directory, std::string name) {
-  auto found = co_await client.look_up(directory, std::move(name), false);
-  co_return !found.ok() || found->inode.id == inode.id;
-}
-
-// For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
-Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountClient& client, MountedInode* inode) {
-  std::unique_ptr<FileStatus> status;
-  if (inode == nullptr || !(inode->directory() || is_special(inode->type))) co_return status;
-  auto found = co_await client.find(*inode, false);
-  if (found.is(Code::stale)) co_return status;
-  if (!found.ok()) co_return found.error();
-  status = std::make_unique<FileStatus>(status_of(found->inode));
-  --status->links;
-  co_return status;
-}
+// How long the kernel may use the attributes of a directory with a write lease, unless that is returned before. A lease
+// is not revoked so soon after it was trusted.
+constexpr Duration kLeasedDirectoryShown = seconds(1);
 
 bool is_removed(const MountedInode& inode) { return inode.removed && inode.names == nullptr; }
 
@@ -62,15 +23,16 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       options_(std::move(options)),
       client_(env, table_, files, names, options_.path, options_.timeout),
       directories_(env, table_, client_, session.members(), kernel),
-      session_(session),
       leases_(env, session, files,
               [this](const Id& id) {
                 files_.leases().lease_recalled(id);
                 entries_.recalled(id);
               }),
-      entries_(env, table_, client_, session, leases_, options_.entries),
+      entries_(env, table_, client_, session, leases_, directories_, options_.entries),
       files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
   client_.store_buffered = [this](MountedInode& inode) { return entries_.store(inode); };
+  client_.returns_directories = options_.files.valid > Duration(0);
+  entries_.on_leased = [this](MountedInode& file, Instant confirmed) { files_.leases().adopt(file, confirmed); };
   leases_.store_directories = [this] { return entries_.end_leases(); };
 }
 
@@ -120,6 +82,8 @@ Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Liste
   const Inode& found = listed.entry->inode;
   // A snapshot is listed with the time when it was taken, and not with the attributes of its directory.
   if (directory.lists_snapshots) return Entry();
+  // Without a lease, the kernel would ask for them anyway.
+  if (options_.files.valid == Duration(0)) return Entry();
   // Its id may not be known here yet.
   if (directory.lease && directory.lease->buffered.contains(listed.entry->name)) return Entry();
   if (listed.cached || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
@@ -136,17 +100,22 @@ Result<Mount::Entry> Mount::look_up_cached(MountedInode& directory, const std::s
   if (!found.ok()) return found.error();
   Entry entry = tell(directory, name, **found);
   entry.cached = true;
+  entry.inode->named_at = env_.now();
   entry.status.leased_until = directories_.tell(*entry.inode);
   return entry;
 }
 
 Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::string name) {
+  const Instant asked = env_.now();
   auto found = co_await client_.look_up(directory, name, false);
   const bool cached = directories_.find(directory.id) != nullptr;
   if (!cached) directories_.missed(directory, DirectoryCache::Miss::look_up);
   if (!found.ok()) co_return found.error();
   Entry entry = tell(directory, name, found->inode);
   MountedInode& inode = *entry.inode;
+  inode.named_at = asked;
+  entry.requested = true;
+  entry.plain = found->inode.attributes.xattrs.empty();
   if (found->in_snapshot && !directory.snapshot) {
     inode.snapshot = inode.id;
     inode.lists_snapshots = true;
@@ -154,28 +123,49 @@ Task<Result<Mount::Entry>> Mount::request_look_up(MountedInode& directory, std::
   if (inode.directory()) {
     inode.handle = std::move(found->handle);
     inode.handle_until = env_.now() + kHandleUsed;
-    // Its attributes are cached with its own entries.
-    if (cached) directories_.missed(inode, DirectoryCache::Miss::look_up);
   }
+  // Its attributes are cached with its own entries.
+  if (cached) directories_.missed(inode);
   co_return entry;
+}
+
+MountedInode* Mount::find_leased(MountedInode& directory, const std::string& name) {
+  MountedInode* inode = table_.find(directory, name);
+  if (inode == nullptr || inode->buffered || inode->names->directory != &directory || inode->names->name != name)
+    return nullptr;
+  const bool written = inode->file && files_.leases().has_lease(*inode->file);
+  if (written && inode->named_at >= inode->file->lease.granted) return inode;
+  if (!written && entries_.inode(*inode) == nullptr && directories_.inode(*inode) == nullptr) return nullptr;
+  if (entries_.is_named(*inode)) return inode;
+  const DirectoryCache::DirectoryPtr cached = inode->lease ? directories_.find(directory.id) : nullptr;
+  const CachedDirectory::Entry* entry = cached ? cached->find(name) : nullptr;
+  return entry != nullptr && entry->inode.id == inode->id ? inode : nullptr;
 }
 
 Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string name) {
   Result<Entry> entry = Code::unsupported;
-  if (directory.lease) {
+  MountedInode* leased = find_leased(directory, name);
+  if (leased != nullptr) {
+    ++leased->known;
+    entry = Entry{.inode = leased, .cached = true};
+  } else if (directory.lease) {
     auto buffered = co_await entries_.look_up(directory, name);
     entry = buffered.ok() ? Result<Entry>(tell(directory, name, **buffered)) : Result<Entry>(buffered.error());
   }
   if (entry.is(Code::unsupported)) entry = look_up_cached(directory, name);
   if (entry.is(Code::unsupported)) entry = co_await request_look_up(directory, name);
-  if (!entry.ok() || !entry->inode->file) co_return entry;
+  if (!entry.ok()) co_return entry;
   MountedInode& inode = *entry->inode;
-  auto open = co_await files_.status(inode);
-  if (!open.ok()) {
+  if (leased == nullptr && !inode.file && entries_.inode(inode) == nullptr) co_return entry;
+  const OpenFile* file = inode.file.get();
+  if (entry->requested && file != nullptr && file->known() && file->inode.version == inode.shown && !file->unsaved())
+    co_return entry;
+  auto own = co_await status(inode);
+  if (!own.ok()) {
     forget(inode, 1);
-    co_return open.error();
+    co_return own.error();
   }
-  entry->status = *open;
+  entry->status = *own;
   co_return entry;
 }
 
@@ -209,15 +199,11 @@ Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& m
   return attributes;
 }
 
-void Mount::changes(MountedInode& directory) {
-  DirectoryCache::changes(directory);
-  changed_.forget(directory.id);
-}
-
-Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made) {
+Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made, Change change) {
   const Attributes attributes = attributes_of(directory, made);
   if (made.type == FileType::regular) {
-    CO_ASSIGN_OR_RETURN(ChangeResult created, co_await client_.create(directory, std::move(name), attributes));
+    CO_ASSIGN_OR_RETURN(ChangeResult created,
+                        co_await client_.create(directory, std::move(name), attributes, std::move(change)));
     changed_.add(std::move(created.directory));
     co_return std::move(created.inode);
   }
@@ -230,9 +216,10 @@ Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name
   co_return co_await client_.in<Inode>(directory, std::move(name), std::move(request));
 }
 
-Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name, NewInode made, Inode& created) {
+Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name, NewInode made, Inode& created,
+                                      bool opens) {
   CO_RETURN_IF_ERROR(check_writable(directory));
-  changes(directory);
+  names_.changes(directory);
   if (directory.lease) {
     NewEntry entry{.name = name,
                    .type = made.type,
@@ -243,7 +230,17 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     if (buffered.ok()) co_return tell(directory, name, created = **buffered);
     if (!buffered.is(Code::unsupported)) co_return buffered.error();
   }
-  CO_ASSIGN_OR_RETURN(created, co_await request_new(directory, name, made));
+  Change change = client_.names().change(options_.timeout);
+  const Id provisional = env_.random().id();
+  Result<WriteLease> lease = Code::unsupported;
+  if (opens) lease = co_await leases_.prepare(provisional);
+  if (lease.ok()) change.lease = LeaseUse{LeaseStep::take, *lease};
+  auto answer = co_await request_new(directory, name, made, std::move(change));
+  // Another program may have found and opened it already. Then the lease is returned when it is recalled.
+  const MountedInode* known = answer.ok() ? table_.find(answer->id) : nullptr;
+  if (lease.ok() && answer.ok() && (known == nullptr || !known->file)) leases_.inherit(answer->id, provisional);
+  leases_.forget(provisional);
+  CO_ASSIGN_OR_RETURN(created, std::move(answer));
   if (!has_attributes(created)) {
     created.type = made.type;
     created.attributes = attributes_of(directory, made);
@@ -256,203 +253,75 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
 
 Task<Result<Mount::Entry>> Mount::make(MountedInode& directory, std::string name, NewInode made) {
   Inode inode;
-  co_return co_await add(directory, std::move(name), std::move(made), inode);
+  co_return co_await add(directory, std::move(name), std::move(made), inode, false);
 }
 
 Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string name, NewInode made, bool exclusive) {
   Inode inode;
-  auto entry = co_await add(directory, std::move(name), std::move(made), inode);
+  const Instant asked = env_.now();
+  auto entry = co_await add(directory, std::move(name), std::move(made), inode, true);
   if (entry.is(Code::exists) && !exclusive) co_return Code::stale;
   if (!entry.ok()) co_return entry.error();
-  co_return Created{.entry = *entry, .descriptor = files_.open_created(*entry->inode, std::move(inode))};
+  // The result of a repeated request may be old.
+  const Instant confirmed = inode.lease && !inode.lease->recalled ? asked : Instant();
+  Created created{.entry = *entry, .descriptor = files_.open_created(*entry->inode, std::move(inode))};
+  const bool leased = leases_.contains(entry->inode->id) && entry->inode->file->lease.state == FileLease::State::none;
+  if (leased) files_.leases().adopt(*entry->inode, confirmed);
+  co_return created;
+}
+
+Task<Result<Mount::Created>> Mount::create_unnamed(MountedInode& directory, NewInode made) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  const std::string name = "#" + env_.random().id().hex();
+  Change change = client_.names().change(options_.timeout);
+  change.unnamed = true;
+  CO_ASSIGN_OR_RETURN(const Inode inode, co_await request_new(directory, name, std::move(made), std::move(change)));
+  Created created{.entry = tell(directory, name, inode)};
+  MountedInode& file = *created.entry.inode;
+  table_.remove(directory, name);
+  auto opened = co_await files_.open(file, false);
+  if (!opened.ok()) {
+    forget(file, 1);
+    co_return opened.error();
+  }
+  created.descriptor = std::move(opened->descriptor);
+  created.entry.status = file.file->status();
+  co_return created;
 }
 
 Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(check_writable(inode));
-  CO_RETURN_IF_ERROR(check_writable(directory));
-  CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
-  directory.creations = 0;
-  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
-  PausedWriteBack held(files_);
-  CO_RETURN_IF_ERROR(co_await held.hold(&inode));
-  CO_ASSIGN_OR_RETURN(std::string from, co_await client_.name_of(inode));
-  changes(directory);
-  MountClient::Request<Inode> request = [&](std::string path) {
-    return client_.names().link(from, std::move(path), options_.timeout);
-  };
-  CO_ASSIGN_OR_RETURN(Inode linked, co_await client_.in<Inode>(directory, name, std::move(request)));
-  if (!has_attributes(linked)) {
-    CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
-    linked = std::move(found.inode);
-  }
-  if (inode.file && linked.id == inode.id) {
-    inode.file->inode.links = linked.links;
-    inode.file->inode.version = linked.version;
-    inode.file->inode.attributes.changed = linked.attributes.changed;
-  }
+  CO_ASSIGN_OR_RETURN(const Inode linked, co_await names_.link(inode, directory, name));
   co_return tell(directory, name, linked);
 }
 
-void Mount::name_changed(MountedInode& inode, MountedInode& directory, const std::string& name) {
-  table_.add(directory, name, inode);
-  // The handle named the file by the old name.
-  if (inode.file && !inode.file->pinned) {
-    inode.file->handle.clear();
-    inode.file->reader.reset();  // it has the old handle
-  }
+Task<Result<Inode>> Mount::request_inode(MountedInode& inode) {
+  directories_.missed(inode);
+  auto found = co_await client_.find(inode, false);
+  if (found.ok()) co_return std::move(found->inode);
+  if (!found.is(Code::stale) || !inode.former) co_return found.error();
+  FileUse use(files_, inode);
+  CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
+  co_return use->inode;
 }
 
-Task<Status> Mount::flush_pending(MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
-  MountedInode* inode = table_.find(directory, name);
-  if (inode != nullptr) CO_RETURN_IF_ERROR(co_await entries_.flush_pending(*inode));
-  co_return Status();
-}
-
-Task<Status> Mount::request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned) {
-  if (what == RemoveWhat::file && !pinned) {
-    CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.unlink(directory, std::move(name)));
-    changed_.add(std::move(after.directory));
-    co_return Status();
-  }
-  MountClient::Request<void> request = [this, what, pinned](std::string path) {
-    if (pinned) return session_.unlink_open(std::move(path), options_.timeout);
-    return client_.names().remove(std::move(path), what, options_.timeout);
-  };
-  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
-}
-
-Task<Status> Mount::remove(MountedInode& directory, std::string name, RemoveWhat what) {
-  CO_RETURN_IF_ERROR(check_writable(directory));
-  directory.creations = 0;
-  const Status flushed = co_await flush_pending(directory, name);
-  MountedInode* inode = table_.find(directory, name);
-  // Removing a stored file makes space for the buffered ones. The request waits until the lease is revoked.
-  const bool frees_space =
-      !flushed.ok() && lacks_space(flushed.error()) && inode != nullptr && !inode->buffered && !inode->directory();
-  if (!frees_space) CO_RETURN_IF_ERROR(flushed);
-  changes(directory);
-  // While the request is answered, others may notice that the name is gone.
-  const InodePin stays(table_, inode != nullptr ? *inode : root());
-  PausedWriteBack held(files_);
-  CO_RETURN_IF_ERROR(co_await held.hold(inode));
-  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
-  CO_ASSIGN_OR_RETURN(bool pinned, co_await files_.pins().must_pin(inode));
-  if (pinned) pinned = co_await still_named(client_, *inode, directory, name);
-  if (inode != nullptr) changed_.forget(inode->id);
-  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, pinned));
-  if (table_.find(directory, name) == inode) table_.remove(directory, name);
-  if (inode != nullptr) co_await files_.pins().name_gone(*inode, pinned);
-  if (last) inode->removed = std::move(last);
-  co_return Status();
-}
-
-Task<Status> Mount::request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                   std::string to_name, RenameMode mode, bool pinned) {
-  CO_ASSIGN_OR_RETURN(std::string to, co_await client_.path_in(to_directory, std::move(to_name)));
-  MountClient::Request<void> request = [&](std::string from) {
-    if (pinned) return session_.rename_onto_open(std::move(from), to, options_.timeout);
-    if (mode == RenameMode::exchange) return client_.names().exchange(std::move(from), to, options_.timeout);
-    return client_.names().rename(std::move(from), to, mode == RenameMode::no_replace, options_.timeout);
-  };
-  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
-}
-
-Task<Result<bool>> Mount::rename_buffered(MountedInode& directory, std::string name, std::string to_name) {
-  MountedInode* inode = table_.find(directory, name);
-  if (inode == nullptr || !inode->buffered) co_return false;
-  const InodePin stays(table_, *inode);
-  CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
-  if (!entries_.rename(*inode, to_name)) co_return false;
-  table_.remove(directory, name);
-  name_changed(*inode, directory, to_name);
-  co_return true;
-}
-
-Task<Status> Mount::flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                        std::string to_name) {
-  // Such a rename needs no request once the directory is leased.
-  if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
-    directory.creations = to_directory.creations = 0;
-  // Like a file, a tree is durable before it gets its final name. In another directory, a quota may apply to it.
-  const MountedInode* moved = table_.find(directory, name);
-  if (moved != nullptr && moved->directory()) {
-    Task<Status> stored = &directory == &to_directory ? entries_.store_all() : entries_.end_leases();
-    CO_RETURN_IF_ERROR(co_await std::move(stored));
-  }
-  CO_RETURN_IF_ERROR(co_await flush_pending(directory, std::move(name)));
-  co_return co_await flush_pending(to_directory, std::move(to_name));
-}
-
-Task<Status> Mount::rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
-                           RenameMode mode) {
-  CO_RETURN_IF_ERROR(check_writable(directory));
-  CO_RETURN_IF_ERROR(check_writable(to_directory));
-  if (directory.lease && &directory == &to_directory && mode != RenameMode::exchange) {
-    CO_ASSIGN_OR_RETURN(const bool done, co_await rename_buffered(directory, name, to_name));
-    if (done) co_return Status();
-  }
-  CO_RETURN_IF_ERROR(co_await flush_before_rename(directory, name, to_directory, to_name));
-  MountedInode* from = table_.find(directory, name);
-  MountedInode* other = table_.find(to_directory, to_name);
-  const bool same = from != nullptr && other == from;  // two names of one file: both stay
-  changes(directory);
-  changes(to_directory);
-  if (from != nullptr) changed_.forget(from->id);
-  if (other != nullptr) changed_.forget(other->id);
-  if (same) other = nullptr;
-  // While the request is answered, others may notice that the names have changed.
-  const InodePin from_stays(table_, from != nullptr ? *from : root());
-  const InodePin other_stays(table_, other != nullptr ? *other : root());
-  const bool exchange = mode == RenameMode::exchange;
-  // The content is durable before it replaces another file.
-  if (from != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*from));
-  if (exchange && other != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*other));
-  PausedWriteBack moving(files_), losing(files_);
-  CO_RETURN_IF_ERROR(co_await moving.hold(from));
-  CO_RETURN_IF_ERROR(co_await losing.hold(other));
-  bool pinned = false;
-  std::unique_ptr<FileStatus> last;
-  if (mode == RenameMode::replace) {
-    CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
-    CO_ASSIGN_OR_RETURN(pinned, co_await files_.pins().must_pin(other));
-    if (pinned) pinned = co_await still_named(client_, *other, to_directory, to_name);
-  }
-  Status renamed = co_await request_rename(directory, name, to_directory, to_name, mode, pinned);
-  if (renamed.is(Code::expired)) {
-    to_directory.handle.clear();
-    renamed = co_await request_rename(directory, name, to_directory, to_name, mode, pinned);
-  }
-  CO_RETURN_IF_ERROR(std::move(renamed));
-  if (same) co_return Status();
-  if (table_.find(directory, name) == from) table_.remove(directory, name);
-  if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
-  if (from != nullptr) name_changed(*from, to_directory, to_name);
-  if (exchange && other != nullptr) name_changed(*other, directory, name);
-  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other, pinned);
-  if (last) other->removed = std::move(last);
-  co_return Status();
-}
-
-Task<Result<FileStatus>> Mount::status(MountedInode& inode) {
+Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
   if (is_removed(inode)) co_return *inode.removed;
-  if (inode.file) co_return co_await files_.status(inode);
+  if (inode.file) co_return co_await files_.status(inode, drop);
   if (const Inode* buffered = entries_.inode(inode)) {
-    directories_.note_told(inode, options_.files.valid);
-    co_return status_of(*buffered);
+    FileStatus status = status_of(*buffered);
+    if (inode.lease) status.leased_until = env_.now() + kLeasedDirectoryShown;
+    directories_.note_told(inode, inode.lease ? kLeasedDirectoryShown : options_.files.valid);
+    co_return status;
   }
-  LookedUp found;
+  std::optional<Inode> found = changed_.take(inode.id);
   const Inode* cached = directories_.inode(inode);
-  if (std::optional<Inode> changed = changed_.take(inode.id); changed && cached == nullptr) {
-    found.inode = std::move(*changed);
-    directories_.note_told(inode, options_.files.valid);
-  } else if (cached == nullptr) {
-    MountedInode& directory = inode.nearest_directory(inode);
-    if (directory.directory()) directories_.missed(directory, DirectoryCache::Miss::look_up);
-    CO_ASSIGN_OR_RETURN(found, co_await client_.find(inode, false));
+  if (cached == nullptr) {
+    if (!found) {
+      CO_ASSIGN_OR_RETURN(found, co_await request_inode(inode));
+    }
     directories_.note_told(inode, options_.files.valid);
   }
-  const Inode& known = cached != nullptr ? *cached : found.inode;
+  const Inode& known = cached != nullptr ? *cached : *found;
   inode.mode = known.attributes.mode;
   inode.gid = known.attributes.gid;
   note_xattrs(inode, known);
@@ -471,6 +340,22 @@ Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change,
   co_return status;
 }
 
+Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange change) {
+  MountClient::Request<Inode> request = [&](std::string path) {
+    return client_.names().set(std::move(path), false, change, options_.timeout);
+  };
+  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(inode));
+  CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(&inode));
+  if (!inode.file || inode.file->descriptors == 0) co_return co_await client_.at(inode, request);
+  // Its name may belong to another file by now.
+  FileUse use(files_, inode);
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
+  auto set = co_await request(use->handle);
+  if (set.ok() || !is_outdated(set.error()) || use->pinned) co_return set;
+  CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
+  co_return co_await request(use->handle);
+}
+
 Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange change,
                                             std::optional<std::uint64_t> size) {
   if (change.accessed) access_times_.forget(inode);
@@ -484,15 +369,11 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   // They describe the bytes that were written before, as by `cp -a`. Storing those later would remove them.
   if (std::ranges::any_of(change.xattrs, describes_content))
     CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
-  MountClient::Request<Inode> request = [&](std::string path) {
-    return client_.names().set(std::move(path), false, change, options_.timeout);
-  };
   Inode set;
   if (!xattrs && entries_.may_change(inode, 0)) {
     set = entries_.set(inode, change, env_.clock().wall_now().time_since_epoch().count());
   } else {
-    CO_RETURN_IF_ERROR(co_await entries_.flush_pending(inode));
-    CO_ASSIGN_OR_RETURN(set, co_await client_.at<Inode>(inode, std::move(request)));
+    CO_ASSIGN_OR_RETURN(set, co_await send_attributes(inode, change));
   }
   if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
   if (!has_attributes(set)) {
@@ -520,9 +401,9 @@ Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
   const Inode* cached = entries_.inode(inode);
   if (cached == nullptr) cached = directories_.inode(inode);
   if (cached != nullptr && cached->type == FileType::symlink) co_return cached->target;
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
-  if (found.inode.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
-  co_return std::move(found.inode.target);
+  CO_ASSIGN_OR_RETURN(Inode found, co_await request_inode(inode));
+  if (found.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
+  co_return std::move(found.target);
 }
 
 Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
@@ -532,9 +413,9 @@ Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
   if (const Inode* cached = directories_.inode(inode)) co_return cached->attributes.xattrs;
   // `ls -l` asks for each file that it has listed.
   if (env_.now() < inode.plain_until) co_return std::vector<Xattr>();
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
-  note_xattrs(inode, found.inode);
-  co_return std::move(found.inode.attributes.xattrs);
+  CO_ASSIGN_OR_RETURN(Inode found, co_await request_inode(inode));
+  note_xattrs(inode, found);
+  co_return std::move(found.attributes.xattrs);
 }
 
 }  // namespace vnetfs::node

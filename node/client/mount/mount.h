@@ -10,7 +10,7 @@
 #include "node/client/mount/access_times.h"
 #include "node/client/mount/changed_directories.h"
 #include "node/client/mount/directory_stream.h"
-#include "node/client/mount/open_files.h"
+#include "node/client/mount/name_changes.h"
 #include "node/client/remote/remote_quotas.h"
 #include "node/client/remote/space_left.h"
 
@@ -52,6 +52,8 @@ class Mount {
     // The name is under a lease. The kernel cannot be told that it has changed, but may ask each time: that costs no
     // request to the cluster.
     bool cached = false;
+    bool requested = false;  // no lease covers the attributes: they were just read
+    bool plain = false;      // and include no extended ones
   };
   Task<Result<Entry>> look_up(MountedInode& directory, std::string name);
   // The inode at a path below the root, if leases cover all of it; valid until the caller waits for anything. Otherwise
@@ -71,12 +73,18 @@ class Mount {
   // Creates and opens a file. If it exists, the result is `exists`, or `stale` unless that is an error: the kernel then
   // looks the file up and opens it.
   Task<Result<Created>> create(MountedInode& directory, std::string name, NewInode made, bool exclusive);
+  // Creates and opens a file without a name, as for O_TMPFILE. link() can give it one.
+  Task<Result<Created>> create_unnamed(MountedInode& directory, NewInode made);
   Task<Result<Entry>> link(MountedInode& inode, MountedInode& directory, std::string name);
-  Task<Status> remove(MountedInode& directory, std::string name, RemoveWhat what);
+  Task<Status> remove(MountedInode& directory, std::string name, RemoveWhat what) {
+    return names_.remove(directory, std::move(name), what);
+  }
   Task<Status> rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
-                      RenameMode mode);
+                      RenameMode mode, std::optional<Attributes> whiteout = std::nullopt) {
+    return names_.rename(directory, std::move(name), to_directory, std::move(to_name), mode, std::move(whiteout));
+  }
 
-  Task<Result<FileStatus>> status(MountedInode& inode);
+  Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
   Task<Result<FileStatus>> set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
   Task<Result<std::string>> read_link(MountedInode& inode);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
@@ -117,28 +125,19 @@ class Mount {
   Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
   // Remembers for a short time that the inode has no extended attributes, if so.
   void note_xattrs(MountedInode& inode, const Inode& found);
+  // Follows a file that has lost its name since the kernel looked it up.
+  Task<Result<Inode>> request_inode(MountedInode& inode);
+  // The inode of the name, if leases cover both. Otherwise null.
+  MountedInode* find_leased(MountedInode& directory, const std::string& name);
   Entry tell(MountedInode& directory, const std::string& name, const Inode& inode);
   // What is cached about the name under leases. `unsupported` if a request is necessary.
   Result<Entry> look_up_cached(MountedInode& directory, const std::string& name);
   Task<Result<Entry>> request_look_up(MountedInode& directory, std::string name);
-  Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made);
-  // Buffers it if possible.
-  Task<Result<Entry>> add(MountedInode& directory, std::string name, NewInode made, Inode& created);
-  // Renames a buffered file, if that needs no request.
-  Task<Result<bool>> rename_buffered(MountedInode& directory, std::string name, std::string to_name);
-  // Before a request that removes or moves this name, or moves another one to it.
-  Task<Status> flush_pending(MountedInode& directory, std::string name);
-  Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                   std::string to_name);
-  // `pinned`: the replaced file stays for those who have it open.
-  Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                              std::string to_name, RenameMode mode, bool pinned);
+  Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made, Change change);
+  // Buffers it if possible. A file that is not buffered, and that the caller `opens`, gets a write lease if possible.
+  Task<Result<Entry>> add(MountedInode& directory, std::string name, NewInode made, Inode& created, bool opens);
+  Task<Result<Inode>> send_attributes(MountedInode& inode, AttributeChange change);
   Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
-  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned);
-  // Before this mount changes the directory or the names in it.
-  void changes(MountedInode& directory);
-  // After the inode has got this name in place of another one.
-  void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
 
   Env& env_;
   const MountOptions options_;
@@ -159,10 +158,10 @@ class Mount {
   MountClient client_;
   AccessTimes access_times_{env_, client_};
   DirectoryCache directories_;
-  ClientSession& session_;
   HeldLeases leases_;
   BufferedEntries entries_;
   OpenFiles files_;
+  NameChanges names_{table_, client_, entries_, files_, changed_};
 };
 
 }  // namespace vnetfs::node

@@ -1,5 +1,6 @@
 #include "node/client/mount/mount_client.h"
 
+#include "node/client/mount/buffered_entry.h"
 #include "node/client/mount/open_file.h"
 #include "node/client/mount/snapshot_inodes.h"
 #include "node/model/protocol/client_lease_messages.h"
@@ -11,11 +12,16 @@ namespace vnetfs::node {
 
 namespace {
 bool is_pinned(const MountedInode& inode) { return inode.file && inode.file->pinned && !inode.file->handle.empty(); }
-bool is_leased(const MountedInode* inode) { return inode && inode->file && !inode->file->lease.handle.empty(); }
+
+std::optional<Id> own_lease(const MountedInode* inode) {
+  if (inode != nullptr && inode->lease) return inode->lease->hold;
+  if (inode == nullptr || !inode->file || !inode->file->lease.in_inode) return std::nullopt;
+  return inode->file->lease.in_inode->hold;
+}
 }  // namespace
 
-Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
-  net::LookUpFileRequest request{.path = path, .content = content};
+Task<Result<LookedUp>> MountClient::ask(std::string path, bool content, std::optional<Id> lease) {
+  net::LookUpFileRequest request{.path = path, .content = content, .lease = lease};
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response, co_await files_.look_up(std::move(request), timeout_));
   LookedUp found{std::move(response.inode), std::move(response.content), std::move(response.handle)};
   if (found.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*found.inode.manifest));
@@ -25,21 +31,14 @@ Task<Result<LookedUp>> MountClient::ask(std::string path, bool content) {
   co_return found;
 }
 
-MountClient::Request<LookedUp> MountClient::asking(bool content) {
-  return [this, content](std::string path) { return ask(std::move(path), content); };
-}
-
-Task<Result<LookedUp>> MountClient::ask_open(MountedInode& inode, bool content) {
-  std::string plain = inode.file->handle;
-  if (!is_leased(&inode)) co_return co_await ask(std::move(plain), content);
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(inode.file->lease.handle, content));
-  found.handle = std::move(plain);
-  co_return found;
+MountClient::Request<LookedUp> MountClient::asking(const MountedInode* expected, bool content) {
+  return
+      [this, content, lease = own_lease(expected)](std::string path) { return ask(std::move(path), content, lease); };
 }
 
 Task<Status> MountClient::find_root() {
   MountedInode& root = table_.root();
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(root_, false));
+  CO_ASSIGN_OR_RETURN(LookedUp found, co_await ask(root_, false, own_lease(&root)));
   if (found.inode.type != FileType::directory) co_return Code::not_directory;
   const bool replaceable = root.id == Id() || (root_removed_ && !root.lease);
   if (found.inode.id != root.id && !replaceable)
@@ -59,15 +58,7 @@ Task<Status> MountClient::find_root() {
 }
 
 Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string name, bool content) {
-  if (is_leased(table_.find(directory, name))) {
-    Request<net::IdentifyFile::Response> identify = [this](std::string path) {
-      return files_.call<net::IdentifyFile>({.path = std::move(path)}, true, timeout_);
-    };
-    CO_ASSIGN_OR_RETURN(const auto named, co_await in(directory, name, std::move(identify)));
-    MountedInode* inode = table_.find(named.file);
-    if (is_leased(inode) && is_pinned(*inode)) co_return co_await ask_open(*inode, content);
-  }
-  auto found = co_await in(directory, name, asking(content));
+  auto found = co_await in(directory, name, asking(table_.find(directory, name), content));
   if (found.ok()) found->inode.id = mounted_id(directory, name, found->inode.id);
   co_return found;
 }
@@ -75,15 +66,15 @@ Task<Result<LookedUp>> MountClient::look_up(MountedInode& directory, std::string
 Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   if (inode.buffered) CO_RETURN_IF_ERROR(co_await store_buffered(inode));
   if (&inode == &table_.root()) {
-    auto found = co_await at(inode, asking(content));
+    auto found = co_await at(inode, asking(&inode, content));
     if (!found.is(Code::not_found) || inode.snapshot || inode.handle.empty()) co_return found;
     // A directory that is restored from the trash has a new id.
     root_removed_ = true;
     inode.handle.clear();
-    co_return co_await at(inode, asking(content));
+    co_return co_await at(inode, asking(&inode, content));
   }
   if (is_pinned(inode)) {
-    auto found = co_await ask_open(inode, content);
+    auto found = co_await ask(inode.file->handle, content, own_lease(&inode));
     if (!found.is(Code::expired)) co_return found;
   }
   while (inode.names != nullptr) {
@@ -98,7 +89,7 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   }
   // It may be the working directory of a program.
   if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
-    auto found = co_await ask(inode.handle, content);
+    auto found = co_await ask(inode.handle, content, own_lease(&inode));
     if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
   }
   co_return Error(Code::stale, "the file was moved or removed");
@@ -137,7 +128,7 @@ Task<Result<std::string>> MountClient::path_in(MountedInode& directory, std::str
 Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileChange change) {
   std::string name = change.path;
   CO_RETURN_IF_ERROR(check_name(name));
-  change.return_directory = ReturnDirectory::always;
+  if (returns_directories) change.return_directory = ReturnDirectory::always;
   Request<ChangeResult> send = [&](std::string path) {
     change.path = std::move(path);
     return files_.apply(change);
@@ -145,8 +136,9 @@ Task<Result<ChangeResult>> MountClient::change_in(MountedInode& directory, FileC
   co_return co_await in(directory, std::move(name), std::move(send));
 }
 
-Task<Result<ChangeResult>> MountClient::create(MountedInode& directory, std::string name, Attributes attributes) {
-  FileChange change(std::move(name), op::Store{{}, std::move(attributes), {}}, names_.change(timeout_));
+Task<Result<ChangeResult>> MountClient::create(MountedInode& directory, std::string name, Attributes attributes,
+                                               Change how) {
+  FileChange change(std::move(name), op::Store{{}, std::move(attributes), {}}, std::move(how));
   change.options.only_if.absent = true;
   return change_in(directory, std::move(change));
 }

@@ -37,6 +37,7 @@ class MountClient {
   RemoteMetadataClient& files() { return files_; }
   RemoteNamespace& names() { return names_; }
   Duration timeout() const { return timeout_; }
+  bool returns_directories = false;  // from create() and unlink()
 
   // Looks up the directory that is mounted. It stays the same one when it is renamed; `stale` when its handle has
   // expired and its path belongs to another directory. After it was removed, the next one at its path takes its place.
@@ -47,7 +48,7 @@ class MountClient {
   Task<Result<LookedUp>> find(MountedInode& inode, bool content);
 
   // Create an empty file, and remove a name of a file. Both return the directory as it was then, if that is known.
-  Task<Result<ChangeResult>> create(MountedInode& directory, std::string name, Attributes attributes);
+  Task<Result<ChangeResult>> create(MountedInode& directory, std::string name, Attributes attributes, Change change);
   Task<Result<ChangeResult>> unlink(MountedInode& directory, std::string name);
   // Stores content, mode, owner and times in one step. `too_large` if the directory's policy requires chunks.
   Task<Result<Inode>> replace_small(std::string path, ByteVector content, AttributeChange attributes, Change change);
@@ -73,10 +74,9 @@ class MountClient {
  private:
   // The path of the change is a name in the directory.
   Task<Result<ChangeResult>> change_in(MountedInode& directory, FileChange change);
-  Task<Result<LookedUp>> ask(std::string path, bool content);
-  Request<LookedUp> asking(bool content);
-  // By the handle of a file that is open, without recalling this mount's own write lease.
-  Task<Result<LookedUp>> ask_open(MountedInode& inode, bool content);
+  // Does not recall this mount's own write lease on the inode that is `expected`, which may be null.
+  Request<LookedUp> asking(const MountedInode* expected, bool content);
+  Task<Result<LookedUp>> ask(std::string path, bool content, std::optional<Id> lease);
   Task<Status> refresh_handle(MountedInode& directory);
 
   Env& env_;

@@ -35,8 +35,12 @@ struct FileLease {
   enum class State : std::uint8_t { none, acquiring, held, returning };
   State state = State::none;
   bool recalled = false;  // further changes must not count on it
-  std::string handle;     // for all requests, from the grant until it is returned or lost
+  // What the inode has, or may have. Requests name it until it is returned or lost.
+  std::optional<WriteLease> in_inode;
+  bool ending = false;        // the request that is on its way returns it
+  std::uint64_t covered = 0;  // the last change that was acknowledged under a lease
   Instant granted{}, used{};
+  Instant confirmed{};   // when the last request was sent that has found it unmarked
   Instant not_before{};  // of the next one
   // It has ended before its changes were stored. They may only be applied to the content with this ETag.
   bool lost = false;
@@ -50,6 +54,7 @@ struct FileWatch {
   bool has_pages = false;                    // the kernel may have some
   std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
   bool asking = false;
+  bool grown = false;   // another client has extended the file since pages were last dropped
   Instant leased_at{};  // when a lease showed last that the file had not changed
 };
 
@@ -95,6 +100,7 @@ struct OpenFile {
   bool pinned = false;
   bool may_be_pinned = false;  // the cluster was asked to: the file must be released
   std::size_t uses = 0, descriptors = 0;
+  unsigned checks = 0;                       // requests that only found out whether it had changed
   std::list<MountedInode*>::iterator place;  // among the open files, if there are descriptors
   Instant opened{};                          // since when there are descriptors
   Instant looked{};                          // when it was opened, or when keeping it was last tried
@@ -114,6 +120,12 @@ struct OpenFile {
 
 // True if a quota, the disks or the memory for metadata have no space for a change.
 inline bool lacks_space(const Error& error) { return error.is(Code::no_space); }
+
+// The file is not what this mount knew: another client has changed, moved or removed it.
+inline bool is_outdated(const Error& error) {
+  return error.is(Code::precondition_failed) || error.is(Code::not_found) || error.is(Code::stale) ||
+         error.is(Code::expired);
+}
 
 // Adds a later change of mode, owner and times.
 void merge(AttributeChange& change, const AttributeChange& later);

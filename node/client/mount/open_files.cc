@@ -15,6 +15,8 @@ namespace {
 // A file with more separate changes is stored before it is changed further.
 constexpr std::size_t kPiecesMax = 2048;
 constexpr Duration kChunksAskedAgain = milliseconds(200);
+// A file is pinned early after so many requests for its state: with a record of its own, it can have a read lease.
+constexpr unsigned kChecksBeforePin = 64;
 }  // namespace
 
 OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, DirectoryCache& directories,
@@ -31,7 +33,7 @@ OpenFiles::OpenFiles(Env& env, InodeTable& table, MountClient& client, Directory
       options_(options),
       write_memory_(env.loop(), options.write_bytes),
       group_(env.loop()),
-      shared_{*this, env, client, session, leases, entries, holders, options_, group_} {
+      shared_{*this, env, table, client, session, leases, entries, holders, options_, group_} {
   session_.on_lost([this] { pins_.session_lost(); });
   group_.spawn(write_back_.store_old_changes());
   group_.spawn(pins_.pin_open_files());
@@ -89,7 +91,9 @@ void OpenFiles::note_closed(MountedInode& inode) {
 bool OpenFiles::is_current(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   const Inode* now = file.known() ? directories_.inode(inode) : nullptr;
-  return now != nullptr && now->version == file.inode.version;
+  // A rename changes only the time.
+  return now != nullptr && now->version == file.inode.version &&
+         now->attributes.changed == file.inode.attributes.changed;
 }
 
 bool OpenFiles::is_buffered(MountedInode& inode) {
@@ -101,20 +105,20 @@ bool OpenFiles::is_buffered(MountedInode& inode) {
   return true;
 }
 
-bool OpenFiles::is_recent(MountedInode& inode) {
+bool OpenFiles::is_recent(MountedInode& inode, Duration valid) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
   if (leases_.has_lease(file)) return true;
-  if (const Inode* now = directories_.inode(inode)) return now->version == file.inode.version;
-  return env_.now() < file.known_at + options_.valid && file.known_at > directories_.lost();
+  if (directories_.inode(inode) != nullptr) return is_current(inode);
+  return env_.now() < file.known_at + valid && file.known_at > directories_.lost();
 }
 
 bool OpenFiles::is_current_to_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
-  if (file.known()) return file.dropping == 0 && file.readable() && is_current(inode);
+  if (file.known()) return file.dropping == 0 && file.readable() && is_recent(inode, Duration(0));
   const Inode* now = closed_.contains(inode.id) ? directories_.inode(inode) : nullptr;
   if (now == nullptr) return false;
   std::optional<LookedUp> closed = closed_.take(inode, now->version);
@@ -127,12 +131,15 @@ bool OpenFiles::learn(MountedInode& inode, LookedUp found, Instant asked) {
   OpenFile& file = *inode.file;
   const bool first = !file.known();
   file.known_at = std::max(file.known_at, asked);
-  file.handle = std::move(found.handle);
+  leases_.confirm(inode, found.inode, asked);
+  // That of a pinned file stays: the name in another one may be gone by now.
+  if (!file.pinned || file.handle.empty()) file.handle = std::move(found.handle);
   // Older than what this mount has stored since it asked.
   if (!first && found.inode.version < file.inode.version) return false;
   // A compaction changes only the manifest, and the content record with it.
   const bool other = first || found.inode.etag != file.inode.etag || found.inode.manifest != file.inode.manifest;
   if (other || found.content) file.content = std::move(found.content);
+  if (!first && found.inode.size > file.inode.size) file.watch.grown = true;
   file.inode = std::move(found.inode);
   inode.mode = file.inode.attributes.mode;
   inode.gid = file.inode.attributes.gid;
@@ -153,10 +160,18 @@ Task<void> OpenFiles::drop_pages(MountedInode& inode) {
 Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
   const Instant asked = env_.now();
-  CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, true));
-  if (!learn(inode, std::move(found), asked)) co_return Status();
+  auto found = co_await client_.find(inode, true);
+  if (found.is(Code::stale) && !inode.snapshot) {
+    const Status pinned = co_await pins_.pin(use);
+    if (!pinned.ok() && !is_outdated(pinned.error())) co_return pinned;
+    if (pinned.ok()) found = co_await client_.find(inode, true);
+  }
+  if (!found.ok()) co_return found.error();
+  const std::uint64_t size = use->size();
+  if (!learn(inode, std::move(*found), asked)) co_return Status();
   inode.cached = use->inode.etag;
-  if (drop == DropPages::wait) {
+  if (drop == DropPages::by_reply && use->size() < size) co_return Status();
+  if (drop != DropPages::later) {
     inode.shown = use->inode.version;
     co_await drop_pages(inode);
   } else {
@@ -165,11 +180,15 @@ Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   co_return Status();
 }
 
-Task<Status> OpenFiles::refresh_pages(MountedInode& inode) {
+Task<Status> OpenFiles::validate(MountedInode& inode, Duration valid, DropPages drop) {
   FileUse use(*this, inode);
-  CO_RETURN_IF_ERROR(co_await refresh(inode));
+  if (!is_recent(inode, valid)) {
+    if (use->known()) directories_.missed(inode);
+    if (++use->checks == kChecksBeforePin) use->looked = Instant();
+    CO_RETURN_IF_ERROR(co_await refresh(inode, drop));
+  }
   // When this returns, the older ones are gone, too.
-  if (use->dropping > 0) co_await drop_pages(inode);
+  if (use->dropping > 0 && drop != DropPages::later) co_await drop_pages(inode);
   co_return Status();
 }
 
@@ -179,7 +198,7 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   OpenFile& file = **use;
   if (!is_current_to_read(inode) && !file.known() && !truncate)
     CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
-  if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await refresh_pages(inode));
+  if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await validate(inode, Duration(0)));
   if (!truncate) CO_RETURN_IF_ERROR(check_plaintext(file.inode));
   Opened opened{.keep_pages = inode.cached == file.inode.etag};
   inode.cached = file.inode.etag;
@@ -239,8 +258,7 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, st
 
 Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t offset, std::uint64_t length) {
   OpenFile& file = *use;
-  if (watched_.watched_age(use.inode()) >= options_.valid + options_.valid / 2)
-    CO_RETURN_IF_ERROR(co_await watched_.refresh_watched(use));
+  if (watched_.is_overdue(use.inode())) CO_RETURN_IF_ERROR(co_await watched_.refresh_watched(use));
   file.watch.has_pages = true;
   const Instant deadline = env_.now() + client_.timeout();
   while (true) {
@@ -251,10 +269,11 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t of
     // The content has changed while it was read, and with it what is stored and what is not.
     if (file.states != state) continue;
     if (stored.is(Code::not_found)) {
-      // The chunks of an old version are gone.
+      // The chunks of an old version are gone, or the name in the handle.
       file.reader.reset();
+      const bool pinned = file.pinned;
       CO_RETURN_IF_ERROR(co_await refresh(use.inode(), DropPages::later));
-      if (file.states != state) continue;
+      if (file.states != state || file.pinned != pinned) continue;
     }
     // All holders of a chunk are busy or away.
     if (!stored.ok() && may_succeed(stored.error()) && env_.now() + kChunksAskedAgain < deadline) {
@@ -292,7 +311,8 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
 }
 
 bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
-  if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(*use)) return false;
+  if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(use.inode()))
+    return false;
   std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
   if (reservation) buffer(use, place, bytes, std::move(*reservation));
   return reservation.has_value();
@@ -323,6 +343,9 @@ Task<Status> OpenFiles::sync(FileUse& use) {
 
 // Each copy of a descriptor is closed, also by child processes that ignore the result. So a loss stays to be reported.
 Task<Status> OpenFiles::flush(FileUse& use) {
+  // That saves a commit. A shell closes a copy of the descriptor before anything is written.
+  const bool finished = use->descriptors == 1 && (use->fresh.bytes() > 0 || use->attributes);
+  if (finished && use->lease.state == FileLease::State::held) leases_.end_lease(use.inode());
   Status stored = co_await write_back_.store(use.inode());
   if (stored.is(Code::cancelled) || use.losses_ == use->losses) co_return stored;
   co_return use->loss;
@@ -353,12 +376,12 @@ void OpenFiles::extend(FileUse& use, std::uint64_t size) {
   write_back_.note_change(use.inode());
 }
 
-Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode) {
+Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
-  if (!is_recent(inode)) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  CO_RETURN_IF_ERROR(co_await validate(inode, options_.valid, drop));
   inode.shown = use->inode.version;
   FileStatus status = use->status();
-  if (is_current(inode)) {
+  if (is_current(inode) && !use->unsaved()) {
     status.leased_until = directories_.tell(inode);
   } else {
     directories_.note_told(inode, options_.valid);
@@ -370,14 +393,14 @@ Task<Result<std::vector<Xattr>>> OpenFiles::xattrs(MountedInode& inode) {
   FileUse use(*this, inode);
   // The kernel asks before every write whether the file has capabilities: a program that writes need not wait.
   const bool writing = use->known() && use->unsaved();
-  if (!writing && !is_recent(inode)) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  if (!writing) CO_RETURN_IF_ERROR(co_await validate(inode, options_.valid));
   co_return use->inode.attributes.xattrs;
 }
 
 bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
   if (!inode.file) return false;
   OpenFile& file = *inode.file;
-  if (!file.created && !file.unsaved()) return false;
+  if (!file.created && !file.unsaved() && !leases_.has_lease(file)) return false;
   if (!file.attributes) file.attributes.emplace();
   merge(*file.attributes, change);
   ++file.attribute_changes;
@@ -398,9 +421,10 @@ Task<Result<std::uint64_t>> OpenFiles::find(FileUse& use, std::uint64_t offset, 
 Task<Status> OpenFiles::prepare_copy(FileUse& use) {
   CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
   // The requests would recall it.
-  CO_RETURN_IF_ERROR(co_await leases_.await_no_lease(use));
+  CO_RETURN_IF_ERROR(co_await leases_.await_no_lease(&use.inode()));
   if (locks_.lost_locks(*use)) co_return locks_.locks_lost();
-  if (use->handle.empty() || !is_recent(use.inode())) co_return co_await refresh(use.inode(), DropPages::later);
+  if (use->handle.empty() || !is_recent(use.inode(), options_.valid))
+    co_return co_await refresh(use.inode(), DropPages::later);
   co_return Status();
 }
 

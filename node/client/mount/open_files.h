@@ -1,7 +1,7 @@
 // The files that programs have open: what is known of them, reads, and buffered writes.
 //
-// The cluster is asked about a file when it is opened, and again after `valid`, unless a lease shows that it has not
-// changed.
+// The cluster is asked about a file when it is opened, and by status(), unless a lease shows that it has not changed.
+// read() does not ask: it follows status(), as in the kernel.
 #pragma once
 
 #include <list>
@@ -29,7 +29,13 @@
 
 namespace vnetfs::node {
 
-enum class DropPages { wait, later };
+enum class DropPages {
+  wait,
+  later,
+  // The same as `wait`, unless the file has become shorter: then its new size makes the kernel drop them. It ignores
+  // a reply if it was told to drop pages since it asked.
+  by_reply,
+};
 
 class OpenFiles {
  public:
@@ -79,7 +85,7 @@ class OpenFiles {
   ClientSession& session() { return session_; }
 
   // The attributes of a file that has a state here.
-  Task<Result<FileStatus>> status(MountedInode& inode);
+  Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
   // Changes the attributes together with the content if that is to be stored anyway. Returns false if not.
   bool set_later(MountedInode& inode, const AttributeChange& change);
@@ -99,10 +105,11 @@ class OpenFiles {
   // Asks for the state of the file, and has the kernel drop outdated pages. Tasks that store changes must not wait for
   // that: writes that wait for them can have locked the pages.
   Task<Status> refresh(MountedInode& inode, DropPages drop = DropPages::wait);
-  // Also waits for pages that are being dropped since an earlier request.
-  Task<Status> refresh_pages(MountedInode& inode);
+  // The same, unless a lease covers the file, or it was asked for within `valid`. Also waits for pages that are being
+  // dropped since an earlier request.
+  Task<Status> validate(MountedInode& inode, Duration valid, DropPages drop = DropPages::wait);
   Task<void> drop_pages(MountedInode& inode);
-  // True if a lease shows that what is known of the file is current.
+  // True if a read lease shows that what is known of the file is current.
   bool is_current(MountedInode& inode);
   // True if the file is what its buffered entry says; also takes that if nothing is known.
   bool is_buffered(MountedInode& inode);
@@ -111,8 +118,8 @@ class OpenFiles {
 
  private:
   friend class FileUse;
-  // The same if there is no lease, but the cluster was just asked.
-  bool is_recent(MountedInode& inode);
+  // True if any lease shows that what is known of the file is current, or the cluster was asked within `valid`.
+  bool is_recent(MountedInode& inode, Duration valid);
   // True if a lease shows that the file can be read without asking; also takes what was known when it was closed.
   bool is_current_to_read(MountedInode& inode);
   void note_closed(MountedInode& inode);

@@ -7,18 +7,16 @@
 namespace vnetfs::node {
 
 struct OpenFilesOptions {
-  Duration valid = seconds(1);
-  // What was found out about a watched file is not used for longer, even if the cluster cannot be reached.
-  Duration stale_after = seconds(2);
+  // For so long, what was found out is used without a lease, and changes of a file that was just opened are buffered
+  // without one. Only with 0 are the results of all calls those of a single machine.
+  Duration valid{0};
   Duration store_after = seconds(1);
   // Memory for changes that are not stored yet. Programs that write wait when it is used up.
   std::size_t write_bytes = 96 * kMiB;
   // A file with more changes is stored although it is still being written.
   std::size_t store_from = 32 * kMiB;
-  // A file that is open for this long stays accessible when another client removes or renames it.
+  // A file that is open for this long is pinned, before its departures could expire.
   Duration pin_after = seconds(2);
-  // Other clients see at once the changes of a file that is open for this long.
-  Duration lease_after = seconds(1);
 
   OpenFilesOptions() {}
 };
@@ -27,6 +25,7 @@ struct OpenFilesOptions {
 struct OpenFilesPart {
   OpenFiles& files_;
   Env& env_;
+  InodeTable& table_;
   MountClient& client_;
   ClientSession& session_;
   HeldLeases& leases_;

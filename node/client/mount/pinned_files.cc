@@ -30,11 +30,23 @@ Task<Status> PinnedFiles::pin_open(MountedInode& inode) {
   FileUse use(files_, inode);
   use->looked = env_.now();  // if this fails, it is repeated later
   CO_RETURN_IF_ERROR(co_await wait_for_release(inode.id));
-  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
-  std::string handle = use->handle;
+  CO_RETURN_IF_ERROR(co_await entries_.store(inode));
   const std::uint64_t session = sessions_lost_;
-  use->may_be_pinned = true;
-  CO_RETURN_IF_ERROR(co_await session_.pin_open(inode.id, std::move(handle), client_.timeout()));
+  MountClient::Request<std::string> request = [&](std::string path) {
+    use->may_be_pinned = true;
+    return session_.pin_open(inode.id, std::move(path), client_.timeout());
+  };
+  Result<std::string> handle = Code::not_found;
+  if (const MountedName* name = inode.former ? inode.former.get() : inode.names) {
+    const InodePin stays(table_, *name->directory);
+    handle = co_await client_.in(*name->directory, name->name, request);
+  }
+  // It may have a record of its own, from an earlier session.
+  if (!handle.ok() && is_outdated(handle.error()) && !use->handle.empty()) handle = co_await request(use->handle);
+  if (!handle.ok()) co_return handle.error();
+  if (use->handle != *handle) use->reader.reset();
+  use->handle = std::move(*handle);
+  inode.cache_after = Instant();
   if (session == sessions_lost_) use->pinned = true;
   co_return Status();
 }
@@ -71,6 +83,7 @@ Task<void> PinnedFiles::name_gone(MountedInode& inode, bool pinned) {
     use->handle.clear();
     use->reader.reset();  // it has the old handle
   }
+  if (!use->pinned && use->descriptors == 0) co_return;
   // Another client may have renamed the file, so that the name belonged to another one.
   Status found = co_await files_.refresh(inode, DropPages::later);
   if (!found.ok() && last && use->pinned) use->inode.links = 0;

@@ -1,4 +1,6 @@
 // Open files stay accessible when any client removes or renames them: the cluster pins them for the client session.
+// Opening a file needs no commit for that: the cluster can follow a file that has lost its name a moment ago. So it is
+// pinned when it is found to have lost it, or when it has been open for a while.
 #pragma once
 
 #include "node/client/mount/open_files_part.h"

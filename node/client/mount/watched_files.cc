@@ -4,6 +4,8 @@
 namespace vnetfs::node {
 
 namespace {
+// What was found out about a file is not used for longer than two periods, even if the cluster cannot be reached.
+constexpr Duration kWatchPeriod = seconds(1);
 constexpr unsigned kWatchesPerPeriod = 4;
 // Requests that one round begins. Further files lose their pages, and are looked up when they are read.
 constexpr std::size_t kWatchedAtOnce = 256;
@@ -22,8 +24,10 @@ Duration WatchedFiles::watched_age(MountedInode& inode) {
   return env_.now() - std::max(file.known_at, file.watch.leased_at);
 }
 
+bool WatchedFiles::is_overdue(MountedInode& inode) { return watched_age(inode) >= kWatchPeriod * 3 / 2; }
+
 Task<void> WatchedFiles::watch_files() {
-  const Duration round = options_.valid / kWatchesPerPeriod;
+  const Duration round = kWatchPeriod / kWatchesPerPeriod;
   while (!files_.with_descriptors().empty()) {
     const Status slept = co_await sleep_for(env_, round);
     if (!slept.ok()) break;
@@ -31,10 +35,10 @@ Task<void> WatchedFiles::watch_files() {
     for (MountedInode* inode : files_.with_descriptors()) {
       FileWatch& state = inode->file->watch;
       const Duration age = state.has_pages ? watched_age(*inode) : Duration(0);
-      if (age >= options_.stale_after - round) {
+      if (age >= 2 * kWatchPeriod - round) {
         state.has_pages = false;
         doubtful.push_back(std::make_unique<FileUse>(files_, *inode));
-      } else if (age >= options_.valid - round && !state.asking && inode->file->write_back.idle() &&
+      } else if (age >= kWatchPeriod - round && !state.asking && inode->file->write_back.idle() &&
                  asked.size() < kWatchedAtOnce) {
         state.asking = true;
         asked.push_back(std::make_unique<FileUse>(files_, *inode));
@@ -54,7 +58,7 @@ Task<void> WatchedFiles::watch_once(std::unique_ptr<FileUse> use) {
 Task<Status> WatchedFiles::refresh_watched(FileUse& use) {
   Status current = co_await files_.refresh(use.inode(), DropPages::later);
   if (!current.is(Code::stale) && !current.is(Code::not_found)) co_return current;
-  // Another client has removed or replaced the file before it was pinned. What is left of it can be read.
+  // The file was removed while this mount had no session. What is left of it can be read.
   use->watch.wanted = false;
   co_return Status();
 }

@@ -1,5 +1,6 @@
-// The kernel reads from its pages without asking. So while a program may read a file, the mount finds out whether other
-// clients have changed it, and has the kernel drop the pages if they have, or if it cannot find out.
+// Before read(), the kernel asks for the attributes. But mmap() and splice() use its pages without asking. So while a
+// program may read a file, the mount finds out whether other clients have changed it, and has the kernel drop the pages
+// if they have, or if it cannot find out.
 #pragma once
 
 #include "node/client/mount/open_files_part.h"
@@ -12,11 +13,13 @@ class WatchedFiles : OpenFilesPart {
 
   // While the file is open, reads show the changes of other clients without a call of status().
   void watch(FileUse& use);
-  // For how long changes of other clients may have gone unnoticed; 0 if the file is not watched.
-  Duration watched_age(MountedInode& inode);
+  // True if a read must follow refresh_watched().
+  bool is_overdue(MountedInode& inode);
   Task<Status> refresh_watched(FileUse& use);
 
  private:
+  // For how long changes of other clients may have gone unnoticed; 0 if the file is not watched.
+  Duration watched_age(MountedInode& inode);
   Task<void> watch_files();
   Task<void> watch_once(std::unique_ptr<FileUse> use);
 

@@ -25,12 +25,6 @@ constexpr std::size_t kPiecesInSecond = 100;
 // Consecutive bytes are sent without a copy from this size on, which costs a request more.
 constexpr std::size_t kStreamFrom = 4 * kMiB;
 
-// The file is not what this mount knew: another client has changed, moved or removed it.
-bool is_outdated(const Error& error) {
-  return error.is(Code::precondition_failed) || error.is(Code::not_found) || error.is(Code::stale) ||
-         error.is(Code::expired);
-}
-
 // Changes of these files can never be stored: the file is gone, or the lock under which it was changed was lost.
 bool is_permanent(const Error& error) {
   return error.is(Code::stale) || error.is(Code::not_found) || error.is(Code::expired);
@@ -134,6 +128,7 @@ void WriteBack::mark_dirty(MountedInode& inode) {
     changed_.push_back(&inode);
   }
   file.write_back.add_change();
+  if (files_.leases().has_lease(file)) file.lease.covered = file.write_back.changes();
 }
 
 void WriteBack::note_change(MountedInode& inode) {
@@ -182,7 +177,11 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
     file.write_back.make_batch(env_.random());
   }
   Status stored;
-  if (!change_entry(inode)) stored = co_await send(inode);
+  if (!change_entry(inode)) {
+    // It gets its lease with the entry.
+    stored = co_await entries_.store(inode);
+    if (stored.ok()) stored = co_await send(inode);
+  }
   if (stored.ok()) {
     file.write_back.succeed();
     file.created = false;
@@ -223,10 +222,11 @@ Task<Status> WriteBack::send(MountedInode& inode) {
     // Changes under a lease that was lost must not undo later ones of other clients. Appends cannot.
     const bool untouched = file.lease.lost && file.inode.etag == file.lease.etag;
     if (file.lease.lost && !untouched && !file.sending_appends) co_return changed_after_lease();
-    const bool leased = !file.lease.handle.empty();
+    const bool leased = file.lease.in_inode.has_value();
     Status stored;
     if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !untouched);
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
+    file.lease.ending = false;
     // A request got no answer, and its repetition met a change of another client. The operation id decides it.
     if (stored.is(Code::outcome_unknown) && env_.now() < deadline) {
       file.write_back.doubt();
@@ -236,10 +236,13 @@ Task<Status> WriteBack::send(MountedInode& inode) {
     if (file.handle.empty() && (stored.is(Code::invalid_path) || stored.is(Code::is_directory)))
       CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
     if (stored.ok() || !is_outdated(stored.error())) co_return stored;
-    if (stored.is(Code::expired) && leased) files_.leases().lose_lease(inode);
     if (stored.is(Code::expired) && !locked.empty())
       CO_RETURN_IF_ERROR(co_await files_.locks().check_locks(file, locked));
     CO_RETURN_IF_ERROR(co_await files_.refresh(inode, DropPages::later));
+    // Under a lease, the file would be unchanged and in its place.
+    const std::optional<WriteLease>& found = file.inode.lease;
+    const bool kept = found && file.lease.in_inode && found->hold == file.lease.in_inode->hold;
+    if (leased && !kept) files_.leases().lose_lease(inode);
     // After a directory was moved, look-ups by handle go on with its former path for a moment, unlike changes.
     const bool moved = !stored.is(Code::precondition_failed);
     if (moved && tries > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMovedPause));
@@ -262,6 +265,7 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   const std::uint64_t attributes = file.attribute_changes;
   AttributeChange change = file.attributes.value_or(AttributeChange());
   if (!change.modified) change.modified = options.attributes.modified;
+  options.change.lease = FileLeases::for_request(file, true);
   auto stored = co_await client_.replace_small(std::move(path), bytes, std::move(change), options.change);
   // If an earlier attempt has succeeded, it may have had other attributes.
   const bool complete = stored.ok() && !options.change.is_retry && file.attribute_changes == attributes;
@@ -281,8 +285,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   options.change.operation = file.write_back.batch()->operation;
   options.change.is_retry = file.write_back.batch()->is_retry;
   options.attributes.modified = file.written;
-  const bool leased = !file.lease.handle.empty();
-  std::string path = leased ? file.lease.handle : file.locked_handle();
+  std::string path = file.locked_handle();
   if (path.empty()) path = file.handle;
   if (path.empty()) {
     CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(inode));
@@ -300,6 +303,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   if (!small && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
       is_one_range(file.sending)) {
     WrittenRange bytes(file.sending);
+    options.change.lease = FileLeases::for_request(file, !file.attributes);
     stored = co_await storer.write(path, bytes.offset(), bytes, options);
   } else if (!small) {
     std::vector<FileEdit> edits;
@@ -310,6 +314,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
     }
     for (FileEdit& edit : edits) {
       options.change.timeout = client_.timeout() + time_to_write(edit);
+      options.change.lease = FileLeases::for_request(file, !file.attributes && &edit == &edits.back());
       auto edited = co_await storer.apply(path, std::move(edit), options);
       if (!edited.ok()) co_return edited.error();
       if (!conflict) options.change.only_if.etag = edited->etag;
@@ -322,7 +327,8 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   Inode& now = **stored;
   if (!has_attributes(now)) now.attributes = file.inode.attributes;
   if (!small) file.content.reset();
-  if (leased || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
+  if (file.lease.in_inode || (!conflict && file.inode.etag == file.lease.etag)) file.lease.etag = now.etag;
+  note_lease(inode, now, asked);
   const std::uint64_t shown = inode.shown;
   note_own(inode, std::move(now));
   file.known_at = asked;
@@ -330,8 +336,15 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   // The content also has changes of other clients, which the kernel does not know.
   inode.cached = file.inode.etag;
   inode.shown = shown;
+  file.watch.grown = true;
   group_.spawn(files_.drop_pages(inode));
   co_return Status();
+}
+
+void WriteBack::note_lease(MountedInode& inode, const Inode& now, Instant asked) {
+  FileLease& lease = inode.file->lease;
+  if (lease.ending) lease.in_inode.reset();
+  files_.leases().confirm(inode, now, asked);
 }
 
 void WriteBack::note_own(MountedInode& inode, Inode now) {
@@ -360,12 +373,18 @@ Task<Status> WriteBack::send_attributes(MountedInode& inode) {
   if (!file.fresh.empty()) change.modified.reset();
   if (!sets_status(change)) co_return Status();
   const std::uint64_t number = file.attribute_changes;
-  std::string path = file.lease.handle.empty() ? file.handle : file.lease.handle;
+  Change how = client_.names().change(client_.timeout());
+  std::string path = file.handle;
   if (path.empty()) {
     CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(inode));
+    how.only_if.version = file.inode.version;
   }
-  CO_ASSIGN_OR_RETURN(Inode set, co_await client_.names().set(std::move(path), false, change, client_.timeout()));
-  if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
+  how.lease = FileLeases::for_request(file, true);
+  op::SetAttributes request{std::move(change), false};
+  const Instant asked = env_.now();
+  CO_ASSIGN_OR_RETURN(Inode set,
+                      co_await client_.files().apply_for_inode(std::move(path), std::move(request), std::move(how)));
+  note_lease(inode, set, asked);
   file.learn_attributes(std::move(set));
   if (file.attributes && file.attribute_changes == number) end_attributes(file);
   co_return Status();

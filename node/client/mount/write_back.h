@@ -39,6 +39,8 @@ class WriteBack : OpenFilesPart {
   Task<Status> send(MountedInode& inode);
   // Puts the changes that are being stored into the buffered entry, if possible.
   bool change_entry(MountedInode& inode);
+  // After a request that was sent at this time has succeeded.
+  void note_lease(MountedInode& inode, const Inode& now, Instant asked);
   // They, and no others, have led to this inode.
   static void note_own(MountedInode& inode, Inode now);
   // `conflict`: other clients have changed the file since its state was read.

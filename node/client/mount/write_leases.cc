@@ -1,6 +1,5 @@
 #include "node/client/mount/write_leases.h"
 #include "node/client/mount/open_files.h"
-#include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
 
@@ -8,6 +7,7 @@ namespace {
 
 // A lease is returned when the file has not been changed for this time.
 constexpr Duration kLeaseIdle = seconds(5);
+static_assert(kLeaseIdle < kWriteLeaseTrusted);
 // If a lease is refused, or recalled as soon as this, other clients use the file, too: then changes are stored at once
 // for a while. Both times exceed the pause between the attempts of a client that wants to write.
 constexpr Duration kLeaseShort = milliseconds(500), kLeasePause = seconds(1);
@@ -16,21 +16,25 @@ constexpr Duration kFlushAgain = milliseconds(200);
 }  // namespace
 
 bool FileLeases::has_lease(const OpenFile& file) const {
-  return file.lease.state == FileLease::State::held && !file.lease.recalled && session_.valid();
+  const FileLease& lease = file.lease;
+  return lease.state == FileLease::State::held && !lease.recalled && session_.valid() &&
+         env_.now() < lease.confirmed + kWriteLeaseTrusted;
 }
 
-bool FileLeases::may_buffer(const OpenFile& file) const {
-  if (file.descriptors == 0 || !file.lock_owners.empty()) return true;
-  return has_lease(file) || env_.now() < file.opened + options_.lease_after;
+bool FileLeases::may_buffer(const MountedInode& inode) const {
+  const OpenFile& file = *inode.file;
+  if (file.descriptors == 0 || has_lease(file) || entries_.covers(inode)) return true;
+  return env_.now() < file.opened + options_.valid;
 }
 
 Task<Status> FileLeases::publish(MountedInode& inode) {
-  if (!inode.file || may_buffer(*inode.file)) co_return Status();
+  if (!inode.file || may_buffer(inode)) co_return Status();
   FileUse use(files_, inode);
   FileLease& lease = use->lease;
   const std::uint64_t losses = use->losses;
+  CO_RETURN_IF_ERROR(co_await entries_.store(inode));
   const bool wanted = use->unsaved() && !lease.lost && env_.now() >= lease.not_before && !group_.cancelled();
-  if (wanted && !inode.buffered && lease.state == FileLease::State::none) {
+  if (wanted && lease.state == FileLease::State::none) {
     lease.state = FileLease::State::acquiring;
     lease.recalled = false;
     group_.spawn(acquire_lease(inode));
@@ -41,38 +45,98 @@ Task<Status> FileLeases::publish(MountedInode& inode) {
   const WriteBuffer::Pieces& pieces = use->fresh.pieces();
   const bool misplaced =
       use->fresh_appends && !pieces.empty() && pieces.begin()->first != use->sending.size_after(use->inode.size);
-  if (!has_lease(*use) || misplaced) CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
+  if (has_lease(*use) && !misplaced) {
+    lease.covered = use->write_back.changes();
+  } else {
+    CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
+  }
   if (use->losses != losses) co_return use->loss;
   co_return Status();
 }
 
+void FileLeases::note_granted(MountedInode& inode, Instant confirmed) {
+  FileLease& lease = inode.file->lease;
+  lease.state = FileLease::State::held;
+  lease.granted = lease.used = env_.now();
+  lease.confirmed = confirmed;
+  lease.etag = inode.file->inode.etag;
+  lease.ending = false;
+  const bool usable = lease.in_inode && confirmed != Instant() && leases_.is_heard(inode.id);
+  if (!usable || lease.recalled || inode.file->descriptors == 0) end_lease(inode);
+}
+
+void FileLeases::adopt(MountedInode& inode, Instant confirmed) {
+  // If it was closed meanwhile, the lease is returned.
+  const FileUse use(files_, inode);
+  FileLease& lease = inode.file->lease;
+  lease.in_inode = leases_.held(inode.id).lease;
+  lease.covered = inode.file->write_back.changes();
+  lease.recalled = false;
+  leased_.emplace(inode.id, &inode);
+  inode.named_at = env_.now();
+  note_granted(inode, confirmed);
+}
+
 Task<void> FileLeases::acquire_lease(MountedInode& inode) {
   FileUse use(files_, inode);
-  FileLease& lease = use->lease;
   leased_.emplace(inode.id, &inode);
   // Changes that are on their way would recall the lease.
   Status acquired = co_await files_.write_back().hold(inode);
+  const Instant asked = env_.now();
   if (acquired.ok()) {
-    acquired = co_await request_lease(use);
+    Result<WriteLease> lease = use->write_back.failure();
+    if (!use->write_back.failing()) lease = co_await leases_.prepare(inode.id);
+    if (lease.ok()) acquired = co_await request_lease(use, *lease);
+    if (!lease.ok()) acquired = lease.error();
     files_.write_back().release(inode);
   }
-  lease.state = FileLease::State::held;
-  lease.granted = lease.used = env_.now();
-  if (!acquired.ok()) lease.not_before = env_.now() + kLeasePause;
-  if (!acquired.ok() || lease.recalled || use->descriptors == 0) end_lease(inode);
+  if (!acquired.ok()) use->lease.not_before = env_.now() + kLeasePause;
+  note_granted(inode, acquired.ok() ? asked : Instant());
   use->changed.notify_all();
 }
 
-Task<Status> FileLeases::request_lease(FileUse& use) {
-  MountedInode& inode = use.inode();
-  if (use->write_back.failing()) co_return use->write_back.failure();
-  CO_RETURN_IF_ERROR(co_await files_.pins().pin(use));
-  CO_ASSIGN_OR_RETURN(net::AcquireWriteLeaseResponse granted, co_await leases_.acquire(inode.id, use->handle));
-  use->lease.handle = std::move(granted.handle);
-  Status current;
-  if (granted.version != use->inode.version) current = co_await files_.refresh(inode, DropPages::later);
-  use->lease.etag = use->inode.etag;
-  co_return current;
+Task<Result<Inode>> FileLeases::send(FileUse& use, LeaseUse step, Duration timeout) {
+  Change change = client_.names().change(timeout);
+  change.lease = step;
+  std::string path = use->handle;
+  if (path.empty()) {
+    CO_ASSIGN_OR_RETURN(path, co_await client_.path_of(use.inode()));
+    // Only the version distinguishes the file from another one with its name.
+    if (step.step == LeaseStep::take) change.only_if.version = use->inode.version;
+  }
+  op::SetAttributes nothing{.follow = false};
+  co_return co_await client_.files().apply_for_inode(std::move(path), std::move(nothing), std::move(change));
+}
+
+Task<Status> FileLeases::request_lease(FileUse& use, WriteLease lease) {
+  const LeaseUse take{LeaseStep::take, lease};
+  Result<Inode> granted = co_await send(use, take, kLeaseRequestTimeout);
+  if (!granted.ok() && is_outdated(granted.error())) {
+    CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode(), DropPages::later));
+    granted = co_await send(use, take, kLeaseRequestTimeout);
+  }
+  // Otherwise it may have been granted.
+  if (granted.ok() || may_succeed(granted.error())) use->lease.in_inode = lease;
+  if (!granted.ok()) co_return granted.error();
+  if (granted->lease && granted->lease->recalled) use->lease.recalled = true;
+  if (granted->version == use->inode.version) co_return Status();
+  co_return co_await files_.refresh(use.inode(), DropPages::later);
+}
+
+std::optional<LeaseUse> FileLeases::for_request(OpenFile& file, bool last) {
+  FileLease& lease = file.lease;
+  if (!lease.in_inode) return std::nullopt;
+  const bool ends = last && lease.state == FileLease::State::returning && file.fresh.empty();
+  lease.ending = ends && !file.write_back.batch()->is_retry;
+  return LeaseUse{lease.ending ? LeaseStep::end : LeaseStep::keep, *lease.in_inode};
+}
+
+void FileLeases::confirm(MountedInode& inode, const Inode& found, Instant sent) {
+  FileLease& lease = inode.file->lease;
+  if (lease.state != FileLease::State::held || !found.lease || !lease.in_inode) return;
+  if (found.lease->hold != lease.in_inode->hold) return;
+  if (found.lease->recalled) return lease_recalled(inode.id);
+  lease.confirmed = std::max(lease.confirmed, sent);
 }
 
 void FileLeases::lease_recalled(const Id& file) {
@@ -95,49 +159,74 @@ void FileLeases::end_lease(MountedInode& inode) {
 
 void FileLeases::end_idle_leases() {
   std::vector<Id> idle;
-  for (const auto& [id, inode] : leased_)
-    if (has_lease(*inode->file) && env_.now() >= inode->file->lease.used + kLeaseIdle) idle.push_back(id);
+  for (const auto& [id, inode] : leased_) {
+    const FileLease& lease = inode->file->lease;
+    if (lease.state == FileLease::State::held && env_.now() >= lease.used + kLeaseIdle) idle.push_back(id);
+  }
   for (const Id& id : idle) lease_recalled(id);
 }
 
-Task<Status> FileLeases::await_no_lease(FileUse& use) {
-  end_lease(use.inode());
-  while (use->lease.state != FileLease::State::none) CO_RETURN_IF_ERROR(co_await use->changed.notified());
+Task<Status> FileLeases::await_no_lease(MountedInode* inode) {
+  if (inode == nullptr || !inode->file) co_return Status();
+  FileUse use(files_, *inode);
+  // It may get a lease with its entry.
+  CO_RETURN_IF_ERROR(co_await entries_.store(*inode));
+  end_lease(*inode);
+  const std::uint64_t failures = use->write_back.failures();
+  while (use->lease.state != FileLease::State::none && use->lease.recalled) {
+    if (use->write_back.failures() != failures && use->unsaved() && may_succeed(use->write_back.failure()))
+      co_return use->write_back.failure();
+    CO_RETURN_IF_ERROR(co_await use->changed.notified());
+  }
   co_return Status();
+}
+
+Task<Status> FileLeases::hold_unleased(MountedInode& inode) {
+  while (true) {
+    CO_RETURN_IF_ERROR(co_await await_no_lease(&inode));
+    CO_RETURN_IF_ERROR(co_await files_.write_back().hold(inode));
+    if (!inode.file->lease.in_inode) co_return Status();
+    // A program keeps writing.
+    inode.file->lease.not_before = env_.now() + kLeasePause;
+    files_.write_back().release(inode);
+  }
 }
 
 Task<void> FileLeases::return_lease(MountedInode& inode) {
   FileUse use(files_, inode);
   FileLease& lease = use->lease;
-  // Later changes do not count on the lease.
-  const std::uint64_t covered = use->write_back.changes();
   const Instant until = env_.now() + kWriteLeaseRevoked;
   Status stored;
-  while (!lease.handle.empty() && use->write_back.stored() < covered && stored.ok()) {
+  while (lease.in_inode && use->write_back.stored() < lease.covered && stored.ok()) {
     stored = co_await files_.write_back().store(inode);
     const bool again = !stored.ok() && may_succeed(stored.error()) && env_.now() < until;
     if (again) stored = co_await sleep_for(env_, kFlushAgain);
   }
-  // Changes that are on their way under the lease would fail.
+  // Changes under the lease would fail, and others would recall it.
   Status quiet = Code::not_found;
-  if (!lease.handle.empty()) quiet = co_await files_.write_back().hold(inode);
+  if (lease.in_inode) quiet = co_await files_.write_back().hold(inode);
   if (quiet.ok()) {
-    if (use->write_back.stored() < covered) lose_lease(inode);
-    lease.handle.clear();
+    if (lease.in_inode) {
+      const LeaseUse end{LeaseStep::end, *lease.in_inode};
+      // If this fails, the lease is revoked when another client needs the file.
+      (void)(co_await send(use, end, std::min(client_.timeout(), kWriteLeaseRevoked))).ok();
+      lose_lease(inode);
+    }
     files_.write_back().release(inode);
   }
-  co_await leases_.give_back(inode.id);
+  leases_.forget(inode.id);
   leased_.erase(inode.id);
   lease.state = FileLease::State::none;
   use->changed.notify_all();
 }
 
 void FileLeases::lose_lease(MountedInode& inode) {
-  FileLease& lease = inode.file->lease;
-  if (lease.handle.empty()) return;
-  lease.handle.clear();
-  lease.lost = true;
-  ++lease.losses;
+  OpenFile& file = *inode.file;
+  if (!std::exchange(file.lease.in_inode, std::nullopt)) return;
+  if (file.write_back.stored() < file.lease.covered) {
+    file.lease.lost = true;
+    ++file.lease.losses;
+  }
   end_lease(inode);
 }
 

@@ -147,20 +147,22 @@ Task<Status> ClientSession::unlink_open(std::string path, Duration timeout) {
   return remove_open(std::move(path), op::Remove(), timeout);
 }
 
-Task<Status> ClientSession::rename_onto_open(std::string path, std::string to, Duration timeout) {
-  return remove_open(std::move(path), op::Rename{std::move(to)}, timeout);
+Task<Status> ClientSession::rename_onto_open(std::string path, op::Rename rename, Duration timeout) {
+  return remove_open(std::move(path), std::move(rename), timeout);
 }
 
-Task<Status> ClientSession::pin_open(Id file, std::string handle, Duration timeout) {
-  net::PinOpenFileRequest request{.handle = std::move(handle), .file = file};
+Task<Result<std::string>> ClientSession::pin_open(Id file, std::string path, Duration timeout) {
+  net::PinOpenFileRequest request{.path = std::move(path), .file = file};
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));
-  co_return co_await without_response(attempts_.call<net::PinOpenFile>(files_, file, std::move(request), timeout));
+  CO_ASSIGN_OR_RETURN(auto response,
+                      co_await attempts_.call<net::PinOpenFile>(files_, file, std::move(request), timeout));
+  co_return std::move(response.handle);
 }
 
 Task<Status> ClientSession::release_open(Id file, Duration timeout) {
   if (!secret_) co_return Status();
-  // Without a handle, the request releases the file.
-  co_return co_await pin_open(file, std::string(), timeout);
+  // Without a path, the request releases the file.
+  co_return co_await without_response(pin_open(file, std::string(), timeout));
 }
 
 Task<Result<LockAnswer>> ClientSession::ask(NodeSelector& member, Id file, net::LockFileRequest request,

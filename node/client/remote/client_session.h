@@ -45,10 +45,10 @@ class ClientSession {
   // -- open files --
   // Removes a name of a file that this client has open. The file can be used by its handle until release_open().
   Task<Status> unlink_open(std::string path, Duration timeout);
-  // Renames `path` to `to`, which is the name of a file that this client has open.
-  Task<Status> rename_onto_open(std::string path, std::string to, Duration timeout);
-  // Keeps an open file, whichever client removes its last name.
-  Task<Status> pin_open(Id file, std::string handle, Duration timeout);
+  // Renames `path` onto the name of a file that this client has open.
+  Task<Status> rename_onto_open(std::string path, op::Rename rename, Duration timeout);
+  // Keeps an open file, whichever client removes its last name. `path` and the result are as in PinOpenFile.
+  Task<Result<std::string>> pin_open(Id file, std::string path, Duration timeout);
   Task<Status> release_open(Id file, Duration timeout);
 
   // -- locks --

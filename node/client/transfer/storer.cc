@@ -164,13 +164,14 @@ Task<Result<Inode>> Storer::write(std::string path, std::uint64_t offset, ByteSo
     request.bytes = std::move(prefix.bytes);
     co_return co_await files_.edit(std::move(path), std::move(request), std::move(options.change));
   }
-  // What makes the change impossible is found out before all data is sent.
+  AddContent add = [&](UploadRun& run) { return run.add_all(std::move(prefix), source, range.offset); };
+  if (options.change.lease) co_return co_await upload(std::move(path), std::move(add), std::move(options), request);
+  // Without a write lease, what makes the change impossible is found out before all data is sent.
   auto file = co_await files_.open(path, options.record_timeout);
   const bool creates = file.is(Code::not_found) && request.create.has_value();
   if (!file.ok() && !creates) co_return file.error();
   if (file.ok() && file->inode.type == FileType::directory) co_return Code::is_directory;
   if (file.ok()) CO_RETURN_IF_ERROR(check(options.change.only_if, file->inode));
-  AddContent add = [&](UploadRun& run) { return run.add_all(std::move(prefix), source, range.offset); };
   co_return co_await upload(std::move(path), std::move(add), std::move(options), request);
 }
 

@@ -80,7 +80,9 @@ Task<void> TrashExpiry::run() {
 // The age of a version does not depend on wall clocks, but is known only for what was removed while this node has led
 // the partition. For the rest, the time of the removal decides, too.
 bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const {
-  const Duration kept = Duration(seconds(label.retention_s)) / 1000 * kept_permille_;
+  // Mounts count on the shortest time, however scarce space is.
+  const Duration least = seconds(std::min(label.retention_s, tree_.trash().departed_s()));
+  const Duration kept = std::max(least, Duration(seconds(label.retention_s)) / 1000 * kept_permille_);
   if (version <= bin.history.unchanged_for(kept, env_.now())) return true;
   const bool young = version > bin.first && version > bin.history.unchanged_for(std::min(kept, kAgeKnown), env_.now());
   return !young && label.removed <= env_.clock().wall_now().time_since_epoch().count() - kept.count();
@@ -102,7 +104,7 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
     const dht::KeyView key = record.key();
     const std::optional<TrashLabel> label = trash_label_in(key.name);
     if (!label) return true;
-    ++items;
+    items += is_listed_in_trash(key.name);
     bytes += label->size;
     auto& [version, earliest] = oldest.try_emplace(label->retention_s, record.version(), *label).first->second;
     version = std::min(version, record.version());

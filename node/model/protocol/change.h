@@ -33,6 +33,20 @@ struct Precondition {
 // Fails with `exists` or `precondition_failed` when the inode violates the conditions.
 Status check(const Precondition& only_if, const Inode& inode);
 
+enum class LeaseStep : std::uint8_t {
+  take,  // `in_use` if another client has one, which is recalled
+  keep,  // this one and the next fail with `expired` if the file has not this lease
+  end,
+};
+constexpr LeaseStep max_enum_value(LeaseStep) { return LeaseStep::end; }
+
+// The write lease of the client that changes a file. It sends the secret of its session, as for `pinned_by`.
+struct LeaseUse {
+  LeaseStep step = LeaseStep::keep;
+  WriteLease lease;
+  VORTEX_FIELDS(step, lease)
+};
+
 struct Change {
   Duration timeout = seconds(10);
   Precondition only_if;
@@ -48,9 +62,13 @@ struct Change {
   std::optional<Id> pinned_by;
   // Of pin_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
   std::optional<Id> attempt;
+  // For a change of content or attributes. A change of no attributes takes or ends the lease, and does nothing else.
+  std::optional<LeaseUse> lease;
+  // A new file does not get the name. It is found as if it had just lost it, so that the client can pin it.
+  bool unnamed = false;
   Change() {}
   // The timeout is that of the request, and the other fields are set by the node.
-  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, pinned_by, kExtensions)
+  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, pinned_by, kExtensions, lease, unnamed)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);
@@ -73,6 +91,9 @@ struct AttributeChange {
   std::optional<FilePolicy> policy;      // of directories
 
   AttributeChange() {}
+  bool empty() const {
+    return !mode && !uid && !gid && !accessed && !modified && xattrs.empty() && xattrs_gone.empty() && !policy;
+  }
   VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy, kExtensions)
 };
 

@@ -74,7 +74,8 @@ struct Link {
 struct Rename {
   std::string to;
   RenameMode mode = RenameMode::replace;
-  VORTEX_FIELDS(to, mode, kExtensions)
+  std::optional<Attributes> whiteout;  // the old name becomes the character device 0:0, as overlayfs needs it
+  VORTEX_FIELDS(to, mode, kExtensions, whiteout)
 };
 // For a directory in `.snapshots`, deletes that snapshot.
 struct Remove {
@@ -98,8 +99,8 @@ struct Restore {
   VORTEX_FIELDS(item, kExtensions)
 };
 // Creates what a client has buffered under its write lease on a directory (docs/design/directory-leases.md), in one
-// step, except for names that exist. While the lease is held, new directories get leases with the same hold. Requires
-// an operation id.
+// step, except for names that exist. While the lease is held, new directories and files that ask for it get leases
+// with the same hold. Requires an operation id.
 struct AddEntries {
   static constexpr std::size_t kMax = 128;
   Id session, hold;

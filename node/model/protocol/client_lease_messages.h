@@ -2,6 +2,7 @@
 // client's secret.
 #pragma once
 
+#include "dht/records.h"
 #include "net/messages/file_system.h"
 #include "node/model/protocol/change.h"
 #include "node/model/protocol/listing.h"
@@ -26,7 +27,8 @@ struct WatchLeasesResponse {
   VORTEX_FIELDS(client, last, recalled, valid_ms)
 };
 
-// Returns entries of a directory that the client may keep until it is recalled.
+// Returns entries of a directory that the client may keep until it is recalled. A regular file whose inode has a record
+// of its own is kept like a directory without entries; for other files the result is `unsupported`.
 struct CacheDirectoryRequest {
   std::uint64_t client = 0;
   std::string path;
@@ -40,27 +42,15 @@ struct CacheDirectoryResponse {
   VORTEX_FIELDS(granted, directory, page)
 };
 
-// Write leases on files.
+// Write leases. Those on files are taken and ended by changes (LeaseUse).
 
 struct LeasedFile {
   Id file;  // inode id
   Id hold;  // identifies the lease; a random id that the client chooses
+  // In the recall of a file's lease: where it is, so that a client can return one that it does not know.
+  std::optional<dht::Key> record;
   bool operator==(const LeasedFile&) const = default;
-  VORTEX_FIELDS(file, hold)
-};
-
-// The file must be kept open. The member that grants the lease passes on its recalls. `in_use` if there is another
-// lease, which is recalled.
-struct AcquireWriteLeaseRequest {
-  Id session;
-  std::string handle;
-  Id hold;
-  VORTEX_FIELDS(session, handle, hold)
-};
-struct AcquireWriteLeaseResponse {
-  std::string handle;         // does not recall the lease; changes through it fail with `expired` once that has ended
-  std::uint64_t version = 0;  // of the file
-  VORTEX_FIELDS(handle, version)
+  VORTEX_FIELDS(file, hold, record)
 };
 
 struct ReturnWriteLeaseRequest {
@@ -69,8 +59,7 @@ struct ReturnWriteLeaseRequest {
   VORTEX_FIELDS(session, lease)
 };
 
-// Returns when leases that this member has granted were recalled, or after a second. `forgotten` if it does not know
-// the session.
+// Returns when leases that name this member were recalled, or after a second.
 struct WatchWriteLeasesRequest {
   Id session;
   VORTEX_FIELDS(session)
@@ -80,14 +69,14 @@ struct WatchWriteLeasesResponse {
   VORTEX_FIELDS(recalled)
 };
 
-// Sent to the member that has granted the lease, again and again until the lease has ended.
+// Sent to the member that the lease names, again and again until the lease has ended.
 struct RecallWriteLeaseRequest {
   Id session_id;
   LeasedFile lease;
   VORTEX_FIELDS(session_id, lease)
 };
 
-// Write leases on directories, which are recalled and returned like those on files.
+// Write leases on directories, which are recalled like those on files.
 
 // What a client needs to make entries as a member would.
 struct NewEntryDefaults {

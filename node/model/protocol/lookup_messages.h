@@ -11,9 +11,10 @@ namespace vnetfs::net {
 struct LookUpFileRequest {
   std::string path;
   bool follow = false;
-  bool content = false;  // include the content of a small file, or tokens for the chunks of a larger one
-  bool handle = true;    // include a handle
-  VORTEX_FIELDS(path, follow, content, handle)
+  bool content = false;     // include the content of a small file, or tokens for the chunks of a larger one
+  bool handle = true;       // include a handle
+  std::optional<Id> lease;  // the hold of the client's own write lease on the file, which is not recalled
+  VORTEX_FIELDS(path, follow, content, handle, lease)
 };
 struct LookUpFileResponse {
   node::Inode inode;

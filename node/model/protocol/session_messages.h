@@ -49,10 +49,15 @@ struct ListSessionsResponse {
 // Pins a file for the session, whichever client removes its last name; or releases it.
 struct PinOpenFileRequest {
   Id session;
-  std::string handle;  // of the file to be pinned; empty to release `file`
-  Id file;             // inode id
+  // The handle of the file, or a path that it has or has lost a moment ago. Empty to release it.
+  std::string path;
+  Id file;  // inode id
   std::uint64_t attempt = 0;
-  VORTEX_FIELDS(session, handle, file, attempt)
+  VORTEX_FIELDS(session, path, file, attempt)
+};
+struct PinOpenFileResponse {
+  std::string handle;  // valid whatever happens to the names of the file
+  VORTEX_FIELDS(handle)
 };
 
 enum class LockOutcome : std::uint8_t {

@@ -11,8 +11,9 @@ const Id kRootDirectory = [] {
 }();
 
 std::size_t estimated_size(const Inode& inode) {
-  constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8;
+  constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8, kLeaseBytes = 100;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
+  if (inode.lease) bytes += kLeaseBytes;
   for (const Xattr& xattr : inode.attributes.xattrs) bytes += kXattrBytes + xattr.name.size() + xattr.value.size();
   return bytes + (inode.manifest ? inode.manifest->records.size() * chunker::kRecordSize : 0);
 }

@@ -10,6 +10,7 @@
 #include "chunker/manifest.h"
 #include "node/model/schema/policy.h"
 #include "node/model/schema/record_codec.h"
+#include "node/model/schema/write_lease.h"
 
 namespace vnetfs::node {
 
@@ -66,13 +67,14 @@ struct Inode {
   std::optional<FilePolicy> policy;     // of a directory: inherited by what is created in it
   std::optional<std::uint64_t> device;  // number of a device file
   bool patched = false;  // the content record has small changes (node/model/schema/patches.h) on top of the manifest
+  std::optional<WriteLease> lease;  // of a regular file; taking and ending it changes no version
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions)
+                kExtensions, lease)
 };
 
 // About the size of its encoding, and not less.

@@ -14,7 +14,8 @@ struct NewEntry {
   Attributes attributes;
   ByteVector content;        // of a small file, or the target of a symbolic link
   std::uint64_t device = 0;  // of a device file
-  VORTEX_FIELDS(name, seed, type, attributes, content, device)
+  bool leased = false;       // a file that is still open gets a write lease like that of its directory
+  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased)
 };
 
 // Fails if no member would store it.

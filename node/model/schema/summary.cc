@@ -24,11 +24,15 @@ dht::Summary with_branch(BranchKind kind, std::vector<Id> partition_keys, dht::S
   return summary;
 }
 
+dht::Summary with_lease(const Inode& inode, dht::Summary summary) {
+  return inode.lease ? with_branch(BranchKind::leased, {}, std::move(summary)) : summary;
+}
+
 dht::Summary of_entry(const Id& part, ByteView value) {
   const Result<Entry> entry = decode_entry(value);
   dht::Summary summary = with_usage(part, {entry.ok() && entry->inode ? entry->inode->size : 0, 1});
   if (!entry.ok()) return with_branch(BranchKind::unreadable, {}, std::move(summary));
-  if (entry->kind == EntryKind::inode) return summary;
+  if (entry->inode) return with_lease(*entry->inode, std::move(summary));
   const BranchKind kind = entry->kind == EntryKind::directory ? BranchKind::directory : BranchKind::file;
   return with_branch(kind, {entry->id}, std::move(summary));
 }
@@ -44,7 +48,7 @@ dht::Summary of_header(const Id& id, ByteView value) {
   static_assert(Inode::kFormat != DirectoryHeader::kFormat);
   if (!value.empty() && value.front() == Inode::kFormat) {
     const Result<Inode> inode = decode_record<Inode>(value);
-    return inode.ok() ? with_usage(id, {inode->size, 0}) : with_branch(BranchKind::unreadable, {});
+    return inode.ok() ? with_lease(*inode, with_usage(id, {inode->size, 0})) : with_branch(BranchKind::unreadable, {});
   }
   const Result<DirectoryHeader> directory = decode_record<DirectoryHeader>(value);
   if (!directory.ok()) return with_branch(BranchKind::unreadable, {});
@@ -71,7 +75,7 @@ dht::Summary summarize(const dht::KeyView& key, ByteView value) {
     case RecordKind::fork:
       return of_fork(value);
     default:
-      return with_branch(BranchKind::leased, {key.partition_key});
+      return with_branch(BranchKind::leased, {});
   }
 }
 

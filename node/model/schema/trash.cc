@@ -66,6 +66,11 @@ std::optional<TrashLabel> trash_label_in(ByteView key_name) {
   return *label;
 }
 
+bool is_listed_in_trash(ByteView key_name) {
+  const std::optional<ByteView> name = name_in(key_name, RecordKind::trash);
+  return name && as_text(*name).starts_with('/');
+}
+
 TrashRange trash_range(std::string_view path, bool below) {
   TrashRange range{.begin = trash_prefix(path)};
   if (!below) range.begin.push_back(0);

@@ -16,7 +16,9 @@ namespace vnetfs::node {
 // stays in one partition, and what was removed below a path is one range of each bin. Returns them by partition.
 std::vector<Id> trash_bins(std::uint32_t partitions);
 
-// A removed name. Entry and header are nested as records, so that each has its own format.
+// A removed name. A file that is not to be kept in the trash has such a record, too, for the mounts that may have it
+// open (departure.h). That one is unlisted: its path is only its last name, without a slash. Entry and header are
+// nested as records, so that each has its own format.
 struct TrashRecord {
   static constexpr std::uint8_t kFormat = 1;
   std::string path;
@@ -41,6 +43,8 @@ struct TrashLabel {
 dht::Key trash_key(const Id& bin, std::string_view path, const TrashLabel& label);
 // Nothing if it is not the name of a TrashRecord.
 std::optional<TrashLabel> trash_label_in(ByteView key_name);
+// False for other records, too.
+bool is_listed_in_trash(ByteView key_name);
 // The names of the records of this path, and with `below` also of the paths below it. Names contain only the beginning
 // of a long path, so the range may have other records, too.
 struct TrashRange {

@@ -1,24 +1,31 @@
-// The record of a write lease: a client may have changes of the file, or new entries of the directory, that it has not
-// stored yet. docs/design/write-leases.md and docs/design/directory-leases.md explain it.
+// A write lease: a client may have changes of the file, or new entries of the directory, that it has not stored yet.
+// docs/design/write-leases.md and docs/design/directory-leases.md explain it.
 #pragma once
 
-#include "node/model/schema/keys.h"
+#include "base/codec.h"
+#include "base/id.h"
+#include "base/time.h"
 
 namespace vnetfs::node {
 
-// Its name sorts directly before that of the inode or directory header, so that one request reads both.
-// Exists together with the LockHold that it names. Only files with an inode record of their own have one, and
-// directories with a single part.
+// That of a file is a part of its inode. That of a directory is a record directly before the header, so that one
+// request reads both. It exists together with the LockHold that it names, and only in directories with a single part.
 struct WriteLease {
   static constexpr std::uint8_t kFormat = 1;
-  static constexpr std::size_t kOfSessionMax = 256;
+  static constexpr std::size_t kOfSessionMax = 256;  // directories that are leased through one member
   Id session;
   Id hold;
-  Id member;  // where the client waits for recalls
-  VORTEX_FIELDS(session, hold, member)
+  Id member;              // where the client waits for recalls
+  bool recalled = false;  // tells the holder with its next change, in case the recall does not reach it
+  bool is(const WriteLease& other) const { return session == other.session && hold == other.hold; }
+  VORTEX_FIELDS(session, hold, member, kExtensions, recalled)
 };
 
-// A lease that is not returned for this time after it was recalled is revoked, even if its session continues.
-inline constexpr Duration kWriteLeaseRevoked = seconds(17);
+// The holder relies on a lease for this time after it has sent a request that found it unmarked.
+inline constexpr Duration kWriteLeaseTrusted = seconds(10);
+// A lease that is not returned after a recall is marked, and then revoked, even if its session continues.
+inline constexpr Duration kWriteLeaseMarked = seconds(1), kWriteLeaseRevoked = seconds(17);
+// Clocks may run at different speeds.
+static_assert(kWriteLeaseTrusted * 5 / 4 < kWriteLeaseRevoked - kWriteLeaseMarked);
 
 }  // namespace vnetfs::node

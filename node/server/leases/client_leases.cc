@@ -41,6 +41,16 @@ Inode without_content(Inode inode) {
   return inode;
 }
 
+// The end of a write lease would recall the read lease. So that of a directory is ended first, and a file that is being
+// written gets none: then the result is false.
+Task<Result<bool>> prepare_lease(Tree& tree, Id id, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const auto header, co_await tree.records().get(key_of(id, RecordKind::header), timeout));
+  if (!header) co_return Error(Code::unsupported, "only an inode with a record of its own can be kept");
+  if (const Result<Inode> file = decode_record<Inode>(header->value); file.ok()) co_return !file->lease;
+  CO_RETURN_IF_ERROR(co_await tree.list(id, std::string(), 1, timeout));
+  co_return true;
+}
+
 }  // namespace
 
 ClientLeases::ClientLeases(FileService& files, dht::ReadLeases& leases)
@@ -224,8 +234,8 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   CO_ASSIGN_OR_RETURN(const Id directory, co_await names.file_id(caller, request.path, Permission::read, timeout));
   if (!client->directories.contains(directory) && !has_space(*client)) co_return response;
   if (leases_.held(directory) == 0) {
-    // This ends a write lease, whose return would recall the read lease.
-    CO_RETURN_IF_ERROR(co_await names.tree().list(directory, std::string(), 1, timeout));
+    CO_ASSIGN_OR_RETURN(const bool quiet, co_await prepare_lease(names.tree(), directory, timeout));
+    if (!quiet) co_return response;
     std::vector<Id> wanted(1, directory);
     Status acquired = co_await leases_.acquire(std::move(wanted), std::min(timeout, kAcquireTimeout));
     if (acquired.is(Code::cancelled)) co_return Code::cancelled;
@@ -237,9 +247,12 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
     CO_ASSIGN_OR_RETURN(Inode inode, co_await names.stat(caller, request.path, FollowSymlinks::no, timeout));
     found.directory = without_content(std::move(inode));
   }
-  CO_ASSIGN_OR_RETURN(DetailedListing listing,
-                      co_await names.list_details(std::move(caller), std::move(request.path), std::move(request.after),
-                                                  kEntriesAtOnce, timeout));
+  DetailedListing listing;
+  if (!request.after.empty() || found.directory.type == FileType::directory) {
+    CO_ASSIGN_OR_RETURN(listing, co_await names.list_details(std::move(caller), std::move(request.path),
+                                                             std::move(request.after), kEntriesAtOnce, timeout, false));
+  }
+  if (found.directory.lease) co_return response;
   if (!may_cache(*client, directory, lease)) co_return response;
   found.granted = true;
   for (ListedInode& listed : listing.entries) listed.inode = without_content(std::move(listed.inode));

@@ -127,7 +127,7 @@ Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::st
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
-  AddedEntries response{.go_on = added.held && !added.limited && has_space_()};
+  AddedEntries response{.go_on = added.held && !added.recalled && !added.limited && has_space_()};
   // The metadata may have too few replicas for contents by now.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();

@@ -28,19 +28,19 @@ LeaseRecalls::LeaseRecalls(Env& env, dht::Records& records, Notify notify)
       revoked_(env.metrics().counter("vortex_write_leases_revoked_total", "Recalled leases that were not returned")),
       tasks_(env.loop()) {}
 
-std::shared_ptr<LeaseRecalls::Recall> LeaseRecalls::begin(const Id& file, const WriteLease& lease) {
-  const std::pair<Id, Id> name(file, lease.hold);
+std::shared_ptr<LeaseRecalls::Recall> LeaseRecalls::begin(const FoundLease& found) {
+  const std::pair<dht::Key, Id> name(found.record, found.lease.hold);
   if (auto running = recalls_.find(name); running != recalls_.end()) return running->second;
   if (recalls_.size() >= kRecallsMax || tasks_.cancelled()) return nullptr;
   auto recall = std::make_shared<Recall>(env_.loop());
   recalls_.emplace(name, recall);
   recalled_.add(1);
-  tasks_.spawn(run(file, lease, recall));
+  tasks_.spawn(run(found, recall));
   return recall;
 }
 
-Task<Status> LeaseRecalls::await_end(Id file, WriteLease lease, Instant until) {
-  const std::shared_ptr<Recall> recall = begin(file, lease);
+Task<Status> LeaseRecalls::await_end(FoundLease found, Instant until) {
+  const std::shared_ptr<Recall> recall = begin(found);
   if (!recall) co_return file_is_leased();
   const TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([recall] { recall->changed.notify_all(); }));
   bool woken = true;
@@ -51,36 +51,44 @@ Task<Status> LeaseRecalls::await_end(Id file, WriteLease lease, Instant until) {
   co_return Status();
 }
 
-Task<void> LeaseRecalls::run(Id file, WriteLease lease, std::shared_ptr<Recall> recall) {
-  const Status ended = co_await end(file, lease);
-  recalls_.erase(std::pair<Id, Id>(file, lease.hold));
+Task<void> LeaseRecalls::run(FoundLease found, std::shared_ptr<Recall> recall) {
+  const Status ended = co_await end(found);
+  recalls_.erase(std::pair(found.record, found.lease.hold));
   recall->ended = ended.ok();
   recall->changed.notify_all();
 }
 
-Task<Status> LeaseRecalls::end(Id file, WriteLease lease) {
+Task<Status> LeaseRecalls::end(FoundLease found) {
+  const WriteLease& lease = found.lease;
+  bool marked = false;
   Duration waited(0), notify_after(0), pause = kRecallPollMin;
   while (waited < kWriteLeaseRevoked) {
     const Instant begun = env_.now();
     if (waited >= notify_after) {
       notify_after = waited + kRecallAgain;
-      tasks_.spawn(notify_(file, lease));
+      tasks_.spawn(notify_(found));
       CO_ASSIGN_OR_RETURN(const bool alive, co_await sessions_.exists(lease.session, kRecallTimeout));
-      if (!alive) co_return co_await revoke(file, lease, "its session has ended");
+      if (!alive) co_return co_await revoke(found, "its session has ended");
     }
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
     pause = std::min(pause * 3 / 2, kRecallPollMax);
-    CO_ASSIGN_OR_RETURN(auto hold, co_await records_.get(lock_hold_key(file, lease.hold), kRecallTimeout));
-    if (!hold) co_return Status();
+    CO_ASSIGN_OR_RETURN(const auto now, co_await read_lease(records_, found.record, kRecallTimeout));
+    if (!now || !now->lease.is(lease)) co_return Status();
     waited += std::min<Duration>(env_.now() - begun, kRecallRoundMax);
+    if (waited < kWriteLeaseMarked || std::exchange(marked, true)) continue;
+    CO_RETURN_IF_ERROR(
+        co_await update_lease(records_, found.record, lease.session, lease.hold, LeaseUpdate::mark, kRecallTimeout));
+    waited = kWriteLeaseMarked;
   }
-  co_return co_await revoke(file, lease, "it was not returned in time");
+  co_return co_await revoke(found, "it was not returned in time");
 }
 
-Task<Status> LeaseRecalls::revoke(Id file, WriteLease lease, const char* why) {
-  CO_RETURN_IF_ERROR(co_await end_write_lease(records_, file, lease.session, lease.hold, kRecallTimeout));
+Task<Status> LeaseRecalls::revoke(FoundLease found, const char* why) {
+  const WriteLease& lease = found.lease;
+  CO_RETURN_IF_ERROR(
+      co_await update_lease(records_, found.record, lease.session, lease.hold, LeaseUpdate::end, kRecallTimeout));
   revoked_.add(1);
-  env_.log().info("sessions", "revoked a write lease", Field("inode", file), Field("session", lease.session),
+  env_.log().info("sessions", "revoked a write lease", Field("inode", found.file), Field("session", lease.session),
                   Field("why", why));
   co_return Status();
 }

@@ -16,13 +16,13 @@ namespace vnetfs::node {
 class LeaseRecalls final : public LeaseGuard {
  public:
   // Passes a recall to the member that the lease names. It may get lost.
-  using Notify = std::function<Task<void>(Id file, WriteLease lease)>;
+  using Notify = std::function<Task<void>(FoundLease found)>;
   // The arguments must outlive it.
   LeaseRecalls(Env& env, dht::Records& records, Notify notify);
   Task<void> stop() { return tasks_.stop(); }
 
-  void recall(const Id& file, const WriteLease& lease) override { (void)begin(file, lease); }
-  Task<Status> await_end(Id file, WriteLease lease, Instant until) override;
+  void recall(const FoundLease& found) override { (void)begin(found); }
+  Task<Status> await_end(FoundLease found, Instant until) override;
 
  private:
   // Shared with the requests that wait for it.
@@ -32,16 +32,16 @@ class LeaseRecalls final : public LeaseGuard {
     Event changed;
   };
   // Null if there are too many.
-  std::shared_ptr<Recall> begin(const Id& file, const WriteLease& lease);
-  Task<void> run(Id file, WriteLease lease, std::shared_ptr<Recall> recall);
-  Task<Status> end(Id file, WriteLease lease);
-  Task<Status> revoke(Id file, WriteLease lease, const char* why);
+  std::shared_ptr<Recall> begin(const FoundLease& found);
+  Task<void> run(FoundLease found, std::shared_ptr<Recall> recall);
+  Task<Status> end(FoundLease found);
+  Task<Status> revoke(FoundLease found, const char* why);
 
   Env& env_;
   dht::Records& records_;
   SessionRegistry sessions_;
   const Notify notify_;
-  std::map<std::pair<Id, Id>, std::shared_ptr<Recall>> recalls_;  // by file and hold
+  std::map<std::pair<dht::Key, Id>, std::shared_ptr<Recall>> recalls_;  // by record and hold
   Counter &recalled_, &revoked_;
   TaskGroup tasks_;
 };

@@ -31,8 +31,8 @@ Task<Result<LoadedHeader>> LeasedDirectory::load() {
 Task<Status> LeasedDirectory::grant() {
   CO_ASSIGN_OR_RETURN(const LoadedHeader loaded, co_await load());
   if (const std::optional<WriteLease>& other = loaded.root.lease) {
-    if (is_own(*other)) co_return Status();
-    tree_.options().leases->recall(id_, *other);
+    if (other->is(lease_)) co_return Status();
+    tree_.options().leases->recall(FoundLease::of_directory(id_, *other));
     co_return Error(Code::in_use, "another client has a write lease on the directory");
   }
   BatchPlan plan;
@@ -68,6 +68,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   made.id = inode.id = id_of(entry, salt, tree_.env().random().id());
   made.version = inode.version = tree_.first_version();
   if (entry.type != FileType::directory) {
+    if (entry.leased && entry.type == FileType::regular) inode.lease = parent.root.lease;
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
     plan.write(location.key(), encode_record(entry_with(std::move(inode))));
     return made;
@@ -85,7 +86,8 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
                                                                 Added& added) {
   CO_ASSIGN_OR_RETURN(const LoadedHeader loaded, co_await load());
   const std::optional<WriteLease>& lease = loaded.root.lease;
-  added.held = lease && is_own(*lease);
+  added.held = lease && lease->is(lease_);
+  added.recalled = lease && lease->recalled;
   const dht::Key batch_key = last_batch_key(id_, lease_.hold);
   const ByteVector batch = encode_record(LastBatch{*addition.change.operation});
   if (addition.change.is_retry || tx_.unknown) {

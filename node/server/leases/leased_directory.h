@@ -36,15 +36,15 @@ class LeasedDirectory {
   };
   struct Added {
     std::vector<Made> entries;
-    bool held = false;     // the lease has not ended
-    bool limited = false;  // a quota applies
+    bool held = false;      // the lease has not ended
+    bool recalled = false;  // it is marked
+    bool limited = false;   // a quota applies
   };
-  // Creates those entries whose names are free, also if the lease has ended. New directories get a lease like this one,
-  // if it has not.
+  // Creates those entries whose names are free, also if the lease has ended. New directories and open files get a lease
+  // like this one, if it has not.
   Task<Result<Added>> add(const Addition& addition);
 
  private:
-  bool is_own(const WriteLease& lease) const { return lease.session == lease_.session && lease.hold == lease_.hold; }
   Task<Result<LoadedHeader>> load();
   // One attempt. Marks an entry in `taken` if its name exists.
   enum class Outcome { again, committed, executed_before };

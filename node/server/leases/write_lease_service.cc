@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/decrease.h"
-#include "node/model/schema/batch_plan.h"
 
 namespace vnetfs::node {
 
@@ -27,16 +26,17 @@ WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membe
       membership_(membership),
       has_space_(std::move(has_space)),
       sessions_(env, records),
-      granted_(env.metrics().counter("vortex_write_leases_granted_total", "Write leases that this node has granted")),
+      granted_(env.metrics().counter("vortex_write_leases_granted_total",
+                                     "Write leases on directories that this node has granted")),
       buffered_(env.metrics().counter("vortex_buffered_entries_total",
                                       "Entries that clients had buffered and stored through this node")),
-      recalls_(env, records, [this](Id file, WriteLease lease) { return notify(file, lease); }) {}
+      recalls_(env, records, [this](FoundLease found) { return notify(std::move(found)); }) {}
 
 void WriteLeaseService::serve(net::Dispatcher& dispatcher, FileService& files) {
   files_ = &files;
   files.add_entries = std::bind_front(&WriteLeaseService::add_entries, this);
-  dispatcher.on<net::AcquireWriteLease, net::ReturnWriteLease, net::WatchWriteLeases, net::RecallWriteLease,
-                net::LeaseDirectory, net::RecallDirectories>(
+  dispatcher.on<net::ReturnWriteLease, net::WatchWriteLeases, net::RecallWriteLease, net::LeaseDirectory,
+                net::RecallDirectories>(
       [this](net::RequestContext context, auto request) { return handle(std::move(context), std::move(request)); });
 }
 
@@ -88,54 +88,15 @@ WriteLease WriteLeaseService::lease_of(const Caller& caller, const Id& secret, c
   return {.session = session_id(caller.key, secret), .hold = hold, .member = membership_.id()};
 }
 
-Task<Result<std::uint64_t>> WriteLeaseService::grant(Id file, WriteLease lease, Duration timeout) {
-  auto loaded = co_await load_own_inode(records_, file, timeout);
-  if (loaded.is(Code::stale)) co_return Error(Code::invalid_argument, "only a file that is kept open can be leased");
-  if (!loaded.ok()) co_return loaded.error();
-  if (loaded->inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
-  if (const std::optional<WriteLease>& other = loaded->lease) {
-    if (other->session == lease.session && other->hold == lease.hold) co_return loaded->inode.version;
-    recalls_.recall(file, *other);
-    co_return Error(Code::in_use, "another client has a write lease on the file");
-  }
-  BatchPlan plan;
-  plan.require_version(loaded->key, loaded->version);
-  plan.require_absent(lock_hold_key(file, lease.hold));
-  // The record gets a new version, so that changes fail that have read it without the lease.
-  plan.write(loaded->key, encode_record(loaded->inode));
-  plan.write(key_of(file, RecordKind::write_lease), encode_record(lease));
-  plan.write(lock_hold_key(file, lease.hold), encode_record(LockHold()));
-  CO_ASSIGN_OR_RETURN(const dht::Commit committed, co_await records_.commit(plan.take(), timeout));
-  if (!committed.done) co_return Error(Code::in_use, "another client is changing the file");
-  granted_.add(1);
-  co_return loaded->inode.version;
-}
-
-Task<Result<net::AcquireWriteLeaseResponse>> WriteLeaseService::handle(net::RequestContext context,
-                                                                       net::AcquireWriteLeaseRequest request) {
-  const Caller caller = files_->caller_of(context);
-  const Duration timeout = time_left(env_, context);
-  Namespace& names = files_->names();
-  net::LeasedFile leased{.hold = request.hold};
-  CO_ASSIGN_OR_RETURN(leased.file, co_await names.file_id(caller, request.handle, Permission::write, timeout));
-  net::AcquireWriteLeaseResponse response{.handle = names.handle_under_lock(caller, request.handle, request.hold)};
-  if (response.handle.empty()) co_return Error(Code::invalid_argument, "not the handle of a file");
-  const WriteLease lease = lease_of(caller, request.session, request.hold);
-  CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
-  auto version = co_await grant(leased.file, lease, timeout);
-  if (!version.ok() && !version.is(Code::outcome_unknown)) std::erase(client->leases, leased);
-  if (!version.ok()) co_return version.error();
-  response.version = *version;
-  co_return response;
-}
-
 Task<Status> WriteLeaseService::handle(net::RequestContext context, net::ReturnWriteLeaseRequest request) {
   const Caller caller = files_->caller_of(context);
   const Id session = session_id(caller.key, request.session);
   const net::LeasedFile& lease = request.lease;
+  const Duration timeout = time_left(env_, context);
+  if (lease.record)
+    co_return co_await update_lease(records_, *lease.record, session, lease.hold, LeaseUpdate::end, timeout);
   if (!lease.file.is_zero())
-    CO_RETURN_IF_ERROR(
-        co_await return_write_lease(records_, lease.file, session, lease.hold, time_left(env_, context)));
+    CO_RETURN_IF_ERROR(co_await return_directory_lease(records_, lease.file, session, lease.hold, timeout));
   if (const ClientPtr client = find(session)) {
     std::erase(client->leases, lease);
     client->awaited.erase(lease.hold);
@@ -146,9 +107,7 @@ Task<Status> WriteLeaseService::handle(net::RequestContext context, net::ReturnW
 Task<Result<net::WatchWriteLeasesResponse>> WriteLeaseService::handle(net::RequestContext context,
                                                                       net::WatchWriteLeasesRequest request) {
   const Caller caller = files_->caller_of(context);
-  const ClientPtr client = find(session_id(caller.key, request.session));
-  if (!client) co_return Error(Code::forgotten, "this node knows of no write leases of the session");
-  client->heard = env_.now();
+  CO_ASSIGN_OR_RETURN(const ClientPtr client, find_or_add(session_id(caller.key, request.session), caller.key));
   const Instant until = env_.now() + kLeaseWatchTime;
   const TimerId timer = env_.clock().call_at(until, UniqueFunction<void()>([client] { client->changed.notify_all(); }));
   bool woken = true;
@@ -168,8 +127,10 @@ Task<Status> WriteLeaseService::handle(net::RequestContext, net::RecallWriteLeas
   co_return Status();
 }
 
-Task<void> WriteLeaseService::notify(Id file, WriteLease lease) {
-  const net::RecallWriteLeaseRequest request{lease.session, {file, lease.hold}};
+Task<void> WriteLeaseService::notify(FoundLease found) {
+  const WriteLease& lease = found.lease;
+  net::RecallWriteLeaseRequest request{lease.session, {found.file, lease.hold}};
+  if (!name_in(found.record, RecordKind::write_lease)) request.lease.record = found.record;
   if (lease.member == membership_.id()) co_return pass_on(request);
   auto member = membership_.directory().find(lease.member);
   if (!member) co_return;

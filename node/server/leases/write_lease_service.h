@@ -1,4 +1,4 @@
-// Grants write leases to clients, and passes recalls on to them. docs/design/write-leases.md and
+// Grants write leases on directories, and passes all recalls on to clients. docs/design/write-leases.md and
 // docs/design/directory-leases.md explain the protocol.
 #pragma once
 
@@ -31,11 +31,11 @@ class WriteLeaseService {
   Task<bool> recall_directories(Instant deadline, bool pause);
 
  private:
-  // A session to which this member has granted leases. Shared with the requests that use it.
+  // A session whose leases name this member. Shared with the requests that use it.
   struct LeaseClient {
     explicit LeaseClient(Loop& loop) : changed(loop) {}
     std::string key;                        // id of its access key
-    std::deque<net::LeasedFile> leases;     // some may have ended through other members
+    std::deque<net::LeasedFile> leases;     // on directories; some may have ended through other members
     std::vector<net::LeasedFile> recalled;  // since its last request
     Instant heard;                          // when that arrived
     std::size_t watching = 0;               // its requests that wait for recalls
@@ -46,8 +46,6 @@ class WriteLeaseService {
   };
   using ClientPtr = std::shared_ptr<LeaseClient>;
 
-  Task<Result<net::AcquireWriteLeaseResponse>> handle(net::RequestContext context,
-                                                      net::AcquireWriteLeaseRequest request);
   Task<Status> handle(net::RequestContext context, net::ReturnWriteLeaseRequest request);
   Task<Result<net::WatchWriteLeasesResponse>> handle(net::RequestContext context, net::WatchWriteLeasesRequest request);
   Task<Status> handle(net::RequestContext context, net::RecallWriteLeaseRequest request);
@@ -65,9 +63,7 @@ class WriteLeaseService {
   Task<Result<net::NewEntryDefaults>> defaults_for(const Caller& caller, Id directory, Duration timeout);
   // Sets `storing` if a client has not finished in time.
   Task<void> recall_own_directories(bool pause, bool& storing);
-  // Returns the version of the file.
-  Task<Result<std::uint64_t>> grant(Id file, WriteLease lease, Duration timeout);
-  Task<void> notify(Id file, WriteLease lease);
+  Task<void> notify(FoundLease found);
   void pass_on(const net::RecallWriteLeaseRequest& recall);
 
   Env& env_;

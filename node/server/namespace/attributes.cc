@@ -64,7 +64,7 @@ Status check_same_encryption(const Inode& before, const Inode& after) {
 // itself was found by its id.
 Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id id, EntryLocation location,
                                const Change& change, const AttributeChange& attributes) {
-  if (is_access_by_reading(attributes)) co_return Code::is_directory;
+  if (is_access_by_reading(attributes) || change.lease) co_return Code::is_directory;
   auto loaded = co_await tx.load_header(id);
   if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
   if (!loaded.ok()) co_return loaded.error();
@@ -109,17 +109,17 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (attributes.policy) co_return Error(Code::not_directory, "only directories have a policy");
   auto loaded = co_await tx.load_inode(slot);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
-  const bool read = is_access_by_reading(attributes);
-  if (!read) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
+  const bool read = is_access_by_reading(attributes), only_lease = change.lease && attributes.empty();
+  if (!read) CO_RETURN_IF_ERROR(apply_lease(tx.tree().options().leases, *loaded, change));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   FileTime now = tx.now();
   Inode inode = loaded->inode;
   if (read) {
     Attributes& times = inode.attributes;
-    if (loaded->lease || !is_access_due(*attributes.accessed, times.accessed, times.modified, times.changed))
+    if (inode.lease || !is_access_due(*attributes.accessed, times.accessed, times.modified, times.changed))
       co_return inode;
     times.accessed = *attributes.accessed;
-  } else {
+  } else if (!only_lease) {
     CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
     CO_RETURN_IF_ERROR(check_same_encryption(loaded->inode, inode));
     inode.version = next_version(inode.version, now);
@@ -134,8 +134,8 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
     plan.require_version(loaded->key, loaded->version);
     plan.write(loaded->key, encode_record(inode));
   }
-  // Repeating it does no harm.
-  if (!read) plan.operation(slot.location, change, inode.id, inode.version, now);
+  // Repeating these does no harm.
+  if (!read && !only_lease) plan.operation(slot.location, change, inode.id, inode.version, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
   co_return inode;

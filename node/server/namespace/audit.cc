@@ -257,9 +257,9 @@ void Audit::take_trash(const dht::Record& record) {
 
 // Adds the files in the trash to those whose contents and references are checked.
 void Audit::check_trash() {
-  report_.trash = trash_.size();
   std::map<Id, std::uint64_t> counted;
   for (Named& named : trash_) {
+    ++(named.name.starts_with('/') ? report_.trash : report_.pending_cleanups);
     const bool known = files_.contains(named.entry.id);
     if (named.entry.kind == EntryKind::linked) {
       ++counted[named.entry.id];

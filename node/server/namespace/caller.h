@@ -20,6 +20,8 @@ struct Caller {
   std::uint32_t uid = 0, gid = 0;
   // The highest number of copies that it may require for files.
   std::uint32_t replicas_max = kReplicasMax;
+  // The hold of its own write lease on the file that it reads.
+  std::optional<Id> lease;
 
   // A member acting on its own behalf, with all permissions.
   static Caller root();

@@ -10,6 +10,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
+#include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -115,7 +116,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   if (is_special(slot.entry.type)) co_return Error(Code::invalid_argument, "not a regular file");
   auto loaded = co_await tx.load_inode(slot);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
-  if (!content.same) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
+  if (!content.same) CO_RETURN_IF_ERROR(apply_lease(tx.tree().options().leases, *loaded, change));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
     co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
@@ -173,6 +174,19 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   co_return inode;
 }
 
+Task<Attempt> try_make_unnamed(TreeTransaction& tx, NamespacePlan& plan, EntryLocation location, Inode inode,
+                               const Change& change) {
+  if (inode.size > 0 || inode.lease) co_return Error(Code::invalid_argument, "a file without a name begins empty");
+  plan.adds_data();
+  plan.in_part(location);
+  if (!TrashChanges(tx, plan).keep_file(location, entry_with(inode), 0, std::nullopt)) co_return Code::unsupported;
+  plan.operation(location, change, inode, tx.now());
+  CO_ASSIGN_OR_RETURN(const CommitOutcome outcome, co_await tx.commit(plan, change));
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
+  co_return inode;
+}
+
 Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const NewContent& content,
                       const Attributes& attributes) {
   Slot slot;
@@ -201,6 +215,9 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
   write_content(plan, slot.location.partition_key, inode, content);
+  if (change.lease && change.lease->step != LeaseStep::take) co_return Code::not_found;
+  if (change.lease) inode.lease = change.lease->lease;
+  if (change.unnamed) co_return co_await try_make_unnamed(tx, plan, slot.location, std::move(inode), change);
   Entry entry = entry_with(inode);
   co_return co_await try_make(tx, plan, slot.location, entry, inode, change);
 }

@@ -79,7 +79,9 @@ struct LoadedInode {
   dht::Key key;  // of the entry, or of the inode's own record if the file has or had several names
   dht::Version version = 0;
   Inode inode;
-  std::optional<WriteLease> lease;
+
+  // Requires that the inode has one.
+  FoundLease found_lease() const { return {key, inode.id, *inode.lease}; }
 };
 
 // A directory's header with its version, and the state of its root part at the same moment.

@@ -1,21 +1,31 @@
-// How reads and changes of a file observe its write lease (docs/design/leases.md).
+// How reads and changes observe write leases (docs/design/write-leases.md).
 #pragma once
 
 #include <optional>
 
 #include "dht/records.h"
 #include "node/model/protocol/change.h"
-#include "node/model/schema/write_lease.h"
+#include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
+
+struct FoundLease {
+  dht::Key record;  // that contains it: an entry, an inode, or the lease of a directory
+  Id file;
+  WriteLease lease;
+
+  static FoundLease of_directory(const Id& directory, const WriteLease& lease) {
+    return {key_of(directory, RecordKind::write_lease), directory, lease};
+  }
+};
 
 class LeaseGuard {
  public:
   virtual ~LeaseGuard() = default;
   // Asks the holder to return the lease, and revokes it if it does not.
-  virtual void recall(const Id& file, const WriteLease& lease) = 0;
-  // Also waits until this lease has ended. `busy` if it has not by that time.
-  virtual Task<Status> await_end(Id file, WriteLease lease, Instant until) = 0;
+  virtual void recall(const FoundLease& found) = 0;
+  // Also waits until the record has lost this lease. `busy` if it has not by that time.
+  virtual Task<Status> await_end(FoundLease found, Instant until) = 0;
 };
 
 // A read on behalf of a client, which must include the changes that another client has buffered.
@@ -26,22 +36,26 @@ struct LeaseReader {
 
   std::optional<Id> hold;           // of the client's own lease, which is not recalled
   std::optional<Instant> gives_up;  // from then on, what is stored will do
+  std::optional<Id> awaited;        // what is changed under another lease was changed after this read began
 };
 
 // The error of a request that must be repeated when the lease has ended.
 Error file_is_leased();
 
 struct LoadedInode;
-// The record of an inode that has one, with its lease. `stale` if it does not exist.
-Task<Result<LoadedInode>> load_own_inode(dht::Records& records, Id file, Duration timeout);
+// For a change that requires the version of `loaded`, and writes its inode. Takes or ends the lease in it as the change
+// demands. Fails, and recalls the lease, if it belongs to another client. It must not wait: the holder's changes may be
+// queued behind this one.
+Status apply_lease(LeaseGuard* guard, LoadedInode& loaded, const Change& change);
 
-// For a change that requires the version of `loaded`: fails, and recalls the lease, if it belongs to another client. It
-// must not wait: the holder's changes may be queued behind this one.
-Status check_lease(LeaseGuard* guard, const LoadedInode& loaded, const Precondition& only_if);
+// Nothing if the record is missing, or contains no lease.
+Task<Result<std::optional<FoundLease>>> read_lease(dht::Records& records, dht::Key record, Duration timeout);
 
-// Removes the file's lease if it belongs to this session and, if one is given, has this hold.
-Task<Status> end_write_lease(dht::Records& records, Id file, Id session, std::optional<Id> hold, Duration timeout);
-// The same for its holder, which will not repeat a batch of entries any more.
-Task<Status> return_write_lease(dht::Records& records, Id file, Id session, Id hold, Duration timeout);
+enum class LeaseUpdate { mark, end };
+// Does nothing unless the record has a lease of this session and, if one is given, with this hold.
+Task<Status> update_lease(dht::Records& records, dht::Key record, Id session, std::optional<Id> hold,
+                          LeaseUpdate update, Duration timeout);
+// Ends that of a directory for its holder, which will not repeat a batch of entries any more.
+Task<Status> return_directory_lease(dht::Records& records, Id directory, Id session, Id hold, Duration timeout);
 
 }  // namespace vnetfs::node

@@ -9,19 +9,23 @@ namespace vnetfs::node {
 namespace {
 
 Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const ChangeTarget& source) {
-  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_to_change(source.directory, source.name));
-  if (!from.exists()) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(Slot from, co_await tx.find_file_to_change(source.directory, source.name, change.only_if.inode));
+  if (!from.exists() || from.entry.id != change.only_if.inode.value_or(from.entry.id)) co_return Code::not_found;
   CO_ASSIGN_OR_RETURN(Slot to, co_await tx.find_to_change(at.directory, at.name));
   if (to.exists()) {
     // `exists` would be wrong if the source was gone before the target was created.
     CO_ASSIGN_OR_RETURN(bool both, co_await tx.unchanged(from));
-    if (both) co_return Code::exists;
+    if (both || from.nameless) co_return Code::exists;
     co_return std::nullopt;
   }
   if (from.entry.kind == EntryKind::directory)
     co_return Error(Code::is_directory, "directories cannot have hard links");
   auto loaded = co_await tx.load_inode(from);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
+  // The caller may have no access to its present names.
+  if (from.nameless && loaded->inode.links > 0) co_return Code::not_found;
+  const Status unleased = co_await tx.require_unleased(*loaded);
+  if (!unleased.ok()) co_return retry_if_stale(unleased.error());
   FileTime now = tx.now();
   Inode inode = loaded->inode;
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
@@ -33,8 +37,7 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   NamespacePlan plan(at);
   plan.add_target(source);
   plan.growth = growth_by_link(from, to, inode);
-  plan.in_part(from.location);
-  plan.require_version(from.location.key(), from.version);
+  plan.unchanged(from);
   Entry entry = entry_of(EntryKind::linked, inode.id, inode.type);
   if (from.entry.kind == EntryKind::inode) {
     plan.write(from.location.key(), encode_record(entry));

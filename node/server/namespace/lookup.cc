@@ -54,8 +54,9 @@ Task<Result<Inode>> Tree::lookup(Id directory, std::string name, Duration timeou
   }
 }
 
-Task<Result<Inode>> Tree::directory(Id id, Duration timeout) {
+Task<Result<Inode>> Tree::directory(Id id, Duration timeout, std::optional<LeaseReader> reader) {
   TreeTransaction tx(*this, timeout);
+  tx.reader = reader;
   Slot slot{.entry = entry_of(EntryKind::directory, id, FileType::directory)};
   auto inode = co_await tx.inode_of(std::move(slot));
   if (inode.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");

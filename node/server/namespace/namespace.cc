@@ -2,6 +2,7 @@
 
 #include "base/bounded_tasks.h"
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/departure.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/snapshot.h"
 
@@ -13,6 +14,7 @@ constexpr std::size_t kDetailsAtOnce = 32;
 // Leaves the entry without an inode if it was removed since it was listed.
 Task<Status> read_inode_of(Tree& tree, Id directory, Listed& listed, LeaseReader reader, Duration timeout) {
   auto inode = co_await tree.lookup(directory, listed.name, timeout, std::nullopt, std::nullopt, reader);
+  listed.entry.inode.reset();
   if (inode.ok()) listed.entry.inode = std::move(*inode);
   co_return inode.ok() || inode.is(Code::not_found) ? Status() : inode.error();
 }
@@ -22,9 +24,9 @@ Task<Status> read_inode_of(Tree& tree, Id directory, Listed& listed, LeaseReader
 Task<Result<Inode>> Namespace::stat(Caller caller, std::string path, FollowSymlinks follow, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(std::move(caller), std::move(path), Permission::read, follow, timeout));
-  if (at.root()) co_return co_await tree_.directory(at.directory.id, timeout);
+  if (at.root()) co_return co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease));
   CO_ASSIGN_OR_RETURN(Inode inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file,
-                                                         LeaseReader(at.lock_hold)));
+                                                         LeaseReader(at.caller.lease)));
   CO_RETURN_IF_ERROR(check_found(at, inode));
   co_return inode;
 }
@@ -36,10 +38,10 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   FileHandle handle{
       .parent = at.directory.id, .path = at.path.to_string(), .expires = at.expires, .lock_hold = at.lock_hold};
   if (at.root()) {
-    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.directory(at.directory.id, timeout));
+    CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease)));
   } else {
     CO_ASSIGN_OR_RETURN(found.inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot),
-                                                           at.file, LeaseReader(at.lock_hold)));
+                                                           at.file, LeaseReader(at.caller.lease)));
     CO_RETURN_IF_ERROR(check_found(at, found.inode));
   }
   handle.id = found.inode.id;
@@ -83,17 +85,24 @@ std::string Namespace::handle_below(const Caller& caller, const Resolved& parent
   return handles_.issue(std::move(handle), caller.handle_key());
 }
 
-Task<Status> Namespace::pin_open(Caller caller, std::string handle, Id session, Duration timeout,
-                                 std::optional<Id> attempt) {
-  CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await resolve(caller, std::move(handle), Permission::read, FollowSymlinks::yes, timeout));
+Task<Result<std::string>> Namespace::pin_open(Caller caller, std::string path, Id session, Duration timeout,
+                                              std::optional<Id> attempt, std::optional<Id> file) {
+  CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve(caller, path, Permission::read, FollowSymlinks::no, timeout));
   if (at.root()) co_return Code::is_directory;
+  // A path could lead to another file the second time.
+  if (at.links || !(at.file || file) || (at.file && file && at.file != file))
+    co_return Error(Code::invalid_argument, "a file is kept open by its handle, or by its name and its id");
   Change change;
   change.timeout = timeout;
-  change.only_if.inode = at.file;
+  change.only_if.inode = at.file ? at.file : file;
   change.attempt = attempt;
-  const bool read_only = !caller.may(Permission::write, at.path);
-  co_return co_await tree_.pin_open(at.directory, at.name, session, std::move(change), read_only);
+  PinOptions how{.read_only = !caller.may(Permission::write, at.path), .follows = !at.file};
+  // It may have no access to where the file is now. But it could have pinned the file before.
+  if (!caller.has_same_rights_everywhere()) how.departed_after = tree_.wall_now() - (2 * kDepartedKept).count();
+  CO_RETURN_IF_ERROR(co_await tree_.pin_open(at.directory.id, at.name, session, std::move(change), how));
+  if (at.file) co_return path;
+  FileHandle handle{.id = *file, .parent = at.directory.id, .path = at.path.to_string(), .expires = at.expires};
+  co_return handles_.issue(std::move(handle), caller.handle_key());
 }
 
 Status Namespace::check_found(const Resolved& at, const Inode& inode) {
@@ -107,7 +116,7 @@ Task<Result<SmallFile>> Namespace::read_small(Caller caller, std::string path, D
                                                     FollowSymlinks::yes, timeout));
   if (at.root()) co_return Code::is_directory;
   CO_ASSIGN_OR_RETURN(SmallFile file, co_await tree_.read_small(at.directory.id, at.name, timeout, std::move(at.slot),
-                                                                at.file, LeaseReader(at.lock_hold)));
+                                                                at.file, LeaseReader(at.caller.lease)));
   CO_RETURN_IF_ERROR(check_found(at, file.inode));
   co_return file;
 }
@@ -120,16 +129,17 @@ Task<Result<Listing>> Namespace::list(Caller caller, std::string path, std::stri
 }
 
 Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string path, std::string after,
-                                                      std::size_t max, Duration timeout) {
+                                                      std::size_t max, Duration timeout, bool recalls) {
   CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
-  const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), timeout);
+  const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), recalls ? timeout : Duration(0));
   DetailedListing out;
   // A caller continues after the last name of a page, so only the last page may be empty.
   do {
     CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(at.id, after, max, timeout));
     BoundedTasks tasks(tree_.env().loop(), kDetailsAtOnce);
     for (Listed& listed : listing.entries)
-      if (!listed.entry.inode) co_await tasks.start(read_inode_of(tree_, at.id, listed, reader, timeout));
+      if (!listed.entry.inode || listed.entry.inode->lease)
+        co_await tasks.start(read_inode_of(tree_, at.id, listed, reader, timeout));
     CO_RETURN_IF_ERROR(co_await tasks.join());
     out.more = listing.more;
     if (listing.entries.empty()) break;

@@ -87,12 +87,14 @@ class Namespace {
   // A handle for the directory with this name and id, in the directory of the handle that `parent` was resolved from.
   std::string handle_below(const Caller& caller, const Resolved& parent, const std::string& name, const Id& id) const;
   // Keeps a file for a client session that has it open: it stays when its last name is removed.
-  Task<Status> pin_open(Caller caller, std::string handle, Id session, Duration timeout,
-                        std::optional<Id> attempt = std::nullopt);
+  // `path`: its handle, or a path that `file` has or has just lost. Returns a handle.
+  Task<Result<std::string>> pin_open(Caller caller, std::string path, Id session, Duration timeout,
+                                     std::optional<Id> attempt = std::nullopt, std::optional<Id> file = std::nullopt);
   Task<Result<SmallFile>> read_small(Caller caller, std::string path, Duration timeout);
   Task<Result<Listing>> list(Caller caller, std::string path, std::string after, std::size_t max, Duration timeout);
+  // Unless it `recalls` them, files with write leases are listed as they are stored.
   Task<Result<DetailedListing>> list_details(Caller caller, std::string path, std::string after, std::size_t max,
-                                             Duration timeout);
+                                             Duration timeout, bool recalls = true);
 
   // `known`: what the path was resolved to a moment ago, for this caller and for writing. The commit verifies it.
   Task<Result<Inode>> put(Caller caller, std::string path, NewContent content, Attributes attributes, Change change,

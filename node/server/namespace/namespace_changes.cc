@@ -95,13 +95,11 @@ Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std
                                      const std::string& to) {
   CO_ASSIGN_OR_RETURN(Resolved from, co_await names.resolve(caller, std::move(path), Permission::write,
                                                             FollowSymlinks::no, change.timeout));
-  if (!from.root()) {
+  if (!from.root() && !from.file) {
     // A missing source is reported before any problem with the target.
     CO_ASSIGN_OR_RETURN(std::optional<Entry> entry,
                         co_await names.tree().entry(from.directory.id, from.name, change.timeout));
     if (!entry) co_return Code::not_found;
-    const bool other = from.file && entry->id != *from.file;
-    if (other) co_return Error(Code::not_found, "the file was moved, removed or replaced");
     if (from.wants_directory && entry->type != FileType::directory) co_return Code::not_directory;
   }
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, to, change.timeout));
@@ -109,7 +107,9 @@ Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   if (at.wants_directory) co_return co_await missing(names, at, change.timeout);
   if (from.root()) co_return Error(Code::is_directory, "directories cannot have hard links");
-  auto linked = co_await names.tree().link(from, std::move(at), change);
+  Change same_file = change;
+  same_file.only_if.inode = from.file;
+  auto linked = co_await names.tree().link(from, std::move(at), std::move(same_file));
   if (linked.ok()) caller.hide_content(from.path, *linked);
   co_return linked;
 }
@@ -156,7 +156,8 @@ Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, 
   if (tree.trash().bins().empty()) co_return Error(Code::busy, "the node is starting");
   // The same error for what is missing and for what the caller may not know of.
   const Error missing(Code::expired, "it is not in the trash any more");
-  if (item.partition >= tree.trash().bins().size() || !trash_label_in(item.name)) co_return missing;
+  if (item.partition >= tree.trash().bins().size() || !trash_label_in(item.name) || !is_listed_in_trash(item.name))
+    co_return missing;
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_file(caller, path, FollowSymlinks::no, change.timeout));
   if (at.file) co_return Code::exists;
   dht::Key key{.partition_key = tree.trash().bins()[item.partition], .name = item.name};

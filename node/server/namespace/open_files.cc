@@ -1,8 +1,9 @@
 // Files that clients have open. Such a file gets an inode record of its own, with a list of the client sessions beside
-// it, and stays when its last name is removed.
+// it, and stays when its last name is removed. A file that loses a name before that leaves a Departure.
 #include <algorithm>
 
 #include "node/model/schema/attempt.h"
+#include "node/model/schema/departure.h"
 #include "node/model/schema/session.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/namespace.h"
@@ -13,31 +14,101 @@ namespace vnetfs::node {
 
 namespace {
 
-Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Id& session,
-                           bool read_only) {
-  CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
-  if (!slot.exists()) co_return Code::not_found;
-  if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
-  auto loaded = co_await tx.load_inode(slot);
-  if (!loaded.ok()) co_return retry_if_stale(loaded.error());
-  CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
-  const Inode& inode = loaded->inode;
-  const bool linked = slot.entry.kind == EntryKind::linked;
-  NamespacePlan plan(at);
-  if (linked) {
-    plan.require_exists(loaded->key);
-  } else {
-    plan.unchanged(slot);
-    plan.write(loaded->key, encode_record(entry_of(EntryKind::linked, inode.id, inode.type)));
-    plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
-    Status moved = co_await plan_content_move(tx, plan, inode, loaded->key.partition_key, inode.id);
-    if (!moved.ok()) co_return retry_if_stale(moved.error());
+constexpr unsigned kDeparturesFollowedMax = 4096;
+
+// An inode in an entry or in the trash, or the slot of one with a record of its own.
+struct FileToPin {
+  Slot slot;
+  std::optional<dht::Record> trashed;
+};
+
+struct FoundDeparture {
+  dht::Key key;
+  dht::Version version = 0;
+  Departure departure;
+};
+
+// The directory may be gone, and with it the knowledge of its parts. A deeper part is a later one.
+Task<Result<FoundDeparture>> find_departure(TreeTransaction& tx, Id directory, std::string name, Id file) {
+  std::vector<Part> parts(1);
+  while (parts.back().depth < kPartDepthMax) parts.push_back(parts.back().child(hash_of(name)));
+  for (; !parts.empty(); parts.pop_back()) {
+    dht::Key key = departure_key(partition_key_of(directory, parts.back()), name, file);
+    CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<Departure>(tx.records(), key, tx.left()));
+    if (stored.exists()) co_return FoundDeparture{std::move(key), stored.version, std::move(stored.value)};
   }
-  CO_RETURN_IF_ERROR(co_await plan_open(tx, plan, inode.id, linked, session, read_only));
-  const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, inode.id, change.attempt);
-  CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
-  if (outcome.kind != CommitOutcome::Kind::retry) co_return inode;
-  if (outcome.failed == if_cancelled) co_return attempt_cancelled();
+  co_return Error(Code::not_found, "the file was moved, removed or replaced");
+}
+
+// `stale` if the file has left the trash meanwhile.
+Task<Result<FileToPin>> follow(TreeTransaction& tx, Id directory, std::string name, Id file, FileTime departed_after) {
+  for (unsigned steps = 0; steps < kDeparturesFollowedMax; ++steps) {
+    auto slot = co_await tx.find_to_change(directory, name);
+    if (slot.ok() && slot->exists() && slot->entry.id == file) co_return FileToPin{std::move(*slot)};
+    if (!slot.ok() && !slot.is(Code::not_found)) co_return slot.error();
+    CO_ASSIGN_OR_RETURN(FoundDeparture found, co_await find_departure(tx, directory, name, file));
+    if (steps == 0 && found.departure.at < departed_after) break;
+    slot = co_await tx.or_nameless(std::move(slot), directory, name, file);
+    if (slot.ok() && slot->nameless) co_return FileToPin{std::move(*slot)};
+    if (!slot.ok() && !slot.is(Code::not_found)) co_return slot.error();
+    directory = found.departure.directory;
+    name = std::move(found.departure.name);
+    if (!name.empty()) continue;
+    if (found.departure.trashed.empty()) break;
+    dht::Key key{tx.tree().trash().bin_near(found.key.partition_key), std::move(found.departure.trashed)};
+    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> trashed, co_await tx.records().get(std::move(key), tx.left()));
+    if (trashed) co_return FileToPin{Slot(), std::move(trashed)};
+    CO_ASSIGN_OR_RETURN(const dht::Version now, co_await tx.version_of(found.key));
+    if (now != found.version) co_return Code::stale;
+    break;
+  }
+  co_return Error(Code::not_found, "the file was moved, removed or replaced");
+}
+
+// Gives the inode a record of its own, and returns whether it had one.
+Task<Result<bool>> plan_own_record(TreeTransaction& tx, NamespacePlan& plan, FileToPin file,
+                                   const Precondition& only_if) {
+  if (file.trashed) {
+    TrashChanges trashing(tx, plan);
+    co_return co_await trashing.separate_inode(*file.trashed);
+  }
+  const Slot& slot = file.slot;
+  if (!slot.exists() || slot.entry.id != only_if.inode.value_or(slot.entry.id)) co_return Code::not_found;
+  if (slot.entry.kind == EntryKind::directory) co_return Code::is_directory;
+  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(slot));
+  if (slot.entry.kind == EntryKind::linked) {
+    plan.require_exists(loaded.key);
+    co_return true;
+  }
+  const Inode& inode = loaded.inode;
+  plan.unchanged(slot);
+  plan.write(loaded.key, encode_record(entry_of(EntryKind::linked, inode.id, inode.type)));
+  plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
+  CO_RETURN_IF_ERROR(co_await plan_content_move(tx, plan, inode, loaded.key.partition_key, inode.id));
+  co_return false;
+}
+
+Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Id& session,
+                           const PinOptions& how) {
+  Result<FileToPin> file = FileToPin();
+  if (how.follows) {
+    file = co_await follow(tx, at.directory.id, at.name, *change.only_if.inode, how.departed_after);
+    if (!file.ok()) co_return retry_if_stale(file.error());
+  } else {
+    CO_ASSIGN_OR_RETURN(file->slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
+  }
+  const Id id = change.only_if.inode.value_or(file->slot.entry.id);
+  NamespacePlan plan(at);
+  const Result<bool> linked = co_await plan_own_record(tx, plan, std::move(*file), change.only_if);
+  if (!linked.ok()) co_return retry_if_stale(linked.error());
+  CO_RETURN_IF_ERROR(co_await plan_open(tx, plan, id, *linked, session, how.read_only));
+  const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, id, change.attempt);
+  auto outcome = co_await tx.commit(plan, change);
+  // The directory in which it was found is gone, but the file need not be.
+  if (how.follows && outcome.is(Code::not_found)) co_return std::nullopt;
+  if (!outcome.ok()) co_return outcome.error();
+  if (outcome->kind != CommitOutcome::Kind::retry) co_return Inode();
+  if (outcome->failed == if_cancelled) co_return attempt_cancelled();
   co_return std::nullopt;
 }
 
@@ -97,10 +168,10 @@ Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Dur
   co_return Error(Code::not_found, "the file was moved, removed or replaced");
 }
 
-Task<Status> Tree::pin_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only) {
+Task<Status> Tree::pin_open(Id directory, std::string name, Id session, Change change, PinOptions how) {
   // Readers may ask for this: it moves records, but changes nothing that a client can see.
   const ChangeTarget at = ChangeTarget::of_member(directory, std::move(name));
-  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_pin_open(tx, at, change, session, read_only); };
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_pin_open(tx, at, change, session, how); };
   CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
   co_return Status();
 }

@@ -54,7 +54,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
     co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx.load_inode(slot));
-  if (only_if.version || only_if.etag) CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, loaded, only_if));
+  CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   CO_RETURN_IF_ERROR(check(only_if, loaded.inode));
   Inode& inode = loaded.inode;
   const bool linked = slot.entry.kind == EntryKind::linked;
@@ -66,7 +66,8 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   }
   const bool own_record = linked || stays;
   const Entry kept = own_record ? entry_of(EntryKind::linked, inode.id, inode.type) : std::move(slot.entry);
-  const bool trashed = trashing.keep_file(slot.location, kept, inode.links > 1 ? 0 : inode.size, trash);
+  const bool trashed = inode.links > 1 ? trashing.keep_name(slot.location, kept, trash)
+                                       : trashing.keep_file(slot.location, kept, inode.size, trash);
   if (trashed && !own_record) co_return Status();
   if (trashed || (linked && !stays)) {
     const int added = trashed ? 1 : 0;

@@ -8,6 +8,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
+#include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -119,21 +120,20 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id di
 
 Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, EntryLocation to,
                        const RenameOptions& options) {
-  if (from.entry.kind == EntryKind::inode) {
-    Inode& inode = *from.entry.inode;
-    inode.attributes.changed = tx.now();
-    adjust_to_new_name(inode, options);
-    plan.write(to.key(), encode_record(from.entry));
-    co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
-  }
-  plan.write(to.key(), encode_record(from.entry));
+  if (from.entry.kind != EntryKind::inode) plan.write(to.key(), encode_record(from.entry));
   if (is_directory(from)) co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), options.mover);
-  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(std::move(from)));
+  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(from));
+  CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
+  TrashChanges(tx, plan).note_move(from.location.partition_key, from.location.name, from.entry.id, to);
   Inode inode = loaded.inode;
   adjust_to_new_name(inode, options);
-  if (inode.attributes == loaded.inode.attributes) co_return Status();
+  if (from.entry.kind == EntryKind::inode) {
+    inode.attributes.changed = tx.now();
+    plan.write(to.key(), encode_record(entry_with(inode)));
+    co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
+  }
   plan.require_version(loaded.key, loaded.version);
-  plan.write(loaded.key, encode_record(inode));
+  if (inode.attributes != loaded.inode.attributes) plan.write(loaded.key, encode_record(inode));
   co_return Status();
 }
 
@@ -159,6 +159,18 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
   co_return Status();
 }
 
+// Takes the place of the entry that the plan erases.
+void plan_whiteout(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, const Attributes& owner) {
+  const FileTime now = tx.now();
+  Inode inode{.id = tx.tree().env().random().id(), .type = FileType::character_device, .device = 0};
+  inode.version = tx.tree().first_version();
+  inode.attributes = {0, owner.uid, owner.gid, now, now, now, now};
+  plan.write(location.key(), encode_record(entry_with(std::move(inode))));
+  plan.adds_data();
+  if (!plan.growth) plan.growth = Growth::of(location.directory, 0, 0);
+  ++plan.growth->added.files;
+}
+
 Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, Slot to, const MovePaths& paths,
                             const Change& change, RenameOptions options) {
   // A condition on the version concerns the file that is moved.
@@ -166,7 +178,6 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
     if (is_directory(from)) co_return Code::is_directory;
     auto loaded = co_await tx.load_inode(from);
     if (!loaded.ok()) co_return retry_if_stale(loaded.error());
-    CO_RETURN_IF_ERROR(check_lease(tx.tree().options().leases, *loaded, change.only_if));
     CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
     if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
   }
@@ -182,6 +193,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
     for (const Ancestor& directory : *path)
       plan.require_version(key_of(directory.id, RecordKind::header), directory.version);
   plan.growth = growth_by_rename(from, to, options.exchange);
+  if (options.whiteout) plan_whiteout(tx, plan, from.location, *options.whiteout);
   plan.modified(from.location, now);
   plan.modified(to.location, now);
   plan.operation(from.location, change, from.entry.id, 0, now);
@@ -238,7 +250,7 @@ Task<Attempt> try_rename(TreeTransaction& tx, const ChangeTarget& at, const Chan
 Task<Status> Tree::rename(ChangeTarget at, ChangeTarget target, RenameOptions options, Change change) {
   CO_RETURN_IF_ERROR(check_name(at.name));
   CO_RETURN_IF_ERROR(check_name(target.name));
-  if (options.exchange && options.no_replace)
+  if (options.exchange && (options.no_replace || options.whiteout))
     co_return Error(Code::invalid_argument, "an exchange always replaces the target");
   const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_rename(tx, at, change, target, options); };
   CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));

@@ -22,6 +22,10 @@ dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& 
   return key;
 }
 
+std::string_view last_name_of(const TrashRecord& record) {
+  return std::string_view(record.path).substr(record.path.rfind('/') + 1);
+}
+
 Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
                           const dht::Record& trashed) {
   if (tx.seen) co_return Code::exists;
@@ -35,7 +39,8 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
   auto inode = co_await changes.restore(record, entry, location, at.caller.rights);
   if (tx.retries() > 0 || inode.is(Code::stale)) {
     CO_ASSIGN_OR_RETURN(dht::Version version, co_await tx.version_of(trashed.key));
-    if (version != trashed.version) co_return Error(Code::expired, "it is not in the trash any more");
+    if (version == 0) co_return Error(Code::expired, "it is not in the trash any more");
+    if (version != trashed.version) co_return Error(Code::busy, "a mount has just pinned the file; try again");
   }
   if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
   if (!inode.ok()) co_return inode.error();
@@ -44,26 +49,68 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
 
 }  // namespace
 
-bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTarget& target) {
-  TrashLabel label;
+void TrashChanges::depart(const Id& partition_key, std::string_view name, const Id& file, Departure departure) {
+  departure.at = tree_.wall_now();
+  if (tree_.trash().departed_s() > 0) plan_.write(departure_key(partition_key, name, file), encode_record(departure));
+}
+
+void TrashChanges::note_move(const Id& partition_key, std::string_view name, const Id& file, const EntryLocation& to) {
+  depart(partition_key, name, file, {.directory = to.directory, .name = to.name});
+}
+
+void TrashChanges::write(const TrashRecord& record, TrashLabel label, const Id& file) {
+  label.removed = tree_.wall_now();
+  label.id = tree_.env().random().next();
+  dht::Key key = trash_key(tree_.trash().bin_near(record.partition_key), record.path, label);
+  if (!file.is_zero()) depart(record.partition_key, last_name_of(record), file, {.trashed = key.name});
+  plan_.write(std::move(key), encode_record(record));
+}
+
+bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id& file, std::uint64_t size,
+                        const TrashTarget& target) {
   // A directory stays as long as what was in it.
-  label.retention_s = std::max(target.retention_s, record.trash_s.value_or(0));
+  const TrashLabel label{.retention_s = std::max(target.retention_s, record.trash_s.value_or(0)), .size = size};
   record.path = (target.directory.root() ? "" : target.directory.to_string()) + "/" + from.name;
   // No request could name a longer path.
   if (label.retention_s == 0 || record.path.size() > kPathMax) return false;
-  label.removed = tree_.wall_now();
-  label.size = size;
-  label.id = tree_.env().random().next();
   record.partition_key = from.partition_key;
-  plan_.write(trash_key(tree_.trash().bin_near(from.partition_key), record.path, label), encode_record(record));
+  write(record, label, file);
+  return true;
+}
+
+bool TrashChanges::keep_unlisted(TrashRecord record, const Id& file) {
+  const TrashLabel label{.retention_s = tree_.trash().departed_s()};
+  if (label.retention_s == 0) return false;
+  record.path = std::string(last_name_of(record));
+  write(record, label, file);
   return true;
 }
 
 bool TrashChanges::keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size,
                              const Tree::Trash& target) {
-  if (!target || target->retention_s == 0) return false;
-  TrashRecord record{.entry = encode_record(entry)};
-  return keep(from, std::move(record), size, *target);
+  if (target && keep(from, {.entry = encode_record(entry)}, entry.id, size, *target)) return true;
+  return keep_unlisted({from.name, encode_record(entry), from.partition_key}, entry.id);
+}
+
+bool TrashChanges::keep_name(const EntryLocation& from, const Entry& entry, const Tree::Trash& target) {
+  if (target && keep(from, {.entry = encode_record(entry)}, entry.id, 0, *target)) return true;
+  depart(from.partition_key, from.name, entry.id, Departure());
+  return false;
+}
+
+Task<Result<bool>> TrashChanges::separate_inode(const dht::Record& trashed) {
+  CO_ASSIGN_OR_RETURN(TrashRecord record, decode_record<TrashRecord>(trashed.value));
+  CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.entry));
+  plan_.require_version(trashed.key, trashed.version);
+  if (!entry.inode) co_return true;
+  Inode& inode = *entry.inode;
+  inode.links = 0;
+  record.entry = encode_record(entry_of(EntryKind::linked, inode.id, inode.type));
+  plan_.write(trashed.key, encode_record(record));
+  plan_.write(key_of(inode.id, RecordKind::header), encode_record(inode));
+  CO_RETURN_IF_ERROR(co_await count_names(inode.id, 1));
+  CO_RETURN_IF_ERROR(co_await plan_content_move(tx_, plan_, inode, record.partition_key, inode.id));
+  co_return false;
 }
 
 Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target) {
@@ -76,7 +123,7 @@ Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader he
                      .header = encode_record(header),
                      .trash_s = own.trash_s};
   QuotaGuard* quotas = tree_.quotas();
-  if (!keep(from, std::move(record), 0, *target) || quotas == nullptr) co_return Status();
+  if (!keep(from, std::move(record), Id(), 0, *target) || quotas == nullptr) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
   if (!limited) co_return Status();
   CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(quota_key(header.id), tx_.left()));
@@ -126,7 +173,9 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
   const FileTime now = tree_.wall_now();
   Slot slot{.entry = entry};
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx_.load_inode(std::move(slot)));
+  CO_RETURN_IF_ERROR(apply_lease(tree_.options().leases, loaded, Change()));
   Inode& inode = loaded.inode;
+  note_move(record.partition_key, last_name_of(record), inode.id, to);
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
@@ -151,6 +200,10 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   plan_.erase(trashed.key);
   if (slot.entry.kind == EntryKind::directory)
     plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));
+  const FileTime young = tree_.wall_now() - Duration(seconds(tree_.trash().departed_s())).count();
+  const bool may_be_open = slot.entry.kind != EntryKind::directory && is_listed_in_trash(trashed.key.name) &&
+                           trash_label_in(trashed.key.name).value_or(TrashLabel()).removed > young;
+  if (may_be_open && keep_unlisted(record, slot.entry.id)) co_return Status();
   if (slot.entry.kind == EntryKind::inode)
     plan_.release_content(record.partition_key, *slot.entry.inode, std::nullopt, tree_.wall_now(),
                           tree_.env().random().id());

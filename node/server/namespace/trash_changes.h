@@ -2,6 +2,7 @@
 // condition of its version, so only one of them takes effect. Until then a file keeps its references to chunks.
 #pragma once
 
+#include "node/model/schema/departure.h"
 #include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {
@@ -11,9 +12,15 @@ class TrashChanges {
   // For one attempt of an operation.
   TrashChanges(TreeTransaction& tx, NamespacePlan& plan) : tree_(tx.tree()), plan_(plan), tx_(tx) {}
 
-  // Keeps the name of a file if the target has a retention time, and returns whether it has. `entry`: as it is to be
-  // restored.
+  // Keeps the last name of a file, unlisted unless the target has a retention time. Returns false if it is not kept.
+  // `entry`: as it is to be restored.
   bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& target);
+  // The same for one of several names, which is only kept for the trash.
+  bool keep_name(const EntryLocation& from, const Entry& entry, const Tree::Trash& target);
+  // For the mounts that may have the file open.
+  void note_move(const Id& partition_key, std::string_view name, const Id& file, const EntryLocation& to);
+  // Gives the file of this record an inode record of its own, and returns whether it had one.
+  Task<Result<bool>> separate_inode(const dht::Record& trashed);
   // The same for a directory. In any case, removes its retention policy.
   Task<Status> keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target);
   // Requires that the number of names that an inode record has in the trash is unchanged, and adds -1, 0 or 1 to it.
@@ -29,7 +36,12 @@ class TrashChanges {
                                              Duration timeout);
 
  private:
-  bool keep(const EntryLocation& from, TrashRecord record, std::uint64_t size, const TrashTarget& target);
+  bool keep(const EntryLocation& from, TrashRecord record, const Id& file, std::uint64_t size,
+            const TrashTarget& target);
+  bool keep_unlisted(TrashRecord record, const Id& file);
+  // `file`: zero for a directory.
+  void write(const TrashRecord& record, TrashLabel label, const Id& file);
+  void depart(const Id& partition_key, std::string_view name, const Id& file, Departure departure);
   Result<Inode> restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to);
 
   Tree& tree_;

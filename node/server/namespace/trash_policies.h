@@ -17,6 +17,8 @@ struct TrashOptions {
   // The number of partitions; 0 while it is not known. If not set, there is no trash.
   std::function<std::uint32_t()> partitions;
   Duration kept{0};  // where no directory has a policy
+  // A file that loses its last name stays at least so long, unlisted (departure.h). 0: files leave no departures.
+  Duration departed_kept{0};
 };
 
 // For the names that are removed from one directory.
@@ -51,6 +53,10 @@ class TrashPolicies {
   Task<Result<std::optional<TrashTarget>>> target_for(Id directory, std::optional<Ancestors> above, Duration timeout);
   // The time that applies in the directory, even if the trash is suspended.
   Task<Result<std::uint32_t>> retention_in(Id directory, Duration timeout);
+
+  std::uint32_t departed_s() {
+    return bins().empty() ? 0 : static_cast<std::uint32_t>(options_.departed_kept / seconds(1));
+  }
 
   // While space is very scarce, nothing is put into the trash.
   void suspend(bool suspended) { suspended_ = suspended; }

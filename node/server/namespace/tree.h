@@ -60,7 +60,7 @@ class Tree {
   // it has lost it, but has an inode record of its own, that one is returned.
   Task<Result<Inode>> lookup(Id directory, std::string name, Duration timeout, std::optional<Slot> known = std::nullopt,
                              std::optional<Id> file = std::nullopt, std::optional<LeaseReader> reader = std::nullopt);
-  Task<Result<Inode>> directory(Id id, Duration timeout);
+  Task<Result<Inode>> directory(Id id, Duration timeout, std::optional<LeaseReader> reader = std::nullopt);
   Task<Result<Id>> parent(Id directory, Duration timeout);
   // A small file, or the patches of a file in chunks. `stale` for a file without a content record.
   Task<Result<SmallFile>> read_small(Id directory, std::string name, Duration timeout,
@@ -90,9 +90,8 @@ class Tree {
   Task<Status> rename(ChangeTarget at, ChangeTarget target, RenameOptions options, Change change);
 
   // Keeps the file for a client session that has it open: it stays when its last name is removed. This gives it an
-  // inode record of its own. `read_only`: the client may not change the file. Such clients leave half of the list of
-  // sessions to the others, which need a place in it to lock or remove the file.
-  Task<Status> pin_open(FoundDirectory directory, std::string name, Id session, Change change, bool read_only = false);
+  // inode record of its own.
+  Task<Status> pin_open(Id directory, std::string name, Id session, Change change, PinOptions how = PinOptions());
   // Ends that for these sessions. Removes the file if it has no names and is not open any more.
   Task<Status> release_open(Id file, std::vector<Id> these, Duration timeout, std::optional<Id> attempt = std::nullopt);
 

@@ -175,7 +175,7 @@ bool TreeLister::describe_known(Item& item, TreeListed& out) {
     out.abridged = entered == entered_.end() || entered->second.abridged;
     if (entered != entered_.end()) entry.inode = std::exchange(entered->second.inode, std::nullopt);
   }
-  if (!entry.inode || (query_.content && entry.inode->small())) return false;
+  if (!entry.inode || entry.inode->lease || (query_.content && entry.inode->small())) return false;
   out.name = std::move(item.name);
   out.inode = std::move(*entry.inode);
   return true;
@@ -187,7 +187,7 @@ Task<Status> TreeLister::describe(Item& item, TreeListed& out) {
   Result<Inode> inode = Code::not_found;
   if (entry.kind == EntryKind::directory) {
     inode = co_await tree_.directory(entry.id, timeout_for(item));
-  } else if (entry.kind == EntryKind::linked) {
+  } else if (entry.kind == EntryKind::linked || entry.inode->lease) {
     inode = co_await tree_.lookup(item.directory, item.name, left(), std::nullopt, std::nullopt, lease_reader_);
     // What is below it was not listed, but the caller would continue there.
     if (inode.ok() && inode->type == FileType::directory) co_return Status();

@@ -115,9 +115,16 @@ Task<Result<EntryLocation>> TreeTransaction::location_to_change(const FoundDirec
 Task<Status> TreeTransaction::await_lease(Id directory, std::optional<WriteLease> lease) {
   if (!lease || tree_.options().leases == nullptr) co_return Status();
   Status ended = Code::busy;
-  if (recalls) ended = co_await tree_.options().leases->await_end(directory, *lease, deadline());
+  if (recalls)
+    ended = co_await tree_.options().leases->await_end(FoundLease::of_directory(directory, *lease), deadline());
   if (ended.is(Code::busy)) co_return Error(Code::busy, "another client has not stored its files in the directory yet");
   co_return ended;
+}
+
+Task<Status> TreeTransaction::require_unleased(const LoadedInode& loaded) {
+  if (!loaded.inode.lease || tree_.options().leases == nullptr) co_return Status();
+  CO_RETURN_IF_ERROR(co_await tree_.options().leases->await_end(loaded.found_lease(), deadline()));
+  co_return Error(Code::stale, "the file had a write lease");
 }
 
 Error TreeTransaction::removed(const FoundDirectory& directory) {
@@ -137,16 +144,27 @@ Task<Result<bool>> TreeTransaction::unchanged(const Slot& slot) {
 }
 
 Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
-  if (slot.entry.kind == EntryKind::inode)
-    co_return LoadedInode{slot.location.key(), slot.version, std::move(*slot.entry.inode)};
-  CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await load_own_inode(records_, slot.entry.id, left()));
-  if (!loaded.lease || !reader || tree_.options().leases == nullptr || loaded.lease->hold == reader->hold)
-    co_return loaded;
+  LoadedInode loaded;
+  if (slot.entry.kind == EntryKind::inode) {
+    loaded = LoadedInode{slot.location.key(), slot.version, std::move(*slot.entry.inode)};
+  } else {
+    loaded.key = key_of(slot.entry.id, RecordKind::header);
+    CO_ASSIGN_OR_RETURN(auto own, co_await read_stored<Inode>(records_, loaded.key, left()));
+    if (!own.exists()) co_return Error(Code::stale, "the file was removed meanwhile");
+    loaded.version = own.version;
+    loaded.inode = std::move(own.value);
+  }
+  const std::optional<WriteLease>& lease = loaded.inode.lease;
+  if (!lease || !reader || tree_.options().leases == nullptr || lease->hold == reader->hold) co_return loaded;
+  // The same lease is found again if its inode has moved to another record.
+  if (lease->hold != reader->awaited.value_or(lease->hold)) co_return loaded;
   const Instant until = std::min(deadline(), reader->gives_up.value_or(deadline()));
-  Status ended = co_await tree_.options().leases->await_end(slot.entry.id, *loaded.lease, until);
-  if (!reader->gives_up || !ended.is(Code::busy)) CO_RETURN_IF_ERROR(std::move(ended));
-  // What is changed under a later lease was changed after this read began.
-  co_return co_await load_own_inode(records_, slot.entry.id, left());
+  if (reader->gives_up && tree_.env().now() >= until) co_return loaded;
+  Status ended = co_await tree_.options().leases->await_end(loaded.found_lease(), until);
+  if (reader->gives_up && ended.is(Code::busy)) co_return loaded;
+  CO_RETURN_IF_ERROR(std::move(ended));
+  reader->awaited = lease->hold;
+  co_return Error(Code::stale, "the file had a write lease");
 }
 
 Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
@@ -179,6 +197,11 @@ Task<Result<Inode>> TreeTransaction::inode_of(Slot slot) {
     co_return std::move(loaded.inode);
   }
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(slot.entry.id));
+  // Buffered entries have changed its times. A listing does not wait for each of its directories.
+  if (loaded.root.lease && reader && !reader->gives_up && loaded.root.lease->hold != reader->hold) {
+    CO_RETURN_IF_ERROR(co_await await_lease(slot.entry.id, loaded.root.lease));
+    CO_ASSIGN_OR_RETURN(loaded, co_await load_header(slot.entry.id));
+  }
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await parts_of(loaded));
   co_return directory_inode(std::move(loaded.header), parts);
 }

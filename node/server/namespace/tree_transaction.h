@@ -42,19 +42,24 @@ class TreeTransaction {
   Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name);
   // Also finds a file that has lost this name, but has an inode record of its own.
   Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file);
+  // The same for what find() has returned.
+  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file);
   // Whether reading the name is likely to save a commit that would find it taken.
   bool seems_taken(const Id& directory, const std::string& name);
   // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
   Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name);
   // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
   Task<Status> await_lease(Id directory, std::optional<WriteLease> lease);
+  // For a change of a file's names, which stay as they are while it has a write lease. Waits until that has ended, and
+  // then fails with `stale`.
+  Task<Status> require_unleased(const LoadedInode& loaded);
   Error removed(const FoundDirectory& directory);
   // The current version of a record; 0 if it does not exist.
   Task<Result<dht::Version>> version_of(dht::Key key);
   // True when the entry has not changed since it was read. Then anything that was read in between was true at the same
   // moment.
   Task<Result<bool>> unchanged(const Slot& slot);
-  // Loads the inode of an entry. `stale` when it was removed since the entry was read.
+  // Loads the inode of an entry. `stale` when it was removed since the entry was read, or the reader has waited for it.
   Task<Result<LoadedInode>> load_inode(Slot slot);
   Task<Result<LoadedHeader>> load_header(Id id);
   // All parts of the directory. `stale` when it was removed.
@@ -73,7 +78,6 @@ class TreeTransaction {
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 
  private:
-  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file);
   // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
   // not.
   Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory);

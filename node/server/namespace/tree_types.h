@@ -34,12 +34,22 @@ using MoverRights = std::shared_ptr<const Rights>;
 
 struct RenameOptions {
   bool no_replace = false;
-  bool exchange = false;      // the two names exchange their files
-  bool files_only = false;    // the caller may not move a directory to this target
-  std::string other_name;     // no file may have it (Precondition::other_name); empty: no such condition
-  bool keeps_version = true;  // kVersionAttribute stays
+  bool exchange = false;               // the two names exchange their files
+  bool files_only = false;             // the caller may not move a directory to this target
+  std::string other_name;              // no file may have it (Precondition::other_name); empty: no such condition
+  bool keeps_version = true;           // kVersionAttribute stays
+  std::optional<Attributes> whiteout;  // as in op::Rename
   MoverRights mover;
   RenameOptions() {}
+};
+
+struct PinOptions {
+  // The client may not change the file. Such clients leave half of the list of sessions to the others, which need a
+  // place in it to lock or remove the file.
+  bool read_only = false;
+  // No handle proves that the file had the name. If it has lost it since `departed_after`, it is followed.
+  bool follows = false;
+  FileTime departed_after = 0;
 };
 
 // A fifo, socket or device file.

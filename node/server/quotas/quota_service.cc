@@ -11,12 +11,11 @@ namespace {
 constexpr std::size_t kQuotasListed = 64, kSnapshotsListed = 256, kRecallsAtOnce = 64;
 
 // Has the holder of a write lease store its changes. If it does not respond, what is stored will do.
-Task<Status> await_stored(Tree& tree, Id file, Instant until) {
+Task<Status> await_stored(Tree& tree, net::LeasedRecordKey leased, Instant until) {
   const Duration left = std::max<Duration>(until - tree.env().now(), Duration(1));
-  const auto record = co_await tree.records().get(key_of(file, RecordKind::write_lease), left);
-  if (!record.ok() || !*record) co_return Status();
-  const Result<WriteLease> lease = decode_record<WriteLease>((*record)->value);
-  if (lease.ok()) (void)(co_await tree.options().leases->await_end(file, *lease, until)).ok();
+  dht::Key key{leased.partition_key, std::move(leased.name)};
+  const auto found = co_await read_lease(tree.records(), std::move(key), left);
+  if (found.ok() && *found) (void)(co_await tree.options().leases->await_end(**found, until)).ok();
   co_return Status();
 }
 
@@ -143,7 +142,7 @@ Task<Result<CountedUsage>> QuotaService::measure(const Caller& caller, std::stri
   if (counted.leased.empty() || tree.options().leases == nullptr) co_return counted;
   const Instant until = env_.now() + std::min(kWriteLeaseRevoked, left(deadline) / 2);
   BoundedTasks recalls(env_.loop(), kRecallsAtOnce);
-  for (const Id& file : counted.leased) co_await recalls.start(await_stored(tree, file, until));
+  for (const net::LeasedRecordKey& file : counted.leased) co_await recalls.start(await_stored(tree, file, until));
   CO_RETURN_IF_ERROR(co_await recalls.join());
   co_return co_await counter.count(directory.id, deadline);
 }

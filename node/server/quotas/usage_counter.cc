@@ -32,7 +32,9 @@ std::vector<Id> count_page(const dht::Page& page, net::CountUsageResponse& sums,
     const BranchKind kind = branch.ok() ? branch->kind : BranchKind::unreadable;
     unreadable += kind == BranchKind::unreadable ? 1 : 0;
     sums.directories += kind == BranchKind::directory ? 1 : 0;
-    std::vector<Id>& list = kind == BranchKind::file ? sums.linked : kind == BranchKind::leased ? sums.leased : below;
+    const std::optional<ByteView> source = name_in(record.key, RecordKind::branch);
+    if (source && kind == BranchKind::leased) sums.leased.push_back({record.key.partition_key, to_vector(*source)});
+    std::vector<Id>& list = kind == BranchKind::file ? sums.linked : below;
     if (branch.ok()) std::ranges::copy(branch->partition_keys, std::back_inserter(list));
   }
   sums.bytes = usage.bytes;

@@ -25,10 +25,10 @@ class CountingLeaders {
 
 struct CountedUsage {
   TreeUsage usage;
-  std::uint64_t work = 0;         // about the number of records that were read
-  std::uint64_t unreadable = 0;   // records; `usage` lacks their sizes and all that is below them
-  std::uint64_t directories = 0;  // among the files
-  std::vector<Id> leased;         // files and directories of which clients may have changes that they have not stored
+  std::uint64_t work = 0;                    // about the number of records that were read
+  std::uint64_t unreadable = 0;              // records; `usage` lacks their sizes and all that is below them
+  std::uint64_t directories = 0;             // among the files
+  std::vector<net::LeasedRecordKey> leased;  // clients may have changes that they have not stored
 };
 
 class UsageCounter {

@@ -108,6 +108,8 @@ Task<Status> ChangeExecutor::operator()(op::Rename& rename) {
   RenameOptions how;
   how.no_replace = rename.mode == RenameMode::no_replace;
   how.exchange = rename.mode == RenameMode::exchange;
+  how.whiteout = std::move(rename.whiteout);
+  if (how.whiteout) caller_.own(*how.whiteout);
   return names_.rename(caller_, path_, rename.to, how, options_);
 }
 
@@ -261,6 +263,7 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
   const Duration timeout = time_left(service.env(), context);
   for (FileChange& change : request.changes) {
+    if (auto& use = change.options.lease) use->lease.session = session_id(caller.key, use->lease.session);
     if (!change.options.pinned_by) continue;
     if (!std::holds_alternative<op::Remove>(change.operation) && !std::holds_alternative<op::Rename>(change.operation))
       co_return Error(Code::invalid_argument, "only removing and renaming can leave a file to a session");

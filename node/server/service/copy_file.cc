@@ -26,7 +26,7 @@ Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& ca
   if (at.root()) co_return Code::is_directory;
   Tree& tree = place.names->tree();
   CopySource source;
-  const LeaseReader reader(at.lock_hold);
+  const LeaseReader reader;
   auto small = co_await tree.read_small(at.directory.id, at.name, timeout, std::move(at.slot), std::nullopt, reader);
   if (small.ok()) {
     source.inode = std::move(small->inode);

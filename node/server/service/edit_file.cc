@@ -66,7 +66,7 @@ FileService::Edit::Edit(FileService& service, Caller caller, std::string path, E
       deadline_(env_.now() + change_.timeout),
       memory_(service.edit_memory_, caller_.key, caller_.rights && caller_.rights->administrator()) {
   const bool little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
-  const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any();
+  const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any() && !change_.lease;
   // A repeated request may have been executed already.
   if (!little || !simple || !change_.operation || change_.is_retry) return;
   small_ = std::make_shared<SmallEdit>(

@@ -26,6 +26,7 @@ Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::Re
                                                    net::LookUpFileRequest request) {
   CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
   Caller caller = service.caller_of(context);
+  caller.lease = request.lease;
   Duration timeout = time_left(service.env(), context);
   const FollowSymlinks follow = request.follow ? FollowSymlinks::yes : FollowSymlinks::no;
   FileService::Found found;

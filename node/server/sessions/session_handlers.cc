@@ -54,12 +54,19 @@ Task<Result<net::ListSessionsResponse>> serve(SessionService& service, Caller ca
   co_return response;
 }
 
-Task<Status> serve(SessionService& service, Caller caller, net::PinOpenFileRequest request, Duration timeout) {
+Task<Result<net::PinOpenFileResponse>> serve(SessionService& service, Caller caller, net::PinOpenFileRequest request,
+                                             Duration timeout) {
   const Id session = session_id(caller.key, request.session);
   const Id attempt = attempt_id(session, request.attempt);
-  if (request.handle.empty()) co_return co_await service.release_open(request.file, session, timeout, attempt);
+  net::PinOpenFileResponse response;
+  if (request.path.empty()) {
+    CO_RETURN_IF_ERROR(co_await service.release_open(request.file, session, timeout, attempt));
+    co_return response;
+  }
   CO_RETURN_IF_ERROR(co_await service.registry().require(session, timeout));
-  co_return co_await service.pin_open(std::move(caller), session, std::move(request.handle), timeout, attempt);
+  CO_ASSIGN_OR_RETURN(response.handle, co_await service.pin_open(std::move(caller), session, std::move(request.path),
+                                                                 request.file, timeout, attempt));
+  co_return response;
 }
 
 Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller, net::LockFileRequest request,

@@ -49,17 +49,12 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
       open_files_("open files", of_key_max, std::bind_front(times_open, std::ref(records))),
       cancelled_("cancelled requests", of_key_max, std::bind_front(times_cancelled, std::ref(records))) {}
 
-Task<Status> SessionService::pin_open(Caller caller, Id session, std::string handle, Duration timeout,
-                                      std::optional<Id> attempt) {
-  // A path could lead to another file the second time.
-  std::string_view rest = handle;
-  if (!FileHandles::begins(rest) || FileHandles::size_of(rest) != rest.size())
-    co_return Error(Code::invalid_argument, "a file is kept open by its handle");
-  CO_ASSIGN_OR_RETURN(const Id file, co_await files_.names().file_id(caller, handle, Permission::read, timeout));
+Task<Result<std::string>> SessionService::pin_open(Caller caller, Id session, std::string path, Id file,
+                                                   Duration timeout, std::optional<Id> attempt) {
   CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
-  CO_RETURN_IF_ERROR(co_await files_.names().pin_open(std::move(caller), std::move(handle), session, timeout, attempt));
-  open_files_.set(file, session, 1);
-  co_return Status();
+  auto handle = co_await files_.names().pin_open(std::move(caller), std::move(path), session, timeout, attempt, file);
+  if (handle.ok()) open_files_.set(file, session, 1);
+  co_return handle;
 }
 
 Task<Status> SessionService::release_open(Id file, Id session, Duration timeout, std::optional<Id> attempt) {
@@ -114,7 +109,8 @@ Task<Status> SessionService::clean_up(SessionProperty property) {
   if (name_in(property.key, RecordKind::snapshot))
     co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
   if (name_in(property.key, RecordKind::write_lease))
-    co_return co_await end_write_lease(records_, file, ended.front(), std::nullopt, kCleanUpTimeout);
+    co_return co_await update_lease(records_, property.key, ended.front(), std::nullopt, LeaseUpdate::end,
+                                    kCleanUpTimeout);
   if (name_in(property.key, RecordKind::locks))
     co_return co_await locks_.release_sessions(file, std::move(ended), kCleanUpTimeout);
   co_return co_await files_.names().tree().release_open(file, std::move(ended), kCleanUpTimeout);

@@ -18,8 +18,9 @@ class SessionService {
   void serve(net::Dispatcher& dispatcher);
 
   // The file stays for the session, whichever client removes it, until it is released.
-  Task<Status> pin_open(Caller caller, Id session, std::string handle, Duration timeout,
-                        std::optional<Id> attempt = std::nullopt);
+  // `path` and the result are as in PinOpenFile.
+  Task<Result<std::string>> pin_open(Caller caller, Id session, std::string path, Id file, Duration timeout,
+                                     std::optional<Id> attempt = std::nullopt);
   Task<Status> release_open(Id file, Id session, Duration timeout, std::optional<Id> attempt);
   struct LockRequest {
     Id session;  // its id

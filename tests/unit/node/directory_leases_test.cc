@@ -239,9 +239,9 @@ Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
 Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "free", "kept"));
   CO_ASSIGN_OR_RETURN(Mount::Created taken, co_await one.mount.create(one.mount.root(), "taken", NewInode(), true));
-  const HeldLeases::HeldLease lease = one.mount.leases().held(one.mount.root().id);
+  const WriteLease lease = one.mount.leases().held(one.mount.root().id).lease;
   net::ReturnWriteLeaseRequest end;
-  end.session = lease.secret;
+  end.session = lease.session;
   end.lease.file = one.mount.root().id;
   end.lease.hold = lease.hold;
   CO_RETURN_IF_ERROR(co_await two.client.files.call<net::ReturnWriteLease>(end, true, kTimeout));

@@ -112,11 +112,12 @@ Task<Status> unlock_late(LateClient& late) {
 // The caller gives up, so that the next call has to cancel the attempt.
 Task<Status> keep_late(LateClient& late) {
   late.lose_next_attempt();
-  const Status lost = co_await late.session.pin_open(late.file, late.handle, seconds(1));
+  const auto lost = co_await late.session.pin_open(late.file, late.handle, seconds(1));
   EXPECT(lost.is(Code::outcome_unknown));
   CO_RETURN_IF_ERROR(co_await late.session.release_open(late.file, kLateTimeout));
   net::PinOpenFileRequest request;
-  request.handle = late.handle;
+  request.path = late.handle;
+  request.file = late.file;
   CO_RETURN_IF_ERROR(co_await late.deliver<net::PinOpenFile>(std::move(request), 1));
   CO_ASSIGN_OR_RETURN(const bool kept, co_await late.is_kept());
   EXPECT(!kept);

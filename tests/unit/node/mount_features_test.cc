@@ -59,7 +59,7 @@ Task<Status> watch_open_file(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(5)));
   EXPECT_EQ(one.dropped, 0);
   CO_RETURN_IF_ERROR(co_await two.write(*written, 0, "new"));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, options.files.stale_after));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   EXPECT_EQ(one.dropped, 1);
   CO_ASSIGN_OR_RETURN(const std::string text, co_await one.read(*file, 0, 10));
   EXPECT_EQ(text, "new");
@@ -69,7 +69,7 @@ Task<Status> watch_open_file(Env& env, MountedCluster cluster) {
     const std::vector<sim::Machine*> here(1, &world.machine(world.machines())), there(1, &world.machine(node));
     world.network().partition(here, there);
   }
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, options.files.stale_after));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   EXPECT_EQ(one.dropped, 2);
   auto stale = co_await one.read(*file, 0, 10);
   EXPECT(!stale.ok());

@@ -17,11 +17,13 @@ struct MountedCluster {
   sim::ClusterPlan plan;
   AccessKeyText key;
   std::uint64_t seed = 1;
+  MountOptions options;
 };
 
 // A mounted file system, used like the kernel uses it.
 struct FakeKernel final : KernelCache {
-  FakeKernel(Env& env, const MountedCluster& cluster, MountOptions options = MountOptions())
+  FakeKernel(Env& env, const MountedCluster& cluster) : FakeKernel(env, cluster, cluster.options) {}
+  FakeKernel(Env& env, const MountedCluster& cluster, MountOptions options)
       : client(env, cluster.plan, cluster.key),
         session(env, client.session, client.files, ClientDescription()),
         mount(env, client.files, client.names, session, client.holders, *this, std::move(options)) {}
@@ -135,6 +137,10 @@ struct MountRig {
     cluster.seed = seed;
     cluster.key = sim::start_cluster(world, cluster.plan);
     run(set_policy);
+  }
+  MountRig& relaxed() {
+    cluster.options.files.valid = seconds(1);
+    return *this;
   }
   template <class Body>
   void run(Body body) {

@@ -136,7 +136,8 @@ Task<Status> lose_lock(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "kept"));
   CO_RETURN_IF_ERROR(co_await kernel.store(*file));
   CO_RETURN_IF_ERROR(co_await lose_session(env, cluster));
-  CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "late"));
+  const Status written = co_await kernel.write(*file, 0, "late");
+  EXPECT(!written.ok());
   const std::size_t dropped = kernel.dropped;
   cluster.world->network().heal_all();
   Status late = co_await kernel.store(*file);

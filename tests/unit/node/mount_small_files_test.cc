@@ -70,7 +70,7 @@ Task<Status> store_with_attributes(Env& env, FakeKernel& kernel) {
     CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel.create(std::to_string(i)));
     CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, "text"));
     CO_RETURN_IF_ERROR(co_await kernel.mount.set(file->inode(), change, std::nullopt));
-    CO_RETURN_IF_ERROR(co_await kernel.store(*file));
+    CO_RETURN_IF_ERROR(co_await kernel.mount.files().flush(*file));
   }
   EXPECT(calls_of(env) - before < 3 * kFiles);
   CO_ASSIGN_OR_RETURN(const Inode stored, co_await kernel.client.names.stat("/7", true, seconds(30)));
@@ -216,8 +216,8 @@ TEST_CASE("one request replaces files whose extended attributes together exceed 
   MountRig().run(replace_many_with_attributes);
 }
 
-TEST_CASE("a mount knows the attributes of a directory in which it has just created or removed a file") {
-  MountRig().run(show_changed_directory);
+TEST_CASE("a relaxed mount knows the attributes of a directory in which it has just created or removed a file") {
+  MountRig().relaxed().run(show_changed_directory);
 }
 
 TEST_CASE("a mount stores a small file and its attributes with one request") { MountRig().run(store_with_attributes); }

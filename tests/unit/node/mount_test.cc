@@ -5,21 +5,16 @@ namespace vnetfs::node {
 
 namespace {
 
-Task<Status> write_and_close(Env& env, FakeKernel& one, FakeKernel& two) {
+Task<Status> write_in_turn(Env&, FakeKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("letter"));
   CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "Dear moon"));
   CO_ASSIGN_OR_RETURN(std::string own, co_await one.read(*file, 5, 100));
   EXPECT_EQ(own, "moon");
   CO_ASSIGN_OR_RETURN(std::string early, co_await two.read_all("letter"));
-  EXPECT_EQ(early, "");
-  CO_RETURN_IF_ERROR(co_await one.mount.files().write_back().store(file->inode()));
-  CO_ASSIGN_OR_RETURN(std::string late, co_await two.read_all("letter"));
-  EXPECT_EQ(late, "Dear moon");
+  EXPECT_EQ(early, "Dear moon");
   // Another client changes the file while it is open here.
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor other, co_await two.open("letter"));
   CO_RETURN_IF_ERROR(co_await two.write(*other, 5, "sun!"));
-  CO_RETURN_IF_ERROR(co_await two.mount.files().write_back().store(other->inode()));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   CO_ASSIGN_OR_RETURN(FileStatus status, co_await one.mount.status(file->inode()));
   EXPECT_EQ(status.size, 9);
   EXPECT_EQ(one.dropped, 1);
@@ -217,8 +212,7 @@ Task<Status> ask_for_xattrs(Env& env, FakeKernel& one, FakeKernel& two) {
   change.xattrs.emplace_back().name = "user.note";
   CO_ASSIGN_OR_RETURN(FileStatus status, co_await one.mount.set(file->inode(), change, std::nullopt));
   EXPECT_EQ(status.size, 0);
-  const OpenFilesOptions usual;
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, usual.valid));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
   CO_ASSIGN_OR_RETURN(xattrs, co_await two.mount.xattrs(*seen));
   EXPECT_EQ(xattrs.size(), 1);
   co_return Status();
@@ -226,11 +220,11 @@ Task<Status> ask_for_xattrs(Env& env, FakeKernel& one, FakeKernel& two) {
 
 }  // namespace
 
-TEST_CASE("a file that was just looked up needs no request for its extended attributes") {
-  MountRig().run(ask_for_xattrs);
+TEST_CASE("a relaxed mount needs no request for the extended attributes of a file that it has just looked up") {
+  MountRig().relaxed().run(ask_for_xattrs);
 }
 
-TEST_CASE("other mounts see a file's content after it was stored") { MountRig().run(write_and_close); }
+TEST_CASE("other mounts see a file's content as soon as it is written") { MountRig().run(write_in_turn); }
 
 TEST_CASE("open files follow their names, and outlive them") { MountRig().run(change_names); }
 
@@ -238,7 +232,7 @@ TEST_CASE("an open file keeps its name when it is looked up while it is renamed"
   MountRig().run(rename_while_asking);
 }
 
-TEST_CASE("appends of two mounts follow each other") { MountRig().run(append_at_once); }
+TEST_CASE("appends of two relaxed mounts follow each other") { MountRig().relaxed().run(append_at_once); }
 
 TEST_CASE("two mounts change a file in turn") {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) MountRig(seed).run(change_in_turn);

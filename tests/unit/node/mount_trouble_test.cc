@@ -85,20 +85,17 @@ Task<Status> outlive_directory(Env& env, MountedCluster cluster) {
 }
 
 // The file is renamed elsewhere before it is kept, and the name that is removed here belongs to another one.
-Task<Status> report_loss(Env&, FakeKernel& one, FakeKernel& two) {
+Task<Status> remove_successor(Env&, FakeKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("log"));
   CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "text"));
   CO_RETURN_IF_ERROR(co_await two.client.names.rename("/log", "/log.1", true, kTroubleTimeout));
   CO_RETURN_IF_ERROR(co_await two.create("log"));
   CO_RETURN_IF_ERROR(co_await one.mount.remove(one.mount.root(), "log", RemoveWhat::file));
-  // Child processes close their copies of the descriptor.
-  for (int copy = 0; copy < 3; ++copy) {
-    const Status closed = co_await one.mount.files().flush(*file);
-    EXPECT(closed.is(Code::stale));
-  }
-  const Status synced = co_await one.store(*file);
-  EXPECT(synced.is(Code::stale));
-  co_return co_await one.mount.files().flush(*file);
+  CO_RETURN_IF_ERROR(co_await one.write(*file, 4, "!"));
+  CO_RETURN_IF_ERROR(co_await one.mount.files().flush(*file));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all("log.1"));
+  EXPECT_EQ(text, "text!");
+  co_return Status();
 }
 
 // In a new cluster, the first node has the only votes.
@@ -198,9 +195,11 @@ TEST_CASE("a mounted file can be written after it and its directory were removed
   MountRig().run(outlive_directory);
 }
 
-TEST_CASE("each close() of a mounted file reports lost changes until fsync() has") { MountRig().run(report_loss); }
+TEST_CASE("a log that is rotated right after it was opened loses nothing") { MountRig().run(remove_successor); }
 
-TEST_CASE("a contended append succeeds while a node is suspended") { MountRig().run(append_past_silent_node); }
+TEST_CASE("a contended append succeeds while a node is suspended") {
+  MountRig().relaxed().run(append_past_silent_node);
+}
 
 TEST_CASE("a mount works again when its directory is restored from the trash") {
   MountRig().run(restore_mounted_directory);

@@ -3,6 +3,7 @@
 
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/chunk_record.h"
+#include "node/model/schema/departure.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
@@ -77,8 +78,12 @@ void expect_golden(const std::string& name) {
   REQUIRE(again.ok());
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
   // Extensions at the end may be missing.
-  if (name == "Inode" || name == "RetentionPolicy") bytes.pop_back();
-  if (name == "Entry" || name == "SnapshotRecord") bytes.resize(bytes.size() - 2);
+  const std::size_t of_lease = 2, of_inode = 2 + 3 * Id::kSize + of_lease;
+  if (name == "RetentionPolicy") bytes.pop_back();
+  if (name == "WriteLease") bytes.resize(bytes.size() - of_lease);
+  if (name == "Inode") bytes.resize(bytes.size() - of_inode);
+  if (name == "Entry") bytes.resize(bytes.size() - of_inode - 1);
+  if (name == "SnapshotRecord") bytes.resize(bytes.size() - 2);
   for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
   bytes[0] = T::kFormat + 1;
   EXPECT(decode_record<T>(bytes).is(Code::unsupported_version));
@@ -86,11 +91,11 @@ void expect_golden(const std::string& name) {
 
 }  // namespace
 
-TEST_CASE("an inode without the marker for extensions, as backups have it, can be read") {
+TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - 1))), bytes);
+  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - 2))), bytes);
 }
 
 TEST_CASE("all file system records have their specified bytes") {
@@ -111,6 +116,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<FileLocks>("FileLocks");
   expect_golden<LockHold>("LockHold");
   expect_golden<CancelledAttempt>("CancelledAttempt");
+  expect_golden<Departure>("Departure");
   expect_golden<WriteLease>("WriteLease");
   expect_golden<SnapshotRecord>("SnapshotRecord");
   expect_golden<TrashRecord>("TrashRecord");

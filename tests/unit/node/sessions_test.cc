@@ -199,7 +199,8 @@ TEST_CASE("an access key has a limited number of locks and open files, and gets 
     order.session = session_id(key, SessionRig::id_of(static_cast<std::uint8_t>(file)));
     order.handle = handles[file];
     auto locked = rig.run([&](Env&) { return limited.lock(rig.root, order, seconds(1)); });
-    Status kept = rig.run([&](Env&) { return limited.pin_open(rig.root, order.session, order.handle, seconds(1)); });
+    const Id id = rig.stat(order.handle)->id;
+    auto kept = rig.run([&](Env&) { return limited.pin_open(rig.root, order.session, order.handle, id, seconds(1)); });
     EXPECT_EQ(locked.ok(), kept.ok());
     EXPECT_EQ(locked.is(Code::too_large), kept.is(Code::too_large));
     return kept;
@@ -229,8 +230,9 @@ TEST_CASE("a file that was moved out of reach is accessible only while a session
   const Id later = session_id(reader.key, SessionRig::id_of(1));
   for (const Id& id : {session, of_other, later})
     REQUIRE(rig.run([&](Env&) { return rig.sessions.registry().renew(id, SessionRecord(), seconds(1)); }).ok());
+  const Id file = rig.stat("/pub")->id;
   auto keep = [&](const Id& id) {
-    return rig.run([&](Env&) { return rig.sessions.pin_open(reader, id, handle, seconds(1)); });
+    return rig.run([&](Env&) { return rig.sessions.pin_open(reader, id, handle, file, seconds(1)); });
   };
   auto read = [&] { return rig.run([&](Env&) { return rig.names.read_small(reader, handle, seconds(1)); }); };
   REQUIRE(keep(session).ok());

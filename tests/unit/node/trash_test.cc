@@ -386,6 +386,8 @@ TEST_CASE("the trash gives way when the disks are full") {
   run_with_trash(plan, outgrow_disks);
 }
 
-TEST_CASE("a mount shows snapshots read-only, with inodes of their own") { MountRig().run(read_snapshot_in_mount); }
+TEST_CASE("a mount shows snapshots read-only, with inodes of their own") {
+  MountRig().relaxed().run(read_snapshot_in_mount);
+}
 
 }  // namespace vnetfs::node

@@ -8,30 +8,28 @@ namespace {
 
 bool holds_lease(OpenFiles::Use& use) { return use->lease.state == FileLease::State::held && use->unsaved(); }
 
-// A file that has been open for long enough, with this text in its buffer.
-Task<Result<OpenFiles::Descriptor>> leased_file(Env& env, FakeKernel& kernel, std::string name, std::string text) {
+// A new file with this text in its buffer.
+Task<Result<OpenFiles::Descriptor>> leased_file(FakeKernel& kernel, std::string name, std::string text) {
   CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel.create(std::move(name)));
-  const OpenFilesOptions usual;
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, usual.lease_after));
   CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, std::move(text)));
   EXPECT(holds_lease(*file));
   co_return file;
 }
 
-Task<Status> lease_only_if_open(Env& env, FakeKernel& one, FakeKernel& two) {
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor brief, co_await one.create("brief"));
+Task<Status> lease_while_written(Env& env, FakeKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("file"));
   const Instant before = env.now();
-  CO_RETURN_IF_ERROR(co_await one.write(*brief, 0, "text"));
-  EXPECT((env.now() == before && !holds_lease(*brief)));
-
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await leased_file(env, one, "long", "buffered"));
-  // Neither the holder's own requests nor changes of names recall the lease.
-  CO_RETURN_IF_ERROR(co_await one.find("long"));
-  CO_RETURN_IF_ERROR(co_await one.read_all("long"));
-  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/long", "/moved", false, seconds(5)));
-  EXPECT(holds_lease(*file));
-  CO_ASSIGN_OR_RETURN(const auto listing, co_await two.client.names.list("/", "long", 10, seconds(5)));
+  CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "buffered"));
+  CO_RETURN_IF_ERROR(co_await one.read_all("file"));
+  EXPECT((env.now() == before && holds_lease(*file)));
+  CO_ASSIGN_OR_RETURN(const auto listing, co_await two.client.names.list("/", "", 10, seconds(5)));
   EXPECT_EQ(listing.entries.at(0).inode.size, 8);
+
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(1100)));
+  CO_RETURN_IF_ERROR(co_await one.write(*file, 8, "!"));
+  EXPECT(holds_lease(*file));
+  CO_RETURN_IF_ERROR(co_await two.client.names.rename("/file", "/moved", false, seconds(5)));
+  EXPECT(!(*file)->unsaved());
 
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "B"));
@@ -42,7 +40,7 @@ Task<Status> lease_only_if_open(Env& env, FakeKernel& one, FakeKernel& two) {
 }
 
 Task<Status> remove_leased(Env& env, FakeKernel& kernel) {
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await leased_file(env, kernel, "file", "text"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await leased_file(kernel, "file", "text"));
   const Instant before = env.now();
   CO_RETURN_IF_ERROR(co_await kernel.mount.remove(kernel.mount.root(), "file", RemoveWhat::file));
   EXPECT((env.now() - before < seconds(1)));
@@ -51,41 +49,37 @@ Task<Status> remove_leased(Env& env, FakeKernel& kernel) {
   co_return Status();
 }
 
-// It acquires leases, and ignores their recalls.
-struct DeafHolder {
-  DeafHolder(Env& env, FakeKernel& with)
-      : kernel(with), leases(env, kernel.session, kernel.client.files, [](const Id&) {}) {}
-  // Returns the handle for changes.
-  Task<Result<std::string>> acquire(OpenFiles::Descriptor file) {
-    CO_RETURN_IF_ERROR(co_await kernel.mount.files().pins().pin(*file));
-    std::string handle = (*file)->handle;
-    CO_ASSIGN_OR_RETURN(auto granted, co_await leases.acquire(file->inode().id, std::move(handle)));
-    co_return std::move(granted.handle);
-  }
-  FakeKernel& kernel;
-  HeldLeases leases;
-};
-
-Task<Result<Inode>> store_text(FakeKernel& kernel, std::string path, std::string text) {
+Task<Result<Inode>> store_text(FakeKernel& kernel, std::string path, std::string text,
+                               std::optional<LeaseUse> lease = std::nullopt) {
   MemorySource source(as_bytes(text));
   StoreOptions options;
   options.change = kernel.client.names.change(seconds(30));
+  options.change.lease = lease;
   co_return co_await kernel.client.storer.store(std::move(path), source, std::move(options));
 }
 
+// Its recalls reach no member.
+Task<Result<LeaseUse>> deaf_lease(Env& env, FakeKernel& kernel) {
+  LeaseUse use{.step = LeaseStep::take};
+  CO_ASSIGN_OR_RETURN(use.lease.session, co_await kernel.session.session(seconds(5)));
+  use.lease.hold = env.random().id();
+  co_return use;
+}
+
 Task<Status> ignore_recall(Env& env, FakeKernel& one, FakeKernel& two) {
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create("file"));
-  DeafHolder holder(env, one);
-  CO_ASSIGN_OR_RETURN(const std::string handle, co_await holder.acquire(std::move(file)));
-  CO_RETURN_IF_ERROR(co_await store_text(one, handle, "in time"));
+  CO_ASSIGN_OR_RETURN(LeaseUse lease, co_await deaf_lease(env, one));
+  CO_RETURN_IF_ERROR(co_await store_text(one, "/file", "first", lease));
+  lease.step = LeaseStep::keep;
   const Instant began = env.now();
   CO_RETURN_IF_ERROR(co_await two.client.names.list("/", "", 10, seconds(30)));
   EXPECT((env.now() - began < seconds(2)));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  CO_ASSIGN_OR_RETURN(const Inode marked, co_await store_text(one, "/file", "in time", lease));
+  EXPECT((marked.lease && marked.lease->recalled));
   CO_RETURN_IF_ERROR(co_await store_text(two, "/file", "new"));
-  EXPECT((env.now() - began > seconds(10) && env.now() - began < seconds(20)));
-  auto late = co_await store_text(one, handle, "late");
+  EXPECT((env.now() - began > seconds(15) && env.now() - began < seconds(20)));
+  auto late = co_await store_text(one, "/file", "late", lease);
   EXPECT(late.is(Code::expired));
-  co_await holder.leases.stop();
   co_return Status();
 }
 
@@ -96,44 +90,61 @@ Task<Status> lease_read_only(Env& env, MountedCluster cluster) {
   CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(owner.client, "r:/"));
   FakeKernel reader(env, cluster);
   CO_RETURN_IF_ERROR(co_await reader.start());
-  DeafHolder holder(env, reader);
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await reader.open("file"));
-  auto handle = co_await holder.acquire(std::move(file));
-  EXPECT(handle.is(Code::permission_denied));
-  co_await holder.leases.stop();
+  Change change = reader.client.names.change(seconds(5));
+  CO_ASSIGN_OR_RETURN(change.lease, co_await deaf_lease(env, reader));
+  auto taken = co_await reader.client.files.apply_for_inode("/file", op::SetAttributes(), change);
+  EXPECT(taken.is(Code::permission_denied));
   CO_RETURN_IF_ERROR(co_await reader.stop());
   co_return co_await owner.stop();
 }
 
-// Two objects of one session do not know of each other's leases, so only the member can refuse.
-Task<Status> lease_too_many(Env& env, FakeKernel& kernel) {
-  DeafHolder first(env, kernel), second(env, kernel);
-  Result<std::string> last = std::string();
-  std::size_t number = 0;
-  for (; last.ok() && number <= WriteLease::kOfSessionMax; ++number) {
-    CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await kernel.create(std::to_string(number)));
-    DeafHolder& holder = number == 0 ? first : second;
-    last = co_await holder.acquire(std::move(file));
-  }
-  EXPECT_EQ(number, WriteLease::kOfSessionMax + 1);
-  EXPECT(last.is(Code::too_large));
-  co_await first.leases.stop();
-  co_await second.leases.stop();
+Task<Status> close_returns_lease(Env& env, FakeKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await leased_file(one, "file", "text"));
+  CO_RETURN_IF_ERROR(co_await one.mount.files().flush(*file));
+  EXPECT(!(*file)->lease.in_inode);
+  const Instant closed = env.now();
+  CO_ASSIGN_OR_RETURN(const Inode stored, co_await two.client.names.stat("/file", false, seconds(5)));
+  EXPECT((stored.size == 4 && !stored.lease && env.now() - closed < seconds(1)));
   co_return Status();
+}
+
+Task<Status> read_open_entry(Env& env, MountedCluster cluster) {
+  MountOptions options;
+  options.entries.lease_after = 1;
+  FakeKernel one(env, cluster, options), two(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.start());
+  CO_RETURN_IF_ERROR(co_await two.start());
+  for (const Duration open_for : {Duration(0), Duration(milliseconds(300))}) {
+    const std::string name = "log" + std::to_string(open_for.count());
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(3)));
+    CO_RETURN_IF_ERROR(co_await one.create("before " + name));
+    CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor file, co_await one.create(name));
+    EXPECT(file->inode().buffered != nullptr);
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 0, "one"));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, open_for));
+    const Instant before = env.now();
+    CO_RETURN_IF_ERROR(co_await one.write(*file, 3, " two"));
+    EXPECT((env.now() == before));
+    CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read_all(name));
+    EXPECT_EQ(text, "one two");
+  }
+  CO_RETURN_IF_ERROR(co_await two.stop());
+  co_return co_await one.stop();
 }
 
 Task<Status> overwrite_later(Env& env, MountedCluster cluster) {
   FakeKernel kernel(env, cluster);
   CO_RETURN_IF_ERROR(co_await kernel.start());
   CO_RETURN_IF_ERROR(co_await store_text(kernel, "/changed", "other"));
+  CO_RETURN_IF_ERROR(co_await kernel.read_all("alone"));
   co_return co_await kernel.stop();
 }
 
 Task<Status> lose_leases(Env& env, MountedCluster cluster) {
   FakeKernel kernel(env, cluster);
   CO_RETURN_IF_ERROR(co_await kernel.start());
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor changed, co_await leased_file(env, kernel, "changed", "early"));
-  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor alone, co_await leased_file(env, kernel, "alone", "late"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor changed, co_await leased_file(kernel, "changed", "early"));
+  CO_ASSIGN_OR_RETURN(OpenFiles::Descriptor alone, co_await leased_file(kernel, "alone", "late"));
   CO_RETURN_IF_ERROR(co_await kernel.write(*changed, 0, "late"));
   sim::World& world = *cluster.world;
   sim::Machine& own = world.machine(world.machines());
@@ -145,8 +156,14 @@ Task<Status> lose_leases(Env& env, MountedCluster cluster) {
   });
   world.after(seconds(40), [&own] { own.resume(); });
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(45)));
+  // Child processes close their copies of the descriptor.
+  for (int copy = 0; copy < 3; ++copy) {
+    const Status closed = co_await kernel.mount.files().flush(*changed);
+    EXPECT(closed.is(Code::expired));
+  }
   const Status refused = co_await kernel.store(*changed);
   EXPECT(refused.is(Code::expired));
+  CO_RETURN_IF_ERROR(co_await kernel.mount.files().flush(*changed));
   CO_RETURN_IF_ERROR(co_await kernel.store(*alone));
   EXPECT_EQ((*alone)->lease.losses, 1);
   changed.reset();
@@ -160,8 +177,8 @@ Task<Status> lose_leases(Env& env, MountedCluster cluster) {
 
 }  // namespace
 
-TEST_CASE("a mount has write leases only on files that stay open and are being written") {
-  MountRig().run(lease_only_if_open);
+TEST_CASE("a mount has write leases only on files while they are being written") {
+  MountRig().run(lease_while_written);
 }
 
 TEST_CASE("a mount removes a file without waiting for its own write lease") { MountRig().run(remove_leased); }
@@ -172,7 +189,11 @@ TEST_CASE("a write lease that is not returned is revoked, and does not block lis
 
 TEST_CASE("a key that may only read gets no write lease") { MountRig().run(lease_read_only); }
 
-TEST_CASE("a session gets a limited number of write leases") { MountRig().run(lease_too_many); }
+TEST_CASE("closing a file stores it and returns its lease with one request") { MountRig().run(close_returns_lease); }
+
+TEST_CASE("other clients see what is written to a new file that is buffered and still open") {
+  MountRig().run(read_open_entry);
+}
 
 TEST_CASE("changes under a lost write lease are stored only if no other client has changed the file") {
   MountRig().run(lose_leases);

@@ -1,0 +1,228 @@
+#include "node/client/mount/name_changes.h"
+
+#include "node/client/mount/snapshot_inodes.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Keeps a file's changes from being stored while its name changes.
+class PausedWriteBack {
+ public:
+  explicit PausedWriteBack(OpenFiles& files) : files_(files) {}
+  ~PausedWriteBack() {
+    if (use_) files_.write_back().release(use_->inode());
+  }
+  PausedWriteBack(const PausedWriteBack&) = delete;
+  PausedWriteBack& operator=(const PausedWriteBack&) = delete;
+  // Does nothing if the file has no state.
+  Task<Status> hold(MountedInode* inode) {
+    if (inode == nullptr || !inode->file) co_return Status();
+    auto use = std::make_unique<OpenFiles::Use>(files_, *inode);
+    CO_RETURN_IF_ERROR(co_await files_.leases().hold_unleased(*inode));
+    use_ = std::move(use);
+    co_return Status();
+  }
+
+ private:
+  OpenFiles& files_;
+  OpenFiles::Descriptor use_;
+};
+
+// False if another client has given the name to another file. That one is not open here, so it must not be pinned for
+// this mount when it is removed: it would never be released.
+Task<bool> still_named(MountClient& client, const MountedInode& inode, MountedInode& directory, std::string name) {
+  auto found = co_await client.look_up(directory, std::move(name), false);
+  co_return !found.ok() || found->inode.id == inode.id;
+}
+
+// For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
+Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountClient& client, MountedInode* inode) {
+  std::unique_ptr<FileStatus> status;
+  if (inode == nullptr || !(inode->directory() || is_special(inode->type))) co_return status;
+  auto found = co_await client.find(*inode, false);
+  if (found.is(Code::stale)) co_return status;
+  if (!found.ok()) co_return found.error();
+  status = std::make_unique<FileStatus>(status_of(found->inode));
+  --status->links;
+  co_return status;
+}
+
+}  // namespace
+
+void NameChanges::changes(MountedInode& directory) {
+  DirectoryCache::changes(directory);
+  changed_.forget(directory.id);
+}
+
+Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directory, std::string name) {
+  CO_RETURN_IF_ERROR(check_writable(inode));
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
+  directory.creations = 0;
+  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
+  PausedWriteBack held(files_);
+  CO_RETURN_IF_ERROR(co_await held.hold(&inode));
+  // A file without a name is pinned.
+  Task<Result<std::string>> source = inode.names != nullptr ? client_.name_of(inode) : client_.path_of(inode);
+  CO_ASSIGN_OR_RETURN(std::string from, co_await std::move(source));
+  changes(directory);
+  MountClient::Request<Inode> request = [&](std::string path) {
+    return client_.names().link(from, std::move(path), client_.timeout());
+  };
+  CO_ASSIGN_OR_RETURN(Inode linked, co_await client_.in<Inode>(directory, name, std::move(request)));
+  if (!has_attributes(linked)) {
+    CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
+    linked = std::move(found.inode);
+  }
+  if (inode.file && linked.id == inode.id) {
+    inode.file->inode.links = linked.links;
+    inode.file->inode.version = linked.version;
+    inode.file->inode.attributes.changed = linked.attributes.changed;
+  }
+  co_return linked;
+}
+
+void NameChanges::name_changed(MountedInode& inode, MountedInode& directory, const std::string& name) {
+  table_.add(directory, name, inode);
+  // The handle named the file by the old name.
+  if (inode.file && !inode.file->pinned) {
+    inode.file->handle.clear();
+    inode.file->reader.reset();  // it has the old handle
+  }
+}
+
+Task<Status> NameChanges::flush_pending(MountedInode& directory, std::string name) {
+  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
+  MountedInode* inode = table_.find(directory, name);
+  if (inode == nullptr) co_return Status();
+  if (inode->directory()) co_return co_await entries_.flush_pending(*inode);
+  co_return co_await files_.leases().await_no_lease(inode);
+}
+
+Task<Status> NameChanges::request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned) {
+  if (what == RemoveWhat::file && !pinned) {
+    CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.unlink(directory, std::move(name)));
+    changed_.add(std::move(after.directory));
+    co_return Status();
+  }
+  MountClient::Request<void> request = [this, what, pinned](std::string path) {
+    if (pinned) return files_.session().unlink_open(std::move(path), client_.timeout());
+    return client_.names().remove(std::move(path), what, client_.timeout());
+  };
+  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
+}
+
+Task<Status> NameChanges::remove(MountedInode& directory, std::string name, RemoveWhat what) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  directory.creations = 0;
+  const Status flushed = co_await flush_pending(directory, name);
+  MountedInode* inode = table_.find(directory, name);
+  // Removing a stored file makes space for the buffered ones. The request waits until the lease is revoked.
+  const bool frees_space =
+      !flushed.ok() && lacks_space(flushed.error()) && inode != nullptr && !inode->buffered && !inode->directory();
+  if (!frees_space) CO_RETURN_IF_ERROR(flushed);
+  changes(directory);
+  // While the request is answered, others may notice that the name is gone.
+  const InodePin stays(table_, inode != nullptr ? *inode : table_.root());
+  PausedWriteBack held(files_);
+  CO_RETURN_IF_ERROR(co_await held.hold(inode));
+  CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
+  CO_ASSIGN_OR_RETURN(bool pinned, co_await files_.pins().must_pin(inode));
+  if (pinned) pinned = co_await still_named(client_, *inode, directory, name);
+  if (inode != nullptr) changed_.forget(inode->id);
+  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, pinned));
+  if (table_.find(directory, name) == inode) table_.remove(directory, name);
+  if (inode != nullptr) co_await files_.pins().name_gone(*inode, pinned);
+  if (last) inode->removed = std::move(last);
+  co_return Status();
+}
+
+Task<Status> NameChanges::request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                         op::Rename rename, bool pinned) {
+  CO_ASSIGN_OR_RETURN(rename.to, co_await client_.path_in(to_directory, rename.to));
+  MountClient::Request<void> request = [&](std::string from) {
+    if (pinned) return files_.session().rename_onto_open(std::move(from), rename, client_.timeout());
+    return client_.files().apply_for_status(std::move(from), rename, client_.names().change(client_.timeout()));
+  };
+  co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
+}
+
+Task<Result<bool>> NameChanges::rename_buffered(MountedInode& directory, std::string name, std::string to_name) {
+  MountedInode* inode = table_.find(directory, name);
+  if (inode == nullptr || !inode->buffered) co_return false;
+  const InodePin stays(table_, *inode);
+  CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
+  if (!entries_.rename(*inode, to_name)) co_return false;
+  table_.remove(directory, name);
+  name_changed(*inode, directory, to_name);
+  co_return true;
+}
+
+Task<Status> NameChanges::flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                              std::string to_name) {
+  // Such a rename needs no request once the directory is leased.
+  if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
+    directory.creations = to_directory.creations = 0;
+  // Like a file, a tree is durable before it gets its final name. In another directory, a quota may apply to it.
+  const MountedInode* moved = table_.find(directory, name);
+  if (moved != nullptr && moved->directory()) {
+    Task<Status> stored = &directory == &to_directory ? entries_.store_all() : entries_.end_leases();
+    CO_RETURN_IF_ERROR(co_await std::move(stored));
+  }
+  CO_RETURN_IF_ERROR(co_await flush_pending(directory, std::move(name)));
+  co_return co_await flush_pending(to_directory, std::move(to_name));
+}
+
+Task<Status> NameChanges::rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                 std::string to_name, RenameMode mode, std::optional<Attributes> whiteout) {
+  CO_RETURN_IF_ERROR(check_writable(directory));
+  CO_RETURN_IF_ERROR(check_writable(to_directory));
+  if (directory.lease && &directory == &to_directory && mode != RenameMode::exchange && !whiteout) {
+    CO_ASSIGN_OR_RETURN(const bool done, co_await rename_buffered(directory, name, to_name));
+    if (done) co_return Status();
+  }
+  CO_RETURN_IF_ERROR(co_await flush_before_rename(directory, name, to_directory, to_name));
+  MountedInode* from = table_.find(directory, name);
+  MountedInode* other = table_.find(to_directory, to_name);
+  const bool same = from != nullptr && other == from;  // two names of one file: both stay
+  changes(directory);
+  changes(to_directory);
+  if (from != nullptr) changed_.forget(from->id);
+  if (other != nullptr) changed_.forget(other->id);
+  if (same) other = nullptr;
+  // While the request is answered, others may notice that the names have changed.
+  const InodePin from_stays(table_, from != nullptr ? *from : table_.root());
+  const InodePin other_stays(table_, other != nullptr ? *other : table_.root());
+  const bool exchange = mode == RenameMode::exchange;
+  // The content is durable before it replaces another file.
+  if (from != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*from));
+  if (exchange && other != nullptr) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*other));
+  PausedWriteBack moving(files_), losing(files_);
+  CO_RETURN_IF_ERROR(co_await moving.hold(from));
+  CO_RETURN_IF_ERROR(co_await losing.hold(other));
+  bool pinned = false;
+  std::unique_ptr<FileStatus> last;
+  if (mode == RenameMode::replace) {
+    CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
+    CO_ASSIGN_OR_RETURN(pinned, co_await files_.pins().must_pin(other));
+    if (pinned) pinned = co_await still_named(client_, *other, to_directory, to_name);
+  }
+  const op::Rename request{to_name, mode, std::move(whiteout)};
+  Status renamed = co_await request_rename(directory, name, to_directory, request, pinned);
+  if (renamed.is(Code::expired)) {
+    to_directory.handle.clear();
+    renamed = co_await request_rename(directory, name, to_directory, request, pinned);
+  }
+  CO_RETURN_IF_ERROR(std::move(renamed));
+  if (same) co_return Status();
+  if (table_.find(directory, name) == from) table_.remove(directory, name);
+  if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
+  if (from != nullptr) name_changed(*from, to_directory, to_name);
+  if (exchange && other != nullptr) name_changed(*other, directory, name);
+  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other, pinned);
+  if (last) other->removed = std::move(last);
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,46 @@
+// Removes and moves names. What is buffered in their directories and files is stored first, and a file that loses its
+// name stays for the programs that have it open.
+#pragma once
+
+#include "node/client/mount/changed_directories.h"
+#include "node/client/mount/open_files.h"
+
+namespace vnetfs::node {
+
+class NameChanges {
+ public:
+  // The arguments must outlive it.
+  NameChanges(InodeTable& table, MountClient& client, BufferedEntries& entries, OpenFiles& files,
+              ChangedDirectories& changed)
+      : table_(table), client_(client), entries_(entries), files_(files), changed_(changed) {}
+
+  Task<Status> remove(MountedInode& directory, std::string name, RemoveWhat what);
+  Task<Status> rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
+                      RenameMode mode, std::optional<Attributes> whiteout);
+  // Returns the inode as it is afterwards.
+  Task<Result<Inode>> link(MountedInode& inode, MountedInode& directory, std::string name);
+  // Before this mount changes the directory or the names in it.
+  void changes(MountedInode& directory);
+
+ private:
+  // Renames a buffered file, if that needs no request.
+  Task<Result<bool>> rename_buffered(MountedInode& directory, std::string name, std::string to_name);
+  // Before a request that removes or moves this name, or moves another one to it.
+  Task<Status> flush_pending(MountedInode& directory, std::string name);
+  Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
+                                   std::string to_name);
+  // `pinned`: the replaced or removed file stays for those who have it open.
+  Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory, op::Rename rename,
+                              bool pinned);
+  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned);
+  // After the inode has got this name in place of another one.
+  void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
+
+  InodeTable& table_;
+  MountClient& client_;
+  BufferedEntries& entries_;
+  OpenFiles& files_;
+  ChangedDirectories& changed_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,208 @@
+#!/usr/bin/env python3
+"""Two mounts behave like one machine: each call on one sees the call that has just returned on the other, and an open
+file stays usable whatever the other does to its name. Nothing here waits or repeats. Skipped without FUSE.
+
+usage: mount_consistency_test.py PROGRAMS [ROUNDS] [PART...]   (default: 150 rounds of all parts)
+"""
+
+import errno
+import os
+import random
+import signal
+import subprocess
+import sys
+import threading
+import time
+
+from cluster import Cluster, CommandFailed, until
+from mounts import expect, fails, mount_processes, mounted, read, write
+
+SKIPPED = 77
+
+
+def text(number):
+    """Its length goes up and down, and now and then it needs chunks."""
+    return b"%d " % number * (20_000 if number % 31 == 0 else 1 + number * 7 % 13)
+
+
+def closed(here, there, rounds):
+    """Write and close, then stat and read elsewhere."""
+    for number in range(rounds):
+        write(here + "/f", text(number))
+        expect(os.stat(there + "/f").st_size == len(text(number)), f"round {number}: an old size")
+        expect(read(there + "/f") == text(number), f"round {number}: an old content")
+        if number % 3 == 0:
+            here, there = there, here
+
+
+def replaced(here, there, rounds):
+    """A reader keeps the file that it has opened."""
+    write(here + "/f", text(0))
+    for number in range(rounds):
+        with open(there + "/f", "rb", buffering=0) as reader:
+            if number % 5 == 0:
+                os.unlink(here + "/f")
+                fails(errno.ENOENT, os.stat, there + "/f")
+            write(here + "/new", text(number + 1))
+            os.rename(here + "/new", here + "/f")
+            expect(reader.read() == text(number), f"round {number}: not the file that was opened")
+            expect(os.fstat(reader.fileno()).st_nlink == 0, f"round {number}: a replaced file has a name")
+
+
+def rotated(here, there, rounds):
+    """A log is renamed right after it was opened."""
+    write(here + "/log", b"")
+    for number in range(rounds):
+        with open(here + "/log", "ab", buffering=0) as log:
+            if number % 2:
+                log.write(b"before\n")
+            os.rename(there + "/log", there + "/log.1")
+            write(there + "/log", b"")
+            log.write(b"after\n")
+            expect(read(there + "/log.1") == b"before\n" * (number % 2) + b"after\n", f"round {number}: a line is lost")
+        expect(read(there + "/log") == b"", f"round {number}: a line is in the new log")
+
+
+def both_open(here, there, rounds):
+    """Neither program closes the file."""
+    dice, model = random.Random(1), bytearray()
+    files = [os.open(side + "/f", os.O_RDWR | os.O_CREAT) for side in (here, there)]
+    for number in range(rounds):
+        writer, reader = dice.sample(files, 2)
+        if dice.random() < 0.2:
+            size = dice.randrange(len(model) + 5000)
+            os.ftruncate(writer, size)
+            model = model[:size].ljust(size, b"\0")
+        else:
+            at, piece = dice.randrange(min(len(model), 200_000) + 5000), dice.randbytes(dice.choice((1, 100, 9000)))
+            os.pwrite(writer, piece, at)
+            model = model.ljust(at, b"\0")
+            model[at:at + len(piece)] = piece
+        if dice.random() < 0.3:
+            expect(os.lseek(reader, 0, os.SEEK_END) == len(model), f"round {number}: an old end")
+        expect(os.pread(reader, 300_000, 0) == model, f"round {number}: an old content")
+        expect(os.pread(writer, 300_000, 0) == model, f"round {number}: the writer reads something else")
+    for file in files:
+        os.close(file)
+
+
+def names(here, there, rounds):
+    """Directories, modes, links and extended attributes, also while the reader keeps them under leases."""
+    os.makedirs(here + "/0/below")
+    write(here + "/0/below/f", b"")
+    for number in range(rounds):
+        old, new = f"/{number}", f"/{number + 1}"
+        for _ in range(12 if number % 10 == 0 else 1):
+            os.stat(there + old + "/below/f")
+        os.rename(here + old, here + new)
+        fails(errno.ENOENT, os.stat, there + old + "/below/f")
+        file = new + "/below/f"
+        os.chmod(here + file, 0o600 + number % 64)
+        expect(os.stat(there + file).st_mode & 0o777 == 0o600 + number % 64, f"round {number}: an old mode")
+        os.setxattr(here + file, "user.round", b"%d" % number)
+        expect(os.getxattr(there + file, "user.round") == b"%d" % number, f"round {number}: an old attribute")
+        os.symlink(str(number), here + "/next")
+        os.rename(here + "/next", here + "/link")
+        expect(os.readlink(there + "/link") == str(number), f"round {number}: an old link")
+        expect(os.stat(there).st_mtime_ns == os.stat(here).st_mtime_ns, f"round {number}: an old time of a directory")
+
+
+def burst(here, there, rounds):
+    """The last of many new files is buffered, and still open."""
+    for number in range(max(rounds // 50, 2)):
+        os.mkdir(f"{here}/{number}")
+        for name in range(20):
+            write(f"{here}/{number}/{name}", b"x")
+        with open(f"{here}/{number}/last", "wb", buffering=0) as file:
+            file.write(text(number))
+            changed = os.stat(f"{here}/{number}").st_mtime_ns
+            expect(os.stat(f"{there}/{number}").st_mtime_ns == changed, f"round {number}: an old time of a directory")
+            expect(read(f"{there}/{number}/last") == text(number), f"round {number}: an old content")
+
+
+def racing(here, there, rounds):
+    """`cat` against `sed -i`: no call fails, and no version is older than one that was complete before."""
+    write(here + "/f", b"0")
+    done = [0]
+
+    def replace():
+        for number in range(1, rounds + 1):
+            write(here + "/new", b"%d" % number)
+            os.rename(here + "/new", here + "/f")
+            done[0] = number
+
+    writer = threading.Thread(target=replace)
+    writer.start()
+    while writer.is_alive():
+        before = done[0]
+        expect(int(read(there + "/f")) >= before, f"a version before {before}")
+        os.stat(there + "/f")
+    expect(done[0] == rounds, "the writer has failed")
+
+
+def git_add(here, there, rounds):
+    subprocess.run(["git", "init", "-q", there], check=True)
+    for number in range(1, min(rounds, 6) + 1):
+        write(here + "/f", b"line\n" * number)
+        subprocess.run(["git", "-C", there, "add", "f"], check=True)
+        added = subprocess.run(["git", "-C", there, "show", ":f"], check=True, capture_output=True).stdout
+        expect(added == b"line\n" * number, f"git has added {len(added)} of {5 * number} bytes")
+
+
+def suspended(here, there, rounds):
+    """The kernel does not answer from its pages while the process of the mount is stopped."""
+    write(here + "/f", b"old")
+    file = os.open(there + "/f", os.O_RDONLY)
+    for _ in range(100):
+        expect(os.pread(file, 3, 0) == b"old", "the first content")
+    processes = mount_processes(os.path.dirname(there))
+    for process in processes:
+        os.kill(process, signal.SIGSTOP)
+    seen = []
+    reader = threading.Thread(target=lambda: seen.append(os.pread(file, 3, 0)))
+    try:
+        write(here + "/f", b"new")
+        reader.start()
+        until("the read neither waits nor returns", lambda: seen or "request_wait" in wait_channel(reader))
+    finally:
+        for process in processes:
+            os.kill(process, signal.SIGCONT)
+    reader.join()
+    os.close(file)
+    expect(seen == [b"new"], f"the read has returned {seen}")
+
+
+def wait_channel(thread):
+    try:
+        return read(f"/proc/self/task/{thread.native_id}/wchan").decode()
+    except OSError:
+        return ""
+
+
+PARTS = closed, replaced, rotated, both_open, names, burst, racing, git_add, suspended
+
+
+def main():
+    if not os.access("/dev/fuse", os.R_OK | os.W_OK):
+        print("skipped: /dev/fuse is not available")
+        return SKIPPED
+    rounds = int(sys.argv[2]) if len(sys.argv) > 2 else 150
+    parts = [part for part in PARTS if part.__name__ in sys.argv[3:] or len(sys.argv) <= 3]
+    with Cluster(sys.argv[1], 3) as cluster:
+        try:
+            with mounted(cluster, cluster.file("one")) as one, mounted(cluster, cluster.file("two")) as two:
+                for part in parts:
+                    begun = time.monotonic()
+                    os.mkdir(f"{one}/{part.__name__}")
+                    part(f"{one}/{part.__name__}", f"{two}/{part.__name__}", rounds)
+                    print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
+        except CommandFailed as failure:
+            if "cannot mount at" not in str(failure):
+                raise
+            print(f"skipped: {failure}")
+            return SKIPPED
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
