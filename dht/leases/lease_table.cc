@@ -10,6 +10,8 @@ namespace {
 // A key without leases is remembered for this time after the last request, which is usually repeated within some
 // milliseconds.
 constexpr Duration kAskedLately = seconds(1);
+// A lease that is recalled sooner has cost more than it has saved.
+constexpr Duration kLeaseUseful = milliseconds(30);
 }  // namespace
 
 LeaseAnswer LeaseTable::grant(const Id& key, const LeaseHolder& holder, raft::Index last, raft::Index applied,
@@ -56,7 +58,7 @@ void LeaseTable::recall(const Id& key, Instant now, std::vector<Recall>& into) {
     into.push_back({.key = key, .holder = holder, .lease = lease.number, .until = lease.until});
   }
   if (into.size() == before) return;
-  const bool soon = now < leased.paused_until + leased.pause;
+  const bool soon = leased.pause > Duration(0) && now < leased.paused_until + std::max(leased.pause, kLeaseUseful);
   leased.pause = soon ? std::min(2 * leased.pause, pauses_.max) : pauses_.min;
   leased.paused_until = now + leased.pause;
 }

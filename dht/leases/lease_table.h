@@ -41,9 +41,10 @@ struct LeaseHolder {
 };
 
 // After leases on a key were recalled, no new ones are granted for a while. The pause doubles each time that this
-// happens again soon afterwards, so that readers hardly delay a busy writer.
+// happens again soon afterwards, so that readers hardly delay a busy writer. The first one is short: a mount needs
+// leases on all directories above the one in which a program works, and the program has often just changed one of them.
 struct LeasePauses {
-  Duration min = milliseconds(500), max = seconds(10);
+  Duration min = milliseconds(8), max = seconds(10);
   LeasePauses() {}
 };
 

@@ -341,7 +341,7 @@ class Session {
   ~Session();  // calls close()
 
   // As current as Client::stat(), but costs no request once the directories of the path have been used several times:
-  // they are kept under read leases. Files that have had several names, or were opened, cost one.
+  // they are kept under read leases. Files that have had several names, or were open for long, cost one.
   Result<FileInfo> stat(std::string path);
   // Opens a regular file. It stays usable until it is closed, whichever client renames or removes it.
   Result<File> open(std::string path, OpenOptions options = {});
@@ -385,8 +385,7 @@ class File {
   // Also releases its locks.
   Status close();
 
-  // Advisory locks like those of fcntl() in a mount, which they exclude. They belong to this File. Once a session uses
-  // locks on a file, it takes no write lease: others see its changes when it unlocks, or after a second. Changes under
+  // Advisory locks like those of fcntl() in a mount, which they exclude. They belong to this File. Changes under
   // an exclusive lock that was lost are dropped. `in_use` if waiting would cause a deadlock.
   Status lock(LockMode mode, Range range = {});
   // False if another lock blocks it. If that is a shared lock of another session, this takes up to some seconds, until

@@ -200,6 +200,75 @@ def users_may_mount(installed):
     return public and os.stat("/dev/fuse").st_mode & stat.S_IWOTH and b"NoNewPrivs:\t1" not in read("/proc/self/status")
 
 
+def unnamed(one, two):
+    os.mkdir(one + "/unnamed")
+    changed = os.stat(two + "/unnamed").st_mtime_ns
+    with opened(one + "/unnamed", os.O_TMPFILE | os.O_RDWR) as file:
+        os.write(file, b"text")
+        expect(os.fstat(file).st_nlink == 0 and os.listdir(two + "/unnamed") == [], "a file without a name")
+        expect(os.stat(two + "/unnamed").st_mtime_ns == changed, "the time of its directory")
+        os.link(str(file), one + "/unnamed/named", src_dir_fd=(own := os.open("/proc/self/fd", os.O_RDONLY)))
+        os.close(own)
+        os.write(file, b"!")
+        expect(os.fstat(file).st_nlink == 1 and read(two + "/unnamed/named") == b"text!", "the file with its name")
+
+
+def overlay(cluster, one, two):
+    """The mount is the upper layer, so that overlayfs records removals and renames with whiteouts."""
+    lower, merged = cluster.file("lower"), cluster.file("merged")
+    for directory in lower, lower + "/directory", merged, one + "/upper", one + "/work":
+        os.mkdir(directory)
+    for name in "changed", "moved", "removed", "directory/file":
+        write(f"{lower}/{name}", b"old")
+    if "overlay" not in read("/proc/filesystems").decode():
+        print("skipped: the kernel has no overlayfs")
+        return
+    subprocess.run(["mount", "-t", "overlay", "overlay", merged, "-o",
+                    f"lowerdir={lower},upperdir={one}/upper,workdir={one}/work"], check=True)
+    try:
+        write(merged + "/changed", b" and new", "ab")
+        os.rename(merged + "/moved", merged + "/here")
+        os.unlink(merged + "/removed")
+        shutil.rmtree(merged + "/directory")
+        os.mkdir(merged + "/directory")
+        expect(sorted(os.listdir(merged)) == ["changed", "directory", "here"], "the merged directory")
+        expect(os.listdir(merged + "/directory") == [], "a directory that was made again")
+    finally:
+        subprocess.run(["umount", merged], check=False)
+    expect(read(two + "/upper/changed") == b"old and new" and read(two + "/upper/here") == b"old", "the upper layer")
+    whiteout = os.lstat(two + "/upper/moved")
+    expect(stat.S_ISCHR(whiteout.st_mode) and whiteout.st_rdev == 0, "the whiteout of a moved file")
+
+
+def own_pages(one):
+    """The kernel keeps the pages of a file that this machine writes, and programs see its new time."""
+    content = os.urandom(4 * MIB)
+    with opened(one + "/pages", os.O_CREAT | os.O_RDWR) as file:
+        os.write(file, content)
+        for turn in range(8):
+            changed = os.fstat(file).st_mtime_ns
+            os.pwrite(file, content[:4096], 0)
+            expect(os.fstat(file).st_mtime_ns > changed, f"the time after write {turn}")
+            expect(os.pread(file, 4096, 0) == content[:4096], "the first page")
+        with mmap.mmap(file, len(content)) as mapped:
+            resident = (ctypes.c_ubyte * (len(content) // mmap.PAGESIZE))()
+            start = ctypes.c_char.from_buffer(mapped)
+            expect(LIBC.mincore(ctypes.byref(start), ctypes.c_size_t(len(content)), resident) == 0, "mincore")
+            del start
+    expect(sum(page & 1 for page in resident) > len(resident) // 2, "the kernel has dropped the pages")
+
+
+def other_owner(cluster, one):
+    write(one + "/owned", b"text")
+    with mounted(cluster, "mapped", "--uid", "1234", "--gid", "56", "--consistency", "relaxed") as mapped:
+        shown = os.stat(mapped + "/owned")
+        expect((shown.st_uid, shown.st_gid) == (1234, 56) and read(mapped + "/owned") == b"text", "the owner that is shown")
+    expect(os.stat(one + "/owned").st_uid == 0, "the owner that is stored")
+    for wrong in ("--consistency", "eventual"), ("--uid", "-1"), ("--gid", "4294967295"):
+        refusal = cluster.start("mount", cluster.file("mapped"), *wrong)
+        expect(wrong[0] in refusal.communicate()[1].decode() and refusal.returncode != 0, f"the error for {wrong}")
+
+
 def by_mount(cluster, installed):
     directory = cluster.file("typed")
     os.mkdir(directory)
@@ -328,6 +397,7 @@ def main():
         try:
             for part, *arguments in ((synchronous, one, two), (overwritten, one, two), (access_times, cluster, one, two),
                                      (allocation, cluster, one), (copied_ranges, cluster, one, two),
+                                     (unnamed, one, two), (overlay, cluster, one, two), (own_pages, one), (other_owner, cluster, one),
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
                                      (of_tenant, cluster), (file_handles, cluster)):
                 part(*arguments)

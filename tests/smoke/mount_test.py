@@ -126,7 +126,7 @@ def tree(here, there, scratch):
     subprocess.run(["diff", "-r", scratch, there + "/tree"], check=True)
     subprocess.run(["rm", "-r", here + "/tree"], check=True)
     # The kernel remembers names for a second.
-    until("a tree that the other mount removed is still there", lambda: not os.path.exists(there + "/tree"))
+    expect(not os.path.exists(there + "/tree"), "a tree that the other mount removed is still there")
 
 
 def two_mounts(here, there):
@@ -148,7 +148,7 @@ def renamed_meanwhile(here, there):
     try:
         os.rename(there + "/working", there + "/renamed")
         os.chmod(there + "/renamed", 0o711)
-        until("the mode of a renamed directory", lambda: os.fstat(directory).st_mode & 0o777 == 0o711)
+        expect(os.fstat(directory).st_mode & 0o777 == 0o711, "the mode of a renamed directory")
         expect(os.listdir(directory) == ["file"], "the names in a renamed directory")
         before = os.fstat(directory).st_mtime_ns
         os.chown(directory, -1, os.getgid())
@@ -170,7 +170,6 @@ def still_open(cluster, here, there):
     """Others see what is written to a file that stays open, and it sees what they do."""
     file = os.open(here + "/open", os.O_CREAT | os.O_RDWR | os.O_APPEND)
     try:
-        time.sleep(1.1)  # the promise begins after a second
         for turn in range(1, 6):
             os.write(file, b"line\n")
             expect(read(there + "/open") == b"line\n" * turn, f"{turn} lines in the other mount")
@@ -201,7 +200,7 @@ def mounted_inside(here, there, scratch):
             while time.monotonic() < began + 1:
                 expect(not os.path.exists(f"{here}/next-{turn}"), "a file that does not exist yet")
             write(f"{there}/next-{turn}", b"")
-            until("a file that the other mount created is missing", lambda: os.path.exists(f"{here}/next-{turn}"))
+            expect(os.path.exists(f"{here}/next-{turn}"), "a file that the other mount created is missing")
             expect(os.path.exists(inside + "/bound"), "the directory that is mounted inside")
     finally:
         subprocess.run(["umount", inside], check=False)

@@ -24,7 +24,7 @@ struct BufferedEntry {
   Instant made{};
   bool due = false;             // it is to be stored now; so are the buffered directories above it
   std::optional<Instant> sent;  // the cluster may have it, so it does not change here any more
-  bool leased = false;          // it was sent while it was open, and gets a write lease
+  bool leased = false;          // it was sent while the file had later changes, and gets a write lease
   std::optional<Status> result;
 };
 
@@ -32,9 +32,9 @@ struct BufferedEntry {
 struct DirectoryLease {
   enum class State : std::uint8_t { acquiring, held, returning };
   State state = State::acquiring;
-  Instant used{};                // when it was asked for, or an entry was made in or below it
-  Instant granted{};             // since then, no other client has changed its names
-  Id hold;                       // zero until then
+  Instant used{};     // when it was asked for, or an entry was made in or below it
+  Instant granted{};  // since then, no other client has changed its names
+  Id hold;
   Instant confirmed{};           // when the last request was sent that has found it
   std::optional<Instant> ended;  // since then, no entries are made. It is returned when all are stored
   net::NewEntryDefaults defaults;

@@ -18,8 +18,11 @@ constexpr Duration kReadTimeout = seconds(5);
 // A directory is read after so many misses, each of them within this time after the one before.
 constexpr unsigned kMissesMin = 8;
 constexpr Duration kMissesForgotten = std::chrono::minutes(5);
-// How long a directory is not read after an attempt, and after one that was refused or failed.
-constexpr Duration kReadPause = milliseconds(500), kRefusedPause = seconds(2), kFailedPause = seconds(60);
+// How long a directory is not read after an attempt that was refused, which doubles each time, or that has failed.
+constexpr Duration kRefusedPause = milliseconds(4), kFailedPause = seconds(60);
+constexpr unsigned kRefusalsMax = 9;
+// Reading a directory again and again takes at most this share of the time.
+constexpr int kReadShare = 8;
 // A directory that is in use is read again before it is too old.
 constexpr Duration kReadAgain = kDirectoryCacheTtl * 3 / 4;
 // After this time, the kernel does not use any more what it was told.
@@ -124,7 +127,6 @@ void DirectoryCache::begin_reading(MountedInode& directory) {
   if (directory.snapshot || directory.lease || (directory.file && directory.file->lease.in_inode)) return;
   if (now < directory.cache_after || reading_.size() >= kReadingMax || group_.cancelled()) return;
   if (!reading_.try_emplace(directory.id, false).second) return;
-  directory.cache_after = now + kReadPause;
   used_ = now;
   if (!std::exchange(watching_, true)) group_.spawn(watch());
   group_.spawn(read(directory));
@@ -143,10 +145,14 @@ Task<void> DirectoryCache::read(MountedInode& directory) {
   const bool recalled = reading_.extract(cached->id).mapped();
   const Instant now = env_.now();
   if (read.ok() && !recalled && client == number_) {
+    directory.refusals = 0;
+    directory.cache_after = cached->read + (now - cached->read) * kReadShare;
     insert(std::move(cached));
+  } else if (read.ok() || may_succeed(read.error())) {
+    directory.refusals = std::min(directory.refusals + 1, kRefusalsMax);
+    directory.cache_after = now + kRefusedPause * (1 << directory.refusals);
   } else {
-    const bool refused = read.ok() || may_succeed(read.error());
-    directory.cache_after = now + (refused ? kRefusedPause : kFailedPause);
+    directory.cache_after = now + kFailedPause;
   }
 }
 

@@ -121,8 +121,7 @@ op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<
     MountedInode& inode = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
     BufferedEntry& buffered = *inode.buffered;
     buffered.sent = env_.now();
-    buffered.leased =
-        inode.type == FileType::regular && inode.file && (inode.file->descriptors > 0 || inode.file->unsaved());
+    buffered.leased = inode.type == FileType::regular && inode.file && inode.file->unsaved();
     NewEntry entry{.name = buffered.name,
                    .seed = buffered.seed,
                    .type = inode.type,

@@ -9,7 +9,7 @@ namespace vnetfs::node {
 HeldLeases::HeldLeases(Env& env, ClientSession& session, RemoteMetadataClient& files, Recalled recalled)
     : env_(env), session_(session), files_(files), recalled_(std::move(recalled)), tasks_(env.loop()) {}
 
-Task<Result<WriteLease>> HeldLeases::prepare(Id file) {
+Task<Result<WriteLease>> HeldLeases::prepare(Id file, Id hold) {
   const Instant deadline = env_.now() + kLeaseRequestTimeout;
   WriteLease lease;
   CO_ASSIGN_OR_RETURN(lease.session, co_await session_.session(kLeaseRequestTimeout));
@@ -21,7 +21,7 @@ Task<Result<WriteLease>> HeldLeases::prepare(Id file) {
     if (number != members_left_ || tasks_.cancelled()) co_return Code::busy;
     if (!member_) member_id_ = (*channel)->peer().id;
   }
-  lease.hold = env_.random().id();
+  lease.hold = hold;
   lease.member = member_id_;
   const HeldLease held{lease, number};
   const bool added = leases_.emplace(file, held).second;
@@ -32,8 +32,8 @@ Task<Result<WriteLease>> HeldLeases::prepare(Id file) {
 
 bool HeldLeases::is_heard(const Id& file) { return early_.erase(file) == 0 && held(file).member == members_left_; }
 
-Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, std::string handle) {
-  CO_ASSIGN_OR_RETURN(const WriteLease lease, co_await prepare(directory));
+Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, Id hold, std::string handle) {
+  CO_ASSIGN_OR_RETURN(const WriteLease lease, co_await prepare(directory, hold));
   Result<net::Reply<net::LeaseDirectory>> reply = Code::unreachable;
   net::LeaseDirectoryRequest request{lease.session, std::move(handle), lease.hold};
   const net::CallOptions options(kLeaseRequestTimeout);

@@ -26,8 +26,8 @@ class HeldLeases {
   Task<void> stop() { return tasks_.stop(); }
 
   // Returns a lease for a change to take, and waits for its recalls until forget(). For a file that does not exist yet,
-  // any unique id will do.
-  Task<Result<WriteLease>> prepare(Id file);
+  // any unique id will do. `hold` is random.
+  Task<Result<WriteLease>> prepare(Id file, Id hold);
   void forget(const Id& file) { leases_.erase(file); }
   // A new file or directory has got a lease like that which is held under `other`.
   void inherit(const Id& file, const Id& other) { leases_.emplace(file, held(other)); }
@@ -40,7 +40,7 @@ class HeldLeases {
   bool contains(const Id& file) const { return leases_.contains(file); }
   const HeldLease& held(const Id& file) const { return leases_.at(file); }
 
-  Task<Result<net::LeaseDirectoryResponse>> acquire_directory(Id directory, std::string handle);
+  Task<Result<net::LeaseDirectoryResponse>> acquire_directory(Id directory, Id hold, std::string handle);
   // Call it when the entries are stored. If this takes long, it continues in the background.
   Task<void> return_directory(Id directory);
   // Awaited when a member asks that the entries of all directories are stored. May be empty.

@@ -55,7 +55,7 @@ struct MountedInode {
   Instant told_until{};     // until then, the kernel may use its attributes
   // Of a directory: requests that would not have been necessary if it was cached (directory_cache.h).
   Instant missed_at{}, cache_after{};
-  unsigned misses = 0;
+  unsigned misses = 0, refusals = 0;  // the latter in a row
   // Of a directory: names that were created in quick succession, and when it may get a write lease
   // (buffered_entries.h).
   unsigned creations = 0, leased_names = 0;  // the latter when it had the last one

@@ -46,7 +46,7 @@ void BufferedEntries::note_created(MountedInode& directory, MountedInode& create
   }
   const bool wanted = directory.creations == needed && !directory.lease && !is_stuck();
   if (!wanted || now < directory.lease_after || group_.cancelled()) return;
-  add_lease(directory);
+  add_lease(directory).hold = env_.random().id();
   group_.spawn(acquire(directory));
   limit_leases();
 }
@@ -77,7 +77,7 @@ void BufferedEntries::remove_lease(MountedInode& directory) {
 
 Task<void> BufferedEntries::acquire(MountedInode& directory) {
   MountClient::Request<net::LeaseDirectoryResponse> request = [this, &directory](std::string path) {
-    return leases_.acquire_directory(directory.id, std::move(path));
+    return leases_.acquire_directory(directory.id, directory.lease->hold, std::move(path));
   };
   auto granted = co_await client_.at<net::LeaseDirectoryResponse>(directory, std::move(request));
   if (!granted.ok()) {
@@ -88,7 +88,6 @@ Task<void> BufferedEntries::acquire(MountedInode& directory) {
   DirectoryLease& lease = *directory.lease;
   lease.state = DirectoryLease::State::held;
   lease.granted = env_.now();
-  lease.hold = leases_.held(directory.id).lease.hold;
   lease.inode = std::move(granted->inode);
   lease.stored_modified = lease.inode.attributes.modified;
   lease.defaults = granted->defaults;

@@ -233,7 +233,7 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
   Change change = client_.names().change(options_.timeout);
   const Id provisional = env_.random().id();
   Result<WriteLease> lease = Code::unsupported;
-  if (opens) lease = co_await leases_.prepare(provisional);
+  if (opens) lease = co_await leases_.prepare(provisional, provisional);
   if (lease.ok()) change.lease = LeaseUse{LeaseStep::take, *lease};
   auto answer = co_await request_new(directory, name, made, std::move(change));
   // Another program may have found and opened it already. Then the lease is returned when it is recalled.

@@ -335,6 +335,8 @@ Task<Status> OpenFiles::write(FileUse& use, WritePosition place, ByteVector byte
 }
 
 Task<Status> OpenFiles::sync(FileUse& use) {
+  // A new file is usually closed next. Then returning the lease costs no commit of its own.
+  if (use->created && use->lease.state == FileLease::State::held) leases_.end_lease(use.inode());
   Status stored = co_await write_back_.store(use.inode());
   if (stored.ok()) stored = co_await entries_.store(use.inode());
   if (stored.is(Code::cancelled) || std::exchange(use.losses_, use->losses) == use->losses) co_return stored;

@@ -85,7 +85,7 @@ Task<void> FileLeases::acquire_lease(MountedInode& inode) {
   const Instant asked = env_.now();
   if (acquired.ok()) {
     Result<WriteLease> lease = use->write_back.failure();
-    if (!use->write_back.failing()) lease = co_await leases_.prepare(inode.id);
+    if (!use->write_back.failing()) lease = co_await leases_.prepare(inode.id, env_.random().id());
     if (lease.ok()) acquired = co_await request_lease(use, *lease);
     if (!lease.ok()) acquired = lease.error();
     files_.write_back().release(inode);

@@ -14,7 +14,7 @@ struct NewEntry {
   Attributes attributes;
   ByteVector content;        // of a small file, or the target of a symbolic link
   std::uint64_t device = 0;  // of a device file
-  bool leased = false;       // a file that is still open gets a write lease like that of its directory
+  bool leased = false;       // a file that is still being written gets a write lease like that of its directory
   VORTEX_FIELDS(name, seed, type, attributes, content, device, leased)
 };
 

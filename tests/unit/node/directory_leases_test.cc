@@ -300,7 +300,7 @@ Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
     CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, rule));
     FakeKernel limited(env, cluster);
     CO_RETURN_IF_ERROR(co_await limited.client.session.connect(kTimeout));
-    auto leased = co_await limited.mount.leases().acquire_directory(kRootDirectory, "/");
+    auto leased = co_await limited.mount.leases().acquire_directory(kRootDirectory, env.random().id(), "/");
     EXPECT(leased.is(Code::permission_denied));
     added = co_await send_entries(limited, entries, names.change(kTimeout));
     EXPECT_EQ(added.is(Code::permission_denied), rule == "r:/");
