@@ -116,7 +116,8 @@ Task<Status> use_removed(Client& client, Dice& dice, LockResults& results, std::
   CO_RETURN_IF_ERROR(co_await client.write(path, 1));
   CO_ASSIGN_OR_RETURN(Client::Opened opened, co_await client.open(path));
   const std::uint64_t lost = results.lost;
-  CO_RETURN_IF_ERROR(co_await client.session.unlink_open(path, kLockTimeout));
+  CO_RETURN_IF_ERROR(co_await client.base.names.remove(path, node::RemoveWhat::file, kLockTimeout));
+  CO_RETURN_IF_ERROR(co_await client.session.pin_open(opened.id, path, kLockTimeout));
   CO_RETURN_IF_ERROR(co_await client.write(opened.handle, 2));
   CO_RETURN_IF_ERROR(co_await sleep_for(client.base.env, dice.between(Duration(0), seconds(1))));
   auto again = co_await client.open(opened.handle);

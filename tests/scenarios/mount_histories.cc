@@ -105,6 +105,14 @@ class FileProgram {
     co_return confirm();
   }
 
+  Task<Status> read_during_change() {
+    for (int looks = 0; looks < 200 && has_space(); ++looks) {
+      if ((*open_)->has_unacknowledged()) co_return co_await read();
+      CO_RETURN_IF_ERROR(co_await sleep_up_to(here_.env, 3));
+    }
+    co_return Status();
+  }
+
   Task<Status> use_briefly() {
     if (here_.env.random().chance(0.4)) co_return co_await read();
     if (here_.env.random().chance(0.1)) co_return co_await rename();
@@ -259,6 +267,14 @@ class NameProgram {
     if (kind == Kind::put) co_return co_await put(name);
     // As the kernel does; the name may have another file when the request arrives.
     if (kind != Kind::create) CO_RETURN_IF_ERROR(co_await look_up(name));
+    // The file that had the name is open, and must stay usable.
+    const Duration found = here_.now();
+    SimulatedMount::Descriptor open;
+    node::MountedInode* inode = names_.find(*directory_, std::to_string(name));
+    if (kind != Kind::create && inode != nullptr && random.chance(0.5)) {
+      CO_ASSIGN_OR_RETURN(open, co_await here_.mount.open(*inode));
+      CO_RETURN_IF_ERROR(co_await sleep_up_to(here_.env, 800));
+    }
     NameOperation& operation = begin(kind, name);
     Status done;
     if (kind == Kind::create) {
@@ -273,7 +289,9 @@ class NameProgram {
       if (kind == Kind::exchange) mode = node::RenameMode::exchange;
       done = co_await names_.rename(*directory_, std::to_string(name), *directory_, std::to_string(operation.to), mode);
     }
-    co_return end(operation, std::move(done));
+    CO_RETURN_IF_ERROR(end(operation, std::move(done)));
+    if (open) here_.check_usable(co_await node::without_response(here_.mount.read(*open)), found);
+    co_return Status();
   }
 
  private:
@@ -344,6 +362,20 @@ Task<void> edit_files(MountedMachine& here, bool locks) {
   }
 }
 
+// Reads beside the program that changes the same file on this machine.
+Task<void> watch_files(MountedMachine& here) {
+  Status alive;
+  while (alive.ok() && !here.histories.stopping) {
+    if (EditedFile* file = current_of(here.histories.unlocked)) {
+      FileProgram program(here, *file);
+      const Status opened = co_await program.open();
+      if (opened.ok()) (void)(co_await program.read_during_change()).ok();
+      co_await program.close();
+    }
+    alive = co_await sleep_up_to(here.env, 600);
+  }
+}
+
 Task<void> rename_files(MountedMachine& here) {
   Status alive;
   while (alive.ok() && !here.histories.stopping) {
@@ -372,6 +404,7 @@ Task<void> run_history_mount(Env& env, ClusterPlan plan, node::AccessKeyText key
     TaskGroup programs(env.loop());
     programs.spawn(edit_files(here, false));
     programs.spawn(edit_files(here, true));
+    programs.spawn(watch_files(here));
     programs.spawn(rename_files(here));
     co_await join_or_cancel(programs);
   }

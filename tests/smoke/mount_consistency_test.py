@@ -5,6 +5,7 @@ file stays usable whatever the other does to its name. Nothing here waits or rep
 usage: mount_consistency_test.py PROGRAMS [ROUNDS] [PART...]   (default: 150 rounds of all parts)
 """
 
+import contextlib
 import errno
 import os
 import random
@@ -18,6 +19,7 @@ from cluster import Cluster, CommandFailed, until
 from mounts import expect, fails, mount_processes, mounted, read, write
 
 SKIPPED = 77
+USER = 65534
 
 
 def text(number):
@@ -140,6 +142,86 @@ def racing(here, there, rounds):
     expect(done[0] == rounds, "the writer has failed")
 
 
+def both_rename(here, there, rounds):
+    """A file is opened, and then moved or removed here, while the other machine replaces it."""
+    stop = threading.Event()
+
+    def replace():
+        while not stop.is_set():
+            write(there + "/new", b"")
+            os.rename(there + "/new", there + "/f")
+
+    other = threading.Thread(target=replace)
+    other.start()
+    try:
+        for number in range(rounds):
+            with contextlib.suppress(FileNotFoundError), open(here + "/f", "r+b", buffering=0) as file:
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(here + "/f") if number % 2 else os.rename(here + "/f", here + "/g")
+                try:
+                    file.write(b"text")
+                    os.fchmod(file.fileno(), 0o640)
+                    os.fsync(file.fileno())
+                except OSError as error:
+                    raise AssertionError(f"round {number}: {error}") from error
+    finally:
+        stop.set()
+        other.join()
+
+
+def tail(here, there, rounds):
+    """A reader follows a log to which both machines append."""
+    def append(side):
+        with open(side + "/log", "ab", buffering=0) as log:
+            for number in range(rounds):
+                log.write(b"%s %d\n" % (side.encode(), number))
+
+    write(here + "/log", b"")
+    writers = [threading.Thread(target=append, args=(side,)) for side in (here, there)]
+    seen = b""
+    with open(here + "/log", "rb", buffering=0) as log:
+        for writer in writers:
+            writer.start()
+        while any(writer.is_alive() for writer in writers):
+            seen += log.read(1 << 20)
+        seen += log.read()
+    expect(seen == read(there + "/log") and seen.count(b"\n") == 2 * rounds, "the reader has seen other lines")
+
+
+def descriptors(here, there, rounds):
+    """Calls with descriptors observe what the other machine has done since they were opened."""
+    os.mkdir(here + "/d")
+    directory, file = os.open(here + "/d", os.O_RDONLY), os.open(here + "/f", os.O_CREAT | os.O_RDWR)
+    own = os.open("/proc/self/fd", os.O_RDONLY)
+    os.rmdir(there + "/d")
+    expect(os.fstat(directory).st_nlink == 0 and os.listdir(directory) == [], "a removed directory")
+    os.rename(there + "/f", there + "/g")
+    write(there + "/f", b"other")
+    os.link(str(file), here + "/h", src_dir_fd=own)
+    expect(os.path.samefile(there + "/g", there + "/h"), "the link to a moved file")
+    if os.geteuid() == 0:
+        os.fchown(file, USER, USER)
+        os.chown(there + "/g", 0, 0)
+        with as_user():
+            fails(errno.EPERM, os.fchmod, file, 0o4755)
+        for change in lambda: os.write(file, b"text"), lambda: os.ftruncate(file, 1):
+            os.chmod(there + "/g", 0o4777)
+            with as_user():
+                change()
+            expect(os.stat(there + "/g").st_mode & 0o7777 == 0o777, "a changed file is still set-user-ID")
+    for each in directory, file, own:
+        os.close(each)
+
+
+@contextlib.contextmanager
+def as_user():
+    os.seteuid(USER)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+
+
 def git_add(here, there, rounds):
     subprocess.run(["git", "init", "-q", there], check=True)
     for number in range(1, min(rounds, 6) + 1):
@@ -179,7 +261,7 @@ def wait_channel(thread):
         return ""
 
 
-PARTS = closed, replaced, rotated, both_open, names, burst, racing, git_add, suspended
+PARTS = closed, replaced, rotated, both_open, names, burst, racing, both_rename, tail, descriptors, git_add, suspended
 
 
 def main():

@@ -49,7 +49,7 @@ OPERATIONS = {"store": b"\0" + sized("new") + ATTRIBUTES + b"\0",
 
 def changes(operation, *paths):
     """Without conditions and extensions."""
-    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(16) for path in paths)
+    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(15) for path in paths)
 
 
 def open_upload(path):
@@ -154,12 +154,12 @@ def moved_directory(cluster, client):
 
 def kept_file(cluster, client):
     cluster.run("store", "-", "/pub/kept", stdin=b"text")
-    handle = opened(client, "/pub/kept")[0]
+    handle, file = opened(client, "/pub/kept")[0], look_up(client, "/pub/kept").body[:32]
 
     def kept_once():
         session = os.urandom(32)
         client.call(RENEW_SESSION, session + bytes(8) + 3 * sized("") + bytes(16))
-        kept = client.call(PIN_OPEN_FILE, session + sized(handle) + bytes(32 + 8)).code == OK
+        kept = client.call(PIN_OPEN_FILE, session + sized(handle) + file + bytes(8)).code == OK
         return client.call(END_SESSION, session).code == OK and kept
 
     until("the file is not kept open", kept_once)

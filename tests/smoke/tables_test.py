@@ -75,23 +75,26 @@ def checkpoint_of(replica):
     return max(glob.glob(replica + "/state-*[0-9]"), key=os.path.getmtime)
 
 
-def refuses_changes_in_damaged_block(cluster, replica):
+def refuses_changes_in_damaged_block(cluster, replica, filled):
     """Even if the change is the first to need the block: in the log, it would hold up all later ones."""
     cluster.run("dev", "stop", "1")
-    # Only a removal needs the locations of these contents, and no command that the start replays.
+    # Only their removal needs the locations of these contents, and no command that the start replays.
     table, offset = next((path, offset) for path, offset, records in table_reader.data_blocks(checkpoint_of(replica))
-                         if len(records) > 20 and len({key[:34] for key, *_ in records}) == 1 and records[0][0][33] == CONTENT)
+                         if len(records) > 20 and len({key[:34] for key, *_ in records}) == 1 and records[0][0][33] == CONTENT
+                         and bytes(records[0][0][1:33]) in filled)
     with open(table, "r+b") as file:
         file.seek(offset + 100)
         file.write(b"damage")
     cluster.run("dev", "start", "1")
-    outcomes = set()
-    for words in (("rm", "-r", "/bench-fill/0"), ("trash", "empty", "/bench-fill")):
-        try:
-            cluster.run(*words)
-        except CommandFailed as failed:
-            outcomes.add(failed.status)
-    expect(outcomes == {7}, f"what needs the block is refused as damaged: {outcomes}")
+    for directory in cluster.run("ls", "/bench-fill/0").decode().split():
+        os.makedirs(cluster.file("0/" + directory))
+        for name in cluster.run("ls", "/bench-fill/0/" + directory).decode().split():
+            open(cluster.file(f"0/{directory}/{name}"), "w").close()
+    try:
+        cluster.run("store", "-r", cluster.file("0"), "/bench-fill")
+        expect(False, "contents in a damaged block were replaced")
+    except CommandFailed as failed:
+        expect(failed.status == 7, f"what needs the block is refused as damaged: {failed}")
     cluster.run("store", __file__, "/even-later")
 
 
@@ -129,7 +132,7 @@ def small_cluster(programs):
         expect("cannot read a part of 1 metadata replica" in report, report)
         expect(cluster.json("scrub", "status")["nodes"][0]["damaged"] == 1, "scrub status shows it")
         cluster.run("store", __file__, "/later")
-        refuses_changes_in_damaged_block(cluster, replica)
+        refuses_changes_in_damaged_block(cluster, replica, {key for key, name in records if name[0] == ENTRY})
 
 
 def small_files_fill_the_capacity(programs):

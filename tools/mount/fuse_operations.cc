@@ -12,6 +12,7 @@
 #include "node/client/mount/snapshot_inodes.h"
 #include "tools/mount/fuse_requests.h"
 #include "tools/mount/mounted_path.h"
+#include "tools/mount/privileges.h"
 
 namespace vnetfs::mount {
 
@@ -173,12 +174,34 @@ Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& 
   reply_attributes(request, inode, co_await server.files().status(inode, node::DropPages::by_reply), reply);
 }
 
+// The user to whom the file must belong, if the kernel has checked that.
+std::optional<std::uint32_t> required_owner(FuseServer& server, fuse_req_t request) {
+  const fuse_ctx& program = *fuse_req_ctx(request);
+  if (program.uid == 0 || server.options().attributes.uid || overrides_owner(program.pid)) return std::nullopt;
+  return program.uid;
+}
+
 Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, struct stat values, int to_set,
                           fuse_file_info) {
   if ((to_set & FUSE_SET_ATTR_SIZE) != 0 && too_large(request, values.st_size, 0)) co_return;
   AttributeRequest wanted = change_of(values, to_set, server.wall_now());
-  reply_attributes(request, inode, co_await server.files().set(inode, std::move(wanted.change), wanted.size),
-                   Reply::to_change);
+  Mount& files = server.files();
+  std::optional<std::uint32_t> owner;
+  if (wanted.needs_owner) owner = required_owner(server, request);
+  if (wanted.size && inode.file && !wanted.change.mode && fuse_req_ctx(request)->uid != 0) {
+    const auto current = co_await files.status(inode);
+    if (!current.ok()) co_return fail(request, current.error());
+    if (inode.file)
+      wanted.change.mode =
+          without_privileges(*inode.file, fuse_req_ctx(request)->uid).value_or(node::AttributeChange()).mode;
+  }
+  auto set = co_await files.set(inode, wanted.change, wanted.size, owner);
+  if (!set.ok() && node::is_not_owner(set.error())) {
+    const auto current = co_await files.status(inode);
+    if (current.ok() && only_drops_privileges(wanted.change, current->mode))
+      set = co_await files.set(inode, wanted.change, wanted.size);
+  }
+  reply_attributes(request, inode, set, Reply::to_change);
 }
 
 // Extended attributes and access control lists.
@@ -206,7 +229,8 @@ Task<void> get_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, 
 
 Task<void> set_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, node::Xattr list) {
   node::KeepsSetGroup keeps = [request](std::uint32_t gid) { return keeps_set_group(request, gid); };
-  Status set = co_await node::write_acl(server.files(), inode, std::move(list), std::move(keeps));
+  Status set = co_await node::write_acl(server.files(), inode, std::move(list), std::move(keeps),
+                                        required_owner(server, request));
   if (set.is(Code::too_large)) set = Code::no_space;
   reply_status(request, set);
 }

@@ -391,8 +391,8 @@ Task<void> FuseServer::expire(std::vector<node::MountedInode*> inodes) {
 Task<void> FuseServer::drop_pages(node::MountedInode& inode) {
   node::FileUse use(open_files(), inode);
   co_await notify(inode, 0);
-  if (!use->watch.grown || use->descriptors == 0 || use->size() == 0) co_return;
-  const std::uint64_t offset = use->size() - 1;
+  if (!use->watch.grown || use->descriptors == 0 || use->shown_size() == 0) co_return;
+  const std::uint64_t offset = use->shown_size() - 1;
   const auto last = co_await open_files().read(use, offset, 1);
   if (!last.ok() || last->empty() || last->front().size() == 0) co_return;
   std::function<void()> work = [&, number = inodes_->number_of(inode), byte = *last->front().data()]() mutable {
@@ -402,7 +402,7 @@ Task<void> FuseServer::drop_pages(node::MountedInode& inode) {
     fuse_lowlevel_notify_inval_inode(session_, number, static_cast<off_t>(offset), 1);
   };
   co_await notifier_.run(std::move(work));
-  if (use->size() == offset + 1) use->watch.grown = false;
+  if (use->shown_size() == offset + 1) use->watch.grown = false;
 }
 
 // Without an offset, the pages stay.

@@ -61,6 +61,7 @@ node::FileTime file_time(const timespec& time) {
 
 int errno_of(const Error& error) {
   if (node::lacks_space(error)) return node::is_quota_exceeded(error) ? EDQUOT : ENOSPC;
+  if (node::is_not_owner(error)) return EPERM;
   if (node::is_read_only(error)) return EROFS;
   for (const auto& [code, number] : kErrorNumbers)
     if (error.is(code)) return number;
@@ -114,6 +115,9 @@ AttributeRequest change_of(const struct stat& wanted, int to_set, node::FileTime
   if ((to_set & FUSE_SET_ATTR_MTIME) != 0) change.modified = file_time(wanted.st_mtim);
   if ((to_set & FUSE_SET_ATTR_ATIME_NOW) != 0) change.accessed = now;
   if ((to_set & FUSE_SET_ATTR_MTIME_NOW) != 0) change.modified = now;
+  const bool own_time = ((to_set & FUSE_SET_ATTR_ATIME) != 0 && (to_set & FUSE_SET_ATTR_ATIME_NOW) == 0) ||
+                        ((to_set & FUSE_SET_ATTR_MTIME) != 0 && (to_set & FUSE_SET_ATTR_MTIME_NOW) == 0);
+  request.needs_owner = change.mode || change.uid || change.gid || (own_time && !request.size);
   return request;
 }
 

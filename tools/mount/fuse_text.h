@@ -19,6 +19,7 @@ timespec time_of(node::FileTime time);
 struct AttributeRequest {
   node::AttributeChange change;
   std::optional<std::uint64_t> size;
+  bool needs_owner = false;  // permission to write does not suffice
 };
 AttributeRequest change_of(const struct stat& wanted, int to_set, node::FileTime now);
 

@@ -1,16 +1,14 @@
 // Writing. The kernel splits a write that goes through its pages at the end of a page that it has not read, and another
 // machine could append between the parts. So files that are opened for appending bypass the pages. For such a direct
-// write, the mount does what the kernel does for others: it keeps the pages current, removes privileges, and syncs.
+// write, the mount does what the kernel does for others: it keeps the pages current, and syncs.
 #include <fcntl.h>
-#include <sys/stat.h>
 
 #include "tools/mount/fuse_requests.h"
+#include "tools/mount/privileges.h"
 
 namespace vnetfs::mount {
 
 namespace {
-
-constexpr std::string_view kCapabilitiesXattr = "security.capability";
 
 struct KernelWrite {
   node::OpenFiles::WritePosition place;
@@ -18,17 +16,6 @@ struct KernelWrite {
   bool syncs = false;
   std::optional<node::AttributeChange> unprivileged;  // to be made first
 };
-
-std::optional<node::AttributeChange> without_privileges(const node::OpenFile& file, uid_t writer) {
-  node::AttributeChange change;
-  const std::uint32_t mode = file.status().mode;
-  const std::uint32_t privileges = S_ISUID | ((mode & S_IXGRP) != 0 ? S_ISGID : 0);
-  if (writer != 0 && (mode & privileges) != 0) change.mode = mode & ~privileges;
-  for (const node::Xattr& xattr : file.inode.attributes.xattrs)
-    if (xattr.name == kCapabilitiesXattr) change.xattrs_gone.push_back(xattr.name);
-  if (!change.mode && change.xattrs_gone.empty()) return std::nullopt;
-  return change;
-}
 
 bool outdates_pages(const node::OpenFile& file, const KernelWrite& write) {
   return write.direct && write.place.offset < file.watch.uncached_from;
@@ -41,6 +28,12 @@ void reply_written(fuse_req_t request, std::size_t size) {
 
 Task<void> write_slowly(FuseServer& server, fuse_req_t request, node::OpenFiles::Use& use, KernelWrite write,
                         ByteVector bytes) {
+  // The kernel asks for the attributes before other writes.
+  if (write.direct && !server.open_files().leases().may_buffer(use.inode())) {
+    const auto current = co_await server.open_files().status(use.inode(), node::DropPages::later);
+    if (!current.ok()) co_return fail(request, current.error());
+    write.unprivileged = without_privileges(*use, fuse_req_ctx(request)->uid);
+  }
   if (write.unprivileged) {
     auto set = co_await server.files().set(use.inode(), std::move(*write.unprivileged), std::nullopt);
     if (!set.ok()) co_return fail(request, set.error());
@@ -70,10 +63,10 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
   write.direct = use.direct && info->writepage == 0;
   if (write.direct) {
     write.syncs = (info->flags & O_DSYNC) != 0;
-    write.unprivileged = without_privileges(*use, fuse_req_ctx(request)->uid);
   } else {
     use->watch.uncached_from = UINT64_MAX;
   }
+  if (info->writepage == 0) write.unprivileged = without_privileges(*use, fuse_req_ctx(request)->uid);
   const bool waits = write.syncs || write.unprivileged || outdates_pages(*use, write);
   if (!waits && server.open_files().try_write(use, write.place, bytes)) return reply_written(request, size);
   server.start(request, write_slowly(server, request, use, std::move(write), to_vector(bytes)));

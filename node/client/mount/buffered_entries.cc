@@ -55,15 +55,6 @@ const Inode* BufferedEntries::inode(const MountedInode& inode) const {
   return is_held(inode) ? &inode.lease->inode : nullptr;
 }
 
-bool BufferedEntries::covers(const MountedInode& file) const {
-  return file.buffered && (!file.buffered->sent || file.buffered->leased) && is_leased(*file.buffered->directory);
-}
-
-bool BufferedEntries::is_named(const MountedInode& inode) const {
-  const MountedInode& directory = *inode.names->directory;
-  return is_held(directory) && inode.named_at >= directory.lease->granted;
-}
-
 Task<Result<const Inode*>> BufferedEntries::look_up(MountedInode& directory, std::string name) {
   CO_RETURN_IF_ERROR(co_await await_grant(directory));
   if (!directory.lease) co_return Code::unsupported;

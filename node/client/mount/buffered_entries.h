@@ -38,10 +38,8 @@ class BufferedEntries {
   // -- without requests; inodes are valid until the caller waits for anything --
   // Null if that requires a request.
   const Inode* inode(const MountedInode& inode) const;
-  // True if other clients cannot find the file before they have recalled a lease under which it may be changed.
-  bool covers(const MountedInode& file) const;
-  // True if the lease of its directory shows that the inode still has its newest name.
-  bool is_named(const MountedInode& inode) const;
+  // True if a lease shows that no other client has changed the directory since it was granted.
+  bool is_held(const MountedInode& directory) const;
   // For a directory with a lease. `unsupported` if a request is necessary, and may follow now.
   Task<Result<const Inode*>> look_up(MountedInode& directory, std::string name);
   // The same. Sets the seed and the times of the entry.
@@ -80,8 +78,6 @@ class BufferedEntries {
   using EntryPtr = std::shared_ptr<BufferedEntry>;
   static Inode& inode_of(const MountedInode& inode) { return inode.lease ? inode.lease->inode : inode.buffered->inode; }
   FileTime wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
-  // True if no other client can have changed the directory.
-  bool is_held(const MountedInode& directory) const;
   // True if the lease shows which names the directory has, and others may be added.
   bool is_leased(const MountedInode& directory) const;
   // The cluster does not store entries in time, so no more are buffered.

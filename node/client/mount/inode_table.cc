@@ -37,12 +37,18 @@ MountedInode& InodeTable::add(MountedInode& directory, std::string_view name, co
   }
   MountedInode& found = *known;
   found.mode = inode.attributes.mode;
+  found.uid = inode.attributes.uid;
   found.gid = inode.attributes.gid;
   add(directory, name, found);
   return found;
 }
 
 void InodeTable::add(MountedInode& directory, std::string_view name, MountedInode& inode) {
+  presume(directory, name, inode);
+  if (const std::unique_ptr<MountedName> former = std::move(inode.former)) unpin(*former->directory);
+}
+
+void InodeTable::presume(MountedInode& directory, std::string_view name, MountedInode& inode) {
   if (auto known = names_.find(Key{&directory, name}); known != names_.end() && known->second->inode == &inode) {
     // Requests use the first name. Other clients may have removed the others, or given them to other files.
     if (inode.names == known->second.get()) return;
@@ -59,7 +65,6 @@ void InodeTable::add(MountedInode& directory, std::string_view name, MountedInod
   const Key key{&directory, fresh->name};
   names_.emplace(key, std::move(fresh));
   inode.named_at = Instant();
-  drop_former(inode);
   decrease(inode.pins);
 }
 
@@ -84,10 +89,6 @@ void InodeTable::remove(MountedInode& directory, std::string_view name) {
   }
   drop_if_unused(inode);
   unpin(directory);
-}
-
-void InodeTable::drop_former(MountedInode& inode) {
-  if (const std::unique_ptr<MountedName> former = std::move(inode.former)) unpin(*former->directory);
 }
 
 void InodeTable::change_id(MountedInode& inode, const Id& id) {
@@ -128,7 +129,7 @@ void InodeTable::drop_if_unused(MountedInode& inode) {
   auto entry = inodes_.find(inode.id);
   std::unique_ptr<MountedInode> gone = std::move(entry->second);
   inodes_.erase(entry);
-  drop_former(*gone);
+  if (gone->former) unpin(*gone->former->directory);
   while (gone->names != nullptr) {
     MountedInode& directory = *gone->names->directory;
     auto name = names_.find(Key{&directory, gone->names->name});

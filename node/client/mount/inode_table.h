@@ -39,12 +39,12 @@ struct MountedInode {
 
   Id id;
   FileType type = FileType::regular;
-  std::uint32_t mode = 0, gid = 0;  // as last seen: what is created in a directory may inherit them
-  std::uint64_t known = 0;          // references of the kernel
-  std::size_t pins = 0;             // names in it, and operations that use it
-  MountedName* names = nullptr;     // newest first
-  Instant named_at{};               // it had the newest one at this time, or later
-  // Of a file without names: the one that it had last. From there it can be followed (pinned_files.h).
+  std::uint32_t mode = 0, uid = 0, gid = 0;  // as last seen: what is created in a directory may inherit them
+  std::uint64_t known = 0;                   // references of the kernel
+  std::size_t pins = 0;                      // names in it, and operations that use it
+  MountedName* names = nullptr;              // newest first
+  Instant named_at{};                        // it had the newest one at this time, or later
+  // The last name that the cluster has confirmed for a file, if it has lost it. From there it can be followed.
   std::unique_ptr<MountedName> former;
   std::string handle;  // of a directory; empty if unknown
   Instant handle_until{};
@@ -63,8 +63,8 @@ struct MountedInode {
   std::unique_ptr<DirectoryLease> lease;
   std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
   std::unique_ptr<OpenFile> file;
-  // Of a directory or a special file that this mount has removed. Programs may still have it open, which only the
-  // kernel knows; the cluster does not keep it.
+  // Of a directory that was removed, or a special file that this mount has. Programs may still have it open, which only
+  // the kernel knows; the cluster does not keep it.
   std::unique_ptr<FileStatus> removed;
   // Of `.snapshots` and what is below it: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
   std::optional<Id> snapshot;
@@ -84,6 +84,8 @@ class InodeTable {
   // that the kernel is told about it, before the next call.
   MountedInode& add(MountedInode& directory, std::string_view name, const Inode& inode);
   void add(MountedInode& directory, std::string_view name, MountedInode& inode);
+  // This mount has moved what had another name, which may have been another file than this one by then.
+  void presume(MountedInode& directory, std::string_view name, MountedInode& inode);
   MountedInode* find(MountedInode& directory, std::string_view name);
   MountedInode* find(const Id& inode);
   void remove(MountedInode& directory, std::string_view name);
@@ -111,7 +113,6 @@ class InodeTable {
   };
   void drop_if_unused(MountedInode& inode);
   void unlink(MountedName& name);
-  void drop_former(MountedInode& inode);
 
   MountedInode root_;
   std::unordered_map<Id, std::unique_ptr<MountedInode>> inodes_;

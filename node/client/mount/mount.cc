@@ -136,7 +136,7 @@ MountedInode* Mount::find_leased(MountedInode& directory, const std::string& nam
   const bool written = inode->file && files_.leases().has_lease(*inode->file);
   if (written && inode->named_at >= inode->file->lease.granted) return inode;
   if (!written && entries_.inode(*inode) == nullptr && directories_.inode(*inode) == nullptr) return nullptr;
-  if (entries_.is_named(*inode)) return inode;
+  if (entries_.is_held(directory) && inode->named_at >= directory.lease->granted) return inode;
   const DirectoryCache::DirectoryPtr cached = inode->lease ? directories_.find(directory.id) : nullptr;
   const CachedDirectory::Entry* entry = cached ? cached->find(name) : nullptr;
   return entry != nullptr && entry->inode.id == inode->id ? inode : nullptr;
@@ -317,12 +317,15 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
   const Inode* cached = directories_.inode(inode);
   if (cached == nullptr) {
     if (!found) {
-      CO_ASSIGN_OR_RETURN(found, co_await request_inode(inode));
+      auto requested = co_await request_inode(inode);
+      if (requested.is(Code::stale) && is_removed(inode)) co_return *inode.removed;
+      CO_ASSIGN_OR_RETURN(found, std::move(requested));
     }
     directories_.note_told(inode, options_.files.valid);
   }
   const Inode& known = cached != nullptr ? *cached : *found;
   inode.mode = known.attributes.mode;
+  inode.uid = known.attributes.uid;
   inode.gid = known.attributes.gid;
   note_xattrs(inode, known);
   inode.shown = known.version;
@@ -331,38 +334,53 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
   co_return status;
 }
 
-Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size) {
+Task<Result<FileStatus>> Mount::set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
+                                    std::optional<std::uint32_t> owner) {
   CO_RETURN_IF_ERROR(check_writable(inode));
   if (inode.names != nullptr) DirectoryCache::changes(*inode.names->directory);
   changed_.forget(inode.id);
-  auto status = co_await request_set(inode, std::move(change), size);
+  auto status = co_await request_set(inode, std::move(change), size, owner);
   directories_.note_told(inode, options_.files.valid);
   co_return status;
 }
 
-Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange change) {
+Task<Status> Mount::check_owner(MountedInode& inode, std::optional<std::uint32_t> owner) {
+  if (!owner) co_return Status();
+  CO_ASSIGN_OR_RETURN(const FileStatus now, co_await status(inode));
+  co_return now.uid == *owner ? Status() : not_owner();
+}
+
+Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange change,
+                                           std::optional<std::uint32_t> owner) {
+  std::optional<std::uint64_t> version;
   MountClient::Request<Inode> request = [&](std::string path) {
-    return client_.names().set(std::move(path), false, change, options_.timeout);
+    Change how = client_.names().change(options_.timeout);
+    how.only_if.version = version;
+    return client_.files().apply_for_inode(std::move(path), op::SetAttributes{change, false}, std::move(how));
   };
-  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(inode));
-  CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(&inode));
-  if (!inode.file || inode.file->descriptors == 0) co_return co_await client_.at(inode, request);
-  // Its name may belong to another file by now.
-  FileUse use(files_, inode);
-  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
-  auto set = co_await request(use->handle);
-  if (set.ok() || !is_outdated(set.error()) || use->pinned) co_return set;
-  CO_RETURN_IF_ERROR(co_await files_.refresh(inode));
-  co_return co_await request(use->handle);
+  const Instant deadline = env_.now() + options_.timeout;
+  while (true) {
+    CO_RETURN_IF_ERROR(co_await entries_.flush_pending(inode));
+    CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(&inode));
+    CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
+    if (owner && options_.files.valid == Duration(0)) version = inode.shown;
+    auto set = co_await files_.send_for(inode, request);
+    if (!set.is(Code::precondition_failed) || env_.now() >= deadline) co_return set;
+    // Its name may belong to another file.
+    if (!inode.directory() && !inode.file) co_return Code::stale;
+  }
 }
 
 Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange change,
-                                            std::optional<std::uint64_t> size) {
+                                            std::optional<std::uint64_t> size, std::optional<std::uint32_t> owner) {
+  // Otherwise the request has a condition for that.
+  const bool buffers = inode.file ? files_.leases().may_buffer(inode) : entries_.may_change(inode, 0);
+  if (size || buffers) CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
   if (change.accessed) access_times_.forget(inode);
   if (size) CO_RETURN_IF_ERROR(co_await files_.resize(inode, *size));
   const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
   if (size && !xattrs && !sets_status(change)) co_return co_await status(inode);
-  if (!xattrs && files_.set_later(inode, change)) {
+  if (!xattrs && (buffers || !owner) && files_.set_later(inode, change)) {
     CO_RETURN_IF_ERROR(co_await files_.leases().publish(inode));
     co_return co_await status(inode);
   }
@@ -370,12 +388,13 @@ Task<Result<FileStatus>> Mount::request_set(MountedInode& inode, AttributeChange
   if (std::ranges::any_of(change.xattrs, describes_content))
     CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   Inode set;
-  if (!xattrs && entries_.may_change(inode, 0)) {
+  if (!xattrs && (buffers || !owner) && entries_.may_change(inode, 0)) {
     set = entries_.set(inode, change, env_.clock().wall_now().time_since_epoch().count());
   } else {
-    CO_ASSIGN_OR_RETURN(set, co_await send_attributes(inode, change));
+    CO_ASSIGN_OR_RETURN(set, co_await send_attributes(inode, change, owner));
   }
-  if (set.id != inode.id) co_return Error(Code::stale, "the file was replaced by another one");
+  // The call has named a path, which has got another file meanwhile.
+  if (set.id != inode.id) co_return co_await status(inode);
   if (!has_attributes(set)) {
     CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
     set = std::move(found.inode);

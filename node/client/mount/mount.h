@@ -34,6 +34,9 @@ struct NewInode {
   std::vector<Xattr> xattrs;  // sorted by name
 };
 
+inline Error not_owner() { return Error(Code::permission_denied, "the file belongs to another user"); }
+inline bool is_not_owner(const Error& error) { return error.message() == not_owner().message(); }
+
 class Mount {
  public:
   // The arguments must outlive it. Call stop() before the session is stopped.
@@ -85,7 +88,9 @@ class Mount {
   }
 
   Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
-  Task<Result<FileStatus>> set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
+  // `owner`: fails with not_owner() unless the file belongs to this user.
+  Task<Result<FileStatus>> set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
+                               std::optional<std::uint32_t> owner = std::nullopt);
   Task<Result<std::string>> read_link(MountedInode& inode);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
 
@@ -136,8 +141,10 @@ class Mount {
   Task<Result<Inode>> request_new(MountedInode& directory, std::string name, NewInode made, Change change);
   // Buffers it if possible. A file that is not buffered, and that the caller `opens`, gets a write lease if possible.
   Task<Result<Entry>> add(MountedInode& directory, std::string name, NewInode made, Inode& created, bool opens);
-  Task<Result<Inode>> send_attributes(MountedInode& inode, AttributeChange change);
-  Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size);
+  Task<Result<Inode>> send_attributes(MountedInode& inode, AttributeChange change, std::optional<std::uint32_t> owner);
+  Task<Status> check_owner(MountedInode& inode, std::optional<std::uint32_t> owner);
+  Task<Result<FileStatus>> request_set(MountedInode& inode, AttributeChange change, std::optional<std::uint64_t> size,
+                                       std::optional<std::uint32_t> owner);
 
   Env& env_;
   const MountOptions options_;

@@ -18,12 +18,12 @@ std::optional<PosixAcl> acl_among(const std::vector<Xattr>& xattrs, std::string_
 
 Xattr xattr_of(std::string_view name, const PosixAcl& acl) { return {std::string(name), acl.encode()}; }
 
-Task<Status> change_acl(Mount& mount, MountedInode& inode, AttributeChange change) {
+Task<Status> change_acl(Mount& mount, MountedInode& inode, AttributeChange change, std::optional<std::uint32_t> owner) {
   const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
   if (!xattrs && !change.mode) co_return Status();
   // An earlier chmod() may wait to be stored with the content, and must not undo this change.
   if (xattrs) CO_RETURN_IF_ERROR(co_await mount.files().write_back().store(inode));
-  CO_RETURN_IF_ERROR(co_await mount.set(inode, std::move(change), std::nullopt));
+  CO_RETURN_IF_ERROR(co_await mount.set(inode, std::move(change), std::nullopt, owner));
   co_return Status();
 }
 
@@ -40,7 +40,8 @@ Task<Result<std::optional<ByteVector>>> read_acl(Mount& mount, MountedInode& ino
   co_return std::optional<ByteVector>(acl->encode());
 }
 
-Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGroup keeps_set_group) {
+Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGroup keeps_set_group,
+                       std::optional<std::uint32_t> owner) {
   AttributeChange change;
   if (!list.value.empty()) {
     CO_ASSIGN_OR_RETURN(const PosixAcl acl, PosixAcl::parse(list.value));
@@ -56,11 +57,11 @@ Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGr
     CO_ASSIGN_OR_RETURN(const std::vector<Xattr> xattrs, co_await mount.xattrs(inode));
     if (std::ranges::find(xattrs, list.name, &Xattr::name) != xattrs.end()) change.xattrs_gone.push_back(list.name);
   }
-  Status changed = co_await change_acl(mount, inode, change);
+  Status changed = co_await change_acl(mount, inode, change, owner);
   if (!changed.is(Code::not_found) || change.xattrs_gone.empty()) co_return changed;
   // Another client has removed the list.
   change.xattrs_gone.clear();
-  co_return co_await change_acl(mount, inode, std::move(change));
+  co_return co_await change_acl(mount, inode, std::move(change), owner);
 }
 
 Task<Status> inherit_acls(Mount& mount, MountedInode& directory, NewInode& made, std::uint32_t umask) {

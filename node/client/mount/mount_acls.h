@@ -19,7 +19,9 @@ Task<Result<std::optional<ByteVector>>> read_acl(Mount& mount, MountedInode& ino
 // Whether the program may keep the set-group-ID bit of a file with this group.
 using KeepsSetGroup = std::function<bool(std::uint32_t gid)>;
 // Sets the list, and with an access list the mode. An empty value removes it; that succeeds if there is none.
-Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGroup keeps_set_group);
+// `owner`: as for Mount::set().
+Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGroup keeps_set_group,
+                       std::optional<std::uint32_t> owner = std::nullopt);
 
 // Gives what is to be created the default list of the directory, or applies the umask if that has none.
 Task<Status> inherit_acls(Mount& mount, MountedInode& directory, NewInode& made, std::uint32_t umask);

@@ -13,6 +13,11 @@ namespace vnetfs::node {
 namespace {
 bool is_pinned(const MountedInode& inode) { return inode.file && inode.file->pinned && !inode.file->handle.empty(); }
 
+std::unique_ptr<FileStatus> status_of_removed(const MountedInode& directory, FileTime now) {
+  return std::make_unique<FileStatus>(FileStatus{inode_number(directory.id), directory.type, directory.mode, 0,
+                                                 directory.uid, directory.gid, 0, 0, now, now, now});
+}
+
 std::optional<Id> own_lease(const MountedInode* inode) {
   if (inode != nullptr && inode->lease) return inode->lease->hold;
   if (inode == nullptr || !inode->file || !inode->file->lease.in_inode) return std::nullopt;
@@ -82,7 +87,10 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
     std::string name = inode.names->name;
     InodePin pin(table_, directory);
     auto found = co_await look_up(directory, name, content);
-    if (found.ok() && found->inode.id == inode.id) co_return found;
+    if (found.ok() && found->inode.id == inode.id) {
+      if (table_.find(directory, name) == &inode) table_.add(directory, name, inode);
+      co_return found;
+    }
     if (!found.ok() && !found.is(Code::not_found) && !found.is(Code::stale)) co_return found;
     // Another client has moved or removed the file.
     if (table_.find(directory, name) == &inode) table_.remove(directory, name);
@@ -90,6 +98,8 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   // It may be the working directory of a program.
   if (inode.directory() && !inode.snapshot && !inode.handle.empty() && env_.now() < inode.handle_until) {
     auto found = co_await ask(inode.handle, content, own_lease(&inode));
+    if (found.is(Code::not_found))
+      inode.removed = status_of_removed(inode, env_.clock().wall_now().time_since_epoch().count());
     if (!found.is(Code::not_found) && !found.is(Code::expired)) co_return found;
   }
   co_return Error(Code::stale, "the file was moved or removed");

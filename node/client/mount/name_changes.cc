@@ -29,13 +29,6 @@ class PausedWriteBack {
   OpenFiles::Descriptor use_;
 };
 
-// False if another client has given the name to another file. That one is not open here, so it must not be pinned for
-// this mount when it is removed: it would never be released.
-Task<bool> still_named(MountClient& client, const MountedInode& inode, MountedInode& directory, std::string name) {
-  auto found = co_await client.look_up(directory, std::move(name), false);
-  co_return !found.ok() || found->inode.id == inode.id;
-}
-
 // For MountedInode::removed: the attributes that the inode will have without the name that it is about to lose.
 Task<Result<std::unique_ptr<FileStatus>>> status_after_removal(MountClient& client, MountedInode* inode) {
   std::unique_ptr<FileStatus> status;
@@ -63,14 +56,19 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
   CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
-  // A file without a name is pinned.
-  Task<Result<std::string>> source = inode.names != nullptr ? client_.name_of(inode) : client_.path_of(inode);
-  CO_ASSIGN_OR_RETURN(std::string from, co_await std::move(source));
   changes(directory);
-  MountClient::Request<Inode> request = [&](std::string path) {
-    return client_.names().link(from, std::move(path), client_.timeout());
+  MountClient::Request<Inode> request = [this, &directory, &name](std::string from) {
+    return client_.in<Inode>(directory, name, [this, from](std::string to) {
+      return client_.names().link(from, std::move(to), client_.timeout());
+    });
   };
-  CO_ASSIGN_OR_RETURN(Inode linked, co_await client_.in<Inode>(directory, name, std::move(request)));
+  auto answer = co_await files_.send_for(inode, request);
+  // An access key that may not read everything must name a file that has been moved.
+  if (answer.is(Code::not_found) && inode.file && inode.file->pinned && inode.names != nullptr) {
+    CO_ASSIGN_OR_RETURN(std::string from, co_await client_.name_of(inode));
+    answer = co_await request(std::move(from));
+  }
+  CO_ASSIGN_OR_RETURN(Inode linked, std::move(answer));
   if (!has_attributes(linked)) {
     CO_ASSIGN_OR_RETURN(LookedUp found, co_await client_.find(inode, false));
     linked = std::move(found.inode);
@@ -84,7 +82,7 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
 }
 
 void NameChanges::name_changed(MountedInode& inode, MountedInode& directory, const std::string& name) {
-  table_.add(directory, name, inode);
+  table_.presume(directory, name, inode);
   // The handle named the file by the old name.
   if (inode.file && !inode.file->pinned) {
     inode.file->handle.clear();
@@ -100,14 +98,13 @@ Task<Status> NameChanges::flush_pending(MountedInode& directory, std::string nam
   co_return co_await files_.leases().await_no_lease(inode);
 }
 
-Task<Status> NameChanges::request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned) {
-  if (what == RemoveWhat::file && !pinned) {
+Task<Status> NameChanges::request_remove(MountedInode& directory, std::string name, RemoveWhat what) {
+  if (what == RemoveWhat::file) {
     CO_ASSIGN_OR_RETURN(ChangeResult after, co_await client_.unlink(directory, std::move(name)));
     changed_.add(std::move(after.directory));
     co_return Status();
   }
-  MountClient::Request<void> request = [this, what, pinned](std::string path) {
-    if (pinned) return files_.session().unlink_open(std::move(path), client_.timeout());
+  MountClient::Request<void> request = [this, what](std::string path) {
     return client_.names().remove(std::move(path), what, client_.timeout());
   };
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
@@ -128,21 +125,18 @@ Task<Status> NameChanges::remove(MountedInode& directory, std::string name, Remo
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(inode));
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileStatus> last, co_await status_after_removal(client_, inode));
-  CO_ASSIGN_OR_RETURN(bool pinned, co_await files_.pins().must_pin(inode));
-  if (pinned) pinned = co_await still_named(client_, *inode, directory, name);
   if (inode != nullptr) changed_.forget(inode->id);
-  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what, pinned));
+  CO_RETURN_IF_ERROR(co_await request_remove(directory, name, what));
   if (table_.find(directory, name) == inode) table_.remove(directory, name);
-  if (inode != nullptr) co_await files_.pins().name_gone(*inode, pinned);
+  if (inode != nullptr) co_await files_.pins().name_gone(*inode);
   if (last) inode->removed = std::move(last);
   co_return Status();
 }
 
 Task<Status> NameChanges::request_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
-                                         op::Rename rename, bool pinned) {
+                                         op::Rename rename) {
   CO_ASSIGN_OR_RETURN(rename.to, co_await client_.path_in(to_directory, rename.to));
   MountClient::Request<void> request = [&](std::string from) {
-    if (pinned) return files_.session().rename_onto_open(std::move(from), rename, client_.timeout());
     return client_.files().apply_for_status(std::move(from), rename, client_.names().change(client_.timeout()));
   };
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
@@ -155,7 +149,7 @@ Task<Result<bool>> NameChanges::rename_buffered(MountedInode& directory, std::st
   CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
   if (!entries_.rename(*inode, to_name)) co_return false;
   table_.remove(directory, name);
-  name_changed(*inode, directory, to_name);
+  table_.add(directory, to_name, *inode);
   co_return true;
 }
 
@@ -201,18 +195,15 @@ Task<Status> NameChanges::rename(MountedInode& directory, std::string name, Moun
   PausedWriteBack moving(files_), losing(files_);
   CO_RETURN_IF_ERROR(co_await moving.hold(from));
   CO_RETURN_IF_ERROR(co_await losing.hold(other));
-  bool pinned = false;
   std::unique_ptr<FileStatus> last;
   if (mode == RenameMode::replace) {
     CO_ASSIGN_OR_RETURN(last, co_await status_after_removal(client_, other));
-    CO_ASSIGN_OR_RETURN(pinned, co_await files_.pins().must_pin(other));
-    if (pinned) pinned = co_await still_named(client_, *other, to_directory, to_name);
   }
   const op::Rename request{to_name, mode, std::move(whiteout)};
-  Status renamed = co_await request_rename(directory, name, to_directory, request, pinned);
+  Status renamed = co_await request_rename(directory, name, to_directory, request);
   if (renamed.is(Code::expired)) {
     to_directory.handle.clear();
-    renamed = co_await request_rename(directory, name, to_directory, request, pinned);
+    renamed = co_await request_rename(directory, name, to_directory, request);
   }
   CO_RETURN_IF_ERROR(std::move(renamed));
   if (same) co_return Status();
@@ -220,7 +211,7 @@ Task<Status> NameChanges::rename(MountedInode& directory, std::string name, Moun
   if (table_.find(to_directory, to_name) == other) table_.remove(to_directory, to_name);
   if (from != nullptr) name_changed(*from, to_directory, to_name);
   if (exchange && other != nullptr) name_changed(*other, directory, name);
-  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other, pinned);
+  if (!exchange && other != nullptr) co_await files_.pins().name_gone(*other);
   if (last) other->removed = std::move(last);
   co_return Status();
 }

@@ -29,10 +29,8 @@ class NameChanges {
   Task<Status> flush_pending(MountedInode& directory, std::string name);
   Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                                    std::string to_name);
-  // `pinned`: the replaced or removed file stays for those who have it open.
-  Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory, op::Rename rename,
-                              bool pinned);
-  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what, bool pinned);
+  Task<Status> request_rename(MountedInode& directory, std::string name, MountedInode& to_directory, op::Rename rename);
+  Task<Status> request_remove(MountedInode& directory, std::string name, RemoveWhat what);
   // After the inode has got this name in place of another one.
   void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
 

@@ -6,6 +6,7 @@ namespace vnetfs::node {
 
 FileStatus OpenFile::status() const {
   FileStatus status = status_of(inode);
+  if (!shows_changes()) return status;
   status.size = size();
   if (!fresh.empty() || !sending.empty()) {
     status.modified = written;

@@ -54,8 +54,9 @@ struct FileWatch {
   bool has_pages = false;                    // the kernel may have some
   std::uint64_t uncached_from = UINT64_MAX;  // it has none from this offset on
   bool asking = false;
-  bool grown = false;   // another client has extended the file since pages were last dropped
-  Instant leased_at{};  // when a lease showed last that the file had not changed
+  bool incomplete = false;  // some were read without a change that was not acknowledged yet
+  bool grown = false;       // another client has extended the file since pages were last dropped
+  Instant leased_at{};      // when a lease showed last that the file had not changed
 };
 
 struct OpenFile {
@@ -64,6 +65,10 @@ struct OpenFile {
   bool known() const { return known_at != Instant(); }
   bool unsaved() const { return write_back.dirty(); }
   std::uint64_t size() const { return fresh.size_after(sending.size_after(inode.size)); }
+  // A change without a lease is not shown before it is stored: another client's change may still come first.
+  bool shows_changes() const { return acknowledged > write_back.stored(); }
+  bool has_unacknowledged() const { return unsaved() && acknowledged < write_back.changes(); }
+  std::uint64_t shown_size() const { return shows_changes() ? size() : inode.size; }
   FileStatus status() const;
   // False when its content record, or the handle with which its chunks are read, must be looked up first.
   bool readable() const;
@@ -92,8 +97,9 @@ struct OpenFile {
   FileTime written = 0, touched = 0;          // when the content and the attributes were last changed
   Instant dirty_since{};
   WriteBackState write_back;
-  std::uint64_t losses = 0;    // how often changes were given up
-  Error loss{Code::internal};  // why, the last time
+  std::uint64_t acknowledged = 0;  // the last change that programs may know of before it is stored
+  std::uint64_t losses = 0;        // how often changes were given up
+  Error loss{Code::internal};      // why, the last time
 
   bool created = false;  // by this mount, and not stored since
   // The cluster keeps the file for this mount's session: its handle is valid whatever happens to its names.

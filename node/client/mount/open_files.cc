@@ -157,6 +157,11 @@ Task<void> OpenFiles::drop_pages(MountedInode& inode) {
   decrease(use->dropping);
 }
 
+// The write that waits for this may have locked a page. The next read waits instead.
+void OpenFiles::note_shown(MountedInode& inode) {
+  if (std::exchange(inode.file->watch.incomplete, false)) group_.spawn(drop_pages(inode));
+}
+
 Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
   const Instant asked = env_.now();
@@ -167,10 +172,10 @@ Task<Status> OpenFiles::refresh(MountedInode& inode, DropPages drop) {
     if (pinned.ok()) found = co_await client_.find(inode, true);
   }
   if (!found.ok()) co_return found.error();
-  const std::uint64_t size = use->size();
+  const std::uint64_t size = use->shown_size();
   if (!learn(inode, std::move(*found), asked)) co_return Status();
   inode.cached = use->inode.etag;
-  if (drop == DropPages::by_reply && use->size() < size) co_return Status();
+  if (drop == DropPages::by_reply && use->shown_size() < size) co_return Status();
   if (drop != DropPages::later) {
     inode.shown = use->inode.version;
     co_await drop_pages(inode);
@@ -256,18 +261,37 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, st
   co_return co_await reader->read(offset, length);
 }
 
+// The buffers do not tell which of their changes are acknowledged.
+Task<Status> OpenFiles::separate_changes(FileUse& use) {
+  while (use->shows_changes() && use->has_unacknowledged()) CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
+  co_return Status();
+}
+
+Task<Result<Inode>> OpenFiles::send_for(MountedInode& inode, MountClient::Request<Inode> request) {
+  if (!inode.file || inode.file->descriptors == 0) co_return co_await client_.at(inode, request);
+  FileUse use(*this, inode);
+  if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await refresh(inode));
+  auto result = co_await request(use->handle);
+  if (!(result.is(Code::not_found) || result.is(Code::expired)) || use->pinned) co_return result;
+  CO_RETURN_IF_ERROR(co_await pins_.pin(use));
+  co_return co_await request(use->handle);
+}
+
 Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t offset, std::uint64_t length) {
   OpenFile& file = *use;
   if (watched_.is_overdue(use.inode())) CO_RETURN_IF_ERROR(co_await watched_.refresh_watched(use));
   file.watch.has_pages = true;
   const Instant deadline = env_.now() + client_.timeout();
   while (true) {
-    if (offset >= file.size() || length == 0) co_return std::vector<Buffer>();
-    const std::uint64_t wanted = std::min(length, file.size() - offset), state = file.states;
+    CO_RETURN_IF_ERROR(co_await separate_changes(use));
+    if (file.has_unacknowledged()) file.watch.incomplete = true;
+    if (offset >= file.shown_size() || length == 0) co_return std::vector<Buffer>();
+    const std::uint64_t wanted = std::min(length, file.shown_size() - offset), state = file.states;
     auto stored = co_await read_stored(use.inode(), offset, wanted);
     if (stored.is(Code::cancelled)) co_return stored;
     // The content has changed while it was read, and with it what is stored and what is not.
-    if (file.states != state) continue;
+    const bool resized = std::min(offset + length, file.shown_size()) != offset + wanted;
+    if (file.states != state || resized || (file.shows_changes() && file.has_unacknowledged())) continue;
     if (stored.is(Code::not_found)) {
       // The chunks of an old version are gone, or the name in the handle.
       file.reader.reset();
@@ -281,10 +305,11 @@ Task<Result<std::vector<Buffer>>> OpenFiles::read(FileUse& use, std::uint64_t of
       continue;
     }
     if (!stored.ok()) co_return stored;
+    if (file.has_unacknowledged()) file.watch.incomplete = true;
     std::size_t have = 0;
     for (const Buffer& part : *stored) have += part.size();
-    if (have == wanted && !file.fresh.touches(offset, wanted) && !file.sending.touches(offset, wanted))
-      co_return stored;
+    const bool changed = file.fresh.touches(offset, wanted) || file.sending.touches(offset, wanted);
+    if (!file.shows_changes() || (have == wanted && !changed)) co_return stored;
     Buffer merged = Buffer::allocate(wanted);
     MutableBytes into = merged.writable();
     auto end = into.begin();
@@ -380,6 +405,7 @@ void OpenFiles::extend(FileUse& use, std::uint64_t size) {
 
 Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode, DropPages drop) {
   FileUse use(*this, inode);
+  CO_RETURN_IF_ERROR(co_await separate_changes(use));
   CO_RETURN_IF_ERROR(co_await validate(inode, options_.valid, drop));
   inode.shown = use->inode.version;
   FileStatus status = use->status();
@@ -394,7 +420,7 @@ Task<Result<FileStatus>> OpenFiles::status(MountedInode& inode, DropPages drop) 
 Task<Result<std::vector<Xattr>>> OpenFiles::xattrs(MountedInode& inode) {
   FileUse use(*this, inode);
   // The kernel asks before every write whether the file has capabilities: a program that writes need not wait.
-  const bool writing = use->known() && use->unsaved();
+  const bool writing = use->known() && use->shows_changes();
   if (!writing) CO_RETURN_IF_ERROR(co_await validate(inode, options_.valid));
   co_return use->inode.attributes.xattrs;
 }

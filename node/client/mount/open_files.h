@@ -87,6 +87,8 @@ class OpenFiles {
   // The attributes of a file that has a state here.
   Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
+  // As MountClient::at(). An open file is named by its handle, since its name may belong to another one by now.
+  Task<Result<Inode>> send_for(MountedInode& inode, MountClient::Request<Inode> request);
   // Changes the attributes together with the content if that is to be stored anyway. Returns false if not.
   bool set_later(MountedInode& inode, const AttributeChange& change);
 
@@ -109,6 +111,8 @@ class OpenFiles {
   // dropped since an earlier request.
   Task<Status> validate(MountedInode& inode, Duration valid, DropPages drop = DropPages::wait);
   Task<void> drop_pages(MountedInode& inode);
+  // Changes were acknowledged or stored.
+  void note_shown(MountedInode& inode);
   // True if a read lease shows that what is known of the file is current.
   bool is_current(MountedInode& inode);
   // True if the file is what its buffered entry says; also takes that if nothing is known.
@@ -122,6 +126,7 @@ class OpenFiles {
   bool is_recent(MountedInode& inode, Duration valid);
   // True if a lease shows that the file can be read without asking; also takes what was known when it was closed.
   bool is_current_to_read(MountedInode& inode);
+  Task<Status> separate_changes(Use& use);
   void note_closed(MountedInode& inode);
   // `asked`: when the request began.
   bool learn(MountedInode& inode, LookedUp found, Instant asked);

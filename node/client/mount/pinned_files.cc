@@ -37,7 +37,9 @@ Task<Status> PinnedFiles::pin_open(MountedInode& inode) {
     return session_.pin_open(inode.id, std::move(path), client_.timeout());
   };
   Result<std::string> handle = Code::not_found;
-  if (const MountedName* name = inode.former ? inode.former.get() : inode.names) {
+  for (const bool former : {true, false}) {
+    const MountedName* name = former ? inode.former.get() : inode.names;
+    if (name == nullptr || handle.ok() || !is_outdated(handle.error())) continue;
     const InodePin stays(table_, *name->directory);
     handle = co_await client_.in(*name->directory, name->name, request);
   }
@@ -61,32 +63,16 @@ Task<Status> PinnedFiles::wait_for_release(Id file) {
   co_return Status();
 }
 
-Task<Result<bool>> PinnedFiles::must_pin(MountedInode* inode) {
-  if (inode == nullptr || !inode->file) co_return false;
-  if (inode->file->descriptors == 0 && !inode->file->unsaved()) co_return false;
-  CO_RETURN_IF_ERROR(co_await wait_for_release(inode->id));
-  Status found;
-  if (inode->file->handle.empty()) found = co_await files_.refresh(*inode);
-  if (found.is(Code::stale)) co_return false;  // another client has removed it
-  CO_RETURN_IF_ERROR(std::move(found));
-  inode->file->may_be_pinned = true;
-  co_return true;
-}
-
-Task<void> PinnedFiles::name_gone(MountedInode& inode, bool pinned) {
-  if (!inode.file) co_return;
+Task<void> PinnedFiles::name_gone(MountedInode& inode) {
+  if (!inode.file || inode.file->descriptors == 0) co_return;
   FileUse use(files_, inode);
-  const bool last = use->inode.links <= 1;
-  use->pinned = use->pinned || pinned;
   // The handle may have named the file by this name.
   if (!use->pinned) {
     use->handle.clear();
     use->reader.reset();  // it has the old handle
   }
-  if (!use->pinned && use->descriptors == 0) co_return;
-  // Another client may have renamed the file, so that the name belonged to another one.
-  Status found = co_await files_.refresh(inode, DropPages::later);
-  if (!found.ok() && last && use->pinned) use->inode.links = 0;
+  // If this fails, the next call or pin_open_files() pins it.
+  (void)(co_await files_.refresh(inode, DropPages::later)).ok();
 }
 
 void PinnedFiles::release_later(const Id& file) {

@@ -13,10 +13,8 @@ class PinnedFiles : OpenFilesPart {
 
   // From now on, the file stays accessible whatever happens to its names.
   Task<Status> pin(FileUse& use);
-  // True if the file must outlive its last name, because it is open or has changes. Its handle is known then.
-  Task<Result<bool>> must_pin(MountedInode* inode);
-  // After a file that is held has lost a name. `pinned`: by a request that pins it.
-  Task<void> name_gone(MountedInode& inode, bool pinned);
+  // After this mount has removed or replaced a name of the file.
+  Task<void> name_gone(MountedInode& inode);
   Task<void> pin_open_files();
   void release_later(const Id& file);
   void session_lost();

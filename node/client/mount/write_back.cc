@@ -123,12 +123,14 @@ class WrittenRange final : public ByteSource {
 
 void WriteBack::mark_dirty(MountedInode& inode) {
   OpenFile& file = *inode.file;
+  const bool buffered = files_.leases().may_buffer(inode);
   if (!file.unsaved()) {
     file.dirty_since = env_.now();
     changed_.push_back(&inode);
   }
   file.write_back.add_change();
-  if (files_.leases().has_lease(file)) file.lease.covered = file.write_back.changes();
+  if (buffered) file.acknowledged = file.write_back.changes();
+  if (buffered && files_.leases().has_lease(file)) file.lease.covered = file.write_back.changes();
 }
 
 void WriteBack::note_change(MountedInode& inode) {
@@ -145,6 +147,7 @@ bool WriteBack::change_entry(MountedInode& inode) {
   if (file.write_back.batch()->is_retry || !file.fresh.empty() || !entries_.may_change(inode, size) ||
       !files_.is_buffered(inode))
     return false;
+  file.acknowledged = file.write_back.changes();
   const FileStatus shown = file.status();
   AttributeChange change = file.attributes.value_or(AttributeChange());
   change.modified = shown.modified;
@@ -186,6 +189,7 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
     file.write_back.succeed();
     file.created = false;
     end_sending(file);
+    files_.note_shown(inode);
   } else {
     // A file without a known name may just be moved, or its directory: then the next attempt succeeds.
     const bool permanent =

@@ -23,12 +23,16 @@ bool FileLeases::has_lease(const OpenFile& file) const {
 
 bool FileLeases::may_buffer(const MountedInode& inode) const {
   const OpenFile& file = *inode.file;
-  if (file.descriptors == 0 || has_lease(file) || entries_.covers(inode)) return true;
-  return env_.now() < file.opened + options_.valid;
+  if (file.has_unacknowledged()) return false;
+  if (file.descriptors == 0 || has_lease(file) || env_.now() < file.opened + options_.valid) return true;
+  // Other clients cannot find a buffered file before they have recalled a lease under which it may be changed.
+  const BufferedEntry* entry = inode.buffered.get();
+  if (entry == nullptr || (entry->sent && !entry->leased)) return false;
+  return entries_.is_held(*entry->directory) && !entry->directory->lease->ended;
 }
 
 Task<Status> FileLeases::publish(MountedInode& inode) {
-  if (!inode.file || may_buffer(inode)) co_return Status();
+  if (!inode.file || !inode.file->has_unacknowledged()) co_return Status();
   FileUse use(files_, inode);
   FileLease& lease = use->lease;
   const std::uint64_t losses = use->losses;
@@ -44,9 +48,11 @@ Task<Status> FileLeases::publish(MountedInode& inode) {
   // write would fix them where they are, on top of that client's bytes.
   const WriteBuffer::Pieces& pieces = use->fresh.pieces();
   const bool misplaced =
-      use->fresh_appends && !pieces.empty() && pieces.begin()->first != use->sending.size_after(use->inode.size);
+      (use->fresh_appends && !pieces.empty() && pieces.begin()->first != use->sending.size_after(use->inode.size)) ||
+      (use->sending_appends && !use->sending.empty() && use->sending.pieces().begin()->first != use->inode.size);
   if (has_lease(*use) && !misplaced) {
-    lease.covered = use->write_back.changes();
+    use->acknowledged = lease.covered = use->write_back.changes();
+    files_.note_shown(inode);
   } else {
     CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
   }

@@ -135,22 +135,6 @@ Task<Result<Id>> ClientSession::session(Duration timeout) {
   co_return *secret_;
 }
 
-Task<Status> ClientSession::remove_open(std::string path, FileOperation operation, Duration timeout) {
-  Change change;
-  env_.random().fill(change.operation.emplace());
-  change.timeout = timeout;
-  CO_ASSIGN_OR_RETURN(change.pinned_by, co_await session(timeout));
-  co_return co_await files_.apply_for_status(std::move(path), std::move(operation), std::move(change));
-}
-
-Task<Status> ClientSession::unlink_open(std::string path, Duration timeout) {
-  return remove_open(std::move(path), op::Remove(), timeout);
-}
-
-Task<Status> ClientSession::rename_onto_open(std::string path, op::Rename rename, Duration timeout) {
-  return remove_open(std::move(path), std::move(rename), timeout);
-}
-
 Task<Result<std::string>> ClientSession::pin_open(Id file, std::string path, Duration timeout) {
   net::PinOpenFileRequest request{.path = std::move(path), .file = file};
   CO_ASSIGN_OR_RETURN(request.session, co_await session(timeout));

@@ -43,10 +43,6 @@ class ClientSession {
   Task<Result<Id>> session(Duration timeout);
 
   // -- open files --
-  // Removes a name of a file that this client has open. The file can be used by its handle until release_open().
-  Task<Status> unlink_open(std::string path, Duration timeout);
-  // Renames `path` onto the name of a file that this client has open.
-  Task<Status> rename_onto_open(std::string path, op::Rename rename, Duration timeout);
   // Keeps an open file, whichever client removes its last name. `path` and the result are as in PinOpenFile.
   Task<Result<std::string>> pin_open(Id file, std::string path, Duration timeout);
   Task<Status> release_open(Id file, Duration timeout);
@@ -75,7 +71,6 @@ class ClientSession {
   Task<Status> renew(Duration timeout);
   Task<void> keep_renewed();
   void lose();
-  Task<Status> remove_open(std::string path, FileOperation operation, Duration timeout);
   Task<Result<LockAnswer>> ask(NodeSelector& member, Id file, net::LockFileRequest request, Duration timeout);
   Task<Status> ask(NodeSelector& member, net::UnlockFileRequest request, Duration timeout);
   Task<void> end_waiting(Ticket ticket, net::UnlockFileRequest withdrawal);

@@ -40,7 +40,7 @@ enum class LeaseStep : std::uint8_t {
 };
 constexpr LeaseStep max_enum_value(LeaseStep) { return LeaseStep::end; }
 
-// The write lease of the client that changes a file. It sends the secret of its session, as for `pinned_by`.
+// The write lease of the client that changes a file. It sends the secret of its session, and the node derives the id.
 struct LeaseUse {
   LeaseStep step = LeaseStep::keep;
   WriteLease lease;
@@ -57,9 +57,6 @@ struct Change {
   bool is_retry = false;
   // If a file that is replaced has other names, they keep the old content.
   bool only_this_name = false;
-  // A client session that has the removed or replaced file open: if this was its last name, the file stays until the
-  // session releases it. The client sends the secret of the session, from which the node derives its id.
-  std::optional<Id> pinned_by;
   // Of pin_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
   std::optional<Id> attempt;
   // For a change of content or attributes. A change of no attributes takes or ends the lease, and does nothing else.
@@ -68,7 +65,7 @@ struct Change {
   bool unnamed = false;
   Change() {}
   // The timeout is that of the request, and the other fields are set by the node.
-  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, pinned_by, kExtensions, lease, unnamed)
+  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions, lease, unnamed)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);

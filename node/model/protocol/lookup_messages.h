@@ -14,7 +14,7 @@ struct LookUpFileRequest {
   bool content = false;     // include the content of a small file, or tokens for the chunks of a larger one
   bool handle = true;       // include a handle
   std::optional<Id> lease;  // the hold of the client's own write lease on the file, which is not recalled
-  VORTEX_FIELDS(path, follow, content, handle, lease)
+  VORTEX_FIELDS(path, follow, content, handle, kExtensions, lease)
 };
 struct LookUpFileResponse {
   node::Inode inode;

@@ -16,11 +16,10 @@ inline constexpr Duration kDepartedKept = seconds(30);
 // Removed by the garbage collector, like the records of operations. If the inode has a record of its own, that counts.
 struct Departure {
   static constexpr std::uint8_t kFormat = 1;
-  FileTime at = 0;
   Id directory;        // with the new name
   std::string name;    // empty if the file was removed
   ByteVector trashed;  // then the name of its TrashRecord, in the bin of this partition
-  VORTEX_FIELDS(at, directory, name, trashed)
+  VORTEX_FIELDS(directory, name, trashed)
 };
 
 // `partition_key`: that of the former entry.

@@ -153,7 +153,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
     const Precondition none;
     const Tree::Trash not_kept;
     plan.growth = Growth::of(slot.location.directory, inode.size, 0);
-    Status removed = co_await plan_removal(tx, plan, slot, none, std::nullopt, not_kept);
+    Status removed = co_await plan_removal(tx, plan, slot, none, not_kept);
     if (!removed.ok()) co_return retry_if_stale(removed.error());
     plan.modified(slot.location, now);
   } else {

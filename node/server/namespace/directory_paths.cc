@@ -34,6 +34,15 @@ Task<Result<Path>> DirectoryPaths::present_path(const Caller& caller, const File
   co_return Error(Code::expired, "the file handle is not valid any more, because its directory was moved");
 }
 
+Task<Result<bool>> DirectoryPaths::in_reach(Caller caller, Permission right, Duration timeout, Id directory,
+                                            std::string name) {
+  auto path = co_await path_of(directory, Source::records, timeout);
+  if (path.is(Code::not_found) || path.is(Code::stale)) co_return false;
+  if (!path.ok()) co_return path.error();
+  path->names.push_back(std::move(name));
+  co_return caller.may(Permission::read, *path) && caller.may(right, *path);
+}
+
 Task<Result<Path>> DirectoryPaths::path_of(Id directory, Source source, Duration timeout) {
   Path path;
   while (directory != kRootDirectory) {

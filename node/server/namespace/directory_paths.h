@@ -22,6 +22,8 @@ class DirectoryPaths {
   // present one if a directory was moved. `expired` if the caller may not read that. `right`: what the caller needs.
   Task<Result<Path>> present_path(const Caller& caller, const FileHandle& handle, const Path& issued, Permission right,
                                   Duration timeout);
+  // Whether the caller may read the name now, and with `right` also write it.
+  Task<Result<bool>> in_reach(Caller caller, Permission right, Duration timeout, Id directory, std::string name);
 
  private:
   struct Known {

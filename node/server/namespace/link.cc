@@ -23,7 +23,7 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   auto loaded = co_await tx.load_inode(from);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   // The caller may have no access to its present names.
-  if (from.nameless && loaded->inode.links > 0) co_return Code::not_found;
+  if (from.nameless && loaded->inode.links > 0 && !at.caller.has_same_rights_everywhere()) co_return Code::not_found;
   const Status unleased = co_await tx.require_unleased(*loaded);
   if (!unleased.ok()) co_return retry_if_stale(unleased.error());
   FileTime now = tx.now();

@@ -2,7 +2,6 @@
 
 #include "base/bounded_tasks.h"
 #include "node/model/access/unfinished_uploads.h"
-#include "node/model/schema/departure.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/snapshot.h"
 
@@ -97,8 +96,9 @@ Task<Result<std::string>> Namespace::pin_open(Caller caller, std::string path, I
   change.only_if.inode = at.file ? at.file : file;
   change.attempt = attempt;
   PinOptions how{.read_only = !caller.may(Permission::write, at.path), .follows = !at.file};
-  // It may have no access to where the file is now. But it could have pinned the file before.
-  if (!caller.has_same_rights_everywhere()) how.departed_after = tree_.wall_now() - (2 * kDepartedKept).count();
+  const Permission right = how.read_only ? Permission::read : Permission::write;
+  if (!caller.has_same_rights_everywhere())
+    how.may_follow = std::bind_front(&DirectoryPaths::in_reach, &paths_, caller, right, timeout);
   CO_RETURN_IF_ERROR(co_await tree_.pin_open(at.directory.id, at.name, session, std::move(change), how));
   if (at.file) co_return path;
   FileHandle handle{.id = *file, .parent = at.directory.id, .path = at.path.to_string(), .expires = at.expires};

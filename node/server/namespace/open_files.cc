@@ -16,6 +16,8 @@ namespace {
 
 constexpr unsigned kDeparturesFollowedMax = 4096;
 
+Error out_of_reach() { return Error(Code::not_found, "the file was moved, removed or replaced"); }
+
 // An inode in an entry or in the trash, or the slot of one with a record of its own.
 struct FileToPin {
   Slot slot;
@@ -37,32 +39,38 @@ Task<Result<FoundDeparture>> find_departure(TreeTransaction& tx, Id directory, s
     CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<Departure>(tx.records(), key, tx.left()));
     if (stored.exists()) co_return FoundDeparture{std::move(key), stored.version, std::move(stored.value)};
   }
-  co_return Error(Code::not_found, "the file was moved, removed or replaced");
+  co_return out_of_reach();
 }
 
-// `stale` if the file has left the trash meanwhile.
-Task<Result<FileToPin>> follow(TreeTransaction& tx, Id directory, std::string name, Id file, FileTime departed_after) {
+// For a file whose last departure is a removal. `stale` if it has left the trash meanwhile.
+Task<Result<FileToPin>> find_removed(TreeTransaction& tx, FoundDeparture found, Id file, const PinOptions& how) {
+  const dht::Key own_key = key_of(file, RecordKind::header);
+  CO_ASSIGN_OR_RETURN(const auto own, co_await read_stored<Inode>(tx.records(), own_key, tx.left()));
+  if (own.exists() && own.value.links > 0 && how.may_follow) co_return out_of_reach();
+  if (own.exists()) co_return FileToPin{{.entry = entry_of(EntryKind::linked, file, own.value.type), .nameless = true}};
+  if (found.departure.trashed.empty()) co_return out_of_reach();
+  dht::Key key{tx.tree().trash().bin_near(found.key.partition_key), std::move(found.departure.trashed)};
+  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> trashed, co_await tx.records().get(std::move(key), tx.left()));
+  if (trashed) co_return FileToPin{Slot(), std::move(trashed)};
+  CO_ASSIGN_OR_RETURN(const dht::Version now, co_await tx.version_of(found.key));
+  if (now != found.version) co_return Code::stale;
+  co_return out_of_reach();
+}
+
+Task<Result<FileToPin>> follow(TreeTransaction& tx, Id directory, std::string name, Id file, const PinOptions& how) {
   for (unsigned steps = 0; steps < kDeparturesFollowedMax; ++steps) {
     auto slot = co_await tx.find_to_change(directory, name);
     if (slot.ok() && slot->exists() && slot->entry.id == file) co_return FileToPin{std::move(*slot)};
     if (!slot.ok() && !slot.is(Code::not_found)) co_return slot.error();
     CO_ASSIGN_OR_RETURN(FoundDeparture found, co_await find_departure(tx, directory, name, file));
-    if (steps == 0 && found.departure.at < departed_after) break;
-    slot = co_await tx.or_nameless(std::move(slot), directory, name, file);
-    if (slot.ok() && slot->nameless) co_return FileToPin{std::move(*slot)};
-    if (!slot.ok() && !slot.is(Code::not_found)) co_return slot.error();
+    if (found.departure.name.empty()) co_return co_await find_removed(tx, std::move(found), file, how);
     directory = found.departure.directory;
     name = std::move(found.departure.name);
-    if (!name.empty()) continue;
-    if (found.departure.trashed.empty()) break;
-    dht::Key key{tx.tree().trash().bin_near(found.key.partition_key), std::move(found.departure.trashed)};
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> trashed, co_await tx.records().get(std::move(key), tx.left()));
-    if (trashed) co_return FileToPin{Slot(), std::move(trashed)};
-    CO_ASSIGN_OR_RETURN(const dht::Version now, co_await tx.version_of(found.key));
-    if (now != found.version) co_return Code::stale;
-    break;
+    if (!how.may_follow) continue;
+    CO_ASSIGN_OR_RETURN(const bool in_reach, co_await how.may_follow(directory, name));
+    if (!in_reach) break;
   }
-  co_return Error(Code::not_found, "the file was moved, removed or replaced");
+  co_return out_of_reach();
 }
 
 // Gives the inode a record of its own, and returns whether it had one.
@@ -92,7 +100,7 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
                            const PinOptions& how) {
   Result<FileToPin> file = FileToPin();
   if (how.follows) {
-    file = co_await follow(tx, at.directory.id, at.name, *change.only_if.inode, how.departed_after);
+    file = co_await follow(tx, at.directory.id, at.name, *change.only_if.inode, how);
     if (!file.ok()) co_return retry_if_stale(file.error());
   } else {
     CO_ASSIGN_OR_RETURN(file->slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
@@ -165,7 +173,7 @@ Task<Status> Namespace::check_in_reach(const Caller& caller, Resolved& file, Dur
     CO_ASSIGN_OR_RETURN(const auto record, co_await records.get(session_key(session), timeout));
     if (record) co_return Status();
   }
-  co_return Error(Code::not_found, "the file was moved, removed or replaced");
+  co_return out_of_reach();
 }
 
 Task<Status> Tree::pin_open(Id directory, std::string name, Id session, Change change, PinOptions how) {

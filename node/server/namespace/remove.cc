@@ -23,7 +23,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   }
   NamespacePlan plan(at);
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, change.pinned_by, trash);
+  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, trash);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   FileTime now = tx.now();
   plan.modified(slot.location, now);
@@ -42,7 +42,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
 }  // namespace
 
 Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                          const std::optional<Id>& pinned_by, const Tree::Trash& trash) {
+                          const Tree::Trash& trash) {
   TrashChanges trashing(tx, plan);
   FileTime now = tx.now();
   plan.require_version(slot.location.key(), slot.version);
@@ -60,15 +60,12 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   const bool linked = slot.entry.kind == EntryKind::linked;
   if (linked) plan.require_version(loaded.key, loaded.version);
   bool stays = linked && inode.links > 1;
-  if (pinned_by || (linked && !stays)) {
-    CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(tx, plan, inode.id, linked, pinned_by));
-    stays = stays || open;
+  if (linked && !stays) {
+    CO_ASSIGN_OR_RETURN(stays, co_await plan_open(tx, plan, inode.id, linked, std::nullopt));
   }
-  const bool own_record = linked || stays;
-  const Entry kept = own_record ? entry_of(EntryKind::linked, inode.id, inode.type) : std::move(slot.entry);
-  const bool trashed = inode.links > 1 ? trashing.keep_name(slot.location, kept, trash)
-                                       : trashing.keep_file(slot.location, kept, inode.size, trash);
-  if (trashed && !own_record) co_return Status();
+  const bool trashed = inode.links > 1 ? trashing.keep_name(slot.location, slot.entry, trash)
+                                       : trashing.keep_file(slot.location, slot.entry, inode.size, trash);
+  if (trashed && !linked) co_return Status();
   if (trashed || (linked && !stays)) {
     const int added = trashed ? 1 : 0;
     CO_ASSIGN_OR_RETURN(bool in_trash, co_await trashing.count_names(inode.id, added));
@@ -83,7 +80,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
   plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
-  co_return co_await plan_content_move(tx, plan, inode, loaded.key.partition_key, inode.id);
+  co_return Status();
 }
 
 Task<Status> Tree::unlink(ChangeTarget at, Change change, Trash trash) {

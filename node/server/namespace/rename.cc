@@ -138,7 +138,7 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
 }
 
 Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& from, const Slot& to,
-                         RenameOptions options, const std::optional<Id>& pinned_by) {
+                         RenameOptions options) {
   plan.in_part(from.location);
   plan.in_part(to.location);
   plan.require_version(from.location.key(), from.version);
@@ -150,7 +150,7 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
   if (to.exists()) {
     const Precondition none;
     const Tree::Trash not_kept;
-    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, none, pinned_by, not_kept));
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, none, not_kept));
   } else {
     plan.name_free(to.location);
   }
@@ -186,7 +186,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
     if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
     CO_RETURN_IF_ERROR(std::move(free));
   }
-  Status planned = co_await plan_rename(tx, plan, from, to, options, change.pinned_by);
+  Status planned = co_await plan_rename(tx, plan, from, to, options);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   const FileTime now = tx.now();
   for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})

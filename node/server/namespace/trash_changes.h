@@ -41,7 +41,7 @@ class TrashChanges {
   bool keep_unlisted(TrashRecord record, const Id& file);
   // `file`: zero for a directory.
   void write(const TrashRecord& record, TrashLabel label, const Id& file);
-  void depart(const Id& partition_key, std::string_view name, const Id& file, Departure departure);
+  void depart(const Id& partition_key, std::string_view name, const Id& file, const Departure& departure);
   Result<Inode> restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to);
 
   Tree& tree_;

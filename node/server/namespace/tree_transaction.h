@@ -42,8 +42,6 @@ class TreeTransaction {
   Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name);
   // Also finds a file that has lost this name, but has an inode record of its own.
   Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file);
-  // The same for what find() has returned.
-  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file);
   // Whether reading the name is likely to save a commit that would find it taken.
   bool seems_taken(const Id& directory, const std::string& name);
   // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
@@ -78,6 +76,7 @@ class TreeTransaction {
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 
  private:
+  Task<Result<Slot>> or_nameless(Result<Slot> found, Id directory, std::string name, std::optional<Id> file);
   // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
   // not.
   Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory);

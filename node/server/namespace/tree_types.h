@@ -2,12 +2,14 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/limits.h"
+#include "base/task.h"
 #include "node/model/access/rights.h"
 #include "node/model/schema/inode.h"
 
@@ -47,9 +49,10 @@ struct PinOptions {
   // The client may not change the file. Such clients leave half of the list of sessions to the others, which need a
   // place in it to lock or remove the file.
   bool read_only = false;
-  // No handle proves that the file had the name. If it has lost it since `departed_after`, it is followed.
+  // No handle proves that the file had the name. If it has just lost it, it is followed.
   bool follows = false;
-  FileTime departed_after = 0;
+  // If set, it is not followed to a name for which this returns false, nor to one that is not known.
+  std::function<Task<Result<bool>>(Id directory, std::string name)> may_follow;
 };
 
 // A fifo, socket or device file.

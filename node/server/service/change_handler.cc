@@ -262,13 +262,8 @@ Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::R
   const Caller caller = service.caller_of(context);
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
   const Duration timeout = time_left(service.env(), context);
-  for (FileChange& change : request.changes) {
+  for (FileChange& change : request.changes)
     if (auto& use = change.options.lease) use->lease.session = session_id(caller.key, use->lease.session);
-    if (!change.options.pinned_by) continue;
-    if (!std::holds_alternative<op::Remove>(change.operation) && !std::holds_alternative<op::Rename>(change.operation))
-      co_return Error(Code::invalid_argument, "only removing and renaming can leave a file to a session");
-    change.options.pinned_by = session_id(caller.key, *change.options.pinned_by);
-  }
   net::ChangeFilesResponse response;
   response.results.resize(request.changes.size());
   if (request.changes.size() != 1) {

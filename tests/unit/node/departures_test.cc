@@ -90,10 +90,13 @@ Task<Status> follow_out_of_reach(Env& env, MountedCluster cluster) {
   // An id grants no access.
   auto pinned = co_await reader.session.pin_open(secret.id, "/pub/file", kDepartureTimeout);
   EXPECT(pinned.is(Code::not_found));
-  CO_RETURN_IF_ERROR(co_await names.rename("/pub/file", "/moved", false, kDepartureTimeout));
+  CO_RETURN_IF_ERROR(co_await names.rename("/pub/file", "/pub/moved", false, kDepartureTimeout));
   CO_RETURN_IF_ERROR(co_await reader.session.pin_open(file.id, "/pub/file", kDepartureTimeout));
   CO_RETURN_IF_ERROR(co_await reader.session.release_open(file.id, kDepartureTimeout));
-  CO_RETURN_IF_ERROR(co_await sleep_for(env, 3 * kDepartedKept));
+  CO_RETURN_IF_ERROR(co_await names.rename("/pub/moved", "/away", false, kDepartureTimeout));
+  pinned = co_await reader.session.pin_open(file.id, "/pub/file", kDepartureTimeout);
+  EXPECT(pinned.is(Code::not_found));
+  CO_RETURN_IF_ERROR(co_await names.remove("/away", RemoveWhat::file, kDepartureTimeout));
   pinned = co_await reader.session.pin_open(file.id, "/pub/file", kDepartureTimeout);
   EXPECT(pinned.is(Code::not_found));
   CO_RETURN_IF_ERROR(co_await reader.stop());
@@ -129,9 +132,7 @@ TEST_CASE("a file that was just opened stays usable whatever another client does
   }
 }
 
-TEST_CASE("a key can follow only a file that has just left a name which it may read") {
-  MountRig().run(follow_out_of_reach);
-}
+TEST_CASE("a key follows a file only through names that it may read") { MountRig().run(follow_out_of_reach); }
 
 TEST_CASE("a file that is created without a name is removed with its descriptor, unless it has got one") {
   MountRig rig;

@@ -16,7 +16,6 @@ Task<void> use_file(SessionRig& rig, Id file, sim::Dice dice, int count) {
     change.timeout = seconds(5);
     change.only_if.inode = file;
     if (dice.one_in(2)) rig.machine.env().random().fill(change.operation.emplace());
-    if (dice.one_in(2)) change.pinned_by = session;
     std::vector<Id> these(1, session);
     Status done;
     switch (dice.between(0, 4)) {
@@ -37,7 +36,6 @@ Task<void> use_file(SessionRig& rig, Id file, sim::Dice dice, int count) {
       }
       default: {
         const NewContent content = NewContent::of(random_bytes(20, 1));
-        change.pinned_by.reset();
         auto put = co_await rig.tree.put(ChangeTarget::of_member(kRootDirectory, name), content, Attributes(), change);
         if (!put.ok()) done = put.error();
       }
@@ -101,9 +99,8 @@ TEST_CASE("a file that is replaced by a rename while it is open keeps its conten
   REQUIRE(rig.put("/f", "old").ok());
   REQUIRE(rig.put("/g", "new").ok());
   const std::string handle = rig.look_up("/f");
-  Change open;
-  open.pinned_by = session;
-  REQUIRE(rig.run([&](Env&) { return rig.names.rename(rig.root, "/g", "/f", RenameOptions(), open); }).ok());
+  REQUIRE(rig.run([&](Env&) { return rig.names.pin_open(rig.root, handle, session, seconds(1)); }).ok());
+  REQUIRE(rig.rename("/g", "/f").ok());
   EXPECT_EQ(*rig.text("/f"), "new");
   EXPECT_EQ(*rig.text(handle), "old");
   EXPECT(rig.stat("/g").is(Code::not_found));

@@ -46,9 +46,9 @@ struct SessionRig : FileRig {
   }
   // Removes a name of a file that the session has open.
   Status unlink_open(const std::string& path, const Id& session) {
-    Change open;
-    open.pinned_by = session;
-    return run([&](Env&) { return names.unlink(root, path, open); });
+    const Id file = stat(path)->id;
+    RETURN_IF_ERROR(run([&](Env&) { return names.pin_open(root, path, session, seconds(1), std::nullopt, file); }));
+    return unlink(path);
   }
   Status release(const Id& file, const Id& session) {
     const std::vector<Id> these(1, session);

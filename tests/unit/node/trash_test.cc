@@ -168,10 +168,9 @@ TEST_CASE("restoring, purging and closing a file in the trash at the same time k
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     TrashRig rig(seed);
     const Id file = rig.put("/a", "one")->id;
-    Change open;
-    open.pinned_by = kRootDirectory;
     REQUIRE((rig.link("/a", "/b").ok() && rig.unlink("/b").ok()));
-    REQUIRE(rig.run([&](Env&) { return rig.names.unlink(rig.root, "/a", open); }).ok());
+    REQUIRE(rig.run([&](Env&) { return rig.tree.pin_open(kRootDirectory, "a", kRootDirectory, Change()); }).ok());
+    REQUIRE(rig.unlink("/a").ok());
     dht::LocalRecordsOptions slow;
     slow.delay_max = milliseconds(3);
     rig.records.set_options(slow);
