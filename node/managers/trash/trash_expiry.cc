@@ -80,9 +80,10 @@ Task<void> TrashExpiry::run() {
 // The age of a version does not depend on wall clocks, but is known only for what was removed while this node has led
 // the partition. For the rest, the time of the removal decides, too.
 bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const {
-  // Mounts count on the shortest time, however scarce space is.
+  // Mounts count on the shortest time, however scarce space is, and whatever the clocks say.
   const Duration least = seconds(std::min(label.retention_s, tree_.trash().departed_s()));
-  const Duration kept = std::max(least, Duration(seconds(label.retention_s)) / 1000 * kept_permille_);
+  if (least > Duration(0) && version > bin.history.unchanged_for(least, env_.now())) return false;
+  const Duration kept = Duration(seconds(label.retention_s)) / 1000 * kept_permille_;
   if (version <= bin.history.unchanged_for(kept, env_.now())) return true;
   const bool young = version > bin.first && version > bin.history.unchanged_for(std::min(kept, kAgeKnown), env_.now());
   return !young && label.removed <= env_.clock().wall_now().time_since_epoch().count() - kept.count();
