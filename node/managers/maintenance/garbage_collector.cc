@@ -185,13 +185,10 @@ Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
 }
 
 Task<Status> GarbageCollector::forget_operations(std::vector<VersionedKey> operations) {
-  // In the order of keys, with one partition key per batch, so that each batch concerns a single partition.
+  // A scan finds those of one partition together, so hardly a batch is a transaction.
   for (std::size_t at = 0; at < operations.size();) {
     BatchPlan plan;
-    const Id partition_key = operations[at].key.partition_key;
-    std::size_t count = 0;
-    for (; at < operations.size() && operations[at].key.partition_key == partition_key && count < kOperationsPerBatch;
-         ++at, ++count) {
+    for (const std::size_t end = std::min(at + kOperationsPerBatch, operations.size()); at < end; ++at) {
       plan.require_version(operations[at].key, operations[at].version);
       plan.erase(operations[at].key);
     }
