@@ -138,7 +138,7 @@ Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions 
     request.ranges.push_back({edit.append ? 0 : range.offset, range.bytes.size()});
     total += range.bytes.size();
   }
-  if (fits_inline(total, options)) {
+  if (total <= kDirectBytesMax && options.replicas == 0) {
     for (const FileEdit::Range& range : edit.ranges) {
       const ByteView bytes = range.bytes.view();
       request.bytes.insert(request.bytes.end(), bytes.begin(), bytes.end());

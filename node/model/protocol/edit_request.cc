@@ -32,7 +32,7 @@ Status validate(const EditRequest& request) {
     return beyond_maximum();
   ASSIGN_OR_RETURN(const std::uint64_t total, sum_ranges(request));
   if (!request.manifest) {
-    if (request.bytes.size() > kInlineMax) return Error(Code::too_large, "more bytes must be sent in chunks");
+    if (request.bytes.size() > kDirectBytesMax) return Error(Code::too_large, "more bytes must be sent in chunks");
     if (request.bytes.size() != total || request.upload)
       return Error(Code::invalid_argument, "the ranges do not match the number of bytes");
     return Status();

@@ -21,7 +21,7 @@ struct EditRequest {
   std::vector<FileRange> holes;       // what lies beyond the end of the file is ignored
   std::vector<FileRange> ranges;      // take the new bytes in turn; by offset, without overlaps
   bool append = false;                // the single range is written at the end of the file
-  // The new bytes: up to kInlineMax of them directly, more in chunks to which the upload refers.
+  // The new bytes: up to kDirectBytesMax of them directly, more in chunks to which the upload refers.
   ByteVector bytes;
   std::optional<chunker::Manifest> manifest;
   std::optional<UploadKey> upload;
@@ -30,6 +30,8 @@ struct EditRequest {
 };
 
 inline constexpr std::size_t kEditRangesMax = 4096;
+// A member stores these under a series of uploads, which spares it visiting the other chunks of the file.
+inline constexpr std::size_t kDirectBytesMax = 512 * kKiB;
 // The maximum number of extents that one change may write: 4 TiB in chunks of the default size.
 inline constexpr std::uint64_t kEditExtentsMax = std::uint64_t(1) << 20;
 

@@ -47,6 +47,20 @@ class ExtentQueue {
 
 }  // namespace
 
+std::optional<chunker::Manifest> list_of_chunks(const Extents& extents,
+                                                const std::vector<chunker::ManifestNode>& nodes) {
+  if (extents.size() + nodes.size() > chunker::kRootRecordsMax) return std::nullopt;
+  chunker::ManifestBuilder builder;
+  for (const chunker::Extent& extent : extents) builder.add(extent);
+  for (const chunker::ManifestNode& node : nodes) {
+    chunker::Extent whole{.chunk = node.id,
+                          .length = node.bytes.size(),
+                          .stored_size = static_cast<std::uint32_t>(chunker::kHeaderSize + node.bytes.size())};
+    builder.add(whole);
+  }
+  return builder.finish();
+}
+
 Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Patches patches, bool collected,
                                                             std::uint64_t size, std::uint64_t end) {
   const bool edits = file.inode.manifest.has_value();
@@ -58,22 +72,29 @@ Task<Result<NewContent>> FileService::Edit::apply_in_chunks(OpenedFile file, Pat
   }
   ManifestChanges changes(service_.edited_nodes_, std::move(base));
   blocks_bytes_ = 0;
+  UploadRun* run = nullptr;
+  Extents written;
   if (!patches.empty()) {
+    Task<Result<UploadRun*>> upload = collected ? uploading_in_series(file.inode, false) : uploading();
+    CO_ASSIGN_OR_RETURN(run, co_await std::move(upload));
     CO_ASSIGN_OR_RETURN(patches, co_await with_whole_blocks(file, std::move(patches)));
-    CO_RETURN_IF_ERROR(co_await write_patches(changes, std::move(patches)));
+    CO_RETURN_IF_ERROR(co_await write_patches(changes, std::move(patches), *run, written));
   }
   const std::uint64_t size_now = collected ? end : file.inode.size;
   CO_RETURN_IF_ERROR(co_await resize(changes, size_now));
   if (!collected) CO_RETURN_IF_ERROR(co_await change_manifest(changes, size));
   std::vector<chunker::ManifestNode> nodes = changes.new_nodes();
   for (const chunker::ManifestNode& node : nodes) service_.edited_nodes_.keep(node.id, node.bytes);
-  if (!nodes.empty()) {
-    CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
-    CO_RETURN_IF_ERROR(co_await run->add_nodes(std::move(nodes)));
-  }
-  if (run_) CO_RETURN_IF_ERROR(co_await run_->finish());
   NewContent content = NewContent::in_chunks(changes.manifest(), request_.upload);
-  if (run_) content.upload = run_->opened().upload;
+  if (collected) content.added = list_of_chunks(written, nodes);
+  if (!collected && (run_ || !nodes.empty())) {
+    CO_ASSIGN_OR_RETURN(run, co_await uploading());
+  }
+  if (run != nullptr) {
+    CO_RETURN_IF_ERROR(co_await run->add_nodes(std::move(nodes)));
+    CO_RETURN_IF_ERROR(co_await run->finish());
+    content.upload = run->opened().upload;
+  }
   content.keeps_uploads = edits;
   co_return content;
 }
@@ -105,8 +126,8 @@ Task<Result<Patches>> FileService::Edit::with_whole_blocks(const OpenedFile& fil
 }
 
 // Stores the patches: large ones in chunks of their own, the others together.
-Task<Status> FileService::Edit::write_patches(ManifestChanges& changes, Patches patches) {
-  CO_ASSIGN_OR_RETURN(UploadRun * run, co_await uploading());
+Task<Status> FileService::Edit::write_patches(ManifestChanges& changes, Patches patches, UploadRun& run,
+                                              Extents& written) {
   std::vector<FileRange> together;
   ByteVector joined;
   for (const auto& [offset, bytes] : patches.all()) {
@@ -121,7 +142,8 @@ Task<Status> FileService::Edit::write_patches(ManifestChanges& changes, Patches 
       const std::uint64_t length = std::min<std::uint64_t>(kBlock - begin % kBlock, bytes.size() - at);
       Extents extents;
       MemorySource source(ByteView(bytes).subspan(at, length));
-      CO_RETURN_IF_ERROR(co_await run->add_stream(ByteVector(), 0, source, begin, &extents, nullptr));
+      CO_RETURN_IF_ERROR(co_await run.add_stream(ByteVector(), 0, source, begin, &extents, nullptr));
+      written.insert(written.end(), extents.begin(), extents.end());
       CO_RETURN_IF_ERROR(co_await replace(changes, begin, begin + length, std::move(extents)));
       at += length;
     }
@@ -129,11 +151,11 @@ Task<Status> FileService::Edit::write_patches(ManifestChanges& changes, Patches 
   if (together.empty()) co_return Status();
   Extents extents;
   MemorySource source(joined);
-  CO_RETURN_IF_ERROR(co_await run->add_stream(ByteVector(), 0, source, 0, &extents, nullptr));
+  CO_RETURN_IF_ERROR(co_await run.add_stream(ByteVector(), 0, source, 0, &extents, nullptr));
+  written.insert(written.end(), extents.begin(), extents.end());
   ExtentQueue queue(extents);
   for (const FileRange& range : together) {
-    Extents written = queue.take(range.length);
-    CO_RETURN_IF_ERROR(co_await replace(changes, range.offset, range.offset + range.length, std::move(written)));
+    CO_RETURN_IF_ERROR(co_await replace(changes, range.offset, range.offset + range.length, queue.take(range.length)));
   }
   co_return Status();
 }

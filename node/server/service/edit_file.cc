@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration kBackoffMax = milliseconds(35);
 // Changes up to this size are collected beside the inode until there are enough for a chunk.
-constexpr std::size_t kPatchMax = 32 * kKiB;
+constexpr std::size_t kPatchMax = 64 * kKiB;
 // How many small changes are committed together.
 constexpr std::size_t kStepsMax = 64;
 constexpr std::size_t kStepsBytesMax = 512 * kKiB;
@@ -266,14 +266,14 @@ Task<Result<NewContent>> FileService::Edit::apply(OpenedFile file) {
   if (file.inode.patched) {
     CO_ASSIGN_OR_RETURN(patches, Patches::decode(*file.content));
   }
-  const bool writes_little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
   const bool collected =
-      writes_little && file.inode.manifest && small_max > 0 && request_.holes.empty() && size >= old_size;
+      !request_.bytes.empty() && file.inode.manifest && small_max > 0 && request_.holes.empty() && size >= old_size;
   const bool early = collected && service_.options_.holders && env_.buggify("edit: append to the write log");
   if (collected) {
     write_into(patches, ranges_, request_.bytes);
     if (small_ && !alone_) end = take_others(file.inode, patches, end);
-    if (patches.encoded_size() <= kPatchesMax && !early) co_return apply_patches(std::move(file), patches, end);
+    if (request_.bytes.size() <= kPatchMax && patches.encoded_size() <= kPatchesMax && !early)
+      co_return apply_patches(std::move(file), patches, end);
   }
   if (!service_.options_.holders) co_return Error(Code::unsupported, "this member cannot change files in place");
   if (file.inode.manifest && file.inode.uploads.size() >= service_.options_.uploads_max) {

@@ -11,21 +11,6 @@ namespace {
 constexpr std::uint64_t kLoggedFileMin = 16 * kMiB;
 constexpr std::size_t kLoggedPatchesMin = 5;
 
-// A manifest that names these chunks, if it needs no nodes.
-std::optional<chunker::Manifest> list_of_chunks(const std::vector<chunker::Extent>& extents,
-                                                const std::vector<chunker::ManifestNode>& nodes) {
-  if (extents.size() + nodes.size() > chunker::kRootRecordsMax) return std::nullopt;
-  chunker::ManifestBuilder builder;
-  for (const chunker::Extent& extent : extents) builder.add(extent);
-  for (const chunker::ManifestNode& node : nodes) {
-    chunker::Extent whole{.chunk = node.id,
-                          .length = node.bytes.size(),
-                          .stored_size = static_cast<std::uint32_t>(chunker::kHeaderSize + node.bytes.size())};
-    builder.add(whole);
-  }
-  return builder.finish();
-}
-
 }  // namespace
 
 // What one change appends to a log.
@@ -68,13 +53,13 @@ bool FileService::Edit::begins_log(const Inode& inode, const Patches& patches) {
 }
 
 // Each attempt needs an upload of its own, since it continues the series from the number that it has found.
-Task<Result<UploadRun*>> FileService::Edit::uploading_in_series(const Inode& inode) {
+Task<Result<UploadRun*>> FileService::Edit::uploading_in_series(const Inode& inode, bool for_log) {
   co_await stop_series(false);
   const Id id = next_in_series(inode.uploads, env_.random());
   CO_ASSIGN_OR_RETURN(OpenedUpload opened,
                       co_await service_.open_own_upload(target_.directory.id, target_.name, id, left()));
   // Its chunks are read in small parts.
-  opened.policy.chunks.compression = chunker::Compression::none;
+  if (for_log) opened.policy.chunks.compression = chunker::Compression::none;
   StoreOptions options;
   options.record_timeout = left();
   series_run_ = std::make_unique<UploadRun>(env_, files_, *service_.options_.holders, std::move(opened), options);
@@ -118,7 +103,7 @@ Task<Result<NewContent>> FileService::Edit::apply_in_log(OpenedFile file, Patche
   }
   append.end = append.log.position_of(stored_size);
   Result<UploadRun*> run = Code::internal;
-  if (collected) run = co_await uploading_in_series(inode);
+  if (collected) run = co_await uploading_in_series(inode, true);
   if (!collected) run = co_await uploading();
   if (!run.ok()) co_return run.error();
   append.add_patches(patches);

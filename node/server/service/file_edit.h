@@ -17,6 +17,10 @@ inline std::uint64_t end_of_hole(const FileRange& hole, std::uint64_t size) {
   return hole.offset >= size ? size : hole.offset + std::min(hole.length, size - hole.offset);
 }
 
+// A manifest that names these chunks, if it needs no nodes.
+std::optional<chunker::Manifest> list_of_chunks(const std::vector<chunker::Extent>& extents,
+                                                const std::vector<chunker::ManifestNode>& nodes);
+
 // Other requests may commit it together with their own change. Shared, since its request may be cancelled meanwhile.
 struct FileService::SmallEdit {
   std::vector<FileRange> ranges;
@@ -68,14 +72,15 @@ class FileService::Edit {
   static bool begins_log(const Inode& inode, const Patches& patches);
   Task<Status> log_change(LogAppend& append, UploadRun& run, std::uint64_t old_size, std::uint64_t size);
   Task<Result<Patches>> with_whole_blocks(const OpenedFile& file, Patches patches);
-  Task<Status> write_patches(ManifestChanges& changes, Patches patches);
+  // Adds the new extents to `written`.
+  Task<Status> write_patches(ManifestChanges& changes, Patches patches, UploadRun& run, Extents& written);
   // Replaces bytes [begin, end) of the file, and accounts for the memory that this takes.
   Task<Status> replace(ManifestChanges& changes, std::uint64_t begin, std::uint64_t end, Extents extents);
   Task<Status> resize(ManifestChanges& changes, std::uint64_t size);
   Task<Status> change_manifest(ManifestChanges& changes, std::uint64_t size);
 
   Task<Result<UploadRun*>> uploading();
-  Task<Result<UploadRun*>> uploading_in_series(const Inode& inode);
+  Task<Result<UploadRun*>> uploading_in_series(const Inode& inode, bool for_log);
   Task<void> stop_series(bool committed);
   Task<Status> find_new_extents();
   // Before the change waits for others. The next attempt reads the chunk list of the new bytes again.

@@ -53,6 +53,8 @@ Task<Result<std::size_t>> write(FileRig* rig, SlowMember* member, std::uint64_t 
     FileEdit::Range& range = edit.ranges.emplace_back();
     range.offset = offset;
     range.bytes = Buffer::copy_of(bytes);
+    // So it does not continue a series.
+    edit.holes.push_back(FileRange{offset, 1});
     auto written = co_await editor.apply("/f", std::move(edit), options);
     const bool again = written.is(Code::busy) || written.is(Code::timed_out) || written.is(Code::outcome_unknown);
     if (written.ok()) EXPECT_LE(written->uploads.size(), kUploads);
@@ -63,6 +65,30 @@ Task<Result<std::size_t>> write(FileRig* rig, SlowMember* member, std::uint64_t 
 }
 
 }  // namespace
+
+TEST_CASE("writes that a member stores take a single place among the uploads of a file") {
+  FileRig rig;
+  ByteVector model = random_bytes(4 * kMiB, 1);
+  REQUIRE(rig.store("/f", model).ok());
+  Storer editor(rig.machine.env(), rig.files, rig.holders);
+  for (std::uint64_t i = 0; i < 20; ++i) {
+    const ByteVector fresh = random_bytes(i % 2 == 0 ? 50'000 : 300'000, 100 + i);
+    std::ranges::copy(fresh, model.begin() + static_cast<std::ptrdiff_t>(i * 100'000));
+    const FileEdit edit{.ranges = {{.offset = i * 100'000, .bytes = Buffer::copy_of(fresh)}}};
+    const auto written = rig.run([&](Env&) { return editor.apply("/f", edit, StoreOptions()); });
+    REQUIRE(written.ok());
+    EXPECT_LE(written->uploads.size(), 2u);
+  }
+  rig.run_background_jobs();
+  rig.collect_garbage();
+  EXPECT(*rig.fetch("/f") == model);
+  const AuditReport report = rig.audit();
+  EXPECT((report.defects == 0 && report.pending_cleanups == 0));
+  REQUIRE(rig.unlink("/f").ok());
+  rig.run_background_jobs();
+  rig.collect_garbage();
+  EXPECT_EQ(rig.audit().chunks, 0);
+}
 
 TEST_CASE("a file with many chunks can be changed any number of times by short requests") {
   FileRig rig;

@@ -80,7 +80,7 @@ Task<Result<Inode>> write_bytes(HeldMember* member, std::string path, std::size_
 }
 
 Task<void> write_slowly(HeldMember* member, bool* done) {
-  auto written = co_await write_bytes(member, "/large", 40'000);
+  auto written = co_await write_bytes(member, "/large", 70'000);
   *done = written.ok();
 }
 

@@ -199,7 +199,7 @@ TEST_CASE("an upload that stays unconfirmed for days keeps its chunks, even if a
   auto stored = commit(rig, begun);
   REQUIRE(stored.ok());
   // A change replaces a manifest node. Most chunks below it stay in use.
-  const ByteVector changed = random_bytes(40'000, 2);
+  const ByteVector changed = random_bytes(70'000, 2);
   auto edited = rig.write("/f", 0, changed);
   REQUIRE(edited.ok());
   std::copy(changed.begin(), changed.end(), content.begin());
