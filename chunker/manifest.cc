@@ -29,7 +29,7 @@ Error bad_manifest(std::string_view why) { return Error(Code::damaged, "manifest
 Id hash_of(const Manifest& manifest) {
   ByteVector bytes;
   Encoder encoder(bytes);
-  encoder(manifest.version, manifest.level, manifest.size, manifest.records);
+  encoder(manifest.version, manifest.level, manifest.size, manifest.records, manifest.holes);
   return sha256(bytes);
 }
 
@@ -49,6 +49,7 @@ Status validate(const Manifest& manifest) {
   if (manifest.level > 0 && manifest.records.empty()) return bad_manifest("levels without records");
   ASSIGN_OR_RETURN(RecordTotals total, sum_records(manifest.level, manifest.records));
   if (total.length != manifest.size) return bad_manifest("the extents do not add up to the size");
+  if (manifest.holes > manifest.size) return bad_manifest("the holes exceed the size");
   if (manifest.etag != etag_from(hash_of(manifest))) return bad_manifest("wrong ETag");
   return {};
 }

@@ -36,14 +36,15 @@ struct Manifest {
   std::uint8_t level = 0;  // 0: the records are extents; n: they refer to nodes of level n - 1
   std::uint64_t size = 0;  // of the file: the sum of the records' lengths
   std::vector<Record> records;
-  Etag etag{};  // derived from the fields above
+  std::uint64_t holes = 0;  // bytes of the file; fewer after an edit that has replaced very many extents
+  Etag etag{};              // derived from the fields above
 
   Manifest() { update_etag(); }
   // Updates the ETag. Must be called after changing any field above it.
   void update_etag();
 
   bool operator==(const Manifest&) const = default;
-  VORTEX_FIELDS(version, level, size, records, etag)
+  VORTEX_FIELDS(version, level, size, records, holes, etag)
 };
 
 // Checks what decoding does not. Returns `damaged` or `unsupported_version`. Required for every manifest that was

@@ -29,6 +29,7 @@ void NodeCutter::flush(std::vector<ManifestNode>& nodes, std::vector<Record>& re
 void ManifestBuilder::add(const Extent& extent) {
   CHECK(extent.length <= kFileSizeMax - size_);
   size_ += extent.length;
+  if (extent.is_hole()) holes_ += extent.length;
   add(0, encode_extent(extent));
 }
 
@@ -57,6 +58,7 @@ Manifest ManifestBuilder::finish() {
   Manifest manifest;
   manifest.level = static_cast<std::uint8_t>(level);
   manifest.size = size_;
+  manifest.holes = holes_;
   if (level < levels_.size()) manifest.records = std::move(levels_[level].head);
   manifest.update_etag();
   return manifest;

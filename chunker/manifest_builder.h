@@ -43,7 +43,7 @@ class ManifestBuilder {
 
   std::vector<Level> levels_;
   std::vector<ManifestNode> nodes_;
-  std::uint64_t size_ = 0;
+  std::uint64_t size_ = 0, holes_ = 0;
 };
 
 }  // namespace vnetfs::chunker

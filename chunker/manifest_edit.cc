@@ -85,6 +85,22 @@ Task<Result<Change>> align_to_extents(ManifestReader& reader, std::uint64_t begi
   co_return std::move(change);
 }
 
+// The bytes in holes outside of [begin, end). Only files with holes pay for counting, and only for so many extents: the
+// others are assumed to be holes if they are replaced, and data if they are kept.
+Task<Result<std::uint64_t>> holes_outside(ManifestReader& reader, std::uint64_t begin, std::uint64_t end) {
+  constexpr std::size_t kCountedMax = 16'384;
+  const std::uint64_t size = reader.manifest().size, all = reader.manifest().holes;
+  if (all == 0 || begin == end) co_return all;
+  const bool counts_kept = end == size && begin < end - begin;
+  const std::uint64_t from = counts_kept ? 0 : begin, to = counts_kept ? begin : end;
+  if (from == to) co_return std::uint64_t(0);
+  CO_ASSIGN_OR_RETURN(const ExtentLookup found, co_await reader.find(from, to - from, kCountedMax));
+  std::uint64_t holes = 0;
+  for (const auto& [offset, extent] : found.extents)
+    if (extent.is_hole()) holes += std::min(offset + extent.length, to) - std::max(offset, from);
+  co_return counts_kept ? holes : all - std::min(all, holes + (to - std::min(to, found.covered_to)));
+}
+
 // Rewrites the nodes of one level, from the one that contains the beginning of the change until a node boundary
 // coincides with an old one. If the data behind is `moved`, that is the end of the file. Returns the change of the next
 // level.
@@ -187,6 +203,7 @@ Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::ui
     if (extent.length > kFileSizeMax - edit.manifest.size)
       co_return Error(Code::too_large, "the file would be too large");
     edit.manifest.size += extent.length;
+    if (extent.is_hole()) edit.manifest.holes += extent.length;
   }
   // Splitting extents at both ends of the range may add two.
   CO_ASSIGN_OR_RETURN(RecordTotals totals, sum_records(manifest.level, manifest.records));
@@ -196,6 +213,8 @@ Task<Result<ManifestEdit>> splice(NodeSource& source, Manifest manifest, std::ui
   const std::uint8_t level = manifest.level;
   NewNodes new_nodes;
   ManifestReader reader(source, std::move(manifest));
+  CO_ASSIGN_OR_RETURN(const std::uint64_t holes_kept, co_await holes_outside(reader, begin, end));
+  edit.manifest.holes = std::min(edit.manifest.holes + holes_kept, edit.manifest.size);
   CO_ASSIGN_OR_RETURN(Change change, co_await align_to_extents(reader, begin, end, std::move(replacement)));
   for (std::uint8_t at = 0; at < level; ++at) {
     CO_ASSIGN_OR_RETURN(change, co_await rewrite_nodes(reader, at, std::move(change), moved, new_nodes));

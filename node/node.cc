@@ -159,6 +159,8 @@ Task<Status> Node::Parts::open() {
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.parts_if_busy = [this](const Id& partition_key) { return metadata->parts_if_busy(partition_key); };
   tree.committed = [this](const Id& partition_key, dht::Version version) { metadata->note(partition_key, version); };
+  tree.parts.entries_max = options.part_entries;
+  tree.parts.count_one_in = static_cast<std::uint32_t>(options.part_entries / 8 + 1);
   tree.paths = &metadata->paths();
   tree.trash.partitions = [this] { return metadata->table().partitions(); };
   tree.trash.kept = options.trash;

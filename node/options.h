@@ -83,6 +83,7 @@ struct NodeOptions {
   Duration rereplicate_after = std::chrono::minutes(10);
   // Chunks are kept for this time after their last reference is removed.
   Duration reclaim_grace = std::chrono::hours(1);
+  std::size_t part_entries = 131'072;  // a larger part of a directory is split; only tests change it
   // Removed files are kept in the trash for this time, unless a policy says otherwise.
   Duration trash = std::chrono::hours(24);
 

@@ -46,7 +46,8 @@
   X(171, PinOpenFile, PinOpenFileRequest, PinOpenFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(172, LockFile, LockFileRequest, LockFileResponse, 16 * kKiB, 0, 0, frame, false, client, normal) \
   X(173, UnlockFile, UnlockFileRequest, Empty, 1 * kKiB, 0, 0, frame, false, client, normal) \
-  X(174, CancelAttempt, CancelAttemptRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal)
+  X(174, CancelAttempt, CancelAttemptRequest, Empty, 1 * kKiB, 0, 0, frame, true, client, normal) \
+  X(175, LeaseLocks, LeaseLocksRequest, LockFileResponse, 64 * kKiB, 0, 0, frame, false, client, normal)
 
 #define VORTEX_TRASH_MESSAGES(X) \
   X(223, ListTrash, ListTrashRequest, ListTrashResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
@@ -61,6 +62,6 @@
   X(241, ReturnWriteLease, ReturnWriteLeaseRequest, Empty, 2 * kKiB, 0, 0, frame, true, client, normal) \
   X(242, WatchWriteLeases, WatchWriteLeasesRequest, WatchWriteLeasesResponse, 128 * kKiB, 0, 0, frame, true, client, normal) \
   X(243, RecallWriteLease, RecallWriteLeaseRequest, Empty, 2 * kKiB, 0, 0, frame, true, member, normal) \
-  X(290, LeaseDirectory, LeaseDirectoryRequest, LeaseDirectoryResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
+  X(290, LeaseDirectory, LeaseDirectoryRequest, LeaseDirectoryResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(292, RecallDirectories, RecallDirectoriesRequest, RecallDirectoriesResponse, 1 * kKiB, 0, 0, frame, true, member, normal)
 // clang-format on

@@ -152,7 +152,7 @@ Task<Result<Inode>> ProgramSession::stat(std::string path) {
   CO_RETURN_IF_ERROR(enter(parsed.names));
   auto cached = mount_.find_cached(parsed.names);
   if (cached.is(Code::not_found)) co_return cached.error();
-  if (cached.ok() && (*cached)->type != FileType::symlink && !parsed.directory) co_return **cached;
+  if (cached.ok() && cached->type != FileType::symlink && !parsed.directory) co_return cached;
   co_return co_await parts_.names.stat(std::move(path), true, parts_.timeout);
 }
 

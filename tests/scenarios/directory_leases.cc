@@ -1,5 +1,5 @@
 // Programs on three mounts create, rename, remove, look up and list the same names in bursts, so that the mounts buffer
-// files and whole directories under write leases, while nodes and mounts suffer all faults.
+// files, whole directories and removals under write leases, while nodes and mounts suffer all faults.
 //
 // The operations on each directory must be linearizable, each within its call. Only those of a burst whose leases may
 // have been revoked can happen later or never. A file that was closed must have its content for everyone who finds it.
@@ -34,7 +34,7 @@ struct Bursts {
   std::vector<BurstDirectory> directories{kBurstDirectories};
   std::map<std::uint16_t, Duration> closed;  // by the number of the file
   std::uint16_t files = 0;
-  std::uint64_t buffered = 0, unconfirmed = 0, lost = 0;
+  std::uint64_t buffered = 0, removals = 0, unconfirmed = 0, lost = 0;
   std::size_t silences = 0;  // that are still to come
   std::set<std::string> ended;
   bool stopping = false;
@@ -62,16 +62,27 @@ class Burst {
 
   // Gets the directory a lease.
   Task<Status> create_other() {
-    CO_RETURN_IF_ERROR(co_await names_.make(*directory_, "other" + std::to_string(++bursts_.files), node::NewInode()));
+    last_other_ = "other" + std::to_string(++bursts_.files);
+    CO_RETURN_IF_ERROR(co_await names_.make(*directory_, last_other_, node::NewInode()));
+    co_return Status();
+  }
+
+  // Gets it an exclusive one.
+  Task<Status> remove_others() {
+    removes_ = true;
+    for (int removals = 0; removals < 2; ++removals) {
+      CO_RETURN_IF_ERROR(co_await create_other());
+      CO_RETURN_IF_ERROR(co_await names_.remove(*directory_, last_other_, node::RemoveWhat::file));
+    }
     co_return Status();
   }
 
   Task<Status> step() {
     const std::size_t name = env_.random().below(kBurstNames), choice = env_.random().below(20);
-    if (choice < 8) return create(name);
-    if (choice < 15) return look_up(name);
-    if (choice < 16) return list();
-    return change(choice < 18 ? Kind::rename : Kind::remove, name);
+    if (choice < (removes_ ? 6 : 8)) return create(name);
+    if (choice < (removes_ ? 9 : 15)) return look_up(name);
+    if (choice < (removes_ ? 10 : 16)) return list();
+    return change(choice % 2 == 0 ? Kind::rename : Kind::remove, name);
   }
 
   Task<Status> look_up(std::size_t name) {
@@ -154,7 +165,7 @@ class Burst {
     auto entry = co_await names_.look_up(*directory_, std::to_string(name));
     if (kind == Kind::rename && entry.ok() && entry->inode->buffered) {
       // If the lease is revoked, the file may be created under its new name only.
-      late_.push_back(&begin(Kind::create, to));
+      late_.push_back(&begin(Kind::put, to));
       late_.back()->file = static_cast<std::uint16_t>(entry->status.uid);
     }
     NameOperation& operation = begin(kind, name);
@@ -166,6 +177,7 @@ class Burst {
       done = co_await names_.rename(*directory_, std::to_string(name), *directory_, std::to_string(to),
                                     node::RenameMode::replace);
     }
+    bursts_.removals += directory_->lease && directory_->lease->pending.contains(directory_->lease->barrier);
     co_return end(operation, std::move(done));
   }
 
@@ -183,7 +195,7 @@ class Burst {
     if (done.is(Code::exists)) operation.outcome = NameOperation::Outcome::exists;
     if (!done.ok() && operation.outcome == NameOperation::Outcome::done) return done;
     operation.ended = now();
-    operation.known = !leased_;
+    operation.known = !leased_ && !directory_->lease;
     unconfirmed_.push_back(&operation);
     return Status();
   }
@@ -194,6 +206,8 @@ class Burst {
   Bursts& bursts_;
   const std::size_t number_;
   node::MountedInode* directory_ = nullptr;
+  std::string last_other_;
+  bool removes_ = false;
   bool leased_ = false;  // when the last operation began
   std::vector<NameOperation*> unconfirmed_, late_;
   std::optional<Duration> made_, missed_;
@@ -203,7 +217,9 @@ bool has_space(const BurstDirectory& directory) { return directory.operations.si
 
 Task<Status> make_burst(Env& env, Burst& burst, const BurstDirectory& directory) {
   CO_RETURN_IF_ERROR(co_await burst.enter(env.random().chance(0.7)));
-  if (env.random().chance(0.6)) CO_RETURN_IF_ERROR(co_await burst.create_other());
+  const std::uint64_t lease = env.random().below(5);
+  if (lease < 2) CO_RETURN_IF_ERROR(co_await burst.create_other());
+  if (lease > 2) CO_RETURN_IF_ERROR(co_await burst.remove_others());
   for (std::uint64_t left = 1 + env.random().below(6); left > 0 && has_space(directory); --left) {
     CO_RETURN_IF_ERROR(co_await burst.step());
     CO_RETURN_IF_ERROR(co_await sleep_up_to(env, 100));
@@ -218,10 +234,10 @@ Task<Status> run_burst(Env& env, SimulatedMount& mount, Bursts& bursts, Machine&
   node::ClientSession& session = mount.files().session();
   CO_ASSIGN_OR_RETURN(const Id before, co_await session.session(seconds(5)));
   const Duration begun = bursts.world.now();
-  const std::uint64_t losses = entries.losses(), buffered = bursts.buffered;
+  const std::uint64_t losses = entries.losses(), buffered = bursts.buffered + bursts.removals;
   Burst burst(env, mount, bursts, static_cast<std::size_t>(directory - bursts.directories.begin()));
   (void)(co_await make_burst(env, burst, *directory)).ok();
-  if (bursts.silences > 0 && bursts.buffered > buffered && env.random().chance(0.15)) {
+  if (bursts.silences > 0 && bursts.buffered + bursts.removals > buffered && env.random().chance(0.15)) {
     --bursts.silences;
     silence(env, bursts.world, machine);
   }
@@ -273,6 +289,7 @@ Task<Status> read_bursts(Env& env, ClusterPlan plan, node::AccessKeyText key, Bu
 
 void check_bursts(Run& run, const Bursts& bursts) {
   run.measure("files buffered", bursts.buffered);
+  run.measure("removals and renames buffered", bursts.removals);
   run.measure("bursts unconfirmed", bursts.unconfirmed);
   run.measure("entries lost", bursts.lost);
   for (const BurstDirectory& directory : bursts.directories) {
@@ -328,7 +345,7 @@ void directory_leases(Run& run) {
 }
 
 const Registration directory_leases_registration("directory-leases",
-                                                 "no client misses the files that a mount has buffered",
+                                                 "no client misses the changes of names that a mount has buffered",
                                                  directory_leases);
 
 }  // namespace

@@ -10,6 +10,9 @@ node::MountOptions options_to_mount(std::string root) {
   node::MountOptions options;
   options.path = std::move(root);
   options.timeout = kActorTimeout;
+  options.entries.lease_after = 1;
+  options.entries.pause_max = seconds(5);
+  options.files.lock_lease_after = 1;
   return options;
 }
 
@@ -87,13 +90,15 @@ Task<Status> MountActor::link(std::string from, std::string to) {
 Task<Status> MountActor::rename(std::string from, std::string to) {
   CO_ASSIGN_OR_RETURN(const Name source, co_await look_up_existing(std::move(from)));
   CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(to)));
-  co_return co_await mount_.names().rename(*source.directory, source.name, *name.directory, name.name,
-                                           node::RenameMode::replace);
+  CO_RETURN_IF_ERROR(co_await mount_.names().rename(*source.directory, source.name, *name.directory, name.name,
+                                                    node::RenameMode::replace));
+  co_return co_await sync(*name.directory);
 }
 
 Task<Status> MountActor::remove(std::string path) {
   CO_ASSIGN_OR_RETURN(const Name name, co_await look_up_existing(std::move(path)));
-  co_return co_await mount_.names().remove(*name.directory, name.name, node::RemoveWhat::file);
+  CO_RETURN_IF_ERROR(co_await mount_.names().remove(*name.directory, name.name, node::RemoveWhat::file));
+  co_return co_await sync(*name.directory);
 }
 
 Task<Status> MountActor::open(std::string path, SimulatedMount::Descriptor& opened) {

@@ -60,6 +60,7 @@ struct ClusterPlan {
   bool accept_old_data = false;
   Duration trash{0};  // unlike real nodes, none by default
   std::uint64_t metadata_memory = node::NodeOptions().metadata_memory;
+  std::size_t part_entries = node::NodeOptions().part_entries;
   std::vector<net::NodeLocation> locations;  // the same
   Duration rereplicate_after = node::NodeOptions().rereplicate_after;
 };

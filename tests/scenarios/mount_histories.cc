@@ -39,7 +39,7 @@ struct MountHistories {
   std::vector<EditedFile> unlocked, locked;
   std::vector<RenamedFiles> directories;
   std::uint16_t values = 0;
-  std::uint64_t leased = 0, losses = 0;
+  std::uint64_t leased = 0, leased_locks = 0, losses = 0;
   std::size_t silences = 0;  // that are still to come
   std::set<std::string> ended;
   bool stopping = false;
@@ -138,6 +138,12 @@ class FileProgram {
   }
 
   Task<Status> use_locked() {
+    for (std::uint64_t left = 1 + here_.env.random().below(3); left > 0 && has_space(); --left)
+      CO_RETURN_IF_ERROR(co_await use_locked_once());
+    co_return Status();
+  }
+
+  Task<Status> use_locked_once() {
     if (here_.env.random().chance(0.3)) CO_RETURN_IF_ERROR(co_await read());
     node::AdvisoryLock lock;
     lock.kind = file_.lock;
@@ -145,6 +151,7 @@ class FileProgram {
     const node::ClientSession::Ticket ticket = mount_.files().session().new_ticket();
     CO_ASSIGN_OR_RETURN(const net::LockOutcome outcome, co_await mount_.files().locks().lock(*open_, lock, ticket));
     if (outcome != net::LockOutcome::granted) co_return Code::busy;
+    here_.histories.leased_locks += (*open_)->lock_lease.state == node::LockLease::State::held;
     CO_RETURN_IF_ERROR(co_await read());
     CO_RETURN_IF_ERROR(co_await here_.risk_silence());
     if (lock.exclusive) CO_RETURN_IF_ERROR(co_await change(Locked::yes));
@@ -294,6 +301,17 @@ class NameProgram {
     co_return Status();
   }
 
+  // What was answered from the buffer counts once that is stored under its lease.
+  Task<void> confirm() {
+    if (buffered_.empty()) co_return;
+    Status stored = co_await names_.entries().store_all();
+    while (!stored.ok() && !stored.is(Code::cancelled)) stored = co_await names_.entries().store_all();
+    const bool held =
+        here_.now() < buffered_.front()->begun + node::kWriteLeaseTrusted && names_.files().session().valid();
+    for (NameOperation* operation : buffered_)
+      operation->known = stored.ok() && held && names_.entries().losses() == losses_;
+  }
+
  private:
   using Kind = NameOperation::Kind;
 
@@ -316,6 +334,8 @@ class NameProgram {
     if (done.is(Code::exists)) operation.outcome = NameOperation::Outcome::exists;
     operation.known = done.ok() || operation.outcome != NameOperation::Outcome::done;
     operation.ended = here_.now();
+    if (!directory_->lease || directory_->lease->pending.empty()) return done;
+    if (std::exchange(operation.known, false)) buffered_.push_back(&operation);
     return done;
   }
 
@@ -338,6 +358,8 @@ class NameProgram {
   node::Mount& names_;
   RenamedFiles& files_;
   node::MountedInode* directory_ = nullptr;
+  const std::uint64_t losses_ = names_.entries().losses();
+  std::vector<NameOperation*> buffered_;
 };
 
 Task<void> edit_files(MountedMachine& here, bool locks) {
@@ -383,6 +405,7 @@ Task<void> rename_files(MountedMachine& here) {
       NameProgram program(here, *files);
       const Status entered = co_await program.enter();
       if (entered.ok()) (void)(co_await program.step()).ok();
+      co_await program.confirm();
     }
     alive = co_await sleep_up_to(here.env, 900);
   }
@@ -393,6 +416,8 @@ Task<void> run_history_mount(Env& env, ClusterPlan plan, node::AccessKeyText key
   node::MountOptions options;
   options.timeout = seconds(5);
   options.entries.lease_after = static_cast<unsigned>(env.random().below(2));
+  options.entries.pause_max = seconds(2);
+  options.files.lock_lease_after = static_cast<unsigned>(env.random().below(3));
   SimulatedMount mount(env, plan, key, options);
   MountedMachine here{env, mount, *histories, *machine};
   Status started = co_await mount.start(), alive;
@@ -515,6 +540,7 @@ void mount_histories(Run& run) {
   cut_power_and_restart(world, plan);
   if (!succeeds("reader", read_histories)) return;
   run.measure("changes under leases", histories.leased);
+  run.measure("locks under leases", histories.leased_locks);
   run.measure("leases or changes lost", histories.losses);
   for (std::size_t i = 0; i < kHistoriesOfKind; ++i) {
     check_history(run, histories.unlocked[i].name, histories.unlocked[i].operations, Cells());

@@ -306,6 +306,7 @@ void mounts_keeping(Run& run) {
   Sharing sharing;
   KilledAtEnd killed(world);
   ClusterPlan plan;
+  if (world.dice("split directories").one_in(2)) plan.part_entries = 1;
   node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;
   for (std::size_t number = 0; number < kKeepers; ++number)

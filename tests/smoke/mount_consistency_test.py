@@ -7,6 +7,7 @@ usage: mount_consistency_test.py PROGRAMS [ROUNDS] [PART...]   (default: 150 rou
 
 import contextlib
 import errno
+import fcntl
 import os
 import random
 import signal
@@ -120,6 +121,69 @@ def burst(here, there, rounds):
             changed = os.stat(f"{here}/{number}").st_mtime_ns
             expect(os.stat(f"{there}/{number}").st_mtime_ns == changed, f"round {number}: an old time of a directory")
             expect(read(f"{there}/{number}/last") == text(number), f"round {number}: an old content")
+
+
+def sweep(here, there, rounds):
+    """Many files are removed, renamed and replaced, which the mount buffers, and looked at or written elsewhere."""
+    for number in range(rounds // 30 + 1):
+        top, other = f"{here}/{number}", f"{there}/{number}"
+        os.mkdir(top)
+        for index in range(60):
+            write(f"{top}/{index}", b"%d" % index)
+        for index in range(20):
+            os.unlink(f"{top}/{index}")
+            os.rename(f"{top}/{index + 20}", f"{top}/{index + 40}")
+        write(top + "/draft", b"edited")
+        os.rename(top + "/draft", top + "/40")
+        if number % 3 == 0:
+            expect(not os.path.exists(other + "/19"), f"round {number}: a removed file is found")
+        elif number % 3 == 1:
+            expect(read(other + "/59") == b"39", f"round {number}: a replaced file is read")
+        write(other + "/19", b"again")
+        expected = {"19": b"again", "40": b"edited", **{str(index + 20): b"%d" % index for index in range(21, 40)}}
+        for seen in (top, other):
+            expect({name: read(f"{seen}/{name}") for name in os.listdir(seen)} == expected, f"round {number}: other files")
+
+
+def locking(here, there, rounds):
+    """Programs of one machine share the locks of a file without the cluster, and exclude one elsewhere."""
+    write(here + "/counter", b"0")
+
+    def count(top, times, pause):
+        with open(top + "/counter", "r+b", buffering=0) as file:
+            for _ in range(times):
+                fcntl.flock(file, fcntl.LOCK_EX)
+                os.pwrite(file.fileno(), b"%d" % (int(os.pread(file.fileno(), 20, 0)) + 1), 0)
+                fcntl.flock(file, fcntl.LOCK_UN)
+                time.sleep(pause)
+
+    programs = [threading.Thread(target=count, args=arguments)
+                for arguments in ((here, rounds, 0), (here, rounds, 0), (there, 3, 0.05))]
+    for program in programs:
+        program.start()
+    for program in programs:
+        program.join()
+    expect(read(there + "/counter") == b"%d" % (2 * rounds + 3), "an increment is lost")
+    write(here + "/ranges", b"")
+    with open(here + "/ranges", "r+b") as file, open(there + "/ranges", "r+b") as other:
+        for byte in range(0, 10, 2):
+            fcntl.lockf(file, fcntl.LOCK_EX, 1, byte)
+        fcntl.lockf(other, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 7)
+        fails(errno.EAGAIN, fcntl.lockf, other, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 8)
+
+
+def sparse(here, there, rounds):
+    """Holes take no blocks, and data always does."""
+    with open(here + "/f", "wb", buffering=0) as file:
+        file.truncate(1 << 30)
+        expect(os.stat(there + "/f").st_blocks == 0, "a hole has blocks")
+        for number in range(1, rounds // 2):
+            os.pwrite(file.fileno(), random.randbytes(100_000), number << 23)
+            for top in (here, there):
+                used = os.stat(top + "/f").st_blocks * 512
+                expect(number * 100_000 <= used < number * 110_000, f"round {number}: {used} bytes are used")
+        file.truncate((1 << 23) + 50_000)
+    until("the rest takes no blocks", lambda: 50_000 <= os.stat(there + "/f").st_blocks * 512 < 60_000)
 
 
 def racing(here, there, rounds):
@@ -261,7 +325,8 @@ def wait_channel(thread):
         return ""
 
 
-PARTS = closed, replaced, rotated, both_open, names, burst, racing, both_rename, tail, descriptors, git_add, suspended
+PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, sparse, racing, both_rename, tail, descriptors,
+         git_add, suspended)
 
 
 def main():

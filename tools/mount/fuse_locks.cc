@@ -52,9 +52,8 @@ void change_lock(fuse_req_t request, OpenFiles::Use& use, AdvisoryLock lock, boo
   FuseServer& server = server_of(request);
   if (release) return server.start(request, give_back(server, request, use, lock));
   if (!wait) return server.start(request, acquire(server, request, use, lock, 0));
-  node::ClientSession& session = server.open_files().session();
-  const Ticket ticket = session.new_ticket();
-  std::function<void()> interrupt = [&session, ticket] { session.interrupt(ticket); };
+  const Ticket ticket = server.open_files().session().new_ticket();
+  std::function<void()> interrupt = [&server, ticket] { server.open_files().lock_leases().interrupt(ticket); };
   server.start(request, acquire(server, request, use, lock, ticket), std::move(interrupt));
 }
 void on_setlk(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock* lock, int sleep) {

@@ -96,7 +96,7 @@ struct stat stat_of(const node::FileStatus& status) {
   out.st_gid = status.gid;
   out.st_rdev = status.device;
   out.st_size = static_cast<off_t>(status.size);
-  out.st_blocks = static_cast<blkcnt_t>((status.size + kBlock - 1) / kBlock);
+  out.st_blocks = static_cast<blkcnt_t>((status.used + kBlock - 1) / kBlock);
   out.st_blksize = kBestBlock;
   out.st_atim = time_of(status.accessed);
   out.st_mtim = time_of(status.modified);

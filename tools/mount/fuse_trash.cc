@@ -35,7 +35,8 @@ Task<void> look_up_item(fuse_req_t request, TrashView::Item directory, std::stri
 Task<void> look_up_view(fuse_req_t request, fuse_ino_t parent) {
   FuseServer& server = server_of(request);
   const std::string name(kTrashViewName);
-  const Status flushed = co_await server.files().entries().flush_pending(server.inode(parent));
+  // It shows removals in all directories below.
+  const Status flushed = co_await server.files().entries().store_all();
   if (!flushed.ok()) co_return fail(request, flushed.error());
   auto stored = co_await server.files().look_up(server.inode(parent), name);
   if (stored.is(Code::not_found))
@@ -66,7 +67,7 @@ Task<void> restore_item(fuse_req_t request, TrashView::Item directory, std::stri
   auto item = co_await trash.look_up(std::move(directory), std::move(name));
   if (!item.ok()) co_return fail(request, item.error());
   node::MountedInode& to = server_of(request).inode(to_parent);
-  const Status flushed = co_await server_of(request).files().entries().flush_pending(to);
+  const Status flushed = co_await server_of(request).files().entries().leases().flush(to);
   if (!flushed.ok()) co_return fail(request, flushed.error());
   reply_status(request, co_await trash.restore(std::move(*item), to, std::move(to_name)));
 }

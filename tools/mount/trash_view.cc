@@ -49,7 +49,7 @@ TrashView::Item TrashView::make_item(std::string top, std::string path, const ne
   item.status.uid = ::geteuid();
   item.status.gid = ::getegid();
   if (removed == nullptr) return item;
-  item.status.size = removed->size;
+  item.status.used = item.status.size = removed->size;
   item.status.accessed = item.status.modified = item.status.changed = removed->removed;
   return item;
 }

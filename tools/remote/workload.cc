@@ -226,7 +226,7 @@ Task<Status> Run::overwrite(std::uint64_t index) {
 Task<Status> Run::fill(std::uint64_t index) {
   const std::uint64_t first = options_.filled + index * kFilledTogether;
   const std::uint64_t end = std::min(first + kFilledTogether, options_.filled + count_);
-  const std::uint64_t batch_max = std::min(node::op::AddEntries::kMax, kFilledBatchBytes / (size_ + 1));
+  const std::uint64_t batch_max = std::min(node::op::ChangeEntries::kMax, kFilledBatchBytes / (size_ + 1));
   const node::Attributes attributes{.mode = 0755};
   net::LookUpFileResponse directory;
   for (std::uint64_t next = first; next < end;) {
@@ -235,7 +235,7 @@ Task<Status> Run::fill(std::uint64_t index) {
       CO_RETURN_IF_ERROR(co_await on_.names.make_directory(request.path, true, attributes, on_.timeout));
       CO_ASSIGN_OR_RETURN(directory, co_await on_.files.look_up(request, on_.timeout));
     }
-    node::op::AddEntries batch;
+    node::op::ChangeEntries batch;
     do {
       node::NewEntry& entry = batch.entries.emplace_back(node::NewEntry{filled_name(next), scrambled(next)});
       entry.attributes.modified = on_.env.clock().wall_now().time_since_epoch().count();

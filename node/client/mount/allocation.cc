@@ -66,8 +66,12 @@ Task<Status> Mount::allocate(OpenFiles::Use& use, Allocation wanted) {
     if (needed > left) co_return Code::no_space;
   }
   if (end <= use->size()) co_return Status();
-  if (!wanted.keep_size) co_return co_await files_.store_size(use, end);
   auto headroom = co_await headroom_at(use.inode());
+  if (!wanted.keep_size) {
+    if (!headroom.ok() || headroom->limit.bytes != kUnlimited) co_return co_await files_.store_size(use, end);
+    files_.extend(use, end);
+    co_return co_await files_.leases().publish(use.inode());
+  }
   if (headroom.ok() && end - std::min(end, use->size()) > headroom->left.bytes)
     co_return quota_exceeded("the directory", headroom->limit, true);
   co_return Status();

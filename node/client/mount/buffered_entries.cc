@@ -1,4 +1,4 @@
-// Making and changing entries. Storing them is in entry_batches.cc, and their leases are in leased_directories.cc.
+// Making and changing entries. Storing them is in entry_batches.cc.
 #include "node/client/mount/buffered_entries.h"
 
 #include "base/decrease.h"
@@ -13,7 +13,6 @@ namespace {
 
 // A recall waits until all of that is stored, and each level of directories takes a request.
 constexpr std::size_t kBufferedEntriesMax = 4096, kBufferedBytesMax = 16 * kMiB, kBufferedLevelsMax = 16;
-constexpr std::size_t kLeasedDirectoriesMax = 1024;
 constexpr Duration kEntryStuck = seconds(2);
 
 // The buffered directories from this one upwards, and at least the size of its path.
@@ -27,7 +26,7 @@ struct BufferedPath {
 };
 
 bool is_free(const DirectoryLease& lease, const std::string& name) {
-  return !lease.buffered.contains(name) && !lease.stored.contains(hash_of(name)) && name != kSnapshotsName;
+  return !lease.buffered.contains(name) && !lease.stored.contains(name) && name != kSnapshotsName;
 }
 
 }  // namespace
@@ -39,61 +38,77 @@ std::size_t bytes_of(const Attributes& attributes, const ByteVector& content) {
 }
 
 BufferedEntries::BufferedEntries(Env& env, InodeTable& table, MountClient& client, ClientSession& session,
-                                 HeldLeases& leases, DirectoryCache& directories, BufferOptions options)
+                                 HeldLeases& held, DirectoryCache& directories, BufferOptions options)
     : env_(env),
       table_(table),
       client_(client),
-      session_(session),
-      leases_(leases),
-      directories_(directories),
+      held_(held),
       options_(options),
-      changed_(env.loop()),
+      leases_(env, table, client, session, held, directories, options_,
+              [this](MountedInode& directory) { make_all_due(directory); }),
       group_(env.loop()) {}
 
 const Inode* BufferedEntries::inode(const MountedInode& inode) const {
   if (inode.buffered && !inode.buffered->sent) return &inode_of(inode);
-  return is_held(inode) ? &inode.lease->inode : nullptr;
+  return leases_.is_held(inode) ? &inode.lease->inode : nullptr;
 }
 
 Task<Result<const Inode*>> BufferedEntries::look_up(MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(co_await await_grant(directory));
+  CO_RETURN_IF_ERROR(co_await leases_.await_grant(directory));
   if (!directory.lease) co_return Code::unsupported;
-  const DirectoryLease& lease = *directory.lease;
-  if (is_leased(directory) && is_free(lease, name)) co_return Code::not_found;
-  if (auto buffered = lease.buffered.find(name); buffered != lease.buffered.end()) {
+  if (auto buffered = directory.lease->buffered.find(name); buffered != directory.lease->buffered.end()) {
     if (const Inode* known = inode(*buffered->second)) co_return known;
     const EntryPtr entry = buffered->second->buffered;
     Status stored = co_await await(entry);
     if (!entry->result) co_return stored.error();
-  } else if (!lease.stored.contains(hash_of(name))) {
-    CO_RETURN_IF_ERROR(co_await flush_pending(directory));
+    if (!directory.lease) co_return Code::unsupported;
   }
+  if (const CoveredFile* file = leases_.covered(directory, name)) co_return &file->inode;
+  if (leases_.is_open(directory) && is_free(*directory.lease, name)) co_return Code::not_found;
+  // If the lease was revoked, a request would not wait for the buffered removals and renames.
+  const bool unsure = directory.lease->barrier != 0 && !leases_.is_held(directory);
+  if (unsure || !directory.lease->stored.contains(name)) CO_RETURN_IF_ERROR(co_await leases_.flush(directory));
   co_return Code::unsupported;
 }
 
 bool BufferedEntries::is_stuck() const {
-  return !entries_.empty() && env_.now() >= entries_.begin()->second->buffered->made + kEntryStuck;
+  return !entries_.empty() && env_.now() >= entries_.begin()->second->made + kEntryStuck;
 }
 
-bool BufferedEntries::has_space(const MountedInode& directory, const NewEntry& entry) const {
-  if (entries_.size() >= kBufferedEntriesMax || bytes_ >= kBufferedBytesMax) return false;
-  if (entry.type != FileType::directory) return true;
-  return leased_.size() + ending_.size() < kLeasedDirectoriesMax &&
-         BufferedPath(&directory).levels < kBufferedLevelsMax;
+Task<Result<bool>> BufferedEntries::await_space(MountedInode& directory, bool for_directory) {
+  CO_RETURN_IF_ERROR(co_await leases_.await_grant(directory));
+  while (leases_.is_open(directory) && !is_stuck()) {
+    const bool full = entries_.size() >= kBufferedEntriesMax || bytes_ >= kBufferedBytesMax;
+    const bool deep = for_directory && (leases_.is_full() || BufferedPath(&directory).levels >= kBufferedLevelsMax);
+    if (!full && !deep) co_return true;
+    make_due(env_.now(), Instant());
+    CO_RETURN_IF_ERROR(co_await leases_.changed().notified());
+  }
+  co_return false;
 }
 
 Task<Result<const Inode*>> BufferedEntries::add(MountedInode& directory, NewEntry entry) {
-  CO_RETURN_IF_ERROR(co_await await_grant(directory));
-  while (is_leased(directory) && !is_stuck() && !has_space(directory, entry)) {
-    make_due(env_.now(), Instant());
-    CO_RETURN_IF_ERROR(co_await changed_.notified());
-  }
-  bool possible = is_leased(directory) && !is_stuck() && is_free(*directory.lease, entry.name) && validate(entry).ok();
+  const bool is_directory = entry.type == FileType::directory;
+  CO_ASSIGN_OR_RETURN(bool possible, co_await await_space(directory, is_directory));
+  possible = possible && is_free(*directory.lease, entry.name) && validate(entry).ok();
   // The handle of a directory has its path.
-  if (entry.type == FileType::directory) possible = possible && BufferedPath(&directory).bytes + kNameMax < kPathMax;
+  if (is_directory) possible = possible && BufferedPath(&directory).bytes + kNameMax < kPathMax;
   if (possible) co_return &inode_of(insert(directory, std::move(entry)));
-  CO_RETURN_IF_ERROR(co_await flush_pending(directory));
+  CO_RETURN_IF_ERROR(co_await leases_.flush(directory));
   co_return Code::unsupported;
+}
+
+BufferedEntries::EntryPtr BufferedEntries::append(MountedInode& directory) {
+  DirectoryLease& lease = *directory.lease;
+  auto entry = std::make_shared<BufferedEntry>();
+  entry->directory = &directory;
+  entry->number = ++last_;
+  entry->barrier = lease.barrier;
+  entry->made = env_.now();
+  for (auto* entries : {&entries_, &waiting_, &lease.pending, &lease.waiting})
+    entries->emplace_hint(entries->end(), entry->number, entry);
+  if (!std::exchange(timing_, true)) group_.spawn(store_in_time());
+  return entry;
 }
 
 MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
@@ -109,29 +124,18 @@ MountedInode& BufferedEntries::insert(MountedInode& directory, NewEntry entry) {
   made.version = 1;
   MountedInode& inode = table_.add(directory, entry.name, made);
   table_.pin(inode);
-  inode.buffered = std::make_shared<BufferedEntry>();
+  inode.buffered = append(directory);
   BufferedEntry& buffered = *inode.buffered;
-  buffered.directory = &directory;
+  buffered.created = &inode;
   buffered.name = std::move(entry.name);
   buffered.seed = entry.seed;
   buffered.content = std::move(entry.content);
-  buffered.number = ++last_;
-  buffered.made = env_.now();
   note_change(directory, now);
-  if (inode.directory()) {
-    DirectoryLease& own = add_lease(inode);
-    own.state = DirectoryLease::State::held;
-    own.defaults = lease.defaults;
-    own.hold = lease.hold;
-    own.granted = env_.now();
-  }
+  if (inode.directory()) leases_.inherit(inode, lease);
   bytes_ += bytes_of(made.attributes, buffered.content);
   inode_of(inode) = std::move(made);
   lease.buffered.emplace(buffered.name, &inode);
-  entries_.emplace_hint(entries_.end(), buffered.number, &inode);
-  waiting_.emplace_hint(waiting_.end(), buffered.number, &inode);
-  if (!std::exchange(timing_, true)) group_.spawn(store_in_time());
-  limit_leases();
+  leases_.limit();
   return inode;
 }
 
@@ -139,14 +143,15 @@ void BufferedEntries::note_change(MountedInode& directory, FileTime now) {
   Attributes& attributes = directory.lease->inode.attributes;
   attributes.modified = attributes.changed = now;
   ++changes_;
-  note_used(directory);
+  ++directory.lease->changes;
+  leases_.note_used(directory);
 }
 
 bool BufferedEntries::may_change(const MountedInode& inode, std::uint64_t size) const {
   if (!inode.buffered || inode.buffered->sent) return false;
   const MountedInode& directory = *inode.buffered->directory;
   const bool fits = size == 0 || (size <= directory.lease->defaults.inline_max && bytes_ < kBufferedBytesMax);
-  return fits && is_leased(directory) && !is_stuck();
+  return fits && leases_.is_open(directory) && !is_stuck();
 }
 
 void BufferedEntries::replace(MountedInode& inode, ByteVector content) {
@@ -167,17 +172,82 @@ const Inode& BufferedEntries::set(MountedInode& inode, const AttributeChange& ch
   return buffered;
 }
 
-bool BufferedEntries::rename(MountedInode& inode, const std::string& to) {
+const CoveredFile* BufferedEntries::closed_file(MountedInode& directory, const std::string& name) {
+  const CoveredFile* file = leases_.covered(directory, name);
+  // Only the kernel knows whether a special file is open.
+  if (file == nullptr || is_special(file->inode.type)) return nullptr;
+  const MountedInode* known = table_.find(file->inode.id);
+  return known != nullptr && known->file ? nullptr : file;
+}
+
+Task<Result<bool>> BufferedEntries::change_name(MountedInode& directory, std::string name, std::string to,
+                                                bool may_replace) {
+  if (name == to || (!to.empty() && !check_name(to).ok())) co_return false;
+  // A file that is lost must be stored first: other machines may have it open, and the trash keeps it.
+  const std::string lost = to.empty() ? name : to;
+  if (directory.lease->exclusive && directory.lease->buffered.contains(lost))
+    CO_RETURN_IF_ERROR(co_await store(*directory.lease->buffered.at(lost)));
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const bool possible, co_await await_space(directory, false));
+    if (!possible) co_return false;
+    const DirectoryLease& lease = *directory.lease;
+    const CoveredFile* replaced = may_replace ? closed_file(directory, to) : nullptr;
+    if (!to.empty() && replaced == nullptr && !is_free(lease, to)) co_return false;
+    const auto buffered = lease.buffered.find(name);
+    if (buffered == lease.buffered.end()) co_return change_stored(directory, name, to, replaced);
+    if (!to.empty() && rename_new(*buffered->second, to, replaced)) co_return true;
+    if (!lease.exclusive) co_return false;
+    CO_RETURN_IF_ERROR(co_await store(*buffered->second));
+  }
+}
+
+bool BufferedEntries::rename_new(MountedInode& inode, const std::string& to, const CoveredFile* replaced) {
   if (inode.directory() || !may_change(inode, 0)) return false;
   BufferedEntry& entry = *inode.buffered;
-  DirectoryLease& lease = *entry.directory->lease;
-  if (!is_free(lease, to) || !check_name(to).ok()) return false;
+  MountedInode& directory = *entry.directory;
+  DirectoryLease& lease = *directory.lease;
+  // The entry keeps its place in the order, so nothing later may have made the name free, or depend on its old one.
+  if (lease.barrier >= entry.number) return false;
+  if (replaced != nullptr) {
+    // Other content follows the entry.
+    if (entry.due || (inode.file && inode.file->unsaved())) return false;
+    entry.replaces = replaced->inode.version;
+    entry.removed_bytes = replaced->bytes;
+    lease.barrier = entry.number;
+    lease.stored.erase(to);
+  }
+  table_.add(directory, to, inode);
+  table_.remove(directory, entry.name);
   lease.buffered.erase(entry.name);
   lease.buffered.emplace(to, &inode);
   entry.name = to;
   entry.inode.attributes.changed = wall_now();
   if (inode.file) inode.file->inode.attributes.changed = entry.inode.attributes.changed;
-  note_change(*entry.directory, entry.inode.attributes.changed);
+  note_change(directory, entry.inode.attributes.changed);
+  return true;
+}
+
+bool BufferedEntries::change_stored(MountedInode& directory, const std::string& name, const std::string& to,
+                                    const CoveredFile* replaced) {
+  const CoveredFile* file = closed_file(directory, name);
+  if (file == nullptr || (!to.empty() && !keeps_attributes(file->inode))) return false;
+  DirectoryLease& lease = *directory.lease;
+  const FileTime now = wall_now();
+  const EntryPtr entry = append(directory);
+  entry->change = NameChange{name, file->inode.version, to, replaced != nullptr ? replaced->inode.version : 0, now};
+  entry->removed_bytes = file->bytes + (replaced != nullptr ? replaced->bytes : 0);
+  lease.barrier = entry->number;
+  std::unique_ptr<CoveredFile> moved = std::move(lease.stored.extract(name).mapped());
+  MountedInode* known = table_.find(moved->inode.id);
+  const InodePin stays(table_, known != nullptr ? *known : directory);
+  table_.remove(directory, name);
+  if (!to.empty()) {
+    table_.remove(directory, to);
+    if (known != nullptr) table_.presume(directory, to, *known);
+    moved->inode.attributes.changed = now;
+    lease.stored[to] = std::move(moved);
+  }
+  note_change(directory, now);
   return true;
 }
 

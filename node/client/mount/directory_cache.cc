@@ -11,8 +11,9 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::size_t kCachedBytesMax = 48 * kMiB, kDirectoryBytesMax = 24 * kMiB;
-constexpr std::size_t kEntryBytes = 448;  // in addition to the estimated size of the inode
+constexpr std::size_t kCachedBytesMax = 48 * kMiB, kDirectoryBytesMax = 256 * kMiB;
+// A large directory is read when there was a miss for so many of its names, which cost the cluster about as much.
+constexpr std::size_t kNamesForMiss = 64, kNamesAlwaysRead = 20'000;
 constexpr std::size_t kDirectoriesAtOnce = 8, kReadingMax = 4096;
 constexpr Duration kReadTimeout = seconds(5);
 // A directory is read after so many misses, each of them within this time after the one before.
@@ -30,13 +31,11 @@ constexpr Duration kKernelCacheMax = seconds(2);
 constexpr Duration kWatchTimeout = seconds(2), kWatchAgainMin = milliseconds(100), kWatchAgainMax = seconds(2);
 constexpr Duration kIdle = kDirectoryCacheTtl;
 
-}  // namespace
-
-const CachedDirectory::Entry* CachedDirectory::find(std::string_view name) const {
-  auto found = std::ranges::lower_bound(entries, name, std::less<>(),
-                                        [](const Entry& entry) -> std::string_view { return entry.name; });
-  return found != entries.end() && found->name == name ? &*found : nullptr;
+bool is_worth_reading(const MountedInode& directory, std::size_t names) {
+  return names <= kNamesAlwaysRead + kNamesForMiss * directory.misses;
 }
+
+}  // namespace
 
 DirectoryCache::DirectoryCache(Env& env, InodeTable& table, MountClient& client, Session& members, KernelCache& kernel)
     : env_(env),
@@ -46,6 +45,7 @@ DirectoryCache::DirectoryCache(Env& env, InodeTable& table, MountClient& client,
       kernel_(kernel),
       read_slots_(env.loop(), kDirectoriesAtOnce),
       watched_(env.loop()),
+      read_(env.loop()),
       group_(env.loop()) {}
 
 Task<void> DirectoryCache::stop() {
@@ -68,25 +68,25 @@ DirectoryCache::DirectoryPtr DirectoryCache::find(const Id& directory) {
   return cached;
 }
 
-const Inode* DirectoryCache::inode(const MountedInode& inode) {
-  if (const DirectoryPtr cached = find(inode.id)) return &cached->inode;
+std::optional<Inode> DirectoryCache::inode(const MountedInode& inode) {
+  if (const DirectoryPtr cached = find(inode.id)) return cached->inode;
   for (const MountedName* name = inode.names; name != nullptr; name = name->next) {
     const DirectoryPtr cached = find(name->directory->id);
-    const CachedDirectory::Entry* entry = cached ? cached->find(name->name) : nullptr;
-    if (entry != nullptr && entry->covered && entry->inode.id == inode.id) return &entry->inode;
+    std::optional<CachedDirectory::Entry> entry = cached ? cached->find(name->name) : std::nullopt;
+    if (entry && entry->covered && entry->inode.id == inode.id) return std::move(entry->inode);
   }
-  return nullptr;
+  return std::nullopt;
 }
 
-Result<const Inode*> DirectoryCache::look_up(const Id& directory, std::string_view name) {
+Result<Inode> DirectoryCache::look_up(const Id& directory, std::string_view name) {
   const DirectoryPtr cached = find(directory);
   if (!cached) return Code::unsupported;
-  const CachedDirectory::Entry* entry = cached->find(name);
-  if (entry == nullptr) return name == kSnapshotsName ? Code::unsupported : Code::not_found;
-  if (entry->covered) return &entry->inode;
+  std::optional<CachedDirectory::Entry> entry = cached->find(name);
+  if (!entry) return name == kSnapshotsName ? Code::unsupported : Code::not_found;
+  if (entry->covered) return std::move(entry->inode);
   const DirectoryPtr below = find(entry->inode.id);
   if (!below) return Code::unsupported;
-  return &below->inode;
+  return below->inode;
 }
 
 Instant DirectoryCache::tell(MountedInode& inode) {
@@ -118,7 +118,16 @@ void DirectoryCache::missed(MountedInode& directory, Miss what) {
   if (now >= directory.missed_at + kMissesForgotten) directory.misses = 0;
   directory.missed_at = now;
   directory.misses += static_cast<unsigned>(what);
-  if (directory.misses >= kMissesMin) begin_reading(directory);
+  if (directory.misses >= kMissesMin && is_worth_reading(directory, directory.names_seen)) begin_reading(directory);
+}
+
+Task<void> DirectoryCache::stop_reading(Id directory) {
+  bool woken = true;
+  for (auto reading = reading_.find(directory); woken && reading != reading_.end();
+       reading = reading_.find(directory)) {
+    reading->second = true;
+    woken = co_await read_.wait();
+  }
 }
 
 void DirectoryCache::begin_reading(MountedInode& directory) {
@@ -144,8 +153,10 @@ Task<void> DirectoryCache::read(MountedInode& directory) {
   if (woken && client != 0) read = co_await read_entries(directory, *cached);
   const bool recalled = reading_.extract(cached->id).mapped();
   const Instant now = env_.now();
+  read_.notify_all();
   if (read.ok() && !recalled && client == number_) {
     directory.refusals = 0;
+    directory.misses = 0;
     directory.cache_after = cached->read + (now - cached->read) * kReadShare;
     insert(std::move(cached));
   } else if (read.ok() || may_succeed(read.error())) {
@@ -158,11 +169,14 @@ Task<void> DirectoryCache::read(MountedInode& directory) {
 
 Task<Status> DirectoryCache::read_entries(MountedInode& directory, CachedDirectory& into) {
   into.read = env_.now();
+  const bool again = cached_.contains(into.id);
+  if (directory.names_seen > kNamesAlwaysRead) make_space();
   std::string after;
   MountClient::Request<net::CacheDirectoryResponse> request = [&](std::string path) {
     return ask(std::move(path), after);
   };
   while (true) {
+    if (reading_.at(into.id)) co_return Error(Code::busy, "the directory has changed");
     CO_ASSIGN_OR_RETURN(net::CacheDirectoryResponse response,
                         co_await client_.at<net::CacheDirectoryResponse>(directory, request));
     if (!response.granted) co_return Error(Code::busy, "the directory is changed too often");
@@ -171,17 +185,20 @@ Task<Status> DirectoryCache::read_entries(MountedInode& directory, CachedDirecto
       // Recalls would name the other directory.
       if (into.inode.id != into.id) co_return Error(Code::stale, "another directory has taken its place");
     }
-    DetailedListing& page = response.page;
-    for (ListedInode& file : page.entries) {
-      into.bytes += kEntryBytes + estimated_size(file.inode);
-      CachedDirectory::Entry& entry = into.entries.emplace_back();
-      entry.inode = std::move(file.inode);
-      entry.name = std::move(file.name);
-      entry.covered = file.in_entry && !entry.inode.lease;
+    const DetailedListing& page = response.page;
+    into.append(page.entries);
+    const auto seen = static_cast<unsigned>(into.size());
+    if (!page.more || page.entries.empty()) {
+      directory.names_seen = seen;
+      co_return Status();
     }
-    if (!page.more || page.entries.empty()) co_return Status();
-    if (into.bytes >= kDirectoryBytesMax) co_return Error(Code::too_large, "the directory is too large to be cached");
-    after = into.entries.back().name;
+    if (into.bytes() + (again || seen < kNamesAlwaysRead ? 0 : bytes_) >= kDirectoryBytesMax)
+      co_return Error(Code::too_large, "the directory is too large to be cached");
+    if (!again && !is_worth_reading(directory, seen / 2)) {
+      directory.names_seen = std::max(directory.names_seen, 2 * seen);
+      co_return Error(Code::busy, "the directory is not used enough");
+    }
+    after = page.entries.back().name;
   }
 }
 
@@ -194,8 +211,8 @@ Task<Result<net::CacheDirectoryResponse>> DirectoryCache::ask(std::string path, 
 
 void DirectoryCache::insert(DirectoryPtr directory) {
   Cached& cached = cached_[directory->id];
-  if (cached.directory) decrease(bytes_, cached.directory->bytes);
-  bytes_ += directory->bytes;
+  if (cached.directory) decrease(bytes_, cached.directory->bytes());
+  bytes_ += directory->bytes();
   cached.used = env_.now();
   cached.directory = std::move(directory);
   make_space();
@@ -211,7 +228,7 @@ void DirectoryCache::make_space() {
   for (const auto& [used, id] : unused) {
     auto cached = cached_.find(id);
     if (bytes_ <= kCachedBytesMax && now < cached->second.directory->read + kDirectoryCacheTtl) continue;
-    decrease(bytes_, cached->second.directory->bytes);
+    decrease(bytes_, cached->second.directory->bytes());
     cached_.erase(cached);
   }
 }
@@ -279,11 +296,10 @@ Task<void> DirectoryCache::forget(std::vector<Id> directories) {
     if (found == cached_.end()) continue;
     const DirectoryPtr gone = std::move(found->second.directory);
     cached_.erase(found);
-    decrease(bytes_, gone->bytes);
+    decrease(bytes_, gone->bytes());
     MountedInode* directory = table_.find(id);
     add(directory);
-    for (const CachedDirectory::Entry& entry : gone->entries)
-      if (directory != nullptr) add(table_.find(*directory, entry.name));
+    for (std::size_t i = 0; directory != nullptr && i < gone->size(); ++i) add(table_.find(*directory, gone->name(i)));
   }
   if (!told.empty()) co_await kernel_.expire(std::move(told));
 }

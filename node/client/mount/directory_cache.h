@@ -15,26 +15,13 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/messages/leases.h"
+#include "node/client/mount/cached_directory.h"
 #include "node/client/mount/kernel_cache.h"
 #include "node/client/mount/mount_client.h"
 #include "node/client/remote/session.h"
 #include "node/model/protocol/client_lease_messages.h"
 
 namespace vnetfs::node {
-
-// Its inodes have no manifest, uploads and policy.
-struct CachedDirectory {
-  struct Entry : ListedInode {
-    bool covered = false;  // the inode is current, too; otherwise only its id and type
-  };
-  const Entry* find(std::string_view name) const;
-
-  Id id;
-  Inode inode;
-  std::vector<Entry> entries;  // by name
-  std::size_t bytes = 0;
-  Instant read;  // when reading it began
-};
 
 class DirectoryCache {
  public:
@@ -45,11 +32,10 @@ class DirectoryCache {
   // What these functions return is current at this moment, and null if that is not known.
   using DirectoryPtr = std::shared_ptr<const CachedDirectory>;
   DirectoryPtr find(const Id& directory);
-  // The inode of a file or directory; valid until the caller waits for anything.
-  const Inode* inode(const MountedInode& inode);
-  // The inode to which a name belongs, equally valid. `not_found` if there is no such name, `unsupported` if a request
-  // is necessary.
-  Result<const Inode*> look_up(const Id& directory, std::string_view name);
+  // The inode of a file or directory.
+  std::optional<Inode> inode(const MountedInode& inode);
+  // The inode to which a name belongs. `not_found` if there is no such name, `unsupported` if a request is necessary.
+  Result<Inode> look_up(const Id& directory, std::string_view name);
 
   // When something was recalled, or was not under a lease any more, for the last time. Do not use what was asked
   // before.
@@ -69,6 +55,8 @@ class DirectoryCache {
   void missed(MountedInode& inode);
   // This mount changes the directory, so that keeping it would only cause recalls.
   static void changes(MountedInode& directory) { directory.misses = 0; }
+  // Before it gets a write lease, which reading it would recall.
+  Task<void> stop_reading(Id directory);
   std::size_t size() const { return cached_.size(); }
 
  private:
@@ -104,7 +92,7 @@ class DirectoryCache {
   Instant lost_{};
   Instant used_{};
   bool watching_ = false;
-  Event watched_;
+  Event watched_, read_;
   TaskGroup group_;
 };
 

@@ -23,11 +23,8 @@ void DirectoryStream::remember(const std::string& name) {
 
 Task<Status> DirectoryStream::fetch(std::uint64_t position) {
   const std::string after = name_before(position);
-  if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory_));
-  MountClient::Request<DetailedListing> request = [this, after](std::string path) {
-    return client_.names().list(std::move(path), after, kPage, client_.timeout());
-  };
-  CO_ASSIGN_OR_RETURN(page_, co_await client_.at<DetailedListing>(directory_, std::move(request)));
+  if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.store_in(directory_));
+  CO_ASSIGN_OR_RETURN(page_, co_await client_.list(directory_, after, kPage));
   std::vector<ListedInode>& entries = page_.entries;
   std::size_t same = 0;
   while (same < entries.size() && position + same < ends_.size() &&
@@ -41,6 +38,8 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
     same = 0;
   }
   for (std::size_t i = same; i < entries.size(); ++i) remember(entries[i].name);
+  const auto seen = static_cast<unsigned>(ends_.size());
+  directory_.names_seen = page_.more ? std::max(directory_.names_seen, seen) : seen;
   for (ListedInode& entry : entries) entry.inode.id = mounted_id(directory_, entry.name, entry.inode.id);
   co_return Status();
 }
@@ -48,7 +47,8 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
 Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t position) {
   if (position == 0) {
     cached_ = directories_.find(directory_.id);
-    if (!cached_) directories_.missed(directory_, DirectoryCache::Miss::listing);
+    // A program that removes a tree does not look at its directories again.
+    if (!cached_ && !entries_.leases().is_removing()) directories_.missed(directory_, DirectoryCache::Miss::listing);
     names_.clear();
     ends_.clear();
     page_ = DetailedListing();
@@ -56,8 +56,9 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
     page_at_ = 0;
   }
   if (cached_) {
-    if (position >= cached_->entries.size()) co_return Listed();
-    co_return Listed{.entry = &cached_->entries[position], .next = position + 1, .cached = true};
+    if (position >= cached_->size()) co_return Listed();
+    cached_entry_ = cached_->at(position);
+    co_return Listed{.entry = &cached_entry_, .next = position + 1, .cached = true};
   }
   while (position < page_at_ || position >= page_at_ + page_.entries.size()) {
     // A position from before the program began anew, or of another stream, is found by counting.

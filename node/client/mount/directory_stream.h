@@ -40,6 +40,7 @@ class DirectoryStream {
   MountedInode& directory_;
   const InodePin pin_;
   DirectoryCache::DirectoryPtr cached_;  // replaces all below, if it was cached when the program began
+  ListedInode cached_entry_;             // the last one that was read from there
   std::string names_;                    // one after the other
   std::vector<std::uint64_t> ends_;
   DetailedListing page_;

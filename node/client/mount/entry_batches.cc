@@ -1,5 +1,7 @@
 // Storing buffered entries: one request at a time for each directory, after the directory itself is stored.
 
+#include <set>
+
 #include "base/decrease.h"
 #include "base/log.h"
 #include "base/yield.h"
@@ -15,30 +17,55 @@ namespace {
 // With one more entry, a request and its response fit a frame.
 constexpr std::size_t kEntryBatchBytes = 640 * kKiB;
 constexpr Duration kEntriesAgain = milliseconds(200), kEntriesAgainIfFull = seconds(1);
-// In all directories; beyond that, leases end. Fewer than a directory may have before it is split.
-constexpr std::size_t kLeasedHashesMax = 100'000;
+// What a member may add for a removed file, besides its inode: its path in the trash, twice.
+constexpr std::size_t kRemovalBytes = kPathMax + 1 * kKiB;
+
+void note_failure(DirectoryLease& lease, const Error& error) {
+  ++lease.failures;
+  lease.failure = error;
+  for (const auto& [name, inode] : lease.buffered)
+    if (inode->lease) note_failure(*inode->lease, error);
+}
+
+// Adds the names that the entry changes, unless a request cannot have it after those that have changed them before.
+bool add_names(std::set<std::string_view>& changed, const BufferedEntry& entry) {
+  if (!entry.change) return entry.replaces == 0 || !changed.contains(entry.name);
+  if (changed.contains(entry.change->name) || changed.contains(entry.change->to)) return false;
+  changed.insert(entry.change->name);
+  if (!entry.change->to.empty()) changed.insert(entry.change->to);
+  return true;
+}
 
 }  // namespace
 
-void BufferedEntries::make_due(MountedInode& inode) {
-  for (MountedInode* at = &inode; at->buffered && !at->buffered->due; at = at->buffered->directory) {
-    BufferedEntry& entry = *at->buffered;
-    entry.due = true;
-    waiting_.erase(entry.number);
-    entry.directory->lease->due.emplace(entry.number, at);
-    begin_storing(*entry.directory);
+void BufferedEntries::make_due(EntryPtr entry) {
+  for (; entry && !entry->due; entry = entry->directory->buffered) {
+    DirectoryLease& lease = *entry->directory->lease;
+    const std::uint64_t before = entry->is_barrier() ? entry->number : entry->barrier;
+    auto move = [this, &lease](std::uint64_t number) {
+      lease.due.insert(lease.waiting.extract(number)).position->second->due = true;
+      waiting_.erase(number);
+    };
+    move(entry->number);
+    while (!lease.waiting.empty() && lease.waiting.begin()->first <= before) move(lease.waiting.begin()->first);
+    begin_storing(*entry->directory);
   }
 }
 
 void BufferedEntries::make_due(Instant until, Instant open_until) {
-  std::vector<MountedInode*> chosen;
-  for (const auto& [number, inode] : waiting_) {
-    if (inode->buffered->made > until) break;
+  std::vector<EntryPtr> chosen;
+  for (const auto& [number, entry] : waiting_) {
+    if (entry->made > until) break;
     // Stored now, it would need another request when it is closed.
-    const bool open = inode->file && inode->file->descriptors > 0;
-    if (!open || inode->buffered->made <= open_until) chosen.push_back(inode);
+    const bool open = entry->created != nullptr && entry->created->file && entry->created->file->descriptors > 0;
+    if (!open || entry->made <= open_until) chosen.push_back(entry);
   }
-  for (MountedInode* inode : chosen) make_due(*inode);
+  for (EntryPtr& entry : chosen) make_due(std::move(entry));
+}
+
+void BufferedEntries::make_all_due(MountedInode& directory) {
+  make_due(directory.buffered);
+  while (!directory.lease->waiting.empty()) make_due(directory.lease->waiting.begin()->second);
 }
 
 Task<void> BufferedEntries::store_in_time() {
@@ -49,7 +76,7 @@ Task<void> BufferedEntries::store_in_time() {
     const Instant now = env_.now(), old = now - options_.store_after;
     if (seen == changes_) {
       make_due(now, old);
-    } else if (waiting_.begin()->second->buffered->made <= old) {
+    } else if (waiting_.begin()->second->made <= old) {
       // The latest ones stay: programs set the mode and the times of what they have just made.
       make_due(now - options_.store_after / 4, old);
     }
@@ -62,43 +89,48 @@ Task<Status> BufferedEntries::await(EntryPtr entry) {
   const std::uint64_t failures = entry->directory->lease->failures;
   while (!entry->result) {
     if (entry->directory->lease->failures != failures) co_return entry->directory->lease->failure;
-    CO_RETURN_IF_ERROR(co_await changed_.notified());
+    CO_RETURN_IF_ERROR(co_await leases_.changed().notified());
   }
   co_return *entry->result;
 }
 
 // Entries that are lost are reported elsewhere.
-Task<Status> BufferedEntries::await_all(std::vector<EntryPtr> entries) {
-  for (const EntryPtr& entry : entries) {
-    Status stored = co_await await(entry);
-    if (!entry->result) co_return stored;
+Task<Status> BufferedEntries::await_all(std::map<std::uint64_t, EntryPtr> entries) {
+  for (const auto& numbered : entries) {
+    Status stored = co_await await(numbered.second);
+    if (!numbered.second->result) co_return stored;
   }
   co_return Status();
 }
 
 Task<Status> BufferedEntries::store(MountedInode& inode) {
   if (!inode.buffered) co_return Status();
-  make_due(inode);
+  make_due(inode.buffered);
   co_return co_await await(inode.buffered);
 }
 
 Task<Status> BufferedEntries::store_all() {
   make_due(env_.now(), env_.now());
-  std::vector<EntryPtr> all;
-  for (const auto& [number, inode] : entries_) all.push_back(inode->buffered);
+  co_return co_await await_all(entries_);
+}
+
+Task<Status> BufferedEntries::end_leases() {
+  leases_.end_all();
+  co_return co_await store_all();
+}
+
+Task<Status> BufferedEntries::store_in(MountedInode& directory) {
+  if (!directory.lease) co_return Status();
+  make_all_due(directory);
+  std::map<std::uint64_t, EntryPtr> all = directory.lease->pending;
+  CO_RETURN_IF_ERROR(co_await store(directory));
   co_return co_await await_all(std::move(all));
 }
 
 Task<Status> BufferedEntries::sync(MountedInode& directory) {
-  std::vector<EntryPtr> all;
-  if (directory.lease) {
-    for (const auto& [name, inode] : directory.lease->buffered) all.push_back(inode->buffered);
-    for (const auto& [name, inode] : directory.lease->buffered) make_due(*inode);
-  }
-  CO_RETURN_IF_ERROR(co_await store(directory));
-  CO_RETURN_IF_ERROR(co_await await_all(std::move(all)));
+  CO_RETURN_IF_ERROR(co_await store_in(directory));
   if (!std::exchange(directory.lost_entries, false)) co_return Status();
-  co_return Error(Code::io_error, "new files of the directory could not be stored");
+  co_return Error(Code::io_error, "changes of the directory could not be stored");
 }
 
 Task<Status> BufferedEntries::sync_all() {
@@ -113,21 +145,29 @@ void BufferedEntries::begin_storing(MountedInode& directory) {
   group_.spawn(store_entries(directory));
 }
 
-op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<MountedInode*>& batch) {
+op::ChangeEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<EntryPtr>& batch) {
   DirectoryLease& lease = *directory.lease;
-  op::AddEntries request;
+  op::ChangeEntries request;
   std::size_t bytes = 0;
-  while (!lease.due.empty() && batch.size() < op::AddEntries::kMax && bytes < kEntryBatchBytes) {
-    MountedInode& inode = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
-    BufferedEntry& buffered = *inode.buffered;
+  std::set<std::string_view> changed;
+  while (!lease.due.empty() && batch.size() < op::ChangeEntries::kMax && bytes < kEntryBatchBytes &&
+         add_names(changed, *lease.due.begin()->second)) {
+    BufferedEntry& buffered = *batch.emplace_back(lease.due.extract(lease.due.begin()).mapped());
     buffered.sent = env_.now();
+    if (buffered.is_barrier()) bytes += buffered.removed_bytes + kRemovalBytes;
+    if (buffered.change) {
+      request.changes.push_back(*buffered.change);
+      continue;
+    }
+    MountedInode& inode = *buffered.created;
     buffered.leased = inode.type == FileType::regular && inode.file && inode.file->unsaved();
     NewEntry entry{.name = buffered.name,
                    .seed = buffered.seed,
                    .type = inode.type,
                    .attributes = inode_of(inode).attributes,
                    .device = buffered.inode.device.value_or(0),
-                   .leased = buffered.leased};
+                   .leased = buffered.leased,
+                   .replaces = buffered.replaces};
     entry.content.swap(buffered.content);
     bytes += encode(request.entries.emplace_back(entry)).size() + (inode.directory() ? kPathMax : 0);
     entry.content.swap(buffered.content);
@@ -137,7 +177,7 @@ op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<
   }
   const FileTime modified = lease.inode.attributes.modified;
   if (std::exchange(lease.stored_modified, modified) != modified) request.modified = modified;
-  const WriteLease& held = leases_.held(directory.id).lease;
+  const WriteLease& held = held_.held(directory.id).lease;
   request.session = held.session;
   request.hold = held.hold;
   return request;
@@ -145,29 +185,22 @@ op::AddEntries BufferedEntries::take_batch(MountedInode& directory, std::vector<
 
 // Repeats the request until the cluster has executed or refused it. A lack of space is not final: programs have closed
 // these files, and cannot be told.
-Task<Result<AddedEntries>> BufferedEntries::send(MountedInode& directory, op::AddEntries request) {
+Task<Result<AddedEntries>> BufferedEntries::send(MountedInode& directory, op::ChangeEntries request) {
   Change change = client_.names().change(client_.timeout());
   while (true) {
-    auto added = co_await client_.add_entries(directory, request, change);
+    auto added = co_await client_.change_entries(directory, request, change);
     if (added.ok() && added->entries.size() != request.entries.size()) co_return Code::bad_message;
     if (added.ok() || added.is(Code::stale)) co_return added;
     const bool full = lacks_space(added.error());
     if (!full && !may_succeed(added.error())) co_return added;
-    env_.log().warn("mount", "cannot store new files yet", Field("directory", directory.id),
+    env_.log().warn("mount", "cannot store changes of a directory yet", Field("directory", directory.id),
                     Field("why", added.error()));
     note_failure(*directory.lease, added.error());
-    changed_.notify_all();
+    leases_.changed().notify_all();
     change.is_retry = true;
     const Duration pause = full ? kEntriesAgainIfFull : kEntriesAgain;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
   }
-}
-
-void BufferedEntries::note_failure(DirectoryLease& lease, const Error& error) {
-  ++lease.failures;
-  lease.failure = error;
-  for (const auto& [name, inode] : lease.buffered)
-    if (inode->lease) note_failure(*inode->lease, error);
 }
 
 Task<void> BufferedEntries::store_entries(MountedInode& directory) {
@@ -175,31 +208,36 @@ Task<void> BufferedEntries::store_entries(MountedInode& directory) {
   co_await yield(env_.loop());
   DirectoryLease& lease = *directory.lease;
   while (!lease.due.empty()) {
-    std::vector<MountedInode*> batch;
-    op::AddEntries request = take_batch(directory, batch);
+    std::vector<EntryPtr> batch;
+    op::ChangeEntries request = take_batch(directory, batch);
     const Instant sent = env_.now();
     auto added = co_await send(directory, std::move(request));
     if (group_.cancelled()) co_return;
     const bool go_on = added.ok() && added->go_on;
-    if (go_on) lease.confirmed = sent;
+    if (go_on && !lease.ended) lease.confirmed = sent;
     const Error why =
         added.ok() ? Error(Code::exists, "the write lease was lost, and the name is in use") : added.error();
     const std::uint64_t losses = losses_;
-    for (std::size_t i = 0; i < batch.size(); ++i) {
-      if (added.ok() && !added->entries[i].id.is_zero()) {
-        note_stored(*batch[i], std::move(added->entries[i]), go_on ? sent : Instant());
+    if (added.ok() && added->lost > 0) note_loss(directory, added->lost, why);
+    std::size_t index = 0;
+    for (const EntryPtr& entry : batch) {
+      AddedEntry* stored = added.ok() && entry->created != nullptr ? &added->entries[index++] : nullptr;
+      if (added.ok() && entry->change) {
+        remove(entry, Status());
+      } else if (stored != nullptr && !stored->id.is_zero()) {
+        note_stored(*entry->created, std::move(*stored), go_on ? sent : Instant());
       } else {
-        give_up(*batch[i], why);
+        give_up(entry, why);
       }
     }
     if (losses_ != losses)
-      env_.log().error("mount", "new files are lost", Field("directory", directory.id),
+      env_.log().error("mount", "changes of a directory are lost", Field("directory", directory.id),
                        Field("files", losses_ - losses), Field("why", why));
-    if (!go_on || names_ >= kLeasedHashesMax) end_lease(directory);
-    changed_.notify_all();
+    if (!go_on || losses_ != losses) leases_.end(directory);
+    leases_.changed().notify_all();
   }
   lease.storing = false;
-  return_if_done(directory);
+  leases_.return_if_done(directory);
 }
 
 void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, Instant confirmed) {
@@ -214,46 +252,58 @@ void BufferedEntries::note_stored(MountedInode& inode, AddedEntry added, Instant
   }
   stored.id = added.id;
   stored.version = added.version;
-  names_ += directory.lease->stored.insert(hash_of(inode.buffered->name)).second;
   const bool leased = inode.buffered->leased;
-  remove(inode, Status());
+  std::optional<Inode> covered;
+  // After a repeated request its version is not known.
+  if (directory.lease->exclusive && !leased && !inode.directory() && added.version != 0) covered = stored;
+  std::string name = inode.buffered->name;
+  remove(inode.buffered, Status());
+  leases_.note_stored(directory, std::move(name), std::move(covered));
   inode.named_at = env_.now();
-  if (leased || inode.directory()) leases_.inherit(inode.id, directory.id);
+  if (leased || inode.directory()) held_.inherit(inode.id, directory.id);
   if (leased) on_leased(inode, confirmed);
   if (!inode.directory()) return;
   inode.handle = std::move(added.handle);
   inode.handle_until = directory.handle_until;
-  if (!leases_.is_heard(inode.id) || confirmed == Instant()) end_lease(inode);
+  if (!held_.is_heard(inode.id) || confirmed == Instant()) leases_.end(inode);
   begin_storing(inode);
-  return_if_done(inode);
+  leases_.return_if_done(inode);
 }
 
-void BufferedEntries::give_up(MountedInode& inode, const Error& why) {
-  const InodePin stays(table_, inode);
-  while (inode.lease && !inode.lease->buffered.empty()) give_up(*inode.lease->buffered.begin()->second, why);
-  MountedInode& directory = *inode.buffered->directory;
-  if (table_.find(directory, inode.buffered->name) == &inode) table_.remove(directory, inode.buffered->name);
+void BufferedEntries::note_loss(MountedInode& directory, std::uint64_t count, const Error& why) {
   directory.lost_entries = true;
-  ++losses_;
+  losses_ += count;
   loss_ = why;
+  // What is known of its names is not what the cluster has.
+  directory.lease->confirmed = Instant() - kWriteLeaseTrusted;
+}
+
+void BufferedEntries::give_up(EntryPtr entry, const Error& why) {
+  MountedInode& directory = *entry->directory;
+  note_loss(directory, 1, why);
+  if (entry->change) return remove(entry, why);
+  MountedInode& inode = *entry->created;
+  const InodePin stays(table_, inode);
+  while (inode.lease && !inode.lease->pending.empty()) give_up(inode.lease->pending.begin()->second, why);
+  if (table_.find(directory, entry->name) == &inode) table_.remove(directory, entry->name);
   if (inode.file) {
     ++inode.file->losses;
     inode.file->loss = why;
   }
-  remove(inode, why);
-  if (inode.lease) remove_lease(inode);
+  remove(entry, why);
+  if (inode.lease) leases_.remove(inode);
 }
 
-void BufferedEntries::remove(MountedInode& inode, Status result) {
-  const EntryPtr entry = inode.buffered;
+void BufferedEntries::remove(EntryPtr entry, Status result) {
   DirectoryLease& lease = *entry->directory->lease;
+  for (auto* entries : {&entries_, &waiting_, &lease.pending, &lease.waiting, &lease.due})
+    entries->erase(entry->number);
+  entry->result = std::move(result);
+  if (entry->change) return;
+  MountedInode& inode = *std::exchange(entry->created, nullptr);
   lease.buffered.erase(entry->name);
-  lease.due.erase(entry->number);
-  entries_.erase(entry->number);
-  waiting_.erase(entry->number);
   decrease(bytes_, bytes_of(inode_of(inode).attributes, entry->content));
   entry->content = ByteVector();
-  entry->result = std::move(result);
   inode.buffered.reset();
   table_.unpin(inode);
 }
@@ -264,10 +314,10 @@ Task<Status> BufferedEntries::stop() {
   while (!stored.ok() && !stored.is(Code::cancelled) && env_.now() < until) stored = co_await store_all();
   if (stored.ok()) stored = loss_;
   co_await group_.stop();
+  co_await leases_.stop();
   const Error why = stored.ok() ? Error(Code::cancelled) : stored.error();
-  while (!entries_.empty()) give_up(*entries_.begin()->second, why);
-  while (!leased_.empty()) remove_lease(*leased_.front());
-  while (!ending_.empty()) remove_lease(*ending_.front());
+  while (!entries_.empty()) give_up(entries_.begin()->second, why);
+  leases_.clear();
   co_return stored;
 }
 

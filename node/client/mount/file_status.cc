@@ -23,7 +23,8 @@ FileStatus status_of(const Inode& inode) {
                     .size = inode.size,
                     .accessed = inode.attributes.accessed,
                     .modified = inode.attributes.modified,
-                    .changed = inode.attributes.changed};
+                    .changed = inode.attributes.changed,
+                    .used = inode.size - std::min(inode.size, inode.holes)};
 }
 
 }  // namespace vnetfs::node

@@ -12,6 +12,7 @@ struct FileStatus {
   std::uint32_t mode = 0, links = 1, uid = 0, gid = 0;
   std::uint64_t device = 0, size = 0;
   FileTime accessed = 0, modified = 0, changed = 0;
+  std::uint64_t used = 0;  // bytes that are not in holes, or more
   // The kernel may use it until then, since it is told when something changes. Not set without a lease.
   Instant leased_until{};
 };

@@ -32,13 +32,20 @@ Task<Result<WriteLease>> HeldLeases::prepare(Id file, Id hold) {
 
 bool HeldLeases::is_heard(const Id& file) { return early_.erase(file) == 0 && held(file).member == members_left_; }
 
-Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory, Id hold, std::string handle) {
-  CO_ASSIGN_OR_RETURN(const WriteLease lease, co_await prepare(directory, hold));
-  Result<net::Reply<net::LeaseDirectory>> reply = Code::unreachable;
-  net::LeaseDirectoryRequest request{lease.session, std::move(handle), lease.hold};
+Task<Result<net::LeaseDirectoryResponse>> HeldLeases::list_directory(Id directory, net::LeaseDirectoryRequest request) {
+  if (!member_ || held(directory).member != members_left_) co_return Code::unreachable;
+  request.session = held(directory).lease.session;
   const net::CallOptions options(kLeaseRequestTimeout);
-  if (member_) reply = co_await session_.members().peers().call<net::LeaseDirectory>(*member_, request, options);
-  if (reply.ok()) co_return std::move(reply->response);
+  CO_ASSIGN_OR_RETURN(auto reply,
+                      co_await session_.members().peers().call<net::LeaseDirectory>(*member_, request, options));
+  co_return std::move(reply.response);
+}
+
+Task<Result<net::LeaseDirectoryResponse>> HeldLeases::acquire_directory(Id directory,
+                                                                        net::LeaseDirectoryRequest request) {
+  CO_ASSIGN_OR_RETURN(const WriteLease lease, co_await prepare(directory, request.hold));
+  auto reply = co_await list_directory(directory, std::move(request));
+  if (reply.ok()) co_return reply;
   forget(directory);
   const bool refused = reply.is(Code::in_use) || reply.is(Code::permission_denied) || reply.is(Code::unsupported);
   // Otherwise it may have been granted: the names of a directory are counted under its lease.

@@ -40,7 +40,9 @@ class HeldLeases {
   bool contains(const Id& file) const { return leases_.contains(file); }
   const HeldLease& held(const Id& file) const { return leases_.at(file); }
 
-  Task<Result<net::LeaseDirectoryResponse>> acquire_directory(Id directory, Id hold, std::string handle);
+  // Both set the session of the request. The latter returns a further page.
+  Task<Result<net::LeaseDirectoryResponse>> acquire_directory(Id directory, net::LeaseDirectoryRequest request);
+  Task<Result<net::LeaseDirectoryResponse>> list_directory(Id directory, net::LeaseDirectoryRequest request);
   // Call it when the entries are stored. If this takes long, it continues in the background.
   Task<void> return_directory(Id directory);
   // Awaited when a member asks that the entries of all directories are stored. May be empty.

@@ -2,6 +2,7 @@
 // when it forgets it.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -26,6 +27,18 @@ struct MountedName {
   std::string name;
   MountedInode* inode = nullptr;
   MountedName* next = nullptr;  // another name of the same inode
+};
+
+// Calls of one kind in quick succession.
+struct Streak {
+  // Returns how many there are with this one.
+  unsigned add(Instant now, Duration pause_max) {
+    count = now < last + pause_max ? std::min(count + 1, 1u << 30) : 1;
+    last = now;
+    return count;
+  }
+  unsigned count = 0;
+  Instant last{};
 };
 
 struct MountedInode {
@@ -56,10 +69,11 @@ struct MountedInode {
   // Of a directory: requests that would not have been necessary if it was cached (directory_cache.h).
   Instant missed_at{}, cache_after{};
   unsigned misses = 0, refusals = 0;  // the latter in a row
-  // Of a directory: names that were created in quick succession, and when it may get a write lease
-  // (buffered_entries.h).
-  unsigned creations = 0, leased_names = 0;  // the latter when it had the last one
-  Instant created_at{}, lease_after{};
+  unsigned names_seen = 0;            // how many it had when they were last listed, or a guess
+  // What decides when a directory gets a write lease (directory_leases.h), and a file one on its locks (lock_leases.h).
+  unsigned wasted_leases = 0;  // exclusive ones, in a row
+  Streak creations, removals, lockings;
+  Instant lease_after{}, exclusive_after{};
   std::unique_ptr<DirectoryLease> lease;
   std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
   std::unique_ptr<OpenFile> file;

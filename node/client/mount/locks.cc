@@ -69,6 +69,7 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   // In a snapshot, there are no exclusive locks that a shared one could conflict with.
   if (wanted.exclusive) CO_RETURN_IF_ERROR(check_writable(use.inode()));
   if (use.inode().snapshot) co_return net::LockOutcome::granted;
+  CO_RETURN_IF_ERROR(complete(wanted));
   if (ticket == 0) CO_RETURN_IF_ERROR(co_await wait_for_closed(*use));
   // If the request is cancelled, the lock may be acquired nevertheless, and must be released at the end.
   const std::uint64_t number = wanted.owner = number_owner(use, wanted);
@@ -79,12 +80,12 @@ Task<Result<net::LockOutcome>> FileLocker::lock(FileUse& use, AdvisoryLock wante
   // The handle for changes under the lock must stay valid when the file is renamed.
   if (wanted.exclusive) CO_RETURN_IF_ERROR(co_await files_.pins().pin(use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
-  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await session_.lock(use.inode().id, use->handle, wanted, ticket));
+  CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await files_.lock_leases().lock(use, wanted, ticket));
   if (!answer.granted()) co_return answer.outcome;
   LockOwner& owner = use->lock_owners[number];
   if (lost_locks(owner)) {
     // The session was lost during the request, and this lock belongs to the next one.
-    (void)(co_await session_.unlock(use.inode().id, wanted)).ok();
+    (void)(co_await files_.lock_leases().unlock(use, wanted)).ok();
     co_return locks_lost();
   }
   const bool first = owner.locks.held.empty();
@@ -123,7 +124,7 @@ Task<Status> FileLocker::release_lock(FileUse& use, AdvisoryLock range) {
   Status unlocked = Code::cancelled;
   if (!stored.is(Code::cancelled)) {
     note_released(*use, range);
-    unlocked = co_await session_.unlock(use.inode().id, range);
+    unlocked = co_await files_.lock_leases().unlock(use, range);
   }
   // A program was killed while it waited for this. Its locks must not stay.
   const bool later = unlocked.is(Code::cancelled) && !group_.cancelled();
@@ -177,7 +178,7 @@ Task<Result<std::optional<AdvisoryLock>>> FileLocker::test_lock(FileUse& use, Ad
   CO_RETURN_IF_ERROR(co_await wait_for_closed(*use));
   if (use->handle.empty()) CO_RETURN_IF_ERROR(co_await files_.refresh(use.inode()));
   wanted.owner = find_owner(use, wanted);
-  co_return co_await session_.test_lock(use.inode().id, use->handle, wanted, client_.timeout());
+  co_return co_await files_.lock_leases().test(use, wanted);
 }
 
 bool FileLocker::lost_locks(const LockOwner& owner) const {

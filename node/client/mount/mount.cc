@@ -26,7 +26,8 @@ Mount::Mount(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Clie
       leases_(env, session, files,
               [this](const Id& id) {
                 files_.leases().lease_recalled(id);
-                entries_.recalled(id);
+                files_.lock_leases().recalled(id);
+                entries_.leases().recalled(id);
               }),
       entries_(env, table_, client_, session, leases_, directories_, options_.entries),
       files_(env, table_, client_, directories_, entries_, session, leases_, holders, kernel, options_.files) {
@@ -84,8 +85,9 @@ Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Liste
   if (directory.lists_snapshots) return Entry();
   // Without a lease, the kernel would ask for them anyway.
   if (options_.files.valid == Duration(0)) return Entry();
-  // Its id may not be known here yet.
-  if (directory.lease && directory.lease->buffered.contains(listed.entry->name)) return Entry();
+  // Its id may not be known here yet, or it may have been removed since.
+  if (directory.lease && (directory.lease->exclusive || directory.lease->buffered.contains(listed.entry->name)))
+    return Entry();
   if (listed.cached || !directories_.look_up(directory.id, listed.entry->name).is(Code::unsupported)) return Entry();
   Entry entry = tell(directory, listed.entry->name, found);
   const OpenFile* file = entry.inode->file.get();
@@ -98,7 +100,7 @@ Mount::Entry Mount::listed(MountedInode& directory, const DirectoryStream::Liste
 Result<Mount::Entry> Mount::look_up_cached(MountedInode& directory, const std::string& name) {
   auto found = directories_.look_up(directory.id, name);
   if (!found.ok()) return found.error();
-  Entry entry = tell(directory, name, **found);
+  Entry entry = tell(directory, name, *found);
   entry.cached = true;
   entry.inode->named_at = env_.now();
   entry.status.leased_until = directories_.tell(*entry.inode);
@@ -135,11 +137,11 @@ MountedInode* Mount::find_leased(MountedInode& directory, const std::string& nam
     return nullptr;
   const bool written = inode->file && files_.leases().has_lease(*inode->file);
   if (written && inode->named_at >= inode->file->lease.granted) return inode;
-  if (!written && entries_.inode(*inode) == nullptr && directories_.inode(*inode) == nullptr) return nullptr;
-  if (entries_.is_held(directory) && inode->named_at >= directory.lease->granted) return inode;
+  if (!written && entries_.inode(*inode) == nullptr && !directories_.inode(*inode)) return nullptr;
+  if (entries_.leases().is_held(directory) && inode->named_at >= directory.lease->granted) return inode;
   const DirectoryCache::DirectoryPtr cached = inode->lease ? directories_.find(directory.id) : nullptr;
-  const CachedDirectory::Entry* entry = cached ? cached->find(name) : nullptr;
-  return entry != nullptr && entry->inode.id == inode->id ? inode : nullptr;
+  const std::optional<CachedDirectory::Entry> entry = cached ? cached->find(name) : std::nullopt;
+  return entry && entry->inode.id == inode->id ? inode : nullptr;
 }
 
 Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string name) {
@@ -169,7 +171,7 @@ Task<Result<Mount::Entry>> Mount::look_up(MountedInode& directory, std::string n
   co_return entry;
 }
 
-Result<const Inode*> Mount::find_cached(const std::vector<std::string>& names) {
+Result<Inode> Mount::find_cached(const std::vector<std::string>& names) {
   MountedInode* directory = &root();
   for (const std::string& name : names) {
     const DirectoryCache::DirectoryPtr cached = directories_.find(directory->id);
@@ -177,15 +179,15 @@ Result<const Inode*> Mount::find_cached(const std::vector<std::string>& names) {
       directories_.missed(*directory, DirectoryCache::Miss::look_up);
       return Code::unsupported;
     }
-    const CachedDirectory::Entry* entry = cached->find(name);
-    if (entry == nullptr || entry->inode.type != FileType::directory) {
-      if (entry != nullptr && &name != &names.back()) return Code::unsupported;
+    const std::optional<CachedDirectory::Entry> entry = cached->find(name);
+    if (!entry || entry->inode.type != FileType::directory) {
+      if (entry && &name != &names.back()) return Code::unsupported;
       return directories_.look_up(directory->id, name);
     }
     directory = &table_.add(*directory, name, entry->inode);
     if (!passed_.find(directory->id)) passed_.put(directory->id, std::make_unique<InodePin>(table_, *directory));
   }
-  if (const Inode* inode = directories_.inode(*directory)) return inode;
+  if (std::optional<Inode> inode = directories_.inode(*directory)) return std::move(*inode);
   directories_.missed(*directory, DirectoryCache::Miss::look_up);
   return Code::unsupported;
 }
@@ -247,7 +249,7 @@ Task<Result<Mount::Entry>> Mount::add(MountedInode& directory, std::string name,
     created.device = made.device;
   }
   Entry entry = tell(directory, name, created);
-  entries_.note_created(directory, *entry.inode);
+  if (!entries_.is_stuck()) entries_.leases().note_created(directory, *entry.inode);
   co_return entry;
 }
 
@@ -294,6 +296,12 @@ Task<Result<Mount::Entry>> Mount::link(MountedInode& inode, MountedInode& direct
   co_return tell(directory, name, linked);
 }
 
+std::optional<Inode> Mount::leased_inode(const MountedInode& inode) {
+  if (const Inode* buffered = entries_.inode(inode)) return *buffered;
+  if (const Inode* covered = entries_.leases().covered(inode)) return *covered;
+  return directories_.inode(inode);
+}
+
 Task<Result<Inode>> Mount::request_inode(MountedInode& inode) {
   directories_.missed(inode);
   auto found = co_await client_.find(inode, false);
@@ -314,8 +322,9 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
     co_return status;
   }
   std::optional<Inode> found = changed_.take(inode.id);
-  const Inode* cached = directories_.inode(inode);
-  if (cached == nullptr) {
+  const std::optional<Inode> cached = directories_.inode(inode);
+  if (!cached) {
+    if (const Inode* covered = entries_.leases().covered(inode)) found = *covered;
     if (!found) {
       auto requested = co_await request_inode(inode);
       if (requested.is(Code::stale) && is_removed(inode)) co_return *inode.removed;
@@ -323,14 +332,14 @@ Task<Result<FileStatus>> Mount::status(MountedInode& inode, DropPages drop) {
     }
     directories_.note_told(inode, options_.files.valid);
   }
-  const Inode& known = cached != nullptr ? *cached : *found;
+  const Inode& known = cached ? *cached : *found;
   inode.mode = known.attributes.mode;
   inode.uid = known.attributes.uid;
   inode.gid = known.attributes.gid;
   note_xattrs(inode, known);
   inode.shown = known.version;
   FileStatus status = status_of(known);
-  if (cached != nullptr) status.leased_until = directories_.tell(inode);
+  if (cached) status.leased_until = directories_.tell(inode);
   co_return status;
 }
 
@@ -360,7 +369,7 @@ Task<Result<Inode>> Mount::send_attributes(MountedInode& inode, AttributeChange 
   };
   const Instant deadline = env_.now() + options_.timeout;
   while (true) {
-    CO_RETURN_IF_ERROR(co_await entries_.flush_pending(inode));
+    CO_RETURN_IF_ERROR(co_await entries_.leases().flush(inode));
     CO_RETURN_IF_ERROR(co_await files_.leases().await_no_lease(&inode));
     CO_RETURN_IF_ERROR(co_await check_owner(inode, owner));
     if (owner && options_.files.valid == Duration(0)) version = inode.shown;
@@ -417,9 +426,8 @@ Task<Status> Mount::sync(MountedInode& directory) {
 }
 
 Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
-  const Inode* cached = entries_.inode(inode);
-  if (cached == nullptr) cached = directories_.inode(inode);
-  if (cached != nullptr && cached->type == FileType::symlink) co_return cached->target;
+  const std::optional<Inode> cached = leased_inode(inode);
+  if (cached && cached->type == FileType::symlink) co_return cached->target;
   CO_ASSIGN_OR_RETURN(Inode found, co_await request_inode(inode));
   if (found.type != FileType::symlink) co_return Error(Code::invalid_argument, "not a symbolic link");
   co_return std::move(found.target);
@@ -428,8 +436,7 @@ Task<Result<std::string>> Mount::read_link(MountedInode& inode) {
 Task<Result<std::vector<Xattr>>> Mount::xattrs(MountedInode& inode) {
   if (is_removed(inode)) co_return std::vector<Xattr>();
   if (inode.file) co_return co_await files_.xattrs(inode);
-  if (const Inode* buffered = entries_.inode(inode)) co_return buffered->attributes.xattrs;
-  if (const Inode* cached = directories_.inode(inode)) co_return cached->attributes.xattrs;
+  if (std::optional<Inode> cached = leased_inode(inode)) co_return std::move(cached->attributes.xattrs);
   // `ls -l` asks for each file that it has listed.
   if (env_.now() < inode.plain_until) co_return std::vector<Xattr>();
   CO_ASSIGN_OR_RETURN(Inode found, co_await request_inode(inode));

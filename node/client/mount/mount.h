@@ -59,9 +59,9 @@ class Mount {
     bool plain = false;      // and include no extended ones
   };
   Task<Result<Entry>> look_up(MountedInode& directory, std::string name);
-  // The inode at a path below the root, if leases cover all of it; valid until the caller waits for anything. Otherwise
-  // `unsupported`: then the directories are cached after some more calls. Follows no symbolic links.
-  Result<const Inode*> find_cached(const std::vector<std::string>& names);
+  // The inode at a path below the root, if leases cover all of it. Otherwise `unsupported`: then the directories are
+  // cached after some more calls. Follows no symbolic links.
+  Result<Inode> find_cached(const std::vector<std::string>& names);
   void forget(MountedInode& inode, std::uint64_t count) { table_.forget(inode, count); }
   // The kernel is told about an entry of a listing. Without an inode if the name is cached: then the kernel looks it up
   // when it needs the attributes, and gets the current ones.
@@ -124,12 +124,14 @@ class Mount {
   std::vector<MountedInode*> least_used(std::size_t count) const { return table_.least_used(count); }
   std::size_t cached_directories() const { return directories_.size(); }
   // Whether a lease covers its attributes.
-  bool keeps(const MountedInode& inode) { return directories_.inode(inode) != nullptr; }
+  bool keeps(const MountedInode& inode) { return directories_.inode(inode).has_value(); }
 
  private:
   Attributes attributes_of(const MountedInode& directory, const NewInode& made) const;
   // Remembers for a short time that the inode has no extended attributes, if so.
   void note_xattrs(MountedInode& inode, const Inode& found);
+  // What a write lease on its directory, or a read lease, shows.
+  std::optional<Inode> leased_inode(const MountedInode& inode);
   // Follows a file that has lost its name since the kernel looked it up.
   Task<Result<Inode>> request_inode(MountedInode& inode);
   // The inode of the name, if leases cover both. Otherwise null.
@@ -168,7 +170,7 @@ class Mount {
   HeldLeases leases_;
   BufferedEntries entries_;
   OpenFiles files_;
-  NameChanges names_{table_, client_, entries_, files_, changed_};
+  NameChanges names_{env_, table_, client_, entries_, files_, changed_};
 };
 
 }  // namespace vnetfs::node

@@ -105,6 +105,13 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
   co_return Error(Code::stale, "the file was moved or removed");
 }
 
+Task<Result<DetailedListing>> MountClient::list(MountedInode& directory, std::string after, std::uint32_t max) {
+  Request<DetailedListing> send = [&](std::string path) {
+    return files_.call<net::ListFiles>({std::move(path), after, max, own_lease(&directory)}, true, timeout_);
+  };
+  co_return co_await at(directory, std::move(send));
+}
+
 Task<Status> MountClient::refresh_handle(MountedInode& directory) {
   if (&directory == &table_.root()) co_return co_await find_root();
   CO_ASSIGN_OR_RETURN(LookedUp found, co_await find(directory, false));
@@ -163,8 +170,8 @@ Task<Result<Inode>> MountClient::replace_small(std::string path, ByteVector cont
   return files_.apply_for_inode(std::move(path), std::move(store), std::move(change));
 }
 
-Task<Result<AddedEntries>> MountClient::add_entries(MountedInode& directory, const op::AddEntries& entries,
-                                                    Change change) {
+Task<Result<AddedEntries>> MountClient::change_entries(MountedInode& directory, const op::ChangeEntries& entries,
+                                                       Change change) {
   Request<ChangeResult> send = [&](std::string path) {
     return files_.apply(FileChange(std::move(path), entries, change));
   };

@@ -46,6 +46,8 @@ class MountClient {
   // Looks the inode up by one of its names, or by its handle if it is a directory or a pinned file.
   // `stale` when it has no name any more, or only names that this mount does not know.
   Task<Result<LookedUp>> find(MountedInode& inode, bool content);
+  // Does not recall this mount's own write lease on the directory.
+  Task<Result<DetailedListing>> list(MountedInode& directory, std::string after, std::uint32_t max);
 
   // Create an empty file, and remove a name of a file. Both return the directory as it was then, if that is known.
   Task<Result<ChangeResult>> create(MountedInode& directory, std::string name, Attributes attributes, Change change);
@@ -55,7 +57,7 @@ class MountClient {
   // Returns those that are stored inline, or some of them, with their names and without handles.
   using SmallFiles = std::vector<std::pair<std::string, LookedUp>>;
   Task<Result<SmallFiles>> read_small_files(MountedInode& directory, std::vector<std::string> names);
-  Task<Result<AddedEntries>> add_entries(MountedInode& directory, const op::AddEntries& entries, Change change);
+  Task<Result<AddedEntries>> change_entries(MountedInode& directory, const op::ChangeEntries& entries, Change change);
 
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);

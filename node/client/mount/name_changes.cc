@@ -6,6 +6,9 @@ namespace vnetfs::node {
 
 namespace {
 
+// After the last creation in a directory, within which a file that is renamed counts as new.
+constexpr Duration kRenamedSoon = milliseconds(250);
+
 // Keeps a file's changes from being stored while its name changes.
 class PausedWriteBack {
  public:
@@ -52,8 +55,8 @@ Task<Result<Inode>> NameChanges::link(MountedInode& inode, MountedInode& directo
   CO_RETURN_IF_ERROR(check_writable(inode));
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(co_await files_.write_back().store(inode));
-  directory.creations = 0;
-  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
+  directory.creations = Streak();
+  CO_RETURN_IF_ERROR(co_await entries_.leases().flush(directory));
   PausedWriteBack held(files_);
   CO_RETURN_IF_ERROR(co_await held.hold(&inode));
   changes(directory);
@@ -91,10 +94,10 @@ void NameChanges::name_changed(MountedInode& inode, MountedInode& directory, con
 }
 
 Task<Status> NameChanges::flush_pending(MountedInode& directory, std::string name) {
-  CO_RETURN_IF_ERROR(co_await entries_.flush_pending(directory));
+  CO_RETURN_IF_ERROR(co_await entries_.leases().flush(directory));
   MountedInode* inode = table_.find(directory, name);
   if (inode == nullptr) co_return Status();
-  if (inode->directory()) co_return co_await entries_.flush_pending(*inode);
+  if (inode->directory()) co_return co_await entries_.leases().flush(*inode);
   co_return co_await files_.leases().await_no_lease(inode);
 }
 
@@ -112,7 +115,11 @@ Task<Status> NameChanges::request_remove(MountedInode& directory, std::string na
 
 Task<Status> NameChanges::remove(MountedInode& directory, std::string name, RemoveWhat what) {
   CO_RETURN_IF_ERROR(check_writable(directory));
-  directory.creations = 0;
+  directory.creations = Streak();
+  Result<bool> buffered = false;
+  if (what == RemoveWhat::file) buffered = co_await change_buffered(directory, name, std::string(), false);
+  if (buffered.ok() && *buffered) co_return Status();
+  if (!buffered.ok() && !lacks_space(buffered.error())) co_return buffered.error();
   const Status flushed = co_await flush_pending(directory, name);
   MountedInode* inode = table_.find(directory, name);
   // Removing a stored file makes space for the buffered ones. The request waits until the lease is revoked.
@@ -142,22 +149,26 @@ Task<Status> NameChanges::request_rename(MountedInode& directory, std::string na
   co_return co_await client_.in<void>(directory, std::move(name), std::move(request));
 }
 
-Task<Result<bool>> NameChanges::rename_buffered(MountedInode& directory, std::string name, std::string to_name) {
+Task<Result<bool>> NameChanges::change_buffered(MountedInode& directory, std::string name, std::string to,
+                                                bool may_replace) {
   MountedInode* inode = table_.find(directory, name);
-  if (inode == nullptr || !inode->buffered) co_return false;
+  if (inode == nullptr || inode->directory()) co_return false;
   const InodePin stays(table_, *inode);
-  CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
-  if (!entries_.rename(*inode, to_name)) co_return false;
-  table_.remove(directory, name);
-  table_.add(directory, to_name, *inode);
-  co_return true;
+  changes(directory);
+  // Giving new files their final names needs no exclusive lease, which larger files would recall.
+  const bool is_new = inode->buffered || env_.now() < directory.creations.last + kRenamedSoon;
+  const bool only_new = is_new && !to.empty() && table_.find(directory, to) == nullptr;
+  if (!only_new && !entries_.is_stuck()) entries_.leases().note_removal(directory);
+  if (!directory.lease) co_return false;
+  if (inode->buffered && !to.empty()) CO_RETURN_IF_ERROR(co_await files_.write_back().store(*inode));
+  co_return co_await entries_.change_name(directory, std::move(name), std::move(to), may_replace);
 }
 
 Task<Status> NameChanges::flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
                                               std::string to_name) {
   // Such a rename needs no request once the directory is leased.
   if (&directory != &to_directory || table_.find(to_directory, to_name) != nullptr)
-    directory.creations = to_directory.creations = 0;
+    directory.creations = to_directory.creations = Streak();
   // Like a file, a tree is durable before it gets its final name. In another directory, a quota may apply to it.
   const MountedInode* moved = table_.find(directory, name);
   if (moved != nullptr && moved->directory()) {
@@ -172,8 +183,9 @@ Task<Status> NameChanges::rename(MountedInode& directory, std::string name, Moun
                                  std::string to_name, RenameMode mode, std::optional<Attributes> whiteout) {
   CO_RETURN_IF_ERROR(check_writable(directory));
   CO_RETURN_IF_ERROR(check_writable(to_directory));
-  if (directory.lease && &directory == &to_directory && mode != RenameMode::exchange && !whiteout) {
-    CO_ASSIGN_OR_RETURN(const bool done, co_await rename_buffered(directory, name, to_name));
+  if (&directory == &to_directory && mode != RenameMode::exchange && !whiteout && !to_name.empty()) {
+    CO_ASSIGN_OR_RETURN(const bool done,
+                        co_await change_buffered(directory, name, to_name, mode == RenameMode::replace));
     if (done) co_return Status();
   }
   CO_RETURN_IF_ERROR(co_await flush_before_rename(directory, name, to_directory, to_name));

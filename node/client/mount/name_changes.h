@@ -1,5 +1,5 @@
-// Removes and moves names. What is buffered in their directories and files is stored first, and a file that loses its
-// name stays for the programs that have it open.
+// Removes and moves names. Unless that can be buffered, what is buffered in their directories and files is stored
+// first. A file that loses its name stays for the programs that have it open.
 #pragma once
 
 #include "node/client/mount/changed_directories.h"
@@ -10,9 +10,9 @@ namespace vnetfs::node {
 class NameChanges {
  public:
   // The arguments must outlive it.
-  NameChanges(InodeTable& table, MountClient& client, BufferedEntries& entries, OpenFiles& files,
+  NameChanges(Env& env, InodeTable& table, MountClient& client, BufferedEntries& entries, OpenFiles& files,
               ChangedDirectories& changed)
-      : table_(table), client_(client), entries_(entries), files_(files), changed_(changed) {}
+      : env_(env), table_(table), client_(client), entries_(entries), files_(files), changed_(changed) {}
 
   Task<Status> remove(MountedInode& directory, std::string name, RemoveWhat what);
   Task<Status> rename(MountedInode& directory, std::string name, MountedInode& to_directory, std::string to_name,
@@ -23,8 +23,8 @@ class NameChanges {
   void changes(MountedInode& directory);
 
  private:
-  // Renames a buffered file, if that needs no request.
-  Task<Result<bool>> rename_buffered(MountedInode& directory, std::string name, std::string to_name);
+  // As BufferedEntries::change_name(), in any directory. Has it leased if such changes are frequent.
+  Task<Result<bool>> change_buffered(MountedInode& directory, std::string name, std::string to, bool may_replace);
   // Before a request that removes or moves this name, or moves another one to it.
   Task<Status> flush_pending(MountedInode& directory, std::string name);
   Task<Status> flush_before_rename(MountedInode& directory, std::string name, MountedInode& to_directory,
@@ -34,6 +34,7 @@ class NameChanges {
   // After the inode has got this name in place of another one.
   void name_changed(MountedInode& inode, MountedInode& directory, const std::string& name);
 
+  Env& env_;
   InodeTable& table_;
   MountClient& client_;
   BufferedEntries& entries_;

@@ -8,6 +8,7 @@ FileStatus OpenFile::status() const {
   FileStatus status = status_of(inode);
   if (!shows_changes()) return status;
   status.size = size();
+  status.used = std::min(status.size, status.used + sending.bytes() + fresh.bytes());
   if (!fresh.empty() || !sending.empty()) {
     status.modified = written;
     status.changed = std::max(status.changed, written);

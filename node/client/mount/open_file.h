@@ -48,6 +48,17 @@ struct FileLease {
   std::uint64_t losses = 0;  // how often that has happened
 };
 
+// The lease on all locks of a file (lock_leases.h).
+struct LockLease {
+  using State = FileLease::State;
+  State state = State::none;
+  bool recalled = false;
+  std::uint64_t session = 0;  // as in LockOwner
+  std::string handle;         // the same
+  Instant used{};
+  std::size_t requests = 0;  // for locks, to the cluster; there are none unless the state is `none`
+};
+
 // Of a file that programs may read from the kernel's pages (watched_files.cc).
 struct FileWatch {
   bool wanted = false;
@@ -118,6 +129,7 @@ struct OpenFile {
   std::string locked_handle() const;
 
   FileLease lease;
+  LockLease lock_lease;
   FileWatch watch;
 
   std::size_t dropping = 0;  // the kernel is being told to drop pages

@@ -90,10 +90,9 @@ void OpenFiles::note_closed(MountedInode& inode) {
 
 bool OpenFiles::is_current(MountedInode& inode) {
   const OpenFile& file = *inode.file;
-  const Inode* now = file.known() ? directories_.inode(inode) : nullptr;
+  const std::optional<Inode> now = file.known() ? directories_.inode(inode) : std::nullopt;
   // A rename changes only the time.
-  return now != nullptr && now->version == file.inode.version &&
-         now->attributes.changed == file.inode.attributes.changed;
+  return now && now->version == file.inode.version && now->attributes.changed == file.inode.attributes.changed;
 }
 
 bool OpenFiles::is_buffered(MountedInode& inode) {
@@ -111,7 +110,7 @@ bool OpenFiles::is_recent(MountedInode& inode, Duration valid) {
   // A name was just looked up, and the inode was newer.
   if (!file.known() || file.inode.version < inode.shown) return false;
   if (leases_.has_lease(file)) return true;
-  if (directories_.inode(inode) != nullptr) return is_current(inode);
+  if (directories_.inode(inode)) return is_current(inode);
   return env_.now() < file.known_at + valid && file.known_at > directories_.lost();
 }
 
@@ -119,8 +118,8 @@ bool OpenFiles::is_current_to_read(MountedInode& inode) {
   const OpenFile& file = *inode.file;
   if (is_buffered(inode)) return true;
   if (file.known()) return file.dropping == 0 && file.readable() && is_recent(inode, Duration(0));
-  const Inode* now = closed_.contains(inode.id) ? directories_.inode(inode) : nullptr;
-  if (now == nullptr) return false;
+  const std::optional<Inode> now = closed_.contains(inode.id) ? directories_.inode(inode) : std::nullopt;
+  if (!now) return false;
   std::optional<LookedUp> closed = closed_.take(inode, now->version);
   if (closed) learn(inode, std::move(*closed), env_.now());
   return closed.has_value();

@@ -13,6 +13,7 @@
 #include "node/client/mount/directory_cache.h"
 #include "node/client/mount/file_use.h"
 #include "node/client/mount/kernel_cache.h"
+#include "node/client/mount/lock_leases.h"
 #include "node/client/mount/locks.h"
 #include "node/client/mount/mount_client.h"
 #include "node/client/mount/open_file.h"
@@ -99,6 +100,7 @@ class OpenFiles {
 
   WriteBack& write_back() { return write_back_; }
   FileLocker& locks() { return locks_; }
+  LockLeases& lock_leases() { return lock_leases_; }
   FileLeases& leases() { return leases_; }
   PinnedFiles& pins() { return pins_; }
   WatchedFiles& watched() { return watched_; }
@@ -156,6 +158,7 @@ class OpenFiles {
   const OpenFilesPart shared_;
   WriteBack write_back_{shared_};
   FileLocker locks_{shared_};
+  LockLeases lock_leases_{shared_};
   FileLeases leases_{shared_};
   PinnedFiles pins_{shared_};
   WatchedFiles watched_{shared_};

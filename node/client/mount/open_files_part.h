@@ -17,6 +17,8 @@ struct OpenFilesOptions {
   std::size_t store_from = 32 * kMiB;
   // A file that is open for this long is pinned, before its departures could expire.
   Duration pin_after = seconds(2);
+  // The locks of a file are leased with this request for one in quick succession. 0: never.
+  unsigned lock_lease_after = 0;
 
   OpenFilesOptions() {}
 };

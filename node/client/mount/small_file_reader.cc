@@ -10,7 +10,7 @@ namespace {
 // Reading ahead begins with this file of a directory.
 constexpr unsigned kReadAheadFrom = 3;
 // For one request.
-constexpr std::size_t kAheadFiles = 64, kAheadBytes = 512 * kKiB;
+constexpr std::size_t kAheadFiles = 64, kAheadBytes = 512 * kKiB, kAheadSearched = 32'768;
 static_assert(kAheadFiles <= net::kSmallFilesMax && kAheadBytes + kInlineMax < net::kSmallFilesBytesMax);
 
 bool may_be_inline(const CachedDirectory::Entry& entry) {
@@ -21,23 +21,27 @@ bool may_be_inline(const CachedDirectory::Entry& entry) {
 
 std::vector<std::string> SmallFileReader::choose(const DirectoryCache::DirectoryPtr& directory,
                                                  const std::string& name) {
-  const std::vector<CachedDirectory::Entry>& entries = directory->entries;
-  const CachedDirectory::Entry* first = directory->find(name);
-  if (first == nullptr || !may_be_inline(*first)) return {};
+  const std::optional<std::size_t> index = directory->index_of(name);
+  if (!index) return {};
+  const std::size_t begin = *index, count = directory->size();
+  const CachedDirectory::Entry first = directory->at(begin);
+  if (!may_be_inline(first)) return {};
   Progress& progress = progress_[directory->id];
-  if (progress.directory.lock() != directory) progress = {directory, std::vector<bool>(entries.size()), 0};
-  const auto begin = static_cast<std::size_t>(first - entries.data());
+  if (progress.directory.lock() != directory) progress = {directory, std::vector<bool>(count), 0};
   if (progress.requested[begin]) return {};
   progress.requested[begin] = true;
   if (++progress.opened < kReadAheadFrom) return {};
   std::vector<std::string> names(1, name);
-  std::uint64_t bytes = first->inode.size;
-  for (std::size_t i = 1; i < entries.size() && names.size() < kAheadFiles && bytes < kAheadBytes; ++i) {
-    const std::size_t at = (begin + i) % entries.size();
-    if (progress.requested[at] || !may_be_inline(entries[at]) || closed_.contains(entries[at].inode.id)) continue;
+  std::uint64_t bytes = first.inode.size;
+  for (std::size_t i = 1; i < std::min(count, kAheadSearched) && names.size() < kAheadFiles && bytes < kAheadBytes;
+       ++i) {
+    const std::size_t at = (begin + i) % count;
+    if (progress.requested[at]) continue;
+    CachedDirectory::Entry entry = directory->at(at);
     progress.requested[at] = true;
-    names.push_back(entries[at].name);
-    bytes += entries[at].inode.size;
+    if (!may_be_inline(entry) || closed_.contains(entry.inode.id)) continue;
+    names.push_back(std::move(entry.name));
+    bytes += entry.inode.size;
   }
   if (names.size() == 1) names.clear();
   return names;

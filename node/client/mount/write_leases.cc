@@ -28,7 +28,7 @@ bool FileLeases::may_buffer(const MountedInode& inode) const {
   // Other clients cannot find a buffered file before they have recalled a lease under which it may be changed.
   const BufferedEntry* entry = inode.buffered.get();
   if (entry == nullptr || (entry->sent && !entry->leased)) return false;
-  return entries_.is_held(*entry->directory) && !entry->directory->lease->ended;
+  return entries_.leases().is_open(*entry->directory);
 }
 
 Task<Status> FileLeases::publish(MountedInode& inode) {

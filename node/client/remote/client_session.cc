@@ -204,7 +204,7 @@ Task<Result<LockAnswer>> ClientSession::lock(Id file, std::string handle, Adviso
       Status slept = co_await sleep_for(env_, kAskAgain);
       if (slept.ok()) continue;
     }
-    if (answer.ok() && answer->outcome == net::LockOutcome::undecided) continue;
+    if (answer.ok() && answer->outcome == net::LockOutcome::undecided && env_.now() < until) continue;
     if (!answer.ok() || ticket == 0 || answer->outcome != net::LockOutcome::blocked) break;
     if (!waiting_[ticket].interrupted) continue;
     Status withdrawn = co_await ask(member, withdrawal, kLockTimeout);
@@ -248,9 +248,11 @@ Task<Result<std::optional<AdvisoryLock>>> ClientSession::test_lock(Id file, std:
   request.test = true;
   request.wait_ms = static_cast<std::uint32_t>(to_ms(std::min<Duration>(kWaitRound, timeout / 2)));
   FileMember member(members_, file);
+  // A client may keep its session, and not return its lease.
+  const Instant until = env_.now() + kGivenUp;
   while (true) {
     CO_ASSIGN_OR_RETURN(LockAnswer answer, co_await ask(member, file, request, timeout));
-    if (answer.outcome != net::LockOutcome::undecided) co_return std::move(answer.blocked_by);
+    if (answer.outcome != net::LockOutcome::undecided || env_.now() >= until) co_return std::move(answer.blocked_by);
   }
 }
 
@@ -264,6 +266,17 @@ Task<Status> ClientSession::unlock(Id file, AdvisoryLock range) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskAgain));
   }
   co_return Status();
+}
+
+Task<Result<net::LockFileResponse>> ClientSession::lease_locks(net::LeaseLocksRequest request) {
+  FileMember member(members_, request.file);
+  RemoteMetadataClient through(env_, members_.peers(), member);
+  while (secret_ == request.session) {
+    auto answer = co_await attempts_.call<net::LeaseLocks>(through, request.file, request, kLockTimeout);
+    if (answer.ok() || answer.is(Code::cancelled) || !may_succeed(answer.error())) co_return answer;
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kAskAgain));
+  }
+  co_return session_lost();
 }
 
 }  // namespace vnetfs::node

@@ -62,6 +62,8 @@ class ClientSession {
                                                       Duration timeout);
   // Releases the range for its owner. Repeats this until a member has answered, or the session is lost.
   Task<Status> unlock(Id file, AdvisoryLock range);
+  // Acquires or returns a lease on locks, with the same repetitions. `expired` when the session is lost.
+  Task<Result<net::LockFileResponse>> lease_locks(net::LeaseLocksRequest request);
 
  private:
   struct Waiting {

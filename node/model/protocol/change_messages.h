@@ -98,15 +98,16 @@ struct Restore {
   TrashKey item;
   VORTEX_FIELDS(item, kExtensions)
 };
-// Creates what a client has buffered under its write lease on a directory (docs/design/directory-leases.md), in one
-// step, except for names that exist. While the lease is held, new directories and files that ask for it get leases
-// with the same hold. Requires an operation id.
-struct AddEntries {
+// Stores what a client has buffered under its write lease on a directory (docs/design/directory-leases.md), in one
+// step, except for names that do not have the expected files. While the lease is held, new directories and files that
+// ask for it get leases with the same hold. Requires an operation id.
+struct ChangeEntries {
   static constexpr std::size_t kMax = 128;
   Id session, hold;
-  std::vector<NewEntry> entries;  // with different names
-  FileTime modified = 0;          // of the directory; 0: it stays
-  VORTEX_FIELDS(session, hold, entries, modified, kExtensions)
+  std::vector<NewEntry> entries;    // with different names
+  FileTime modified = 0;            // of the directory; 0: it stays
+  std::vector<NameChange> changes;  // before the entries; no name is in two of them
+  VORTEX_FIELDS(session, hold, entries, modified, changes, kExtensions)
 };
 // Makes the references of a file ask for the code and the copies of its directory's policy. The inode does not change.
 struct ApplyPolicy {
@@ -118,7 +119,7 @@ struct ApplyPolicy {
 // The index is sent, so a new operation goes to the end.
 using FileOperation = std::variant<op::Store, CommitRequest, EditRequest, op::Copy, op::MakeDirectory, op::MakeSymlink,
                                    op::MakeSpecial, op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes,
-                                   op::Restore, op::AddEntries, op::ApplyPolicy>;
+                                   op::Restore, op::ChangeEntries, op::ApplyPolicy>;
 
 // Saves a request for the directory of the changed name.
 enum class ReturnDirectory : std::uint8_t {
@@ -150,7 +151,8 @@ struct AddedEntry {
 struct AddedEntries {
   std::vector<AddedEntry> entries;  // in the order of the request
   bool go_on = false;               // false: the lease has ended, or would not be granted now
-  VORTEX_FIELDS(entries, go_on)
+  std::uint32_t lost = 0;           // changes of names that were left out
+  VORTEX_FIELDS(entries, go_on, lost)
 };
 
 // How far chunks are stored as a policy says.

@@ -86,20 +86,28 @@ struct NewEntryDefaults {
   VORTEX_FIELDS(inline_max, uid, gid, salt)
 };
 
-// Requires permission to read and write the directory. `in_use` if there is another lease, `too_large` if the directory
-// has too many names, `unsupported` if new entries might be refused: under a quota, or when space is scarce.
-inline constexpr std::size_t kLeasedNamesMax = 20'000;
+// Grants the lease, and returns a page of the names. Requires permission to read and write the directory. `in_use` if
+// there is another lease, `too_large` if the directory is split, `unsupported` if new entries might be refused: under a
+// quota, or when space is scarce.
 struct LeaseDirectoryRequest {
   Id session;
   std::string directory;  // a path
   Id hold;
-  VORTEX_FIELDS(session, directory, hold)
+  bool exclusive = false;
+  std::string after;  // for the next page; `busy` if the lease was recalled
+  VORTEX_FIELDS(session, directory, hold, exclusive, after)
+};
+struct LeasedName {
+  std::string name;
+  std::optional<node::Inode> inode;  // if the lease covers it
+  VORTEX_FIELDS(name, inode)
 };
 struct LeaseDirectoryResponse {
   node::Inode inode;
-  std::vector<std::uint32_t> names;  // their hashes
+  std::vector<LeasedName> names;
+  bool more = false;
   NewEntryDefaults defaults;
-  VORTEX_FIELDS(inode, names, defaults)
+  VORTEX_FIELDS(inode, names, more, defaults)
 };
 
 // Returns when the clients of this member have stored the entries that they had buffered, or have not done so in time.

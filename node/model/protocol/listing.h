@@ -11,6 +11,14 @@ struct ListedInode {
   bool in_entry = false;  // the inode is a part of the entry, so that a lease on the directory covers it
   VORTEX_FIELDS(name, inode, in_entry)
 };
+// Leaves out what only those need who read or change the file.
+inline Inode without_content(Inode inode) {
+  inode.manifest.reset();
+  inode.uploads = std::vector<Id>();
+  inode.policy.reset();
+  return inode;
+}
+
 struct DetailedListing {
   std::vector<ListedInode> entries;  // by name
   bool more = false;                 // continue after the last name

@@ -78,6 +78,36 @@ void release_session(FileLocks& locks, const Id& session) {
   std::erase_if(locks.waiting, [&session](const WaitingLock& waiting) { return waiting.lock.session == session; });
 }
 
+const AdvisoryLock* find_lease(const FileLocks& locks, const WriteLease& lease) {
+  auto is_lease = [&lease](const AdvisoryLock& held) { return held.lease && held.lease->is(lease); };
+  auto found = std::ranges::find_if(locks.held, is_lease);
+  return found == locks.held.end() ? nullptr : &*found;
+}
+
+bool grant_lease(FileLocks& locks, const WriteLease& lease, const Id& hold) {
+  auto is_other = [&lease](const AdvisoryLock& held) { return held.session != lease.session; };
+  if (!locks.waiting.empty() || std::ranges::any_of(locks.held, is_other)) return false;
+  locks.held.clear();
+  for (const LockKind kind : {LockKind::range, LockKind::whole})
+    locks.held.push_back({.kind = kind, .exclusive = true, .session = lease.session, .hold = hold, .lease = lease});
+  return true;
+}
+
+bool return_lease(FileLocks& locks, const WriteLease& lease, std::vector<AdvisoryLock> granted) {
+  const AdvisoryLock* leased = find_lease(locks, lease);
+  if (leased == nullptr) return false;
+  // Changes under these locks depend on it.
+  const Id hold = leased->hold;
+  locks.held.clear();
+  for (AdvisoryLock& lock : granted) {
+    lock.session = lease.session;
+    lock.hold = hold;
+    lock.lease.reset();
+    if (complete(lock).ok() && blocker(locks, lock) == nullptr) take(locks, lock);
+  }
+  return true;
+}
+
 bool withdraw(FileLocks& locks, const Id& session, std::uint64_t ticket) {
   auto meant = [&](const WaitingLock& waiting) { return waiting.ticket == ticket && waiting.lock.session == session; };
   return std::erase_if(locks.waiting, meant) > 0;

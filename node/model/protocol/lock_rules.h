@@ -21,6 +21,13 @@ void take(FileLocks& locks, AdvisoryLock lock);
 bool release(FileLocks& locks, const AdvisoryLock& range);
 // Removes all locks and waiting requests of a session.
 void release_session(FileLocks& locks, const Id& session);
+// A lock that stands for this lease; null if there is none.
+const AdvisoryLock* find_lease(const FileLocks& locks, const WriteLease& lease);
+// Replaces the locks of the lease's session by two that block all others. Returns false if another session has some, or
+// if a request waits.
+bool grant_lease(FileLocks& locks, const WriteLease& lease, const Id& hold);
+// Replaces those two by these locks, as far as they do not block each other. Returns whether there was such a lease.
+bool return_lease(FileLocks& locks, const WriteLease& lease, std::vector<AdvisoryLock> granted);
 // Removes a waiting request. Returns whether there was one.
 bool withdraw(FileLocks& locks, const Id& session, std::uint64_t ticket);
 bool waits(const FileLocks& locks, const Id& session, std::uint64_t ticket);

@@ -29,7 +29,8 @@ struct ListFilesRequest {
   std::string path;
   std::string after;  // return names after this one
   std::uint32_t max = 1000;
-  VORTEX_FIELDS(path, after, max)
+  std::optional<Id> lease;  // the hold of the client's own write lease on the directory, which is not recalled
+  VORTEX_FIELDS(path, after, max, lease)
 };
 
 // Returns a page of everything below a directory: entries in the order of their names, and after each directory what is

@@ -65,7 +65,7 @@ enum class LockOutcome : std::uint8_t {
   blocked = 1,    // by another lock
   deadlock = 2,   // waiting would never end
   withdrawn = 3,  // the client no longer waits for it
-  undecided = 4,  // blocked by a shared lock whose client may be dead: ask again
+  undecided = 4,  // blocked by a lease, or by a shared lock whose client may be dead: ask again
 };
 constexpr LockOutcome max_enum_value(LockOutcome) { return LockOutcome::undecided; }
 
@@ -94,6 +94,20 @@ struct UnlockFileRequest {
   std::uint64_t ticket = 0;  // withdraw this waiting request instead
   std::uint64_t attempt = 0;
   VORTEX_FIELDS(session, file, lock, ticket, attempt)
+};
+
+// Replaces the locks of a session by a lease on all locks of the file, or the other way round. The lease is recalled
+// like a write lease whose file is its hold, but it is never revoked. `blocked` if other sessions use locks of the
+// file.
+struct LeaseLocksRequest {
+  static constexpr std::size_t kLocksMax = 256;
+  Id session;
+  std::string handle;                     // empty to return the lease, if the session has it
+  Id file;                                // inode id
+  Id hold, member;                        // as in WriteLease
+  std::vector<node::AdvisoryLock> locks;  // that take its place
+  std::uint64_t attempt = 0;
+  VORTEX_FIELDS(session, handle, file, hold, member, locks, attempt)
 };
 
 // After the response, the attempt has either taken effect or never will.

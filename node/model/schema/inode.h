@@ -53,7 +53,7 @@ struct Attributes {
 inline constexpr std::size_t kUploadsMax = 64;
 
 struct Inode {
-  static constexpr std::uint8_t kFormat = 3;
+  static constexpr std::uint8_t kFormat = 4;
   Id id;  // random, never reused
   FileType type = FileType::regular;
   std::uint64_t version = 0;  // the version that users see: grows with every change, and differs between inodes
@@ -68,13 +68,14 @@ struct Inode {
   std::optional<std::uint64_t> device;  // number of a device file
   bool patched = false;  // the content record has small changes (node/model/schema/patches.h) on top of the manifest
   std::optional<WriteLease> lease;  // of a regular file; taking and ending it changes no version
+  std::uint64_t holes = 0;          // at least so many of its bytes take no space
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease)
+                kExtensions, lease, holes)
 };
 
 // About the size of its encoding, and not less.
@@ -89,7 +90,7 @@ constexpr EntryKind max_enum_value(EntryKind) { return EntryKind::directory; }
 
 // Key: (directory, name).
 struct Entry {
-  static constexpr std::uint8_t kFormat = 3;  // changes with the format of Inode
+  static constexpr std::uint8_t kFormat = 4;  // changes with the format of Inode
   EntryKind kind = EntryKind::inode;
   Id id;
   FileType type = FileType::regular;

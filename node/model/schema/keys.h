@@ -16,9 +16,10 @@ enum class RecordKind : std::uint8_t {
   // What belongs to client sessions:
   open_file = 0x06,  // sessions that have the file open; the partition key is the inode id, as for locks
   locks = 0x07,
-  lock_hold = 0x08,  // + hold id
-  session = 0x09,    // + session id
-  snapshot = 0x0a,   // + name; the partition key is the directory id
+  lock_hold = 0x08,        // + hold id
+  session = 0x09,          // + session id
+  snapshot = 0x0a,         // + name; the partition key is the directory id
+  exclusive_lease = 0x0e,  // a copy of the write lease as it was granted, if that is exclusive
   write_lease = 0x0f,
 
   header = 0x10,    // a directory header, or the inode of a file with several names

@@ -11,7 +11,8 @@ namespace vnetfs::node {
 struct LastBatch {
   static constexpr std::uint8_t kFormat = 1;
   OperationId operation{};
-  VORTEX_FIELDS(operation)
+  std::uint32_t lost = 0;  // changes of names that it has left out
+  VORTEX_FIELDS(operation, lost)
 };
 inline constexpr Duration kLastBatchKept = std::chrono::hours(7 * 24);
 

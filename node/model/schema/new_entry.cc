@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/xattrs.h"
@@ -32,6 +33,11 @@ Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn) {
   encoder(salt, entry.seed);
   std::copy_n(sha256(text).bytes.begin(), sizeof(std::uint64_t), drawn.bytes.begin() + kInodeNumberAt);
   return drawn;
+}
+
+bool keeps_attributes(const Inode& renamed) {
+  return renamed.type == FileType::regular &&
+         std::ranges::count(renamed.attributes.xattrs, kVersionAttribute, &Xattr::name) == 0;
 }
 
 Inode inode_of(const NewEntry& entry) {

@@ -1,4 +1,4 @@
-// An entry that a client has made under a write lease on its directory (docs/design/directory-leases.md).
+// What a client has done under a write lease on a directory (docs/design/directory-leases.md).
 #pragma once
 
 #include <string>
@@ -12,11 +12,24 @@ struct NewEntry {
   std::uint64_t seed = 0;  // of its id
   FileType type = FileType::regular;
   Attributes attributes;
-  ByteVector content;        // of a small file, or the target of a symbolic link
-  std::uint64_t device = 0;  // of a device file
-  bool leased = false;       // a file that is still being written gets a write lease like that of its directory
-  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased)
+  ByteVector content;          // of a small file, or the target of a symbolic link
+  std::uint64_t device = 0;    // of a device file
+  bool leased = false;         // a file that is still being written gets a write lease like that of its directory
+  std::uint64_t replaces = 0;  // the version of the file that has the name; 0: it is free
+  VORTEX_FIELDS(name, seed, type, attributes, content, device, leased, replaces)
 };
+
+// Removes a stored file or symbolic link whose inode is in its entry, or renames such a file within its directory.
+struct NameChange {
+  std::string name;
+  std::uint64_t version = 0;
+  std::string to;              // empty: it is removed
+  std::uint64_t replaces = 0;  // as above
+  FileTime at = 0;
+  VORTEX_FIELDS(name, version, to, replaces, at)
+};
+// False if a rename would have to change more than its time.
+bool keeps_attributes(const Inode& renamed);
 
 // Fails if no member would store it.
 Status validate(const NewEntry& entry);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "node/model/schema/keys.h"
+#include "node/model/schema/write_lease.h"
 
 namespace vnetfs::node {
 
@@ -63,8 +64,10 @@ struct AdvisoryLock {
   std::uint64_t begin = 0, end = kEndMax;  // without `end`
   std::uint32_t process = 0;               // shown to those who ask who has the lock
   Id hold;                                 // see LockHold; the same in all locks of an owner
+  // It stands for whatever its client grants to its programs, until the client is asked to name those locks.
+  std::optional<WriteLease> lease;
   bool operator==(const AdvisoryLock&) const = default;
-  VORTEX_FIELDS(kind, exclusive, session, owner, begin, end, process, hold)
+  VORTEX_FIELDS(kind, exclusive, session, owner, begin, end, process, hold, lease)
 };
 struct WaitingLock {
   AdvisoryLock lock;
@@ -75,7 +78,7 @@ struct WaitingLock {
 // The locks of a file. The record stays for some time after the last one was released: as long as it exists, its
 // version keeps outdated changes from taking effect.
 struct FileLocks {
-  static constexpr std::uint8_t kFormat = 1;
+  static constexpr std::uint8_t kFormat = 2;
   static constexpr std::size_t kLocksMax = 1024;  // of each list
   std::vector<AdvisoryLock> held;
   std::vector<WaitingLock> waiting;  // to find deadlocks

@@ -1,4 +1,4 @@
-// A write lease: a client may have changes of the file, or new entries of the directory, that it has not stored yet.
+// A write lease: a client may have changes of the file, or of the names in the directory, that it has not stored yet.
 // docs/design/write-leases.md and docs/design/directory-leases.md explain it.
 #pragma once
 
@@ -15,10 +15,12 @@ struct WriteLease {
   static constexpr std::size_t kOfSessionMax = 256;  // directories that are leased through one member
   Id session;
   Id hold;
-  Id member;              // where the client waits for recalls
-  bool recalled = false;  // tells the holder with its next change, in case the recall does not reach it
+  Id member;               // where the client waits for recalls
+  bool recalled = false;   // tells the holder with its next change, in case the recall does not reach it
+  bool exclusive = false;  // of a directory: it also covers the inodes in its entries
+  bool operator==(const WriteLease&) const = default;
   bool is(const WriteLease& other) const { return session == other.session && hold == other.hold; }
-  VORTEX_FIELDS(session, hold, member, kExtensions, recalled)
+  VORTEX_FIELDS(session, hold, member, kExtensions, recalled, exclusive)
 };
 
 // The holder relies on a lease for this time after it has sent a request that found it unmarked.

@@ -33,14 +33,6 @@ constexpr std::size_t kEntriesAtOnce = 1000;
 // An access key may use as much as it leaves to the others, as in net/load.h: a single one gets half.
 constexpr bool fits(std::size_t max, std::size_t all, std::size_t of_key) { return all < max && of_key < max - all; }
 
-// What only those need who read or change the file.
-Inode without_content(Inode inode) {
-  inode.manifest.reset();
-  inode.uploads.clear();
-  inode.policy.reset();
-  return inode;
-}
-
 // The end of a write lease would recall the read lease. So that of a directory is ended first, and a file that is being
 // written gets none: then the result is false.
 Task<Result<bool>> prepare_lease(Tree& tree, Id id, Duration timeout) {
@@ -78,10 +70,7 @@ void ClientLeases::serve(net::Dispatcher& dispatcher) {
 void ClientLeases::stop() {
   stopping_ = true;
   for (const auto& [number, client] : clients_) {
-    while (!client->directories.empty()) {
-      const Id directory = client->directories.begin()->first;
-      recall(*client, directory);
-    }
+    while (!client->directories.empty()) recall(*client, client->directories.begin()->first);
     client->changed.notify_all();
   }
 }
@@ -128,9 +117,9 @@ void ClientLeases::confirm(Client& client, std::uint64_t last) {
   if (waited > kConfirmedSoon) note_late(client.key, waited);
 }
 
-void ClientLeases::recall(Client& client, const Id& directory) {
-  client.directories.erase(directory);
-  client.recalls.push_back({.number = ++client.last, .directory = directory, .relied_until = client.relies_until});
+void ClientLeases::recall(Client& client, Id part) {
+  const Id directory = client.directories.extract(part).mapped().directory;
+  client.recalls.push_back({++client.last, part, directory, client.relies_until});
   client.changed.notify_all();
 }
 
@@ -233,15 +222,16 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
   Namespace& names = files_.names();
   CO_ASSIGN_OR_RETURN(const Id directory, co_await names.file_id(caller, request.path, Permission::read, timeout));
   if (!client->directories.contains(directory) && !has_space(*client)) co_return response;
-  if (leases_.held(directory) == 0) {
+  auto is_held = [this](const Id& key) { return leases_.held(key) != 0; };
+  if (!std::ranges::all_of(keys_of(directory), is_held)) {
     CO_ASSIGN_OR_RETURN(const bool quiet, co_await prepare_lease(names.tree(), directory, timeout));
     if (!quiet) co_return response;
-    std::vector<Id> wanted(1, directory);
-    Status acquired = co_await leases_.acquire(std::move(wanted), std::min(timeout, kAcquireTimeout));
+    Status acquired = co_await leases_.acquire(keys_of(directory), std::min(timeout, kAcquireTimeout));
     if (acquired.is(Code::cancelled)) co_return Code::cancelled;
     if (!acquired.ok()) co_return response;
   }
-  const std::uint64_t lease = leases_.held(directory);
+  std::map<Id, std::uint64_t> held;
+  for (const Id& key : keys_of(directory)) held[key] = leases_.held(key);
   net::CacheDirectoryResponse found;
   if (request.after.empty()) {
     CO_ASSIGN_OR_RETURN(Inode inode, co_await names.stat(caller, request.path, FollowSymlinks::no, timeout));
@@ -253,7 +243,10 @@ Task<Result<net::CacheDirectoryResponse>> ClientLeases::keep(Caller caller, net:
                                                              std::move(request.after), kEntriesAtOnce, timeout, false));
   }
   if (found.directory.lease) co_return response;
-  if (!may_cache(*client, directory, lease)) co_return response;
+  // Listing it may have shown that it has other parts.
+  for (const Id& key : keys_of(directory))
+    if (!may_cache(*client, key, Cached{directory, held[key], env_.now() + kDirectoryCacheTtl * 3 / 2}))
+      co_return response;
   found.granted = true;
   for (ListedInode& listed : listing.entries) listed.inode = without_content(std::move(listed.inode));
   fit_to_response(listing);
@@ -273,39 +266,45 @@ bool ClientLeases::has_space(const Client& client) const {
   return fits(kAllDirectoriesMax, all, of_key);
 }
 
-bool ClientLeases::may_cache(Client& client, const Id& directory, std::uint64_t lease) {
-  // Other parts of a large directory have other partition keys.
-  if (stopping_ || files_.names().tree().parts().is_split(directory)) return false;
-  auto known = client.directories.find(directory);
-  if (known != client.directories.end() && known->second.lease != lease) {
+std::vector<Id> ClientLeases::keys_of(const Id& directory) {
+  std::vector<Id> keys(1, directory);
+  for (const PartState& part : files_.names().tree().parts().cached(directory))
+    if (part.partition_key != directory) keys.push_back(part.partition_key);
+  return keys;
+}
+
+bool ClientLeases::may_cache(Client& client, const Id& part, Cached cached) {
+  if (stopping_) return false;
+  auto known = client.directories.find(part);
+  if (known != client.directories.end() && known->second.lease != cached.lease) {
     // The client may have entries from before the lease was interrupted.
-    recall(client, directory);
+    recall(client, part);
     return false;
   }
   // What the client was told about its other directories applies to this one, too.
-  const bool held = lease != 0 && leases_.held(directory) == lease;
-  if (!held || leases_.held_until(directory) < client.relies_until) return false;
+  const bool held = cached.lease != 0 && leases_.held(part) == cached.lease;
+  if (!held || leases_.held_until(part) < client.relies_until) return false;
   // A directory that the client has read again stays.
   if (known == client.directories.end() && !has_space(client)) return false;
-  client.directories[directory] = {lease, env_.now() + kDirectoryCacheTtl * 3 / 2};
+  client.directories[part] = cached;
   return true;
 }
 
-Task<Status> ClientLeases::recall(std::vector<Id> directories) {
+Task<Status> ClientLeases::recall(std::vector<Id> parts) {
   struct Waiting {
     ClientPtr client;
     std::uint64_t number = 0;
     Instant until;
   };
   const Instant began = env_.now();
-  std::ranges::sort(directories);
+  std::ranges::sort(parts);
   std::vector<Waiting> all;
   for (const auto& [name, client] : clients_) {
-    for (const Id& directory : directories)
-      if (client->directories.contains(directory)) recall(*client, directory);
+    for (const Id& part : parts)
+      if (client->directories.contains(part)) recall(*client, part);
     // Also those that were recalled before, and may still be in use.
     for (Recall& recalled : client->recalls) {
-      if (!std::ranges::binary_search(directories, recalled.directory)) continue;
+      if (!std::ranges::binary_search(parts, recalled.part)) continue;
       if (!recalled.awaited) recalled.awaited = began;
       all.push_back({.client = client, .number = recalled.number, .until = recalled.relied_until});
     }

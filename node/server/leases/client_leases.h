@@ -30,24 +30,25 @@ class ClientLeases {
   Task<Result<net::WatchLeasesResponse>> watch(Caller caller, net::WatchLeasesRequest request);
   // Requires read permission for the directory, and thus for everything in it.
   Task<Result<net::CacheDirectoryResponse>> keep(Caller caller, net::CacheDirectoryRequest request, Duration timeout);
-  // Returns when no client relies on these directories any more.
-  Task<Status> recall(std::vector<Id> directories);
+  // Returns when no client relies on what has these partition keys any more.
+  Task<Status> recall(std::vector<Id> parts);
 
  private:
   struct Cached {
+    Id directory;
     std::uint64_t lease = 0;  // of this node, without interruption since before the directory was read
     Instant until;            // the client has read it again, or forgotten it
   };
   struct Recall {
     std::uint64_t number = 0;
-    Id directory;
+    Id part, directory;
     Instant relied_until;            // unless the client confirms it
     std::optional<Instant> awaited;  // since when a change waits for that
   };
   struct Client {
     explicit Client(Loop& loop) : changed(loop) {}
-    std::string key;  // id of its access key
-    std::map<Id, Cached> directories;
+    std::string key;                                  // id of its access key
+    std::map<Id, Cached> directories;                 // by the partition keys of their parts
     std::deque<Recall> recalls;                       // not confirmed yet
     std::uint64_t last = 0, told = 0, confirmed = 0;  // numbers of recalls
     Instant relies_until;                             // on anything, unless it gets another response
@@ -68,7 +69,7 @@ class ClientLeases {
   Result<std::uint64_t> add(const Caller& caller);
   void forget_silent();
   void confirm(Client& client, std::uint64_t last);
-  static void recall(Client& client, const Id& directory);
+  static void recall(Client& client, Id part);
   Delays& delays_of(const std::string& key);
   void note_late(const std::string& key, Duration waited);
   void note_delay(const std::string& key);
@@ -78,7 +79,9 @@ class ClientLeases {
   void extend(Client& client);
   // Whether the limits allow another directory.
   bool has_space(const Client& client) const;
-  bool may_cache(Client& client, const Id& directory, std::uint64_t lease);
+  // The partition keys of the directory's header and parts, as far as they are known here.
+  std::vector<Id> keys_of(const Id& directory);
+  bool may_cache(Client& client, const Id& part, Cached cached);
   // False if the task was cancelled.
   Task<bool> wait(ClientPtr client, Instant until);
 

@@ -7,6 +7,7 @@
 #include "node/model/access/private_uploads.h"
 #include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/leases/leased_directory.h"
 #include "node/server/leases/write_lease_service.h"
@@ -30,16 +31,31 @@ constexpr Duration kWatchesAgain = milliseconds(250);
 
 Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
 
-Result<std::vector<NewEntry>> checked_entries(std::vector<NewEntry> entries, FileTime now) {
-  if (entries.size() > op::AddEntries::kMax) return Code::too_large;
-  std::set<std::string> names;
-  for (NewEntry& entry : entries) {
-    RETURN_IF_ERROR(validate(entry));
-    if (!names.insert(entry.name).second) return Error(Code::invalid_argument, "two entries have the same name");
-    for (FileTime* time : {&entry.attributes.changed, &entry.attributes.born})
-      *time = std::clamp(*time, now - kClientClockOff.count(), now + kClientClockOff.count());
+// Also corrects its times.
+Status check_batch(op::ChangeEntries& batch, FileTime now) {
+  if (batch.entries.size() + batch.changes.size() > op::ChangeEntries::kMax) return Code::too_large;
+  auto correct = [now](FileTime& time) {
+    time = std::clamp(time, now - kClientClockOff.count(), now + kClientClockOff.count());
+  };
+  const Error twice(Code::invalid_argument, "a name is changed twice");
+  std::set<std::string> given, changed;
+  for (NameChange& change : batch.changes) {
+    RETURN_IF_ERROR(check_name(change.name));
+    if (!changed.insert(change.name).second) return twice;
+    correct(change.at);
+    if (change.to.empty()) continue;
+    RETURN_IF_ERROR(check_name(change.to));
+    if (change.to == kSnapshotsName) return Error(Code::invalid_path, "the name .snapshots is reserved");
+    if (!changed.insert(change.to).second) return twice;
+    given.insert(change.to);
   }
-  return entries;
+  for (NewEntry& entry : batch.entries) {
+    RETURN_IF_ERROR(validate(entry));
+    if (!given.insert(entry.name).second) return twice;
+    correct(entry.attributes.changed);
+    correct(entry.attributes.born);
+  }
+  return Status();
 }
 
 // Forgets leases that have ended through other members, until it finds one that may not have.
@@ -82,43 +98,53 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   net::LeaseDirectoryResponse response;
   CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
   net::LeasedFile leased{.file = found.id, .hold = request.hold};
-  const WriteLease lease = lease_of(caller, request.session, request.hold);
+  WriteLease lease = lease_of(caller, request.session, request.hold);
+  lease.exclusive = request.exclusive;
   CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
   client->directories = true;
   LeasedDirectory directory(names.tree(), found.id, lease, time_left(env_, context));
-  const Status granted = co_await directory.grant();
-  if (!granted.ok() && !granted.is(Code::outcome_unknown)) std::erase(client->leases, leased);
-  CO_RETURN_IF_ERROR(granted);
-  granted_.add(1);
-  // If these fail, the client returns the lease.
-  CO_ASSIGN_OR_RETURN(response.names, co_await directory.names(net::kLeasedNamesMax));
-  CO_ASSIGN_OR_RETURN(const Inode inode, co_await directory.inode());
+  if (request.after.empty()) {
+    const Status granted = co_await directory.grant();
+    if (!granted.ok() && !granted.is(Code::outcome_unknown)) std::erase(client->leases, leased);
+    CO_RETURN_IF_ERROR(granted);
+    granted_.add(1);
+  }
+  // If this fails, the client returns the lease.
+  CO_RETURN_IF_ERROR(co_await directory.list(std::move(request.after), response));
   if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
-  response.inode = inode;
-  response.defaults.inline_max = std::min(response.defaults.inline_max, inode.policy.value_or(FilePolicy()).inline_max);
+  const FilePolicy policy = response.inode.policy.value_or(FilePolicy());
+  response.defaults.inline_max = std::min(response.defaults.inline_max, policy.inline_max);
   co_return response;
 }
 
-Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::string path, op::AddEntries request,
-                                                          Change change) {
+Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std::string path, op::ChangeEntries request,
+                                                             Change change) {
   const Instant deadline = env_.now() + change.timeout;
   auto left = [&] { return std::max<Duration>(deadline - env_.now(), milliseconds(1)); };
   LeasedDirectory::Addition addition;
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
-  CO_ASSIGN_OR_RETURN(addition.entries, checked_entries(std::move(request.entries), now));
+  CO_RETURN_IF_ERROR(check_batch(request, now));
+  addition.entries = std::move(request.entries);
+  addition.changes = std::move(request.changes);
   for (const NewEntry& entry : addition.entries)
     if (files_->throttle()) files_->throttle()->clients().received.add(entry.content.size());
   addition.salt = key_tag(caller.key);
   addition.modified = request.modified;
   addition.change.operation = change.operation;
   addition.change.is_retry = change.is_retry;
-  if (!addition.change.operation) co_return Error(Code::invalid_argument, "adding entries requires an operation id");
+  if (!addition.change.operation) co_return Error(Code::invalid_argument, "changing entries requires an operation id");
   Namespace& names = files_->names();
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names.resolve(caller, path, Permission::write, FollowSymlinks::no, left()));
   if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
   addition.directory = at;
+  if (!addition.changes.empty()) {
+    const std::optional<Ancestors> unknown;
+    // A key that may only write must not learn from the result which files there are.
+    if (!caller.may(Permission::read, at.path)) co_return caller.denied("read", at.path);
+    CO_ASSIGN_OR_RETURN(addition.trash, co_await names.tree().trash().target_for(at.directory.id, unknown, left()));
+  }
   for (NewEntry& entry : addition.entries) {
     if (entry.type != FileType::symlink) continue;
     CO_RETURN_IF_ERROR(check_link_target(*caller.rights, as_text(entry.content)));
@@ -127,7 +153,7 @@ Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::st
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
-  AddedEntries response{.go_on = added.held && !added.recalled && !added.limited && has_space_()};
+  AddedEntries response{.go_on = added.held && !added.recalled && !added.limited && has_space_(), .lost = added.lost};
   // The metadata may have too few replicas for contents by now.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();
@@ -142,7 +168,7 @@ Task<Result<AddedEntries>> WriteLeaseService::add_entries(Caller caller, std::st
     if (entry.id.is_zero() || addition.entries[i].type != FileType::directory) continue;
     entry.handle = names.handle_below(caller, at, addition.entries[i].name, entry.id);
   }
-  buffered_.add(added.entries.size());
+  buffered_.add(added.entries.size() + addition.changes.size());
   co_return response;
 }
 

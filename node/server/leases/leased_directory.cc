@@ -1,7 +1,15 @@
 #include "node/server/leases/leased_directory.h"
 
+#include <set>
+
+#include "base/bounded_tasks.h"
+#include "dht/partition/limits.h"
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
+#include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/trash_changes.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -10,6 +18,18 @@ namespace {
 void write_lease(BatchPlan& plan, const Id& directory, const WriteLease& lease) {
   plan.write(key_of(directory, RecordKind::write_lease), encode_record(lease));
   plan.write(lock_hold_key(directory, lease.hold), encode_record(LockHold()));
+  if (lease.exclusive) plan.write(key_of(directory, RecordKind::exclusive_lease), encode_record(lease));
+}
+
+std::optional<WriteLease> inherited(std::optional<WriteLease> lease) {
+  if (lease) lease->exclusive = false;
+  return lease;
+}
+
+// True if the name has this version of a file that an exclusive lease would cover, or is free for version 0.
+bool is_expected(const Slot& slot, std::uint64_t version) {
+  if (!slot.exists()) return version == 0;
+  return slot.entry.inode && slot.entry.inode->version == version && !slot.entry.inode->lease;
 }
 
 // A directory with a lease has a single part.
@@ -46,18 +66,79 @@ Task<Status> LeasedDirectory::grant() {
   co_return Status();
 }
 
-Task<Result<std::vector<std::uint32_t>>> LeasedDirectory::names(std::size_t max) {
-  std::vector<std::uint32_t> hashes;
-  ByteVector from = begin_of(RecordKind::entry);
-  while (!from.empty()) {
-    CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree_.records().scan(id_, from, end_of(RecordKind::entry),
-                                                                      dht::ScanLimits(), tx_.left()));
-    for (const dht::Record& record : page.records)
-      hashes.push_back(hash_of(as_text(*name_in(record.key, RecordKind::entry))));
-    if (hashes.size() > max) co_return too_many_names();
-    from = std::move(page.next);
+Task<Status> LeasedDirectory::list(std::string after, net::LeaseDirectoryResponse& into) {
+  ByteVector from = entry_key(id_, after).name;
+  from.push_back(0);
+  // Inodes take longer than names, and the client may not want all pages.
+  const dht::ScanLimits limits{lease_.exclusive ? 1500u : 4000u, dht::kPageBytesMax};
+  CO_ASSIGN_OR_RETURN(const dht::Page page, co_await tree_.records().scan(
+                                                id_, std::move(from), end_of(RecordKind::entry), limits, tx_.left()));
+  for (const dht::Record& record : page.records) {
+    net::LeasedName& listed = into.names.emplace_back();
+    listed.name = as_text(*name_in(record.key, RecordKind::entry));
+    if (!lease_.exclusive || listed.name == kSnapshotsName) continue;
+    CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.value));
+    if (entry.inode && !entry.inode->lease) listed.inode = std::move(entry.inode);
   }
-  co_return hashes;
+  into.more = !page.next.empty();
+  CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load());
+  if (!loaded.root.lease || !loaded.root.lease->is(lease_) || loaded.root.lease->recalled)
+    co_return Error(Code::busy, "the write lease on the directory was recalled");
+  into.inode = directory_inode(std::move(loaded.header), std::span(&loaded.root, 1));
+  co_return Status();
+}
+
+Task<Status> LeasedDirectory::read_slot(std::string name, Slot& into) {
+  into.location = location_in(id_, std::move(name));
+  CO_ASSIGN_OR_RETURN(const auto record, co_await tree_.records().get(into.location.key(), tx_.left()));
+  if (!record) co_return Status();
+  into.version = record->version;
+  CO_ASSIGN_OR_RETURN(into.entry, decode_entry(record->value));
+  co_return Status();
+}
+
+Task<Result<LeasedDirectory::Slots>> LeasedDirectory::read_expected(const Addition& addition) {
+  Slots slots;
+  for (const NameChange& change : addition.changes) {
+    slots.try_emplace(change.name);
+    if (!change.to.empty()) slots.try_emplace(change.to);
+  }
+  for (const NewEntry& entry : addition.entries)
+    if (entry.replaces != 0) slots.try_emplace(entry.name);
+  BoundedTasks reads(tree_.env().loop(), op::ChangeEntries::kMax);
+  for (auto& [name, slot] : slots) co_await reads.start(read_slot(name, slot));
+  CO_RETURN_IF_ERROR(co_await reads.join());
+  co_return slots;
+}
+
+Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameChange& change, const Tree::Trash& trash,
+                                                Slots& slots) {
+  Slot from = std::move(slots.extract(change.name).mapped());
+  const Precondition none;
+  if (!from.exists() || !is_expected(from, change.version)) co_return false;
+  if (change.to.empty()) {
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, std::move(from), none, trash));
+    co_return true;
+  }
+  const Slot to = std::move(slots.extract(change.to).mapped());
+  if (!keeps_attributes(*from.entry.inode) || (to.exists() && !is_expected(to, change.replaces))) co_return false;
+  const Tree::Trash not_kept;
+  if (to.exists()) CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, to, none, not_kept));
+  if (!to.exists()) plan.require_absent(to.location.key());
+  plan.require_version(from.location.key(), from.version);
+  plan.erase(from.location.key());
+  TrashChanges(tx_, plan).note_move(id_, change.name, from.entry.id, to.location);
+  from.entry.inode->attributes.changed = change.at;
+  plan.write(to.location.key(), encode_record(from.entry));
+  co_return true;
+}
+
+Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::executed_before(const Addition& addition, Added& added) {
+  CO_ASSIGN_OR_RETURN(const auto last,
+                      co_await read_stored<LastBatch>(tree_.records(), last_batch_key(id_, lease_.hold), tx_.left()));
+  if (!last.exists() || last.value.operation != addition.change.operation) co_return Outcome::again;
+  added.lost = last.value.lost;
+  co_return Outcome::executed_before;
 }
 
 LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const LoadedHeader& parent,
@@ -68,7 +149,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   made.id = inode.id = id_of(entry, salt, tree_.env().random().id());
   made.version = inode.version = tree_.first_version();
   if (entry.type != FileType::directory) {
-    if (entry.leased && entry.type == FileType::regular) inode.lease = parent.root.lease;
+    if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
     plan.write(location.key(), encode_record(entry_with(std::move(inode))));
     return made;
@@ -78,7 +159,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
                                entry.name};
   plan.write_directory(header);
   plan.write(location.key(), encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
-  if (parent.root.lease) write_lease(plan, header.id, *parent.root.lease);
+  if (parent.root.lease) write_lease(plan, header.id, *inherited(parent.root.lease));
   return made;
 }
 
@@ -88,45 +169,58 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   const std::optional<WriteLease>& lease = loaded.root.lease;
   added.held = lease && lease->is(lease_);
   added.recalled = lease && lease->recalled;
-  const dht::Key batch_key = last_batch_key(id_, lease_.hold);
-  const ByteVector batch = encode_record(LastBatch{*addition.change.operation});
   if (addition.change.is_retry || tx_.unknown) {
-    CO_ASSIGN_OR_RETURN(const auto last, co_await tree_.records().get(batch_key, tx_.left()));
-    if (last && last->value == batch) co_return Outcome::executed_before;
+    auto before = co_await executed_before(addition, added);
+    if (!before.ok() || *before == Outcome::executed_before) co_return before;
   }
   if (lease && !added.held) {
     CO_RETURN_IF_ERROR(co_await tx_.await_lease(id_, lease));
     co_return Outcome::again;
   }
+  CO_ASSIGN_OR_RETURN(Slots slots, co_await read_expected(addition));
   NamespacePlan plan(addition.directory);
-  plan.adds_data();
   const EntryLocation here = location_in(id_, std::string());
   plan.operation(here, addition.change, id_, 0, tree_.wall_now());
   plan.in_part(here);
-  const std::size_t first_name = 1 + (added.held ? plan.require_exists(lock_hold_key(id_, lease_.hold))
-                                                 : plan.require_absent(key_of(id_, RecordKind::write_lease)));
+  if (added.held) plan.require_exists(lock_hold_key(id_, lease_.hold));
+  if (!added.held) plan.unleased(id_);
+  std::set<std::string> vacated;
+  added.lost = 0;
+  for (const NameChange& change : addition.changes) {
+    CO_ASSIGN_OR_RETURN(const bool applies, co_await plan_change(plan, change, addition.trash, slots));
+    if (applies) vacated.insert(change.name);
+    added.lost += !applies;
+  }
   const std::size_t inline_max = loaded.header.policy.value_or(FilePolicy()).inline_max;
-  Growth growth = Growth::of(id_, 0, 0);
-  std::vector<std::size_t> planned;
+  std::map<std::size_t, std::size_t> planned;  // entries, by the condition that their name is free
   for (std::size_t i = 0; i < addition.entries.size(); ++i) {
     const NewEntry& entry = addition.entries[i];
     if (taken[i]) continue;
     if (entry.type == FileType::regular && entry.content.size() > inline_max) co_return Code::too_large;
-    planned.push_back(i);
-    plan.require_absent(entry_key(id_, entry.name));
+    const auto old = slots.find(entry.name);
+    if (old != slots.end() && old->second.exists() && is_expected(old->second, entry.replaces)) {
+      const Precondition none;
+      const Tree::Trash not_kept;
+      CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, old->second, none, not_kept));
+    } else if (!vacated.contains(entry.name)) {
+      planned[plan.require_absent(entry_key(id_, entry.name))] = i;
+    }
     added.entries[i] = plan_entry(plan, loaded, entry, addition.salt);
-    growth.added.bytes += entry.content.size();
-    ++growth.added.files;
+    if (!plan.growth) plan.growth = Growth::of(id_, 0, 0);
+    plan.growth->added.bytes += entry.content.size();
+    ++plan.growth->added.files;
+    plan.adds_data();
   }
-  plan.write(batch_key, batch);
+  plan.write(last_batch_key(id_, lease_.hold), encode_record(LastBatch{*addition.change.operation, added.lost}));
   if (addition.modified != 0) plan.write_modified(id_, addition.modified);
-  plan.growth = std::move(growth);
   CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(plan, addition.change));
   added.limited = commit.under_quota;
   if (commit.kind == CommitOutcome::Kind::committed) co_return Outcome::committed;
-  if (commit.kind == CommitOutcome::Kind::already_executed) co_return Outcome::executed_before;
-  if (commit.failed >= first_name && commit.failed != CommitOutcome::kNoCondition)
-    taken[planned.at(commit.failed - first_name)] = true;
+  if (commit.kind == CommitOutcome::Kind::already_executed) {
+    CO_RETURN_IF_ERROR(co_await executed_before(addition, added));
+    co_return Outcome::executed_before;
+  }
+  if (planned.contains(commit.failed)) taken[planned[commit.failed]] = true;
   co_return Outcome::again;
 }
 

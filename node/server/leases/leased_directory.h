@@ -1,10 +1,11 @@
-// A write lease on a directory: only its holder changes the names in it, and may buffer new ones
+// A write lease on a directory: only its holder changes the names in it, and may buffer that
 // (docs/design/directory-leases.md).
 #pragma once
 
+#include <map>
 #include <vector>
 
-#include "node/model/schema/new_entry.h"
+#include "node/model/protocol/client_lease_messages.h"
 #include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {
@@ -18,14 +19,14 @@ class LeasedDirectory {
 
   // Succeeds also if it was granted before. `in_use` if there is another lease, which is recalled.
   Task<Status> grant();
-  // The hashes of all names, under the lease. `too_large` if there are more than `max`.
-  Task<Result<std::vector<std::uint32_t>>> names(std::size_t max);
-  // The same as Tree::directory().
-  Task<Result<Inode>> inode() { return tree_.directory(id_, tx_.left()); }
+  // A page of the names, and the inodes that the lease covers. `busy` if it was recalled.
+  Task<Status> list(std::string after, net::LeaseDirectoryResponse& into);
 
   struct Addition {
     ChangeTarget directory;
-    std::vector<NewEntry> entries;  // valid, and with different names
+    std::vector<NewEntry> entries;    // valid, and with different names
+    std::vector<NameChange> changes;  // with different names
+    Tree::Trash trash;
     std::uint64_t salt = 0;
     FileTime modified = 0;  // of the directory; 0: it stays
     Change change;          // with an operation id
@@ -36,12 +37,13 @@ class LeasedDirectory {
   };
   struct Added {
     std::vector<Made> entries;
-    bool held = false;      // the lease has not ended
-    bool recalled = false;  // it is marked
-    bool limited = false;   // a quota applies
+    std::uint32_t lost = 0;  // changes
+    bool held = false;       // the lease has not ended
+    bool recalled = false;   // it is marked
+    bool limited = false;    // a quota applies
   };
-  // Creates those entries whose names are free, also if the lease has ended. New directories and open files get a lease
-  // like this one, if it has not.
+  // Applies what finds its names as expected, also if the lease has ended. New directories and open files get a lease
+  // like this one, if it has not; theirs is not exclusive.
   Task<Result<Added>> add(const Addition& addition);
 
  private:
@@ -49,6 +51,13 @@ class LeasedDirectory {
   // One attempt. Marks an entry in `taken` if its name exists.
   enum class Outcome { again, committed, executed_before };
   Task<Result<Outcome>> try_add(const Addition& addition, std::vector<bool>& taken, Added& added);
+  Task<Result<Outcome>> executed_before(const Addition& addition, Added& added);
+  // The entries whose files are removed, renamed or replaced.
+  using Slots = std::map<std::string, Slot>;
+  Task<Result<Slots>> read_expected(const Addition& addition);
+  Task<Status> read_slot(std::string name, Slot& into);
+  // Returns false if the change is left out. Its names are erased from `slots`.
+  Task<Result<bool>> plan_change(NamespacePlan& plan, const NameChange& change, const Tree::Trash& trash, Slots& slots);
   Made plan_entry(NamespacePlan& plan, const LoadedHeader& parent, const NewEntry& entry, std::uint64_t salt);
   // What an earlier request has made of the entry, if it still has its name.
   Task<Result<Made>> find_made(const NewEntry& entry, std::uint64_t salt);

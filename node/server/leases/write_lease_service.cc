@@ -28,13 +28,14 @@ WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membe
       sessions_(env, records),
       granted_(env.metrics().counter("vortex_write_leases_granted_total",
                                      "Write leases on directories that this node has granted")),
-      buffered_(env.metrics().counter("vortex_buffered_entries_total",
-                                      "Entries that clients had buffered and stored through this node")),
+      buffered_(env.metrics().counter(
+          "vortex_buffered_entries_total",
+          "Entries, removals and renames that clients had buffered and stored through this node")),
       recalls_(env, records, [this](FoundLease found) { return notify(std::move(found)); }) {}
 
 void WriteLeaseService::serve(net::Dispatcher& dispatcher, FileService& files) {
   files_ = &files;
-  files.add_entries = std::bind_front(&WriteLeaseService::add_entries, this);
+  files.change_entries = std::bind_front(&WriteLeaseService::change_entries, this);
   dispatcher.on<net::ReturnWriteLease, net::WatchWriteLeases, net::RecallWriteLease, net::LeaseDirectory,
                 net::RecallDirectories>(
       [this](net::RequestContext context, auto request) { return handle(std::move(context), std::move(request)); });

@@ -50,7 +50,7 @@ class WriteLeaseService {
   Task<Result<net::WatchWriteLeasesResponse>> handle(net::RequestContext context, net::WatchWriteLeasesRequest request);
   Task<Status> handle(net::RequestContext context, net::RecallWriteLeaseRequest request);
   Task<Result<net::LeaseDirectoryResponse>> handle(net::RequestContext context, net::LeaseDirectoryRequest request);
-  Task<Result<AddedEntries>> add_entries(Caller caller, std::string path, op::AddEntries request, Change change);
+  Task<Result<AddedEntries>> change_entries(Caller caller, std::string path, op::ChangeEntries request, Change change);
   Task<Result<net::RecallDirectoriesResponse>> handle(net::RequestContext context, net::RecallDirectoriesRequest);
 
   ClientPtr find(const Id& session) const;

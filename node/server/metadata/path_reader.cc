@@ -75,6 +75,8 @@ class PathWalk {
     if (!record) return std::nullopt;
     Result<Entry> entry = decode_entry(record->value());
     if (!entry.ok()) return std::nullopt;
+    // A client may have removed it.
+    if (entry->inode && !certainly_absent(get(key_of(directory, RecordKind::exclusive_lease)))) return std::nullopt;
     return PathStep{.version = record->version(), .entry = std::move(*entry)};
   }
 

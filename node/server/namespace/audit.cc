@@ -117,6 +117,8 @@ void Audit::take(const dht::Record& record) {
     if (read(record, locks)) locks_[partition_key] = std::move(locks);
   } else if (auto hold = name_in(record.key, RecordKind::lock_hold)) {
     lock_holds_.emplace(partition_key, id_in(*hold));
+  } else if (name_in(record.key, RecordKind::exclusive_lease)) {
+    exclusive_leases_.insert(partition_key);
   }
 }
 
@@ -342,10 +344,13 @@ void Audit::check_sessions() {
                       std::ranges::any_of(locks.waiting, ended, [](const auto& each) { return each.lock.session; });
     if (left) ++report_.pending_cleanups;
   }
+  std::set<Id> exclusive;
   for (const auto& [id, lease] : write_leases_) {
     held.emplace(id, lease.hold);
+    if (lease.exclusive) exclusive.insert(id);
     if (ended(lease.session)) ++report_.pending_cleanups;
   }
+  if (exclusive != exclusive_leases_) report_.defect("the records of exclusive leases differ from the write leases");
   if (held != lock_holds_) report_.defect("the recorded holds differ from the locks and write leases");
 }
 

@@ -99,9 +99,10 @@ class Audit {
   std::map<Id, FileLocks> locks_;                       // by inode id
   std::set<std::pair<Id, Id>> lock_holds_;              // inode id, hold id
   std::map<Id, WriteLease> write_leases_;               // by inode id
-  std::set<Id> with_snapshots_;                         // directories
-  std::vector<Named> trash_;                            // with paths as names
-  std::map<Id, std::uint64_t> trashed_names_;           // by inode id
+  std::set<Id> exclusive_leases_;
+  std::set<Id> with_snapshots_;                // directories
+  std::vector<Named> trash_;                   // with paths as names
+  std::map<Id, std::uint64_t> trashed_names_;  // by inode id
 };
 
 }  // namespace vnetfs::node

@@ -91,7 +91,8 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   }
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
-  if (outcome.found && name_in(outcome.found->key, RecordKind::write_lease)) {
+  if (outcome.found && (name_in(outcome.found->key, RecordKind::write_lease) ||
+                        name_in(outcome.found->key, RecordKind::exclusive_lease))) {
     CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(outcome.found->value));
     Status ended = co_await await_lease(outcome.found->key.partition_key, lease);
     if (!ended.ok() && unknown) co_return Code::outcome_unknown;

@@ -47,6 +47,8 @@ void fill(Inode& inode, const NewContent& content) {
   inode.etag = content.etag;
   inode.manifest = content.manifest;
   inode.patched = !content.patches.empty();
+  const std::uint64_t in_chunks = content.manifest ? content.manifest->size - content.manifest->holes : 0;
+  inode.holes = content.size - std::min(content.size, in_chunks + content.small.size() + content.patches.size());
   if (!content.keeps_uploads) inode.uploads.clear();
 }
 

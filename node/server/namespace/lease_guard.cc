@@ -35,6 +35,7 @@ class LeasedRecord {
   void update(BatchPlan& plan, LeaseUpdate update) {
     if (update == LeaseUpdate::end && of_directory()) {
       plan.erase(key_);
+      if (inode_.lease->exclusive) plan.erase(key_of(inode_.id, RecordKind::exclusive_lease));
       return plan.erase(lock_hold_key(inode_.id, inode_.lease->hold));
     }
     inode_.lease->recalled = true;

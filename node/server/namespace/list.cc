@@ -122,14 +122,14 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
 }
 
 Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string after, std::size_t max,
-                                std::uint32_t bytes, bool& recalled) {
+                                const ListOptions& how, bool& recalled) {
   std::vector<PartPage> pages;
   for (PartState& state : tx.tree().parts().cached(directory)) pages.push_back({.state = state});
   dht::ScanLimits limits;
   std::size_t share = max + 5;
   if (pages.size() > 1) share = std::max<std::size_t>(kPartPageMin, max * 5 / 4 / pages.size());
   limits.records = static_cast<std::uint32_t>(share);
-  limits.bytes = bytes;
+  limits.bytes = how.bytes;
   // Parts whose entries are moving are read before the parts that receive them, so that no entry is missed.
   for (PartPage& page : pages)
     if (page.state.moving || pages.size() == 1)
@@ -147,7 +147,7 @@ Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string a
     co_return Code::stale;
   }
   const std::optional<WriteLease>& lease = pages.front().state.lease;
-  if (std::exchange(recalled, true) || !lease) co_return merge(pages, max);
+  if (std::exchange(recalled, true) || !lease || lease->hold == how.hold) co_return merge(pages, max);
   CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, lease));
   co_return Code::stale;
 }
@@ -163,10 +163,10 @@ Task<Result<Listing>> Tree::list(Id directory, std::string after, std::size_t ma
   // Only a first page is read together with the lease.
   if (!recalled && !after.empty()) {
     CO_ASSIGN_OR_RETURN(const PartState root, co_await parts_.read_part(directory, Part(), tx.left()));
-    CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, root.lease));
+    if (root.lease && root.lease->hold != how.hold) CO_RETURN_IF_ERROR(co_await tx.await_lease(directory, root.lease));
   }
   while (true) {
-    auto listing = co_await list_page(tx, directory, after, max, how.bytes, recalled);
+    auto listing = co_await list_page(tx, directory, after, max, how, recalled);
     if (!listing.is(Code::stale)) {
       // A page can be empty although more follows; then read on.
       if (!listing.ok() || !listing->more || !listing->entries.empty()) co_return listing;

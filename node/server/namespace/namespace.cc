@@ -130,12 +130,14 @@ Task<Result<Listing>> Namespace::list(Caller caller, std::string path, std::stri
 
 Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string path, std::string after,
                                                       std::size_t max, Duration timeout, bool recalls) {
+  ListOptions how;
+  how.hold = caller.lease;
   CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
   const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), recalls ? timeout : Duration(0));
   DetailedListing out;
   // A caller continues after the last name of a page, so only the last page may be empty.
   do {
-    CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(at.id, after, max, timeout));
+    CO_ASSIGN_OR_RETURN(Listing listing, co_await tree_.list(at.id, after, max, timeout, how));
     BoundedTasks tasks(tree_.env().loop(), kDetailsAtOnce);
     for (Listed& listed : listing.entries)
       if (!listed.entry.inode || listed.entry.inode->lease)

@@ -26,6 +26,8 @@ void NamespacePlan::in_part(const EntryLocation& location) {
 void NamespacePlan::unchanged(const Slot& slot) {
   if (slot.nameless) return;
   in_part(slot.location);
+  if (slot.entry.kind == EntryKind::inode && slot.location.part.depth == 0)
+    require_absent(key_of(slot.location.directory, RecordKind::exclusive_lease));
   require_version(slot.location.key(), slot.version);
 }
 
@@ -38,10 +40,10 @@ void NamespacePlan::unleased(const Id& directory) {
 }
 
 std::size_t NamespacePlan::name_free(const EntryLocation& location) {
-  if (location.old_partition_key) require_absent(location.old_key());
-  const std::size_t free = require_absent(location.key());
+  // This comes first: the holder may have removed the entry that is found.
   if (location.part.depth == 0) unleased(location.directory);
-  return free;
+  if (location.old_partition_key) require_absent(location.old_key());
+  return require_absent(location.key());
 }
 
 void NamespacePlan::modified(const EntryLocation& location, FileTime now) {

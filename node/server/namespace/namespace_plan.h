@@ -24,7 +24,7 @@ class NamespacePlan : public BatchPlan {
 
   // Requires that the part exists, and that the directory is still where a path led to it.
   void in_part(const EntryLocation& location);
-  // Requires that the name is still in its place, and refers to what was found there.
+  // Requires that the name is still in its place, and refers to what was found there, which no directory lease covers.
   void unchanged(const Slot& slot);
   // Requires that this hold of locks on the file exists.
   void locked_by(const Id& file, const Id& hold);

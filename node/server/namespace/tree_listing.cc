@@ -58,7 +58,7 @@ class TreeLister {
   Task<Status> read_next();
   Task<Status> read_rest(Items::iterator rest, std::size_t max, std::size_t bytes);
   // Returns false if the rest of the directory is left out.
-  bool add_entries(Items::iterator rest, std::vector<Listed> entries);
+  bool change_entries(Items::iterator rest, std::vector<Listed> entries);
   bool enters(const Item& item) const;
   bool is_read_ahead(const Item& item) const { return item.depth > 0 && query_.below != Below::everything; }
   Duration timeout_for(const Item& item) const {
@@ -107,7 +107,7 @@ bool TreeLister::enters(const Item& item) const {
          std::ranges::count(query_.skipped, item.name) == 0;
 }
 
-bool TreeLister::add_entries(Items::iterator rest, std::vector<Listed> entries) {
+bool TreeLister::change_entries(Items::iterator rest, std::vector<Listed> entries) {
   if (!entries.empty()) rest->name = entries.back().name;
   for (Listed& listed : entries) {
     // A client may have a write lease on such a file.
@@ -133,7 +133,7 @@ Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max, std::s
   Entered& entered = entered_[rest->directory];
   if (listing.ok() && listing->directory) entered.inode = std::move(listing->directory);
   const bool wanted = listing.ok() && (!only_first || (entered.inode && is_implied(*entered.inode)));
-  if (!wanted || !add_entries(rest, std::move(listing->entries)) || (only_first && listing->more))
+  if (!wanted || !change_entries(rest, std::move(listing->entries)) || (only_first && listing->more))
     entered.abridged = true;
   if (entered.abridged || !listing->more) next_.erase(rest);
   co_return Status();

@@ -27,10 +27,19 @@ Task<Status> TreeTransaction::back_off() {
 }
 
 Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
-  // What clients had buffered when this call began is stored, or cannot have this name.
+  // What clients had buffered when this call began is stored, or does not concern this name.
   bool recalled = tree_.options().leases == nullptr || name == kSnapshotsName;
+  bool inode_is_current = false;  // the same, if the name exists
   while (true) {
     Slot slot{.location = parts_.locate(directory, name)};
+    recalled = recalled || slot.location.part.depth > 0;
+    // A leader reads the entry, the part and the lease at one moment.
+    if (!recalled && tree_.options().paths != nullptr) {
+      std::vector<std::string> names(1, name);
+      auto steps = co_await tree_.options().paths->read_path(directory, std::move(names), left());
+      if (!steps.empty())
+        co_return Slot{std::move(slot.location), steps[0].version, std::move(steps[0].entry).value_or(Entry())};
+    }
     std::optional<dht::Record> record;
     // Read the old part first, since entries only move from there to the new one.
     if (slot.location.old_partition_key) {
@@ -43,17 +52,15 @@ Task<Result<Slot>> TreeTransaction::find(Id directory, std::string name) {
     if (record) {
       slot.version = record->version;
       CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record->value));
-      co_return slot;
-    }
-    // The entry does not exist, provided that the part has not been split meanwhile, and that no client had it in its
-    // buffer. A leader can tell all of that at one moment.
-    recalled = recalled || slot.location.part.depth > 0;
-    if (!recalled && tree_.options().paths != nullptr) {
-      std::vector<std::string> names(1, name);
-      const auto steps = co_await tree_.options().paths->read_path(directory, std::move(names), left());
-      if (!steps.empty() && steps.front().version == 0) co_return slot;
+      if (recalled || slot.entry.kind != EntryKind::inode || std::exchange(inode_is_current, true)) co_return slot;
     }
     CO_ASSIGN_OR_RETURN(PartState state, co_await parts_.read_part(directory, slot.location.part, left()));
+    if (record) {
+      if (state.lease && state.lease->exclusive) CO_RETURN_IF_ERROR(co_await await_lease(directory, state.lease));
+      continue;
+    }
+    // The entry does not exist, provided that the part has not been split meanwhile, and that no client had it in its
+    // buffer.
     if (state.header != 0 && std::exchange(recalled, true)) co_return slot;
     if (state.header != 0) {
       // Without a lease now, there may have been one when the entry was read.

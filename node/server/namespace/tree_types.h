@@ -22,6 +22,7 @@ struct Listed {
 struct ListOptions {
   std::uint32_t bytes = 1 * kMiB;  // for each part of the directory, and one more entry
   bool recalls = true;             // false: `busy` if a client has a write lease on the directory
+  std::optional<Id> hold;          // that of the caller's own lease, which is ignored
   ListOptions() {}
 };
 struct Listing {

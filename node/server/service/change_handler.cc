@@ -39,7 +39,7 @@ class ChangeExecutor {
   Task<Status> operator()(op::Remove& removal);
   Task<Status> operator()(op::RemoveTree&);
   Task<Status> operator()(op::ApplyPolicy&);
-  Task<Status> operator()(op::AddEntries& entries);
+  Task<Status> operator()(op::ChangeEntries& entries);
   Task<Status> operator()(op::Restore& restore) { return take(names_.restore(caller_, restore.item, path_, options_)); }
   Task<Status> operator()(op::SetAttributes& set);
   Task<Status> operator()(CommitRequest& request) {
@@ -138,9 +138,9 @@ Task<Status> ChangeExecutor::operator()(op::SetAttributes& set) {
   co_return co_await take(names_.set(caller_, path_, follow, std::move(set.attributes), options_));
 }
 
-Task<Status> ChangeExecutor::operator()(op::AddEntries& entries) {
-  if (!service_.add_entries) co_return Code::unsupported;
-  CO_ASSIGN_OR_RETURN(result_.added, co_await service_.add_entries(caller_, path_, std::move(entries), options_));
+Task<Status> ChangeExecutor::operator()(op::ChangeEntries& entries) {
+  if (!service_.change_entries) co_return Code::unsupported;
+  CO_ASSIGN_OR_RETURN(result_.added, co_await service_.change_entries(caller_, path_, std::move(entries), options_));
   co_return Status();
 }
 
@@ -240,7 +240,7 @@ Task<std::optional<Resolved>> ChangeBatch::resolve(Directory& parent, const File
 // The latency of these operations steers background copies. That of the others depends on the size of files or trees.
 bool is_timed(const FileOperation& operation) {
   return std::holds_alternative<op::Store>(operation) || std::holds_alternative<CommitRequest>(operation) ||
-         std::holds_alternative<EditRequest>(operation) || std::holds_alternative<op::AddEntries>(operation);
+         std::holds_alternative<EditRequest>(operation) || std::holds_alternative<op::ChangeEntries>(operation);
 }
 
 Task<void> add_directory(Namespace& names, const Caller& caller, const FileChange& change, ChangeResult& result) {

@@ -85,7 +85,7 @@ class FileService {
   // See op::ApplyPolicy. Requires write permission.
   Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout);
   // Set by the service that grants write leases.
-  std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::AddEntries, Change)> add_entries;
+  std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::ChangeEntries, Change)> change_entries;
 
   InlineLimits& inline_limits() { return inline_limits_; }
   CopyRecorder& copies() { return copies_; }

@@ -52,6 +52,7 @@ Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::Re
 Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory& memory, net::RequestContext context,
                                             net::ListFilesRequest request) {
   Caller caller = service.caller_of(context);
+  caller.lease = request.lease;
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.key, request.max));
   const Duration timeout = time_left(service.env(), context);
   auto page = co_await service.list_details(std::move(caller), request.path, request.after, request.max, timeout);

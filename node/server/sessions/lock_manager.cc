@@ -38,10 +38,12 @@ std::vector<LockCount> changed_counts(const FileLocks& before, const FileLocks& 
 
 }  // namespace
 
-LockManager::LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max)
+LockManager::LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, LeaseGuard* leases,
+                         std::size_t of_key_max)
     : env_(env),
       records_(records),
       sessions_(sessions),
+      leases_(leases),
       limit_("locks", of_key_max, std::bind_front(&LockManager::read_count, this)) {}
 
 Task<Result<std::size_t>> LockManager::read_count(Id file, Id session, Duration timeout) {
@@ -98,14 +100,16 @@ Task<Status> LockManager::change(Id file, Edit edit, Duration timeout, std::opti
   co_return Status();
 }
 
-Task<Result<std::optional<AdvisoryLock>>> LockManager::blocker_now(FileLocks& locks, const AdvisoryLock& wanted,
-                                                                   Instant deadline) {
+Task<Result<std::optional<AdvisoryLock>>> LockManager::blocker_now(Id file, FileLocks& locks,
+                                                                   const AdvisoryLock& wanted, Instant deadline) {
   std::optional<AdvisoryLock> found;
   while (const AdvisoryLock* held = blocker(locks, wanted)) {
     found = *held;
     if (found->session == wanted.session) break;
     const Duration left = std::max<Duration>(deadline - env_.now(), milliseconds(1));
     CO_ASSIGN_OR_RETURN(bool there, co_await sessions_.exists(found->session, left));
+    if (there && found->lease && leases_ != nullptr)
+      leases_->recall(FoundLease{key_of(file, RecordKind::locks), found->lease->hold, *found->lease});
     if (there) break;
     release_session(locks, found->session);
     found.reset();
@@ -128,7 +132,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
       answer.outcome = net::LockOutcome::withdrawn;
       co_return answer;
     }
-    CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(locks, wanted, deadline));
+    CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(file, locks, wanted, deadline));
     if (!answer.blocked_by) {
       if (listed) (void)vnetfs::node::withdraw(locks, wanted.session, ticket);
       wanted.hold = env_.random().id();
@@ -165,7 +169,7 @@ Task<Result<LockAnswer>> LockManager::test(Id file, AdvisoryLock wanted, Duratio
   const Instant deadline = env_.now() + timeout;
   CO_ASSIGN_OR_RETURN(Known known, co_await read(file, deadline));
   LockAnswer answer;
-  CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(known.value, wanted, deadline));
+  CO_ASSIGN_OR_RETURN(answer.blocked_by, co_await blocker_now(file, known.value, wanted, deadline));
   if (answer.blocked_by) answer.outcome = net::LockOutcome::blocked;
   co_return answer;
 }
@@ -194,9 +198,12 @@ Task<Result<LockAnswer>> LockManager::try_lock(Id file, AdvisoryLock wanted, boo
       CO_ASSIGN_OR_RETURN(answer, co_await lock(file, wanted, 0, Duration(0), deadline - env_.now(), attempt));
     }
     const std::optional<AdvisoryLock>& held = answer.blocked_by;
-    if (wait == Duration(0) || !held || held->exclusive || held->session == wanted.session) co_return answer;
-    CO_ASSIGN_OR_RETURN(const bool alive, co_await is_alive(file, held->session, first, deadline));
-    if (alive) co_return answer;
+    if (wait == Duration(0) || !held || held->session == wanted.session) co_return answer;
+    if (!held->lease) {
+      if (held->exclusive) co_return answer;
+      CO_ASSIGN_OR_RETURN(const bool alive, co_await is_alive(file, held->session, first, deadline));
+      if (alive) co_return answer;
+    }
     answer.outcome = net::LockOutcome::undecided;
     if (env_.now() >= until) co_return answer;
     CO_RETURN_IF_ERROR(co_await wait_for_release(file, std::min<Duration>(pause, until - env_.now())));
@@ -220,6 +227,28 @@ Task<Status> LockManager::unlock(Id file, AdvisoryLock range, Duration timeout, 
 Task<Status> LockManager::withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout,
                                    std::optional<Id> attempt) {
   Edit edit = [session, ticket](FileLocks& locks) { return vnetfs::node::withdraw(locks, session, ticket); };
+  return change(file, std::move(edit), timeout, attempt);
+}
+
+Task<Result<LockAnswer>> LockManager::grant_lease(Id file, WriteLease lease, Duration timeout,
+                                                  std::optional<Id> attempt) {
+  LockAnswer answer;
+  Edit edit = [&](FileLocks& locks) {
+    const AdvisoryLock* before = find_lease(locks, lease);
+    answer.hold = before != nullptr ? before->hold : env_.random().id();
+    const bool changed = before == nullptr && node::grant_lease(locks, lease, answer.hold);
+    answer.outcome = before != nullptr || changed ? net::LockOutcome::granted : net::LockOutcome::blocked;
+    return changed;
+  };
+  CO_RETURN_IF_ERROR(co_await change(file, std::move(edit), timeout, attempt));
+  co_return answer;
+}
+
+Task<Status> LockManager::return_lease(Id file, WriteLease lease, std::vector<AdvisoryLock> granted, Duration timeout,
+                                       std::optional<Id> attempt) {
+  Edit edit = [lease, granted = std::move(granted)](FileLocks& locks) {
+    return node::return_lease(locks, lease, granted);
+  };
   return change(file, std::move(edit), timeout, attempt);
 }
 

@@ -86,6 +86,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller
     // Other clients' sessions are not disclosed.
     if (locked.blocked_by->session != session) locked.blocked_by->session = Id();
     locked.blocked_by->hold = Id();
+    locked.blocked_by->lease.reset();
     response.blocked_by = *locked.blocked_by;
   }
   co_return response;
@@ -101,6 +102,26 @@ Task<Status> serve(SessionService& service, Caller caller, net::UnlockFileReques
   co_return co_await service.locks().unlock(request.file, range, timeout, attempt);
 }
 
+Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller, net::LeaseLocksRequest request,
+                                          Duration timeout) {
+  const WriteLease lease{session_id(caller.key, request.session), request.hold, request.member};
+  const Id attempt = attempt_id(lease.session, request.attempt);
+  net::LockFileResponse response;
+  if (request.locks.size() > net::LeaseLocksRequest::kLocksMax) co_return Code::too_large;
+  if (request.handle.empty()) {
+    CO_RETURN_IF_ERROR(
+        co_await service.locks().return_lease(request.file, lease, std::move(request.locks), timeout, attempt));
+    co_return response;
+  }
+  Namespace& names = service.files().names();
+  CO_RETURN_IF_ERROR(co_await service.registry().require(lease.session, timeout));
+  CO_ASSIGN_OR_RETURN(const Id file, co_await names.file_id(caller, request.handle, Permission::write, timeout));
+  CO_ASSIGN_OR_RETURN(const LockAnswer answer, co_await service.locks().grant_lease(file, lease, timeout, attempt));
+  response.outcome = answer.outcome;
+  if (answer.granted()) response.handle = names.handle_under_lock(caller, request.handle, answer.hold);
+  co_return response;
+}
+
 Task<Status> serve(SessionService& service, Caller caller, net::CancelAttemptRequest request, Duration timeout) {
   const Id attempt = attempt_id(session_id(caller.key, request.session), request.attempt);
   co_return co_await service.cancel_attempt(request.file, attempt, timeout);
@@ -110,8 +131,8 @@ Task<Status> serve(SessionService& service, Caller caller, net::CancelAttemptReq
 
 void SessionService::serve(net::Dispatcher& dispatcher) {
   serve_callers<net::RenewSession, net::EndSession, net::ListSessions, net::PinOpenFile, net::LockFile, net::UnlockFile,
-                net::CancelAttempt>(dispatcher, files(),
-                                    [this](auto... arguments) { return node::serve(*this, std::move(arguments)...); });
+                net::LeaseLocks, net::CancelAttempt>(
+      dispatcher, files(), [this](auto... arguments) { return node::serve(*this, std::move(arguments)...); });
 }
 
 }  // namespace vnetfs::node

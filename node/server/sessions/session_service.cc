@@ -45,7 +45,7 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
     : files_(files),
       records_(records),
       registry_(files.env(), records),
-      locks_(files.env(), records, registry_, of_key_max),
+      locks_(files.env(), records, registry_, files.names().tree().options().leases, of_key_max),
       open_files_("open files", of_key_max, std::bind_front(times_open, std::ref(records))),
       cancelled_("cancelled requests", of_key_max, std::bind_front(times_cancelled, std::ref(records))) {}
 
@@ -67,6 +67,7 @@ Task<Status> SessionService::release_open(Id file, Id session, Duration timeout,
 Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest request, Duration timeout) {
   AdvisoryLock& wanted = request.lock;
   wanted.session = request.session;
+  wanted.lease.reset();
   CO_RETURN_IF_ERROR(complete(wanted));
   const Permission right = wanted.exclusive ? Permission::write : Permission::read;
   CO_ASSIGN_OR_RETURN(Id file, co_await files_.names().file_id(caller, request.handle, right, timeout));

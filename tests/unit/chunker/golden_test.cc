@@ -47,5 +47,5 @@ TEST_CASE("a manifest and its nodes have the specified bytes") {
   for (const ManifestNode& node : nodes) all.insert(all.end(), node.bytes.begin(), node.bytes.end());
   EXPECT_EQ(nodes.size(), std::size_t(25));
   EXPECT_EQ(digest(all), "6895b6546661d723152fb21aaf32abe98ec8eb275adf229178463fe71b4237bf");
-  EXPECT_EQ(digest(encode(manifest)), "0e2eedc72052bcdd2f52c2bc92dd80d663556fcaf73ad2cb466c0bd5e9749b04");
+  EXPECT_EQ(digest(encode(manifest)), "f8a3ec10f4004ec766d9906b0f655375d98b77537f8b8cd20a17042da67b3625");
 }

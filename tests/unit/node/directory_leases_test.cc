@@ -263,7 +263,7 @@ Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& 
 }
 
 Task<Result<AddedEntries>> send_entries(FakeKernel& kernel, std::vector<NewEntry> entries, Change change) {
-  op::AddEntries added;
+  op::ChangeEntries added;
   added.entries = std::move(entries);
   CO_ASSIGN_OR_RETURN(const ChangeResult result, co_await kernel.client.files.apply(FileChange("/", added, change)));
   co_return result.added;
@@ -300,7 +300,8 @@ Task<Status> send_hostile_entries(Env& env, MountedCluster cluster) {
     CO_ASSIGN_OR_RETURN(cluster.key, co_await sim::make_key(root.client, rule));
     FakeKernel limited(env, cluster);
     CO_RETURN_IF_ERROR(co_await limited.client.session.connect(kTimeout));
-    auto leased = co_await limited.mount.leases().acquire_directory(kRootDirectory, env.random().id(), "/");
+    const net::LeaseDirectoryRequest of_root{.directory = "/", .hold = env.random().id()};
+    auto leased = co_await limited.mount.leases().acquire_directory(kRootDirectory, of_root);
     EXPECT(leased.is(Code::permission_denied));
     added = co_await send_entries(limited, entries, names.change(kTimeout));
     EXPECT_EQ(added.is(Code::permission_denied), rule == "r:/");
@@ -449,7 +450,7 @@ Task<Status> snapshot_silent_mount(Env& env, FakeKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(3)));
   NewEntry entry;
   entry.name = "file";
-  op::AddEntries batch;
+  op::ChangeEntries batch;
   batch.session = lease.session;
   batch.entries.push_back(entry);
   CO_RETURN_IF_ERROR(co_await one.client.files.apply(FileChange("/", batch, one.client.names.change(kTimeout))));

@@ -78,7 +78,7 @@ void expect_golden(const std::string& name) {
   REQUIRE(again.ok());
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
   // Extensions at the end may be missing.
-  const std::size_t of_lease = 2, of_inode = 2 + 3 * Id::kSize + of_lease;
+  const std::size_t of_lease = 3, of_inode = 2 + 3 * Id::kSize + of_lease + sizeof(Inode::holes);
   if (name == "RetentionPolicy") bytes.pop_back();
   if (name == "WriteLease") bytes.resize(bytes.size() - of_lease);
   if (name == "Inode") bytes.resize(bytes.size() - of_inode);
@@ -95,7 +95,7 @@ TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - 2))), bytes);
+  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - 2 - sizeof(inode.holes)))), bytes);
 }
 
 TEST_CASE("all file system records have their specified bytes") {

@@ -1,0 +1,289 @@
+#include "node/client/mount/directory_leases.h"
+
+#include "base/decrease.h"
+#include "base/yield.h"
+#include "node/client/mount/open_file.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kDirectoryIdle = seconds(1), kDirectoriesChecked = milliseconds(250);
+// Beyond so many leases, those that were not used for the longest time end. Those that are ending count for the latter.
+constexpr std::size_t kLeasesInUseMax = 256, kLeasedDirectoriesMax = 1024;
+// The names in one directory, which is not split below that, and the memory for those in all.
+constexpr std::size_t kLeasedNamesMax = 130'000, kStoredBytesMax = 128 * kMiB, kStoredNameBytes = 96;
+// How long a directory is not leased: after something else than making entries was done with it, and after a refusal.
+constexpr Duration kLeasedAgain = seconds(1), kAskedAgain = seconds(30);
+// After an exclusive lease was of no use, the next one waits for this time, which doubles.
+constexpr Duration kWastedPause = milliseconds(30);
+constexpr unsigned kWastedMax = 10;
+// A lease is worth reading so many names for each request that it would have saved so far.
+constexpr unsigned kNamesForRequest = 1000;
+// A program that removes a tree gets a lease at once on directories with so many names.
+constexpr unsigned kNamesWorthLease = 6;
+// Programs wait for each page of a lease for this time, and then go on without it.
+constexpr Duration kGrantAwaited = milliseconds(250);
+
+}  // namespace
+
+DirectoryLeases::DirectoryLeases(Env& env, InodeTable& table, MountClient& client, ClientSession& session,
+                                 HeldLeases& leases, DirectoryCache& directories, const BufferOptions& options,
+                                 Ended ended)
+    : env_(env),
+      table_(table),
+      client_(client),
+      session_(session),
+      leases_(leases),
+      directories_(directories),
+      options_(options),
+      ended_(std::move(ended)),
+      changed_(env.loop()),
+      group_(env.loop()) {}
+
+void DirectoryLeases::clear() {
+  while (!leased_.empty()) remove(*leased_.front());
+  while (!ending_.empty()) remove(*ending_.front());
+}
+
+bool DirectoryLeases::is_held(const MountedInode& directory) const {
+  const DirectoryLease* lease = directory.lease.get();
+  if (lease == nullptr || lease->state != DirectoryLease::State::held || !session_.valid()) return false;
+  return (directory.buffered && !directory.buffered->sent) || env_.now() < lease->confirmed + kWriteLeaseTrusted;
+}
+
+const CoveredFile* DirectoryLeases::covered(const MountedInode& directory, const std::string& name) const {
+  if (!is_held(directory)) return nullptr;
+  const auto found = directory.lease->stored.find(name);
+  return found == directory.lease->stored.end() ? nullptr : found->second.get();
+}
+
+const Inode* DirectoryLeases::covered(const MountedInode& file) const {
+  const CoveredFile* found = file.names != nullptr ? covered(*file.names->directory, file.names->name) : nullptr;
+  return found != nullptr && found->inode.id == file.id ? &found->inode : nullptr;
+}
+
+bool DirectoryLeases::is_removing() const {
+  return removals_.count > options_.lease_after && env_.now() < removals_.last + options_.pause_max;
+}
+
+bool DirectoryLeases::is_full() const { return leased_.size() + ending_.size() >= kLeasedDirectoriesMax; }
+
+void DirectoryLeases::note_created(MountedInode& directory, MountedInode& created) {
+  if (options_.lease_after == 0) return;
+  const Instant now = env_.now();
+  const unsigned creations = directory.creations.add(now, options_.pause_max);
+  if (created.directory()) {
+    // The program goes on in it. A quota that is the reason for a refusal applies there, too.
+    created.creations = {leased_.empty() ? creations : options_.lease_after, now};
+    if (directory.lease_after > now + kLeasedAgain) created.lease_after = directory.lease_after;
+  }
+  const bool wanted = creations >= options_.lease_after + directory.names_seen / kNamesForRequest;
+  if (wanted && now >= directory.lease_after) begin_acquiring(directory, false);
+}
+
+void DirectoryLeases::note_removal(MountedInode& directory) {
+  if (options_.lease_after == 0) return;
+  const Instant now = env_.now();
+  const bool expected = is_removing() && directory.names_seen >= kNamesWorthLease;
+  removals_.add(now, options_.pause_max);
+  const unsigned needed = (expected ? 0 : options_.lease_after) + directory.names_seen / kNamesForRequest;
+  const bool wanted = directory.removals.add(now, options_.pause_max) > needed;
+  if (wanted && now >= directory.exclusive_after) begin_acquiring(directory, true);
+}
+
+void DirectoryLeases::begin_acquiring(MountedInode& directory, bool exclusive) {
+  if (directory.lease || directory.names_seen >= kLeasedNamesMax || is_full() || group_.cancelled()) return;
+  DirectoryLease& lease = add(directory);
+  lease.hold = env_.random().id();
+  lease.exclusive = exclusive;
+  group_.spawn(acquire(directory));
+  limit();
+}
+
+void DirectoryLeases::inherit(MountedInode& directory, const DirectoryLease& above) {
+  DirectoryLease& own = add(directory);
+  own.state = DirectoryLease::State::held;
+  own.defaults = above.defaults;
+  own.hold = above.hold;
+  own.granted = env_.now();
+}
+
+void DirectoryLeases::limit() {
+  if (leased_.size() > kLeasesInUseMax) end(*leased_.front());
+}
+
+DirectoryLease& DirectoryLeases::add(MountedInode& directory) {
+  table_.pin(directory);
+  directory.lease = std::make_unique<DirectoryLease>();
+  directory.lease->used = directory.lease->confirmed = env_.now();
+  directory.lease->place = leased_.insert(leased_.end(), &directory);
+  if (!std::exchange(ending_idle_, true)) group_.spawn(end_idle());
+  return *directory.lease;
+}
+
+void DirectoryLeases::remove(MountedInode& directory) {
+  DirectoryLease& lease = *directory.lease;
+  CHECK_MSG(lease.pending.empty() && !directory.buffered, "a lease ends after its entries are stored or lost");
+  (lease.ended ? ending_ : leased_).erase(lease.place);
+  decrease(stored_bytes_, lease.stored_bytes);
+  if (lease.granted != Instant()) directory.names_seen = static_cast<unsigned>(lease.stored.size());
+  if (lease.exclusive) {
+    const bool wasted = lease.changes <= options_.lease_after + directory.names_seen / kNamesForRequest;
+    directory.wasted_leases = wasted ? std::min(directory.wasted_leases + 1, kWastedMax) : 0;
+    const Instant again = env_.now() + kWastedPause * ((1 << directory.wasted_leases) - 1);
+    directory.exclusive_after = std::max(directory.exclusive_after, again);
+    directory.removals.count = 0;
+  }
+  directory.lease.reset();
+  table_.unpin(directory);
+  changed_.notify_all();
+}
+
+void DirectoryLeases::note_stored(MountedInode& directory, std::string name, std::optional<Inode> covered) {
+  DirectoryLease& lease = *directory.lease;
+  std::size_t bytes = kStoredNameBytes + name.size();
+  std::unique_ptr<CoveredFile> file;
+  if (covered && lease.exclusive) {
+    file = std::make_unique<CoveredFile>(CoveredFile{.bytes = estimated_size(*covered)});
+    file->inode = without_content(std::move(*covered));
+    bytes += sizeof(CoveredFile) + estimated_size(file->inode);
+  }
+  lease.stored[std::move(name)] = std::move(file);
+  lease.stored_bytes += bytes;
+  stored_bytes_ += bytes;
+  if (lease.stored.size() >= kLeasedNamesMax || stored_bytes_ >= kStoredBytesMax) end(directory);
+}
+
+Task<void> DirectoryLeases::acquire(MountedInode& directory) {
+  DirectoryLease& lease = *directory.lease;
+  MountClient::Request<net::LeaseDirectoryResponse> request = [this, &directory, &lease](std::string path) {
+    return leases_.acquire_directory(directory.id,
+                                     {.directory = std::move(path), .hold = lease.hold, .exclusive = lease.exclusive});
+  };
+  co_await directories_.stop_reading(directory.id);
+  auto granted = co_await client_.at<net::LeaseDirectoryResponse>(directory, std::move(request));
+  if (!granted.ok()) {
+    const bool soon = granted.is(Code::in_use) || may_succeed(granted.error());
+    directory.exclusive_after = directory.lease_after = env_.now() + (soon ? kLeasedAgain : kAskedAgain);
+    co_return remove(directory);
+  }
+  const Status read = co_await read_names(directory, std::move(*granted));
+  if (group_.cancelled()) co_return;
+  if (!read.ok()) {
+    // The next attempt waits until it is worth more names.
+    directory.names_seen =
+        std::max(directory.names_seen, static_cast<unsigned>(std::min(4 * lease.stored.size(), kLeasedNamesMax - 1)));
+    if (lease.stored.size() >= kLeasedNamesMax)
+      directory.lease_after = directory.exclusive_after = env_.now() + kAskedAgain;
+    end(directory);
+    lease.state = DirectoryLease::State::returning;
+    co_return co_await return_lease(directory);
+  }
+  lease.state = DirectoryLease::State::held;
+  lease.granted = env_.now();
+  return_if_done(directory);
+  changed_.notify_all();
+}
+
+Task<Status> DirectoryLeases::read_names(MountedInode& directory, net::LeaseDirectoryResponse page) {
+  DirectoryLease& lease = *directory.lease;
+  const std::size_t worth =
+      std::size_t(kNamesForRequest) * (lease.exclusive ? directory.removals : directory.creations).count;
+  lease.inode = std::move(page.inode);
+  lease.stored_modified = lease.inode.attributes.modified;
+  lease.defaults = page.defaults;
+  net::LeaseDirectoryRequest request{.directory = directory.handle, .hold = lease.hold, .exclusive = lease.exclusive};
+  while (true) {
+    if (!page.names.empty()) request.after = page.names.back().name;
+    for (net::LeasedName& listed : page.names) note_stored(directory, std::move(listed.name), std::move(listed.inode));
+    if (!page.more) co_return Status();
+    if (lease.ended || page.names.empty() || lease.stored.size() > worth) co_return Code::too_large;
+    note_used(directory);
+    lease.confirmed = env_.now();
+    CO_ASSIGN_OR_RETURN(page, co_await leases_.list_directory(directory.id, request));
+  }
+}
+
+Task<Status> DirectoryLeases::await_grant(MountedInode& directory) {
+  auto is_awaited = [&](const DirectoryLease& lease) {
+    return lease.state == DirectoryLease::State::acquiring && !lease.ended && env_.now() < lease.used + kGrantAwaited;
+  };
+  while (directory.lease && is_awaited(*directory.lease)) CO_RETURN_IF_ERROR(co_await changed_.notified());
+  co_return Status();
+}
+
+// A program that makes a tree returns to the directories above.
+void DirectoryLeases::note_used(MountedInode& directory) {
+  const Instant now = env_.now();
+  MountedInode* at = &directory;
+  // Names that other clients have changed may form a cycle.
+  for (std::size_t left = leased_.size(); left > 0 && at != nullptr && at->lease && !at->lease->ended; --left) {
+    at->lease->used = now;
+    leased_.splice(leased_.end(), leased_, at->lease->place);
+    at = at->names != nullptr ? at->names->directory : nullptr;
+  }
+}
+
+Task<void> DirectoryLeases::end_idle() {
+  while (!leased_.empty() || !ending_.empty()) {
+    const Status slept = co_await sleep_for(env_, kDirectoriesChecked);
+    if (!slept.ok()) break;
+    while (!leased_.empty() && env_.now() >= leased_.front()->lease->used + kDirectoryIdle) end(*leased_.front());
+    // Some wait for a limited time.
+    changed_.notify_all();
+  }
+  ending_idle_ = false;
+}
+
+void DirectoryLeases::end(MountedInode& directory) {
+  DirectoryLease& lease = *directory.lease;
+  if (lease.ended) return;
+  lease.ended = env_.now();
+  ending_.splice(ending_.end(), leased_, lease.place);
+  ended_(directory);
+  return_if_done(directory);
+}
+
+void DirectoryLeases::end_all() {
+  while (!leased_.empty()) end(*leased_.front());
+}
+
+void DirectoryLeases::return_if_done(MountedInode& directory) {
+  DirectoryLease& lease = *directory.lease;
+  const bool stored = !directory.buffered && lease.pending.empty() && !lease.storing;
+  if (!lease.ended || !stored || lease.state != DirectoryLease::State::held || group_.cancelled()) return;
+  lease.state = DirectoryLease::State::returning;
+  group_.spawn(return_lease(directory));
+}
+
+Task<void> DirectoryLeases::return_lease(MountedInode& directory) {
+  // The caller still uses the lease.
+  co_await yield(env_.loop());
+  co_await directories_.expire(directory);
+  co_await leases_.return_directory(directory.id);
+  remove(directory);
+}
+
+Task<Status> DirectoryLeases::flush(MountedInode& directory) {
+  if (!directory.lease) co_return Status();
+  const InodePin stays(table_, directory);
+  const std::uint64_t failures = directory.lease->failures;
+  directory.lease_after = env_.now() + kLeasedAgain;
+  end(directory);
+  // One that is still to be granted has no entries.
+  while (directory.lease && directory.lease->ended && directory.lease->state != DirectoryLease::State::acquiring) {
+    if (directory.lease->failures != failures) co_return directory.lease->failure;
+    CO_RETURN_IF_ERROR(co_await changed_.notified());
+  }
+  co_return Status();
+}
+
+void DirectoryLeases::recalled(const Id& id) {
+  MountedInode* directory = table_.find(id);
+  if (directory == nullptr || !directory->lease) return;
+  directory->exclusive_after = directory->lease_after = env_.now() + kLeasedAgain;
+  end(*directory);
+}
+
+}  // namespace vnetfs::node

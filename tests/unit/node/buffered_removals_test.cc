@@ -1,0 +1,220 @@
+// Removals and renames under exclusive leases on directories. In the simulator, only what needs no request takes no
+// time.
+#include "node/model/protocol/client_lease_messages.h"
+#include "tests/unit/node/mount_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kRemovalTimeout = seconds(30);
+
+Task<Status> store_text(FakeKernel& kernel, std::string path, std::string text) {
+  const Attributes usual;
+  const Change change = kernel.client.names.change(kRemovalTimeout);
+  CO_RETURN_IF_ERROR(
+      co_await kernel.client.files.store_small(std::move(path), to_vector(as_bytes(text)), usual, change));
+  co_return Status();
+}
+
+// As "name=content name=content ", for the root.
+Task<Result<std::string>> stored_files(FakeKernel& kernel) {
+  std::string all;
+  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await kernel.client.names.list("/", "", 1000, kRemovalTimeout));
+  for (const ListedInode& entry : page.entries) {
+    CO_ASSIGN_OR_RETURN(const OpenedFile file, co_await kernel.client.files.open("/" + entry.name, kRemovalTimeout));
+    all += entry.name + "=" + std::string(as_text(file.content.value_or(ByteVector()))) + " ";
+  }
+  co_return all;
+}
+
+// Its changes stay in the buffer until they are needed, or their lease is idle.
+struct RemovingKernel {
+  static MountOptions options() {
+    MountOptions options;
+    options.entries.lease_after = 1;
+    options.entries.idle = options.entries.store_after = seconds(10);
+    return options;
+  }
+  RemovingKernel(Env& env, const MountedCluster& cluster) : kernel(env, cluster, options()), mount(kernel.mount) {}
+
+  Task<Status> remove(std::string name) {
+    CO_RETURN_IF_ERROR(co_await kernel.find(name));
+    co_return co_await mount.remove(mount.root(), std::move(name), RemoveWhat::file);
+  }
+  Task<Status> rename(std::string name, std::string to) {
+    CO_RETURN_IF_ERROR(co_await kernel.find(name));
+    (void)(co_await kernel.find(to)).ok();
+    co_return co_await mount.rename(mount.root(), std::move(name), mount.root(), std::move(to), RenameMode::replace);
+  }
+  Task<Status> put(std::string name, std::string text) {
+    CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor file, co_await kernel.create(std::move(name)));
+    CO_RETURN_IF_ERROR(co_await kernel.write(*file, 0, std::move(text)));
+    co_return co_await mount.files().flush(*file);
+  }
+
+  FakeKernel kernel;
+  Mount& mount;
+};
+
+// The root has the files a to d, with their names as contents, and an exclusive lease.
+template <Task<Status> (*test)(Env&, RemovingKernel&, FakeKernel&)>
+Task<Status> with_exclusive(Env& env, MountedCluster cluster) {
+  RemovingKernel one(env, cluster);
+  FakeKernel two(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.kernel.start());
+  CO_RETURN_IF_ERROR(co_await two.start());
+  // Until the partitions have their replicas, no content is stored beside an inode.
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(30)));
+  for (const std::string name : {"a", "b", "c", "d", "x", "y"})
+    CO_RETURN_IF_ERROR(co_await store_text(two, "/" + name, name));
+  for (const std::string name : {"x", "y"}) CO_RETURN_IF_ERROR(co_await one.remove(name));
+  EXPECT((one.mount.root().lease && one.mount.root().lease->exclusive));
+  const Status done = co_await test(env, one, two);
+  const Status stopped = co_await one.kernel.stop();
+  CO_RETURN_IF_ERROR(co_await two.stop());
+  co_return done.ok() && one.mount.entries().losses() == 0 ? stopped : done;
+}
+
+Task<Status> change_without_requests(Env& env, RemovingKernel& one, FakeKernel& two) {
+  const Instant began = env.now();
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  CO_RETURN_IF_ERROR(co_await one.put("a", "again"));
+  CO_RETURN_IF_ERROR(co_await one.rename("b", "e"));
+  CO_RETURN_IF_ERROR(co_await one.rename("e", "c"));
+  CO_RETURN_IF_ERROR(co_await one.put("draft", "edited"));
+  CO_RETURN_IF_ERROR(co_await one.rename("draft", "d"));
+  CO_ASSIGN_OR_RETURN(const Mount::Entry shown, co_await one.mount.look_up(one.mount.root(), "c"));
+  const auto gone = co_await one.kernel.find("b");
+  EXPECT(gone.is(Code::not_found));
+  EXPECT(env.now() == began);
+
+  CO_ASSIGN_OR_RETURN(const Inode renamed, co_await two.client.names.stat("/c", false, kRemovalTimeout));
+  EXPECT((inode_number(renamed.id) == shown.status.number && renamed.attributes.changed == shown.status.changed));
+  CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
+  EXPECT_EQ(all, "a=again c=b d=edited ");
+  co_return Status();
+}
+
+Task<Status> read_removed(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  const auto found = co_await two.client.files.open("/a", kRemovalTimeout);
+  EXPECT(found.is(Code::not_found));
+  co_return Status();
+}
+
+Task<Status> replace_removed(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  CO_RETURN_IF_ERROR(co_await store_text(two, "/a", "later"));
+  CO_RETURN_IF_ERROR(co_await one.mount.entries().store_all());
+  CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
+  EXPECT_EQ(all, "a=later b=b c=c d=d ");
+  co_return Status();
+}
+
+Task<Status> make_removed(Env&, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  const Attributes usual;
+  CO_RETURN_IF_ERROR(co_await two.client.names.make_symlink("b", "/a", usual, kRemovalTimeout));
+  co_return Status();
+}
+
+Task<Status> list_own(Env&, RemovingKernel& one, FakeKernel&) {
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  const std::unique_ptr<DirectoryStream> stream = one.mount.open_directory(one.mount.root());
+  CO_ASSIGN_OR_RETURN(const DirectoryStream::Listed first, co_await stream->read(0));
+  EXPECT_EQ(first.entry->name, "b");
+  EXPECT(one.mount.entries().leases().is_open(one.mount.root()));
+  co_return Status();
+}
+
+Task<Status> remove_open_elsewhere(Env& env, RemovingKernel& one, FakeKernel& two) {
+  CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor file, co_await two.open("d"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(1200)));
+  for (const std::string name : {"a", "b", "d"}) CO_RETURN_IF_ERROR(co_await one.remove(name));
+  EXPECT(!one.mount.root().lease->pending.empty());
+  CO_ASSIGN_OR_RETURN(const FileStatus status, co_await two.mount.status(file->inode()));
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read(*file, 0, 10));
+  EXPECT((status.links == 0 && text == "d"));
+  co_return Status();
+}
+
+// The lease ends, and the mount is not told.
+Task<Status> remove_after_revocation(Env& env, RemovingKernel& one, FakeKernel& two) {
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  CO_RETURN_IF_ERROR(co_await one.remove("b"));
+  CO_RETURN_IF_ERROR(co_await one.rename("c", "d"));
+  const WriteLease lease = one.mount.leases().held(one.mount.root().id).lease;
+  net::ReturnWriteLeaseRequest end;
+  end.session = lease.session;
+  end.lease.file = one.mount.root().id;
+  end.lease.hold = lease.hold;
+  CO_RETURN_IF_ERROR(co_await two.client.files.call<net::ReturnWriteLease>(end, true, kRemovalTimeout));
+  for (const std::string name : {"/b", "/d"}) CO_RETURN_IF_ERROR(co_await store_text(two, name, "newer"));
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
+  CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
+  EXPECT_EQ(all, "b=newer c=c d=newer ");
+  const Status reported = co_await one.mount.sync(one.mount.root());
+  EXPECT(!reported.ok());
+  EXPECT_EQ(one.mount.entries().losses(), 2u);
+  co_return Status();
+}
+
+// As gzip does.
+Task<Status> store_copy_first(Env&, RemovingKernel& one, FakeKernel&) {
+  CO_RETURN_IF_ERROR(co_await one.put("copy", "a"));
+  CO_RETURN_IF_ERROR(co_await one.remove("a"));
+  CO_RETURN_IF_ERROR(co_await one.put("last", "text"));
+  CO_ASSIGN_OR_RETURN(MountedInode * last, co_await one.kernel.find("last"));
+  CO_RETURN_IF_ERROR(co_await one.mount.entries().store(*last));
+  EXPECT(one.mount.root().lease->pending.empty());
+  co_return Status();
+}
+
+Task<Status> send_hostile_changes(Env&, FakeKernel& kernel) {
+  const std::vector<std::vector<NameChange>> batches = {
+      {{"a", 1, "b"}, {"b", 1}}, {{"a", 1, "a"}}, {{"a", 1, "../b"}}, {{"a", 1, ".snapshots"}}, {{"", 1}}};
+  for (const std::vector<NameChange>& changes : batches) {
+    op::ChangeEntries batch;
+    batch.changes = changes;
+    const FileChange request("/", batch, kernel.client.names.change(kRemovalTimeout));
+    const auto result = co_await kernel.client.files.apply(request);
+    EXPECT((result.is(Code::invalid_argument) || result.is(Code::invalid_path)));
+  }
+  co_return Status();
+}
+
+}  // namespace
+
+TEST_CASE("a mount removes, renames and replaces files without a request, and others find what it has shown") {
+  MountRig().run(with_exclusive<change_without_requests>);
+}
+
+TEST_CASE("other clients do not find a file whose removal is buffered") {
+  MountRig().run(with_exclusive<read_removed>);
+  MountRig().run(with_exclusive<make_removed>);
+}
+
+TEST_CASE("a buffered removal does not take what another client stores afterwards") {
+  MountRig().run(with_exclusive<replace_removed>);
+}
+
+TEST_CASE("a mount keeps its lease when it lists the directory") { MountRig().run(with_exclusive<list_own>); }
+
+TEST_CASE("a file whose removal is buffered stays for another mount that has it open") {
+  MountRig().run(with_exclusive<remove_open_elsewhere>);
+}
+
+TEST_CASE("after a revocation, only files that no other client has changed are removed or replaced") {
+  MountRig().run(with_exclusive<remove_after_revocation>);
+}
+
+TEST_CASE("a removal is stored after what preceded it, and before what followed") {
+  MountRig().run(with_exclusive<store_copy_first>);
+}
+
+TEST_CASE("a member checks the removals and renames that a client has buffered") {
+  MountRig().run(send_hostile_changes);
+}
+
+}  // namespace vnetfs::node
