@@ -42,6 +42,7 @@ foreach(name node/options tools/vortex-node/disk_list tools/vortex-node/disk_set
 endforeach()
 target_link_libraries(machine_fuzz PRIVATE nlohmann_json::nlohmann_json)
 target_sources(handles_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/handle_table.cc)
+target_sources(area_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/area_writes.cc)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
 foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)

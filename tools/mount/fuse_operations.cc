@@ -169,6 +169,7 @@ Task<void> read_link(FuseServer& server, fuse_req_t request, MountedInode& inode
 Task<void> get_attributes(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
   // Only reads, writes and seeks name their file.
   const Reply reply = info.fh != 0 ? Reply::to_kernel : Reply::to_program;
+  if (Interception::has_untold_size(inode)) co_await server.interception().tell_size(inode);
   if (const auto known = server.attributes().status_in_call(fuse_req_ctx(request)->pid, inode))
     co_return reply_attributes(request, inode, *known, reply);
   reply_attributes(request, inode, co_await server.files().status(inode, node::DropPages::by_reply), reply);
@@ -291,7 +292,8 @@ Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fus
   auto opened = co_await server.open_files().open(inode, (info.flags & O_TRUNC) != 0);
   if (!opened.ok()) co_return fail(request, opened.error());
   info.keep_cache = opened->keep_pages ? 1 : 0;
-  choose_direct(info, *opened->descriptor);
+  note_opened(request, info, *opened->descriptor);
+  if (Interception::has_untold_size(inode)) co_await server.interception().tell_size(inode);
   if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(*opened->descriptor);
   // The kernel does not tell when it reads from its pages.
   if ((info.flags & O_ACCMODE) == O_RDONLY && opened->keep_pages) note_read(server, *opened->descriptor, info.flags);
@@ -312,7 +314,7 @@ Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   if (!created.ok()) co_return fail(request, created.error());
   info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
   info.keep_cache = 1;
-  choose_direct(info, *created->descriptor);
+  note_opened(request, info, *created->descriptor);
   if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(*created->descriptor);
   const fuse_entry_param entry = entry_of(server, created->entry);
   if (fuse_reply_create(request, &entry, &info) == 0) {
@@ -571,6 +573,7 @@ const fuse_lowlevel_ops& fuse_operations() {
     all.release = on_release;
     all.read = start_task<read>;
     add_write_operation(all);
+    add_interception_operation(all);
     all.flush = on_flush;
     all.fsync = start_task<sync>;
     all.fsyncdir = start_task<sync_directory>;

@@ -69,10 +69,11 @@ inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t size_max
   }
 }
 
-// Decides whether the reads and writes of a file that is being opened bypass the kernel's pages.
-void choose_direct(fuse_file_info& info, node::OpenFiles::Use& use);
+// Records how a file is being opened, and decides whether its reads and writes bypass the kernel's pages.
+void note_opened(fuse_req_t request, fuse_file_info& info, node::OpenFiles::Use& use);
 
 void add_write_operation(fuse_lowlevel_ops& operations);
+void add_interception_operation(fuse_lowlevel_ops& operations);
 void add_lock_operations(fuse_lowlevel_ops& operations);
 
 // Call it last: it takes the requests that concern the trash, and passes the others on.

@@ -308,8 +308,11 @@ Task<Status> FuseServer::receive() {
     for (int i = 0; status.ok() && i < kRequestsAtOnce; ++i) {
       const int got = fuse_session_receive_buf(session_, &buffer);
       if (got == -EAGAIN || got == 0) break;
-      if (got > 0) ++counts_.operations;
-      if (got > 0) fuse_session_process_buf(session_, &buffer);
+      if (got > 0) {
+        ++counts_.operations;
+        interception_->before_request(ByteView(static_cast<const std::uint8_t*>(buffer.mem), std::size_t(got)));
+        fuse_session_process_buf(session_, &buffer);
+      }
       if (got < 0 && got != -EINTR)
         status = Error(Code::io_error, std::string("cannot read requests of the kernel: ") + std::strerror(-got));
     }
@@ -336,6 +339,7 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   mount_ = &mount;
   inodes_.emplace(env_, mount, *options_.trash, handles_);
   attributes_.emplace(env_, mount.access_times(), options_.attributes);
+  interception_.emplace(env_, *this);
   ready_ = std::move(ready);
   group_.spawn(watch_closes());
   Status received = co_await receive();
@@ -344,6 +348,7 @@ Task<Status> FuseServer::serve(node::Mount& mount, std::function<void()> ready) 
   fuse_session_exit(session_);
   unmount();
   co_await group_.stop();
+  co_await interception_->stop();
   closed_listings_.clear();
   co_return received;
 }

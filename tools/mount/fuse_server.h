@@ -13,6 +13,7 @@
 #include "net/messages/mount_reports.h"
 #include "node/client/mount/mount.h"
 #include "tools/mount/connection_guard.h"
+#include "tools/mount/interception.h"
 #include "tools/mount/kernel_attributes.h"
 #include "tools/mount/kernel_inodes.h"
 #include "tools/mount/listings.h"
@@ -65,6 +66,7 @@ class FuseServer final : public node::KernelCache {
   const FuseOptions& options() const { return options_; }
   Instant now() const { return env_.now(); }
   KernelAttributes& attributes() { return *attributes_; }
+  Interception& interception() { return *interception_; }
   // The kernel does not take the attributes of the next reply, if it has asked for them before.
   void outdate_request(node::MountedInode& inode);
   // Call it after a reply with attributes, with the time when it began: if this process was suspended meanwhile, the
@@ -106,8 +108,9 @@ class FuseServer final : public node::KernelCache {
   ConnectionGuard guard_;
   node::Mount* mount_ = nullptr;
   HandleTable handles_;
-  std::optional<KernelInodes> inodes_;  // these two are set with `mount_`
+  std::optional<KernelInodes> inodes_;  // these three are set with `mount_`
   std::optional<KernelAttributes> attributes_;
+  std::optional<Interception> interception_;
   ClosedListings closed_listings_;
   std::function<void()> ready_;
   net::MountCounts counts_;

@@ -74,7 +74,10 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
 
 }  // namespace
 
-void choose_direct(fuse_file_info& info, node::OpenFiles::Use& use) {
+void note_opened(fuse_req_t request, fuse_file_info& info, node::OpenFiles::Use& use) {
+  use.open_flags = info.flags;
+  use.opener = fuse_req_ctx(request)->pid;
+  if ((info.flags & O_ACCMODE) == O_RDWR) use->interception.mappable = true;
   use.direct = (info.flags & O_APPEND) != 0 && (info.flags & O_ACCMODE) != O_RDONLY;
   info.direct_io = use.direct ? 1 : 0;
 }

@@ -21,6 +21,7 @@ KernelAttributes::Shown KernelAttributes::show(const node::MountedInode& inode, 
   if (status.leased_until != Instant())
     shown.timeout = to_seconds(std::max(status.leased_until - env_.now(), Duration(0)));
   if (status.type != node::FileType::regular) return shown;
+  if (inode.file && inode.file->interception.granted) return {.attributes = shown.attributes};
   Written* written = files_.find(status.number);
   // Only files that are open can be written before their next look-up.
   if (written == nullptr && !inode.file) return shown;

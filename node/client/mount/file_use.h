@@ -25,6 +25,8 @@ class FileUse {
   bool has_locks() const;
 
   bool direct = false;  // its writes bypass the kernel's pages
+  int open_flags = 0;   // of a descriptor: as passed to open(), and the thread that has called it
+  int opener = 0;
 
  private:
   friend class FileLocker;

@@ -70,6 +70,13 @@ struct FileWatch {
   Instant leased_at{};      // when a lease showed last that the file had not changed
 };
 
+// Of a file that programs may read and write through shared memory (docs/design/interception.md).
+struct FileInterception {
+  bool granted = false;   // a program may write now without a request
+  bool grown = false;     // by such writes, so that the kernel may have an old size
+  bool mappable = false;  // it was opened for reading and writing, so that the kernel may have changed pages
+};
+
 struct OpenFile {
   explicit OpenFile(Loop& loop) : changed(loop) {}
 
@@ -131,6 +138,7 @@ struct OpenFile {
   FileLease lease;
   LockLease lock_lease;
   FileWatch watch;
+  FileInterception interception;
 
   std::size_t dropping = 0;  // the kernel is being told to drop pages
   Event changed;

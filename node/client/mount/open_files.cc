@@ -342,20 +342,29 @@ bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
   return reservation.has_value();
 }
 
-Task<Status> OpenFiles::write(FileUse& use, WritePosition place, ByteVector bytes) {
+Task<Result<Permit>> OpenFiles::reserve(FileUse& use, std::size_t bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax)
     CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
-  std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
-  if (!reservation) {
-    write_back_.store_changed(env_.now());
-    auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), write_memory_.acquire(bytes.size()));
-    if (freed.is(Code::timed_out) && use->write_back.failing()) co_return use->write_back.failure();
-    if (!freed.ok()) co_return freed.error();
-    reservation.emplace(std::move(*freed));
-  }
-  buffer(use, place, bytes, std::move(*reservation));
+  std::optional<Permit> reservation = write_memory_.try_acquire(bytes);
+  if (reservation) co_return std::move(*reservation);
+  write_back_.store_changed(env_.now());
+  auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), write_memory_.acquire(bytes));
+  if (freed.is(Code::timed_out) && use->write_back.failing()) co_return use->write_back.failure();
+  co_return freed;
+}
+
+Task<Status> OpenFiles::write(FileUse& use, WritePosition place, ByteVector bytes) {
+  CO_ASSIGN_OR_RETURN(Permit reservation, co_await reserve(use, bytes.size()));
+  buffer(use, place, bytes, std::move(reservation));
   co_return co_await leases_.publish(use.inode());
+}
+
+void OpenFiles::write_acknowledged(FileUse& use, std::uint64_t offset, ByteView bytes, Permit& spare) {
+  std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
+  if (!reservation) use->fresh_reservation.push_back(std::move(spare));
+  buffer(use, {.offset = offset}, bytes, std::move(reservation).value_or(Permit()));
+  use->acknowledged = use->lease.covered = use->write_back.changes();
 }
 
 Task<Status> OpenFiles::sync(FileUse& use) {

@@ -66,6 +66,10 @@ class OpenFiles {
   bool try_write(Use& use, WritePosition place, ByteView bytes);
   // `no_space` and other errors may concern earlier writes.
   Task<Status> write(Use& use, WritePosition place, ByteVector bytes);
+  // Waits until the file may buffer so many more bytes. Errors as for write().
+  Task<Result<Permit>> reserve(Use& use, std::size_t bytes);
+  // Buffers a write that has returned to its program under the present lease. Takes `spare` if there is no memory.
+  void write_acknowledged(Use& use, std::uint64_t offset, ByteView bytes, Permit& spare);
   // For close(): also fails if changes were given up since the file was opened, unless sync() has said so.
   Task<Status> flush(Use& use);
   // For fsync(): the same, and the entry is stored, too.

@@ -156,6 +156,7 @@ void FileLeases::lease_recalled(const Id& file) {
 }
 
 void FileLeases::end_lease(MountedInode& inode) {
+  if (inode.file->interception.granted) before_end(inode);
   FileLease& lease = inode.file->lease;
   lease.recalled = true;
   if (lease.state != FileLease::State::held || group_.cancelled()) return;
@@ -228,6 +229,7 @@ Task<void> FileLeases::return_lease(MountedInode& inode) {
 
 void FileLeases::lose_lease(MountedInode& inode) {
   OpenFile& file = *inode.file;
+  if (file.interception.granted) before_end(inode);
   if (!std::exchange(file.lease.in_inode, std::nullopt)) return;
   if (file.write_back.stored() < file.lease.covered) {
     file.lease.lost = true;

@@ -34,6 +34,8 @@ class FileLeases : OpenFilesPart {
   Task<Status> hold_unleased(MountedInode& inode);
   // The lease has ended, or ends although its changes are not stored.
   void lose_lease(MountedInode& inode);
+  // Called before the lease of a file ends that a program may write without a request. It buffers those writes.
+  std::function<void(MountedInode&)> before_end;
   // After the tasks have been stopped.
   void clear() { leased_.clear(); }
 
