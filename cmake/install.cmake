@@ -20,6 +20,7 @@ install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAK
 # The kernel shows mounts with the type fuse.vortex, so that 'mount -o remount' looks for this name.
 install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAKE_INSTALL_SBINDIR} RENAME mount.fuse.vortex)
 install(TARGETS libvortex EXPORT vortex ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
+install(TARGETS vortex-preload LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(FILES ${CMAKE_SOURCE_DIR}/node/api/vortex.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/vortex)
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/vortex)
@@ -44,7 +45,7 @@ add_custom_command(OUTPUT ${pages_dir}/vortex.1 ${pages_dir}/vortex-node.8 ${pag
   DEPENDS vortex-pages VERBATIM)
 add_custom_target(pages ALL DEPENDS ${pages_dir}/vortex.1)
 # Everything that `cmake --install` needs.
-add_custom_target(installable DEPENDS vortex vortex-node libvortex pages)
+add_custom_target(installable DEPENDS vortex vortex-node libvortex vortex-preload pages)
 if(VORTEX_DIST)
   include(shared_library)
   install(FILES ${CMAKE_BINARY_DIR}/third-party DESTINATION ${CMAKE_INSTALL_DOCDIR})  # written by scripts/release

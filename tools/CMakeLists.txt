@@ -26,6 +26,18 @@ target_link_libraries(vortex PRIVATE vortex_tools_vortex)
 vortex_use_jemalloc(vortex)
 vortex_precompile(vortex)
 
+# libvortex-preload.so is loaded into any program, so it needs nothing but the C library, and is never instrumented.
+add_library(vortex-preload MODULE preload/calls.cc preload/descriptor.cc)
+target_include_directories(vortex-preload PRIVATE ${CMAKE_SOURCE_DIR})
+set_target_properties(vortex-preload PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
+                      CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON UNITY_BUILD OFF)
+if(VORTEX_SANITIZE OR VORTEX_COVERAGE)
+  set_target_properties(vortex-preload PROPERTIES COMPILE_OPTIONS "" LINK_OPTIONS "")
+endif()
+target_compile_options(vortex-preload PRIVATE -fno-exceptions -fno-rtti -U_GLIBCXX_ASSERTIONS)
+target_link_options(vortex-preload PRIVATE LINKER:--as-needed,--no-undefined,-z,now)
+add_dependencies(vortex vortex-preload)
+
 # The console. The files of its page become a library of their own, which compiles in a moment.
 file(GLOB_RECURSE page_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/web/*)
 add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.cmake

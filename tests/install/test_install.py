@@ -53,6 +53,14 @@ def check_pages(prefix):
         expect(os.path.getsize(f"{prefix}/share/{path}") > 1000, path)
 
 
+def check_preload(prefix):
+    """It is loaded into any program."""
+    found = [f"{root}/libvortex-preload.so" for root, _, files in os.walk(prefix) if "libvortex-preload.so" in files]
+    expect(len(found) == 1, "one libvortex-preload.so")
+    needed = [line for line in run("readelf", "-d", found[0]).decode().splitlines() if "NEEDED" in line]
+    expect(all("[libc.so" in line or "[ld-linux" in line for line in needed), f"only the C library, not {needed}")
+
+
 def check_service(prefix):
     unit = f"{prefix}/lib/systemd/system/vortex-node.service"
     text = open(unit, encoding="utf-8").read()
@@ -96,6 +104,7 @@ def main(build, source):
         build_with_pkg_config(source, prefix, scratch, ("hello", "pipe", "journal", "embedded"))
         configure_with_cmake(source, prefix, scratch)
         check_pages(prefix)
+        check_preload(prefix)
         check_service(prefix)
         use_examples(prefix, scratch)
     finally:
