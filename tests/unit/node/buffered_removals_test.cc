@@ -66,9 +66,12 @@ Task<Status> with_exclusive(Env& env, MountedCluster cluster) {
   CO_RETURN_IF_ERROR(co_await two.start());
   // Until the partitions have their replicas, no content is stored beside an inode.
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(30)));
-  for (const std::string name : {"a", "b", "c", "d", "x", "y"})
+  for (const std::string name : {"a", "b", "c", "d", "x", "y"}) {
     CO_RETURN_IF_ERROR(co_await store_text(two, "/" + name, name));
-  for (const std::string name : {"x", "y"}) CO_RETURN_IF_ERROR(co_await one.remove(name));
+  }
+  for (const std::string name : {"x", "y"}) {
+    CO_RETURN_IF_ERROR(co_await one.remove(name));
+  }
   EXPECT((one.mount.root().lease && one.mount.root().lease->exclusive));
   const Status done = co_await test(env, one, two);
   const Status stopped = co_await one.kernel.stop();
@@ -131,7 +134,9 @@ Task<Status> list_own(Env&, RemovingKernel& one, FakeKernel&) {
 Task<Status> remove_open_elsewhere(Env& env, RemovingKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(const OpenFiles::Descriptor file, co_await two.open("d"));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(1200)));
-  for (const std::string name : {"a", "b", "d"}) CO_RETURN_IF_ERROR(co_await one.remove(name));
+  for (const std::string name : {"a", "b", "d"}) {
+    CO_RETURN_IF_ERROR(co_await one.remove(name));
+  }
   EXPECT(!one.mount.root().lease->pending.empty());
   CO_ASSIGN_OR_RETURN(const FileStatus status, co_await two.mount.status(file->inode()));
   CO_ASSIGN_OR_RETURN(const std::string text, co_await two.read(*file, 0, 10));
@@ -150,7 +155,9 @@ Task<Status> remove_after_revocation(Env& env, RemovingKernel& one, FakeKernel& 
   end.lease.file = one.mount.root().id;
   end.lease.hold = lease.hold;
   CO_RETURN_IF_ERROR(co_await two.client.files.call<net::ReturnWriteLease>(end, true, kRemovalTimeout));
-  for (const std::string name : {"/b", "/d"}) CO_RETURN_IF_ERROR(co_await store_text(two, name, "newer"));
+  for (const std::string name : {"/b", "/d"}) {
+    CO_RETURN_IF_ERROR(co_await store_text(two, name, "newer"));
+  }
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(2)));
   CO_ASSIGN_OR_RETURN(const std::string all, co_await stored_files(two));
   EXPECT_EQ(all, "b=newer c=c d=newer ");

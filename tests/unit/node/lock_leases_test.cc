@@ -61,7 +61,9 @@ Task<Status> lock_without_requests(Env& env, LockedFile& here, LockedFile& there
 
   co_await there.expect(byte_lock(1, 3), Outcome::granted);
   EXPECT(env.now() < began + milliseconds(500));
-  for (const std::uint64_t byte : {0, 1, 2}) co_await there.expect(byte_lock(1, byte), Outcome::blocked);
+  for (const std::uint64_t byte : {0, 1, 2}) {
+    co_await there.expect(byte_lock(1, byte), Outcome::blocked);
+  }
   co_await here.expect(byte_lock(2, 3), Outcome::blocked);
   // The handle of the lease is that of the locks now.
   CO_RETURN_IF_ERROR(co_await here.kernel.write(*here.file, 0, "more"));
@@ -106,8 +108,9 @@ Task<Status> wait_beyond_lease(Env& env, LockedFile& here, LockedFile& there) {
 Task<Status> lock_many(Env&, LockedFile& here, LockedFile& there) {
   constexpr std::uint64_t kEnd = 2 * net::LeaseLocksRequest::kLocksMax + 10;
   for (std::uint64_t byte = 4; byte < kEnd; byte += 2) co_await here.expect(byte_lock(2, byte), Outcome::granted);
-  for (const std::uint64_t byte : {std::uint64_t(4), kEnd - 2})
+  for (const std::uint64_t byte : {std::uint64_t(4), kEnd - 2}) {
     co_await there.expect(byte_lock(1, byte), Outcome::blocked);
+  }
   co_return Status();
 }
 
