@@ -59,7 +59,7 @@ class Fields:
         self.take(self.number(1))  # extensions of the attributes
         self.take(8 + 16), self.sized()  # size, ETag, target
         if self.number(1):
-            self.take(10), self.take(45 * self.number(4)), self.take(16)  # a manifest
+            self.take(10), self.take(45 * self.number(4)), self.take(8 + 16)  # a manifest
         self.take(32 * self.number(4))  # uploads
         self.take(POLICY_BYTES * self.number(1) + 2)  # also no device; whether it is patched
         self.take(self.number(1))  # extensions

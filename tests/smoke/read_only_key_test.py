@@ -29,9 +29,9 @@ TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/s
          ("/secret/loop", "/secret/loox"), ("/secret/back", "/secret/bacx"), ("/pub/out/f", "/pub/out/g"),
          ("/.snapshots/all/secret/f", "/.snapshots/all/secret/g"), ("/.snapshots/all/pub", "/.snapshots/alx/pub")]
 # Requests for a path, by the numbers of their messages.
-READS = {129: lambda path: sized(path) + sized("") + struct.pack("<I", 10),
+READS = {129: lambda path: sized(path) + sized("") + struct.pack("<Ix", 10),
          146: sized,
-         LOOK_UP_FILE: lambda path: sized(path) + b"\1\1\1"}
+         LOOK_UP_FILE: lambda path: sized(path) + b"\1\1\1\0"}
 # Of ChangeFiles: the number of the operation, and its fields.
 OPERATIONS = {"store": b"\0" + sized("new") + ATTRIBUTES + b"\0",
               "truncate": b"\2\1" + bytes(8 + 8 + 4 + 4 + 1 + 4 + 3),
@@ -129,7 +129,7 @@ def commit_index(client):
 
 
 def moved_file(cluster, client):
-    shared_lock = struct.pack("<BB32xQQQ36x", 0, False, 1, 0, 100)
+    shared_lock = struct.pack("<BB32xQQQ37x", 0, False, 1, 0, 100)
     handle = sized(opened(client, "/pub/moved")[0])
 
     def lock():
