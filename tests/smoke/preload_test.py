@@ -144,6 +144,31 @@ def visible(cluster, here, there):
                 expect(observer(file) == (len(model) if observer in sizes else model), f"observer {number} of {name}")
 
 
+def from_the_end(cluster, here, there):
+    """For these calls, the kernel takes the size that it has, without a request."""
+    def appends(file):
+        os.pwritev(file, [b"end"], 0, os.RWF_APPEND)
+        return content(there + "/f").rindex(b"end")
+
+    def appends_in_child(file):
+        expect(ends_well(in_child(lambda: os.pwritev(file, [b"end"], 0, os.RWF_APPEND))), "the child has failed")
+        return content(there + "/f").rindex(b"end")
+
+    def locks(file):
+        fcntl.lockf(file, fcntl.LOCK_EX, 1, 0, os.SEEK_END)
+        return struct.unpack("hhqqi4x", fcntl.fcntl(file, fcntl.F_OFD_GETLK, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0)))[2]
+
+    def sets_append(file):
+        fcntl.fcntl(file, fcntl.F_SETFL, os.O_APPEND)
+        os.writev(file, [b"e", b"nd"])
+        return os.lseek(file, 0, os.SEEK_CUR) - 3
+
+    for finds_end in appends, appends_in_child, locks, sets_append:
+        with opened(here + "/f", os.O_WRONLY | os.O_CREAT | os.O_TRUNC) as file:
+            fast_write(file, b"text", 50_000)
+            expect(finds_end(file) == 50_004, f"{finds_end.__name__} at an old end")
+
+
 def overwritten(cluster, here, there):
     """The kernel learns the size although the other machine makes it drop the attributes."""
     with opened(here + "/f") as file, opened(there + "/f") as other:
@@ -485,7 +510,7 @@ def killed_mount(cluster, here, there):
     expect(content(there + "/closed") == data, "a closed file is lost")
 
 
-PARTS = (programs, visible, overwritten, racing, mappings, reads, mixed, shared_position, signal_handler,
+PARTS = (programs, visible, from_the_end, overwritten, racing, mappings, reads, mixed, shared_position, signal_handler,
          reused_numbers, flags_and_limits, other_user, quota, killed_program, hostile, suspended_mount, killed_mount)
 
 

@@ -2,12 +2,14 @@
 #undef _FORTIFY_SOURCE  // it defines some of them in the headers
 
 #include <dlfcn.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <sys/mman.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdarg>
 #include <cstdlib>
 #include <utility>
 
@@ -43,6 +45,7 @@ constinit Next<ssize_t(int, const void*, std::size_t)> next_write("write");
 constinit Next<ssize_t(int, const void*, std::size_t, off_t)> next_pwrite("pwrite");
 constinit Next<ssize_t(int, const iovec*, int, off_t, int)> next_preadv2("preadv2"), next_pwritev2("pwritev2");
 constinit Next<int(int)> next_close("close");
+constinit Next<int(int, int, ...)> next_fcntl("fcntl");
 
 Descriptor* descriptors = nullptr;  // by their numbers. A child process begins with none
 bool eager = false;
@@ -51,7 +54,7 @@ __attribute__((constructor)) void initialize() {
   const int saved = errno;
   // dlsym() must not be called in a signal handler.
   const bool found = next_read.get() && next_pread.get() && next_write.get() && next_pwrite.get() &&
-                     next_preadv2.get() && next_pwritev2.get() && next_close.get();
+                     next_preadv2.get() && next_pwritev2.get() && next_close.get() && next_fcntl.get();
   eager = std::getenv("VORTEX_PRELOAD_EAGER") != nullptr;
   const std::size_t size = kDescriptorsMax * sizeof(Descriptor);
   void* table = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -103,6 +106,14 @@ bool is_simple(const iovec* parts, int count, off_t offset, int flags) {
   return parts != nullptr && count == 1 && offset >= 0 && flags == 0;
 }
 
+// True if the kernel counts from the end of the file, in this call of fcntl() or in later writes.
+bool uses_end(int command, void* argument) {
+  if (command == F_SETFL) return (reinterpret_cast<std::uintptr_t>(argument) & O_APPEND) != 0;
+  const bool locks = command == F_GETLK || command == F_SETLK || command == F_SETLKW || command == F_OFD_GETLK ||
+                     command == F_OFD_SETLK || command == F_OFD_SETLKW;
+  return locks && argument != nullptr && static_cast<const struct flock*>(argument)->l_whence == SEEK_END;
+}
+
 int close_file(int file) {
   Descriptor* descriptor = find(file);
   if (descriptor != nullptr && descriptor->try_lock()) {
@@ -141,13 +152,25 @@ ssize_t pwrite(int file, const void* bytes, size_t size, off_t offset) {
 }
 ssize_t pwritev2(int file, const iovec* parts, int count, off_t offset, int flags) {
   auto original = [=] { return next_pwritev2.get()(file, parts, count, offset, flags); };
+  if ((flags & RWF_APPEND) != 0) announce_end(file);
   if (!is_simple(parts, count, offset, flags)) return original();
   return write_bytes(file, parts->iov_base, parts->iov_len, offset, original);
+}
+
+int fcntl(int file, int command, ...) {
+  // Like the C library, this passes on a word whether the command has an argument or not.
+  va_list rest;
+  va_start(rest, command);
+  void* argument = va_arg(rest, void*);
+  va_end(rest);
+  if (uses_end(command, argument)) announce_end(file);
+  return next_fcntl.get()(file, command, argument);
 }
 
 int close(int file) { return close_file(file); }
 
 static_assert(sizeof(off_t) == sizeof(off64_t));
+[[gnu::alias("fcntl")]] int fcntl64(int, int, ...);
 [[gnu::alias("pread")]] ssize_t pread64(int, void*, size_t, off_t);
 [[gnu::alias("preadv2")]] ssize_t preadv64v2(int, const iovec*, int, off_t, int);
 [[gnu::alias("pwrite")]] ssize_t pwrite64(int, const void*, size_t, off_t);

@@ -55,6 +55,25 @@ void announce_truncation(int file, std::uint64_t size) {
     if (!refresh_size(file)) return;
 }
 
+// Without memory, the call does nothing.
+bool is_in_mount(int file) {
+  Call call{.operation = Operation::attach};
+  return cached_size(file) && ::ioctl(file, kCallNumber, &call) == 0;
+}
+
+// Asks for the size until the kernel has taken one of at least `end`, or that of the file. It ignores a reply if
+// something else has changed its attributes meanwhile. Returns an error number.
+int announce_growth(int file, std::uint64_t end) {
+  for (unsigned tries = 0; tries < kGrowthTriesMax; ++tries) {
+    struct statx status {};
+    if (::statx(file, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status) != 0) return errno;
+    end = std::min<std::uint64_t>(end, status.stx_size);
+    if (cached_size(file).value_or(0) >= end) break;
+    if (refresh_size(file) && cached_size(file).value_or(0) >= end) break;
+  }
+  return 0;
+}
+
 bool has_size_limit() {
   rlimit limit{};
   return ::getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY;
@@ -70,6 +89,12 @@ std::optional<off_t> advance(int file, std::size_t size) {
 }
 
 }  // namespace
+
+void announce_end(int file) {
+  const int saved = errno;
+  if (is_in_mount(file)) (void)announce_growth(file, kOffsetMax);
+  errno = saved;
+}
 
 bool Descriptor::is_due(const Transfer& transfer) {
   if (transfer.size == 0 || transfer.size > kTransferMax) return false;
@@ -97,16 +122,14 @@ void Descriptor::reset() {
 }
 
 bool Descriptor::attach(int file) {
-  // Without memory, the call only finds out whether this is a mount.
-  Call call{.operation = Operation::attach};
-  if (!cached_size(file) || ::ioctl(file, kCallNumber, &call) != 0 || has_size_limit()) return false;
+  if (!is_in_mount(file) || has_size_limit()) return false;
   const int memory = ::memfd_create("vortex-preload", MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (memory < 0) return false;
   void* mapped = MAP_FAILED;
   if (::ftruncate(memory, sizeof(Area)) == 0 && ::fcntl(memory, F_ADD_SEALS, F_SEAL_SHRINK) == 0)
     mapped = ::mmap(nullptr, sizeof(Area), PROT_READ | PROT_WRITE, MAP_SHARED, memory, 0);
   if (mapped != MAP_FAILED) area_ = static_cast<Area*>(mapped);
-  call = {.operation = Operation::attach, .memory = memory};
+  Call call{.operation = Operation::attach, .memory = memory};
   const bool attached = area_ != nullptr && ::madvise(area_, sizeof(Area), MADV_DONTFORK) == 0 &&
                         ::ioctl(file, kCallNumber, &call) == 0 && call.outcome == Outcome::done;
   ::syscall(SYS_close, memory);  // close() is a cancellation point
@@ -173,17 +196,12 @@ int Descriptor::confirm(int file) {
   return ::ioctl(file, kCallNumber, &call) == 0 ? 0 : errno;
 }
 
-// The kernel takes the size from the reply, unless it ignores that because something else has changed its attributes.
 int Descriptor::announce_size(int file) {
   const std::uint64_t end = std::exchange(written_end_, 0);
-  for (unsigned tries = 0; tries < kGrowthTriesMax && kernel_size_ < end; ++tries) {
-    struct statx status {};
-    if (::statx(file, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &status) != 0) return errno;
-    kernel_size_ = cached_size(file).value_or(0);
-    if (kernel_size_ >= end || status.stx_size < end || !refresh_size(file)) break;
-    kernel_size_ = cached_size(file).value_or(0);
-  }
-  return 0;
+  if (kernel_size_ >= end) return 0;
+  const int error = announce_growth(file, end);
+  kernel_size_ = cached_size(file).value_or(0);
+  return error;
 }
 
 void Descriptor::write_granted(const Transfer& transfer, const std::uint8_t* bytes, bool mappable, Progress& progress) {

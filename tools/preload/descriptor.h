@@ -69,4 +69,8 @@ class Descriptor {
   std::uint64_t kernel_size_;  // the kernel knows that the file is at least this large
 };
 
+// For calls that begin at the end of a file without asking the mount where that is. The writes that the kernel has
+// missed may be those of another process with the same descriptor.
+void announce_end(int file);
+
 }  // namespace vnetfs::preload
