@@ -172,6 +172,18 @@ def locking(here, there, rounds):
         fails(errno.EAGAIN, fcntl.lockf, other, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 8)
 
 
+def times(here, there, rounds):
+    """Storing a file does not move the time of its last write."""
+    for size in 100, 200_000, 5_000_000:
+        with open(f"{here}/{size}", "wb", buffering=0) as file:
+            file.write(b"x" * size)
+            os.fsync(file.fileno())
+            file.write(b"y" * size)
+            written = os.fstat(file.fileno()).st_mtime_ns
+        for side in there, here:
+            expect(os.stat(f"{side}/{size}").st_mtime_ns == written, f"another time of modification for {size} bytes")
+
+
 def sparse(here, there, rounds):
     """Holes take no blocks, and data always does."""
     with open(here + "/f", "wb", buffering=0) as file:
@@ -325,7 +337,7 @@ def wait_channel(thread):
         return ""
 
 
-PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, sparse, racing, both_rename, tail, descriptors,
+PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, sparse, racing, both_rename, tail, descriptors,
          git_add, suspended)
 
 

@@ -45,7 +45,10 @@ Task<void> acquire(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, 
   fuse_reply_err(request, code_of(*outcome));
 }
 Task<void> give_back(FuseServer& server, fuse_req_t request, OpenFiles::Use& use, AdvisoryLock range) {
-  reply_status(request, co_await server.open_files().locks().unlock(use, range));
+  const Status unlocked = co_await server.open_files().locks().unlock(use, range);
+  // It would have split a lock in two.
+  if (unlocked.is(Code::too_large)) co_return refuse(request, ENOLCK);
+  reply_status(request, unlocked);
 }
 
 void change_lock(fuse_req_t request, OpenFiles::Use& use, AdvisoryLock lock, bool release, bool wait) {

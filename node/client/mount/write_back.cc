@@ -302,6 +302,8 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   std::optional<Result<Inode>> stored;
   if (!conflict) stored = co_await send_small(inode, path, options);
   const bool small = stored.has_value();
+  // The time of the last write belongs to the content that has all writes, and none of other clients.
+  if (!conflict && file.fresh.empty()) options.written = file.written;
   Storer storer(env_, client_.files(), holders_);
   // A first attempt only: this checks the conditions before it finds out that the change was executed.
   if (!small && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&

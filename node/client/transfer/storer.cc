@@ -132,6 +132,7 @@ Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions 
   begin(options.change);
   EditRequest request{.size = edit.size, .size_min = edit.size_min, .append = edit.append};
   if (edit.create) request.create = options.attributes;
+  request.modified = options.written;
   request.holes = std::move(edit.holes);
   std::uint64_t total = 0;
   for (const FileEdit::Range& range : edit.ranges) {
@@ -154,7 +155,7 @@ Task<Result<Inode>> Storer::apply(std::string path, FileEdit edit, StoreOptions 
 
 Task<Result<Inode>> Storer::write(std::string path, std::uint64_t offset, ByteSource& source, StoreOptions options) {
   begin(options.change);
-  EditRequest request{.append = offset == kAtEnd};
+  EditRequest request{.append = offset == kAtEnd, .modified = options.written};
   if (request.append) request.create = options.attributes;
   FileRange& range = request.ranges.emplace_back();
   if (!request.append) range.offset = offset;

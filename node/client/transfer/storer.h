@@ -28,6 +28,7 @@ inline constexpr Duration kAbortTimeout = seconds(2);
 
 struct StoreOptions {
   Attributes attributes;  // for a new file; the time of modification also applies to a replaced one
+  FileTime written = 0;   // the time of modification for a change within a file; 0: that of the commit
   Change change;
   std::uint8_t replicas = 0;  // copies of each chunk; 0: the directory's policy
   Duration record_timeout = seconds(30);

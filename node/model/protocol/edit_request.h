@@ -26,7 +26,8 @@ struct EditRequest {
   std::optional<chunker::Manifest> manifest;
   std::optional<UploadKey> upload;
   std::optional<Attributes> create;  // a missing file is created with these attributes
-  VORTEX_FIELDS(size, size_min, holes, ranges, append, bytes, manifest, upload, create, kExtensions)
+  FileTime modified = 0;             // when a program made the change; 0: now
+  VORTEX_FIELDS(size, size_min, holes, ranges, append, bytes, manifest, upload, create, kExtensions, modified)
 };
 
 inline constexpr std::size_t kEditRangesMax = 4096;

@@ -221,6 +221,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     steps_.back().etag = content->etag;
     content->steps = steps_;
     now.operation.reset();
+  } else if (request_.modified != 0) {
+    attributes.modified = request_.modified;
   }
   kill_point(env_, kill_points::kCommitting);
   auto stored = co_await tree_.put(target_, *content, std::move(attributes), std::move(now));
