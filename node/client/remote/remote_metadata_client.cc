@@ -34,8 +34,9 @@ std::string directory_route(const std::string& path) {
 std::string route_of(const net::ChangeFilesRequest& request) {
   if (request.changes.size() != 1) return std::string();
   const FileChange& change = request.changes.front();
-  const bool heavy =
-      std::holds_alternative<EditRequest>(change.operation) || std::holds_alternative<op::RemoveTree>(change.operation);
+  // An edit that has its bytes with it mostly reads and writes the records beside the inode.
+  const auto* edit = std::get_if<EditRequest>(&change.operation);
+  const bool heavy = (edit && edit->bytes.empty()) || std::holds_alternative<op::RemoveTree>(change.operation);
   return heavy ? std::string() : FileHandles::without_handle(change.path);
 }
 std::string route_of(const net::LookUpFileRequest& request) { return FileHandles::without_handle(request.path); }

@@ -146,7 +146,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   const EntryLocation location = location_in(id_, entry.name);
   Inode inode = node::inode_of(entry);
   Made made;
-  made.id = inode.id = id_of(entry, salt, tree_.env().random().id());
+  made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, salt, tree_.env().random().id()));
   made.version = inode.version = tree_.first_version();
   if (entry.type != FileType::directory) {
     if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
@@ -154,7 +154,6 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
     plan.write(location.key(), encode_record(entry_with(std::move(inode))));
     return made;
   }
-  made.id = tree_.new_directory(location, made.id);
   const DirectoryHeader header{made.id,   id_, made.version, std::move(inode.attributes), parent.header.policy,
                                entry.name};
   plan.write_directory(header);

@@ -17,7 +17,7 @@ namespace vnetfs::node {
 
 namespace {
 
-// An id for a directory is searched for in so many times the number of partitions.
+// An id near an entry is searched for in so many times the number of partitions.
 constexpr std::uint32_t kIdTries = 16;
 
 void stamp(Attributes& attributes, FileTime now) {
@@ -206,6 +206,8 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (!may_be_new) co_return Code::not_found;
   NamespacePlan plan(at);
   Inode inode{.id = tx.tree().env().random().id(), .version = tx.tree().first_version(), .attributes = attributes};
+  // Other small files are hardly ever changed in place, and the search would slow down storing them.
+  if (change.lease || content.manifest) inode.id = tx.tree().id_near(slot.location, FileType::regular, inode.id);
   stamp(inode.attributes, tx.now());
   fill(inode, content);
   if (!change.only_if.other_name.empty()) {
@@ -247,7 +249,7 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   if (parent.is(Code::stale)) co_return tx.removed(at.directory);
   if (!parent.ok()) co_return parent.error();
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
-  DirectoryHeader header{.id = tx.tree().new_directory(location, tx.tree().env().random().id()),
+  DirectoryHeader header{.id = tx.tree().id_near(location, FileType::directory, tx.tree().env().random().id()),
                          .parent = at.directory.id,
                          .version = tx.tree().first_version(),
                          .attributes = attributes,
@@ -286,11 +288,15 @@ Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLoca
   co_return std::nullopt;
 }
 
-Id Tree::new_directory(const EntryLocation& entry, Id id) {
-  // The directories below the root are spread over the partitions, and so are the trees below them.
+Id Tree::id_near(const EntryLocation& entry, FileType type, Id id) {
   std::uint32_t partitions = 0;
-  if (entry.directory != kRootDirectory && options_.partitions_near)
+  if (type != FileType::directory) {
+    // Its records begin there anyway, however busy the partition is.
+    if (options_.trash.partitions) partitions = options_.trash.partitions();
+  } else if (entry.directory != kRootDirectory && options_.partitions_near) {
+    // The directories below the root are spread over the partitions, and so are the trees below them.
     partitions = options_.partitions_near(entry.partition_key);
+  }
   if (partitions == 0) return id;
   const dht::PartitionNumber wanted = dht::partition_of(entry.partition_key, partitions);
   // One in `partitions` ids belongs there. The first bytes stay random.

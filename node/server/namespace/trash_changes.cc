@@ -146,7 +146,7 @@ Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
 Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
   ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
   // Nodes rely on it that a removed directory never returns.
-  entry.id = header.id = tree_.new_directory(to, tree_.env().random().id());
+  entry.id = header.id = tree_.id_near(to, FileType::directory, tree_.env().random().id());
   header.parent = to.directory;
   header.name = to.name;
   header.version = tree_.first_version();

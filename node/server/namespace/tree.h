@@ -24,8 +24,8 @@ namespace vnetfs::node {
 
 struct TreeOptions {
   PartOptions parts;
-  // The number of partitions, if a new directory may be placed into the partition of this key; 0 if not. Operations on
-  // a directory and its parent are faster if both are in one partition.
+  // The number of partitions, if a new directory or file may be placed into the partition of this key; 0 if not.
+  // Operations on a directory and its parent are faster if both are in one partition.
   std::function<std::uint32_t(const Id& partition_key)> partitions_near;
   // See Metadata::note() and Metadata::parts_if_busy(). Both may be empty.
   std::function<void(const Id& partition_key, dht::Version version)> committed;
@@ -121,8 +121,9 @@ class Tree {
   void released(const dht::Key& release) const {
     if (on_release_) on_release_(release);
   }
-  // Changes the end of a random id, so that the new directory is in the partition of its entry if possible.
-  Id new_directory(const EntryLocation& entry, Id id);
+  // Changes the end of a random id, so that the records under it are in the partition of the entry if possible: those
+  // of a directory, or those that a file gets when it stays open. Changing both then takes no transaction.
+  Id id_near(const EntryLocation& entry, FileType type, Id id);
   // May begin to split the part in the background.
   void entry_made(const EntryLocation& location);
   FileTime wall_now() const;

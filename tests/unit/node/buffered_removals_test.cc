@@ -1,5 +1,6 @@
 // Removals and renames under exclusive leases on directories. In the simulator, only what needs no request takes no
 // time.
+#include "dht/partition/key_space.h"
 #include "node/model/protocol/client_lease_messages.h"
 #include "tests/unit/node/mount_rig.h"
 
@@ -191,7 +192,22 @@ Task<Status> send_hostile_changes(Env&, FakeKernel& kernel) {
   co_return Status();
 }
 
+// The first one is a request, and the others are buffered.
+Task<Status> create_near(Env& env, MountedCluster cluster) {
+  RemovingKernel one(env, cluster);
+  CO_RETURN_IF_ERROR(co_await one.kernel.start());
+  for (int i = 0; i < 10; ++i) CO_RETURN_IF_ERROR(co_await one.put(std::to_string(i), "text"));
+  CO_ASSIGN_OR_RETURN(const DetailedListing page, co_await one.kernel.client.names.list("/", "", 100, kRemovalTimeout));
+  EXPECT_EQ(page.entries.size(), 10);
+  const std::uint32_t partitions = cluster.plan.partitions;
+  for (const ListedInode& entry : page.entries)
+    EXPECT_EQ(dht::partition_of(entry.inode.id, partitions), dht::partition_of(kRootDirectory, partitions));
+  co_return co_await one.kernel.stop();
+}
+
 }  // namespace
+
+TEST_CASE("the files of a mount are in the partition of their directory") { MountRig().run(create_near); }
 
 TEST_CASE("a mount removes, renames and replaces files without a request, and others find what it has shown") {
   MountRig().run(with_exclusive<change_without_requests>);
