@@ -6,11 +6,15 @@ usage: mount_consistency_test.py PROGRAMS [ROUNDS] [PART...]   (default: 150 rou
 """
 
 import contextlib
+import ctypes
 import errno
 import fcntl
+import mmap
 import os
+import platform
 import random
 import signal
+import struct
 import subprocess
 import sys
 import threading
@@ -21,6 +25,7 @@ from mounts import expect, fails, mount_processes, mounted, read, write
 
 SKIPPED = 77
 USER = 65534
+AIO_CALLS = {"x86_64": (206, 207, 208, 209), "aarch64": (0, 1, 4, 2)}  # io_setup, io_destroy, io_getevents, io_submit
 
 
 def text(number):
@@ -184,6 +189,40 @@ def times(here, there, rounds):
             expect(os.stat(f"{side}/{size}").st_mtime_ns == written, f"another time of modification for {size} bytes")
 
 
+def direct(here, there, rounds):
+    """The kernel keeps no page that was read during an asynchronous write with O_DIRECT."""
+    size, stop, calls = 640 << 10, threading.Event(), ctypes.CDLL(None)
+    if platform.machine() not in AIO_CALLS:
+        return
+    setup, destroy, get_events, submit = AIO_CALLS[platform.machine()]
+    write(here + "/f", bytes(size))
+
+    def keep_reading(file):
+        while not stop.is_set():
+            os.pread(file, size, 0)
+
+    context, data, event = ctypes.c_ulong(), mmap.mmap(-1, size), ctypes.create_string_buffer(32)
+    if calls.syscall(setup, 1, ctypes.byref(context)) != 0:
+        print("skipped: this kernel has no asynchronous I/O")
+        return
+    file, buffered = os.open(here + "/f", os.O_WRONLY | os.O_DIRECT), os.open(here + "/f", os.O_RDONLY)
+    address, one = ctypes.addressof(ctypes.c_char.from_buffer(data)), ctypes.c_long(1)
+    request = ctypes.create_string_buffer(struct.pack("=16xH2xIQQ24x", 1, file, address, size))
+    for number in range(rounds):
+        data[:] = bytes([number % 256]) * size
+        stop.clear()
+        reader = threading.Thread(target=keep_reading, args=(buffered,), daemon=True)
+        reader.start()
+        expect(calls.syscall(submit, context, one, ctypes.byref(ctypes.pointer(request))) == 1, "io_submit")
+        expect(calls.syscall(get_events, context, one, one, event, None) == 1, "io_getevents")
+        stop.set()
+        reader.join()
+        expect(os.pread(buffered, size, 0) == data[:], f"old pages in round {number}")
+    calls.syscall(destroy, context)
+    os.close(file)
+    os.close(buffered)
+
+
 def sparse(here, there, rounds):
     """Holes take no blocks, and data always does."""
     with open(here + "/f", "wb", buffering=0) as file:
@@ -337,8 +376,8 @@ def wait_channel(thread):
         return ""
 
 
-PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, sparse, racing, both_rename, tail, descriptors,
-         git_add, suspended)
+PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, direct, sparse, racing,
+         both_rename, tail, descriptors, git_add, suspended)
 
 
 def main():

@@ -56,7 +56,10 @@ void on_write(fuse_req_t request, fuse_ino_t, const char* data, std::size_t size
   FuseServer& server = server_of(request);
   node::OpenFiles::Use& use = use_of(*info);
   const ByteView bytes = as_bytes(std::string_view(data, size));
-  server.attributes().note_written(use.inode(), std::max(use->size(), static_cast<std::uint64_t>(offset) + size));
+  // After an asynchronous write with O_DIRECT, only the new time makes the kernel drop pages that were read meanwhile.
+  const bool through_pages = (info->flags & O_DIRECT) == 0 || info->writepage != 0;
+  const std::uint64_t end = std::max(use->size(), static_cast<std::uint64_t>(offset) + size);
+  server.attributes().note_written(use.inode(), through_pages ? end : 0);
   KernelWrite write;
   write.place.offset = static_cast<std::uint64_t>(offset);
   write.place.append = (info->flags & O_APPEND) != 0 && info->writepage == 0;
