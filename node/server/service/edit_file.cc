@@ -221,9 +221,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     steps_.back().etag = content->etag;
     content->steps = steps_;
     now.operation.reset();
-  } else if (request_.modified != 0) {
-    attributes.modified = request_.modified;
   }
+  if (steps_.empty() && request_.modified != 0) attributes.modified = request_.modified;
   kill_point(env_, kill_points::kCommitting);
   auto stored = co_await tree_.put(target_, *content, std::move(attributes), std::move(now));
   // A quota may allow this change, but not the others.
