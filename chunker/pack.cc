@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "chunker/blocks.h"
 #include "chunker/compress.h"
 
 namespace vnetfs::chunker {
@@ -17,7 +18,7 @@ Buffer try_compress(ByteView plain, const PackOptions& options, ChunkHeader& hea
   if (options.compression == Compression::none || packed_max(plain.size()) == 0 || !may_shrink(plain)) return {};
   Buffer out = Buffer::allocate(compressed_block(plain.size()));
   std::size_t size =
-      compress(options.compression, plain, out.writable().subspan(kHeaderSize, packed_max(plain.size())));
+      compress_blocks(options.compression, plain, out.writable().subspan(kHeaderSize, packed_max(plain.size())));
   if (size == 0) return {};
   header.compression = Compression::lz4;
   header.packed_size = static_cast<std::uint32_t>(size);

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "chunker/compress.h"
+#include "chunker/blocks.h"
 
 namespace vnetfs::chunker {
 namespace {
@@ -11,7 +11,7 @@ Result<Buffer> decompressed(const ChunkHeader& header, ByteView packed) {
   if (xxh3(packed) != header.packed_checksum)
     return Error(Code::damaged, "the compressed content does not match its checksum");
   Buffer plain = Buffer::allocate(header.plain_size);
-  RETURN_IF_ERROR(decompress(packed, plain.writable()));
+  RETURN_IF_ERROR(decompress_blocks(packed, plain.writable()));
   return plain;
 }
 

@@ -2,14 +2,34 @@
 #include "base/check.h"
 #include "base/endian.h"
 #include "base/hash.h"
+#include "chunker/blocks.h"
 #include "chunker/shard.h"
 #include "chunker/unpack.h"
 
 using namespace vnetfs;
 using namespace vnetfs::chunker;
 
+namespace {
+
+// The input as a compressed content in blocks. Its last byte tells how many.
+void try_blocks(ByteView input) {
+  if (input.size() < 2) return;
+  const ByteView packed = input.first(input.size() - 1);
+  ByteVector plain(input.back() % 4 * kBlockSize + input.back() + 1);
+  (void)decompress_blocks(packed, plain).ok();
+  const auto index = BlockIndex::of_packed(packed, packed.size(), plain.size());
+  if (!index.ok()) return;
+  const BlockIndex::Range last{plain.size() - 1, 1}, stored = index->stored_range(last);
+  CHECK(stored.offset + stored.length == kHeaderSize + packed.size());
+  (void)index->unpack(last, packed.subspan(stored.offset - kHeaderSize)).ok();
+}
+
+}  // namespace
+
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   ByteView input(data, size);
+  try_blocks(input);
+  (void)BlockIndex::of_stored(input).ok();
   if (auto header = decode_header(input); header.ok()) {
     std::array<std::uint8_t, kHeaderSize> again{};
     encode_header(*header, again);

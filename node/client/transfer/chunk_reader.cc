@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/pool.h"
+#include "chunker/blocks.h"
 #include "chunker/form.h"
 #include "chunker/pack.h"
 #include "chunker/unpack.h"
@@ -19,8 +20,16 @@ constexpr unsigned kRenewalsMax = 20;
 constexpr Duration kRenewalPause = milliseconds(200);
 // How often the holders are asked again if one was busy, and no other one could provide the chunk.
 constexpr unsigned kBusyReadsMax = 4;
+// So many ranges of a compressed chunk are read as blocks, before all of it is fetched and kept.
+constexpr unsigned kBlockReadsMax = 3;
 
 bool large_enough_to_code(const chunker::Extent& extent) { return extent.stored_size >= kCodedBytesMin; }
+
+// A read from the beginning of a chunk probably goes on to its end.
+bool suits_blocks(const chunker::Extent& extent, std::uint64_t from, std::uint64_t count) {
+  const bool small_part = count > 0 && count <= 4 * chunker::kBlockSize && extent.chunk_offset + from > 0;
+  return extent.compressed && small_part && extent.stored_size > 2 * std::max(count, chunker::kBlockSize);
+}
 
 // The content of a whole chunk that has been verified.
 Result<Buffer> unpack_whole(const ChunkId& chunk, const StoredBytes& whole) {
@@ -50,6 +59,7 @@ ReadFile::ReadFile(const OpenedFile& file) : path(file.path) {
 struct ChunkReader::Plain {
   explicit Plain(Loop& loop) : loading(loop, 1) {}
   Semaphore loading;
+  unsigned block_reads = 0;
   std::optional<Result<Buffer>> bytes;  // an error only for those who have waited for it
 };
 
@@ -169,7 +179,16 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
       co_return std::move(range->buffers);
     }
   }
-  CO_ASSIGN_OR_RETURN(Buffer plain, co_await read_plain(extent, file_offset + from, count));
+  if (!plain_.contains(extent.chunk)) plain_.put(extent.chunk, std::make_shared<Plain>(env_.loop()));
+  const std::shared_ptr<Plain> entry = plain_[extent.chunk];
+  if (suits_blocks(extent, from, count) && !entry->bytes && entry->block_reads++ < kBlockReadsMax) {
+    auto part = co_await read_blocks(extent, file_offset + from, extent.chunk_offset + from, count);
+    if (part.ok()) co_return Buffers(1, *part);
+    // The copies may have different forms.
+    if (!part.is(Code::damaged) && !part.is(Code::unsupported) && !part.is(Code::invalid_argument))
+      co_return part.error();
+  }
+  CO_ASSIGN_OR_RETURN(Buffer plain, co_await read_plain(entry, extent, file_offset + from, count));
   if (plain.size() < extent.length || plain.size() - extent.length < extent.chunk_offset)
     co_return Error(Code::damaged, "the chunk is shorter than its extent");
   Buffer part = plain.slice(extent.chunk_offset + from, count);
@@ -177,9 +196,24 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
   co_return Buffers(1, part);
 }
 
-Task<Result<Buffer>> ChunkReader::read_plain(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t count) {
-  if (!plain_.contains(extent.chunk)) plain_.put(extent.chunk, std::make_shared<Plain>(env_.loop()));
-  const std::shared_ptr<Plain> entry = plain_[extent.chunk];
+Task<Result<Buffer>> ChunkReader::read_blocks(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
+                                              std::uint64_t count) {
+  const StoredRange beginning{extent.chunk, 0, chunker::BlockIndex::kBytesMax, false};
+  WantedBytes wanted{.range = beginning, .large = large_enough_to_code(extent), .file_offset = file_offset};
+  CO_ASSIGN_OR_RETURN(const StoredBytes first, co_await get(wanted));
+  CO_ASSIGN_OR_RETURN(const auto index, chunker::BlockIndex::of_stored(concatenate(first.buffers)));
+  if (from + count > index.plain_size()) co_return Code::damaged;
+  // With such a token, holders send only ranges that include the header.
+  const auto token = holders_.tokens() ? holders_.tokens()->find(extent.chunk) : std::nullopt;
+  if (token && ChunkGrant::of(*token).plain_size != 0) co_return Code::unsupported;
+  const chunker::BlockIndex::Range plain{from, count}, stored = index.stored_range(plain);
+  wanted.range = StoredRange{extent.chunk, stored.offset, stored.length, false};
+  CO_ASSIGN_OR_RETURN(const StoredBytes blocks, co_await get(std::move(wanted)));
+  co_return index.unpack(plain, concatenate(blocks.buffers));
+}
+
+Task<Result<Buffer>> ChunkReader::read_plain(std::shared_ptr<Plain> entry, chunker::Extent extent,
+                                             std::uint64_t file_offset, std::uint64_t count) {
   CO_ASSIGN_OR_RETURN(Permit lock, co_await entry->loading.acquire(1));
   if (entry->bytes) co_return *entry->bytes;
   Result<Buffer> plain = co_await fetch_plain(extent, file_offset);

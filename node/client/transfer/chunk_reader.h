@@ -53,7 +53,11 @@ class ChunkReader final : public chunker::NodeSource {
   Task<Result<Buffers>> read_chunk(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                    std::uint64_t count);
   // The whole content of the extent's chunk. It is kept if it is more than the `count` bytes needed now.
-  Task<Result<Buffer>> read_plain(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t count);
+  Task<Result<Buffer>> read_plain(std::shared_ptr<Plain> entry, chunker::Extent extent, std::uint64_t file_offset,
+                                  std::uint64_t count);
+  // Bytes of the content of a compressed chunk, without fetching its other blocks.
+  Task<Result<Buffer>> read_blocks(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
+                                   std::uint64_t count);
   Task<Result<Buffer>> fetch_plain(chunker::Extent extent, std::uint64_t file_offset);
   Task<Result<StoredBytes>> get(WantedBytes wanted);
   // Opens the file again if there is no token for the chunk.
@@ -67,7 +71,7 @@ class ChunkReader final : public chunker::NodeSource {
   const ReadFile file_;
   Semaphore renewing_;
   std::optional<ChunkId> refused_node_;  // the manifest node whose new token was refused
-  // Overwrites divide a chunk into many extents. So many chunks of such extents are kept, to fetch each only once.
+  // So many compressed chunks are kept of which a part was read: the next read probably continues there.
   static constexpr std::size_t kPlainCached = 4;
   LruCache<ChunkId, std::shared_ptr<Plain>> plain_{kPlainCached};
 };

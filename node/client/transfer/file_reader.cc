@@ -3,15 +3,12 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
-#include "base/event.h"
 
 namespace vnetfs::node {
 
 namespace {
 constexpr std::size_t kExtentsPerLookup = 256;
 constexpr std::size_t kReadsAtOnce = 16;
-// Compressed chunks whose plain bytes are kept, since the next read probably continues there.
-constexpr std::size_t kUnpackedCached = 4;
 
 Result<Patches> patches_of(const OpenedFile& file) {
   if (!file.inode.patched) return Patches();
@@ -20,13 +17,6 @@ Result<Patches> patches_of(const OpenedFile& file) {
 }
 
 }  // namespace
-
-struct FileReader::Unpacked {
-  explicit Unpacked(Loop& loop) : loaded(loop) {}
-  chunker::FileExtent placed;
-  std::optional<Result<Buffer>> bytes;  // none while it is being read
-  Event loaded;
-};
 
 FileReader::FileReader(Env& env, MetadataClient& files, ChunkHolders& holders, OpenedFile file, ReadOptions options)
     : env_(env),
@@ -43,41 +33,8 @@ Task<Result<std::vector<FilePart>>> FileReader::find(std::uint64_t begin, std::u
   co_return co_await extents_->find(begin, end, max);
 }
 
-Task<Result<Buffer>> FileReader::unpacked(chunker::FileExtent placed) {
-  // Bytes that were replaced may be zeros, which differs among the places of one chunk in the file.
-  const bool anywhere = !file_.inode.patched;
-  auto same = [&placed, anywhere](const std::shared_ptr<Unpacked>& each) {
-    return each->placed.extent == placed.extent && (anywhere || each->placed.offset == placed.offset);
-  };
-  while (true) {
-    auto known = std::find_if(unpacked_.begin(), unpacked_.end(), same);
-    if (known == unpacked_.end()) break;
-    std::shared_ptr<Unpacked> cached = *known;
-    unpacked_.splice(unpacked_.begin(), unpacked_, known);
-    while (!cached->bytes) CO_RETURN_IF_ERROR(co_await cached->loaded.notified());
-    // The call that read it was cancelled: this one was not.
-    if (!cached->bytes->is(Code::cancelled)) co_return *cached->bytes;
-  }
-  auto fresh = std::make_shared<Unpacked>(env_.loop());
-  fresh->placed = placed;
-  unpacked_.push_front(fresh);
-  if (unpacked_.size() > kUnpackedCached) unpacked_.pop_back();
-  auto bytes = co_await chunks_.read(placed.extent, placed.offset, 0, placed.extent.length);
-  if (!bytes.ok()) unpacked_.remove(fresh);
-  fresh->bytes.emplace(bytes);
-  fresh->loaded.notify_all();
-  co_return bytes;
-}
-
-Task<Result<Buffer>> FileReader::read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count) {
-  const bool parts = !placed.extent.compressed;
-  if (parts) co_return co_await chunks_.read(placed.extent, placed.offset, from, count);
-  CO_ASSIGN_OR_RETURN(Buffer whole, co_await unpacked(placed));
-  co_return whole.slice(from, count);
-}
-
 Task<Status> FileReader::fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes into) {
-  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await read_part(placed, from, into.size()));
+  CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await chunks_.read(placed.extent, placed.offset, from, into.size()));
   std::copy_n(bytes.data(), into.size(), into.begin());
   co_return Status();
 }
@@ -99,8 +56,10 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
     CO_ASSIGN_OR_RETURN(parts, co_await find(offset, end, SIZE_MAX));
   }
   const bool whole = parts.size() == 1 && !parts.front().is_hole();
-  if (whole && patches_->next(offset) >= end)
-    co_return co_await read_part(parts.front().stored, parts.front().from, count);
+  if (whole && patches_->next(offset) >= end) {
+    const FilePart& part = parts.front();
+    co_return co_await chunks_.read(part.stored.extent, part.stored.offset, part.from, count);
+  }
   Buffer out = Buffer::allocate(count);
   MutableBytes into = out.writable();
   BoundedTasks tasks(env_.loop(), kReadsAtOnce);

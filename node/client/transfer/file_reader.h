@@ -1,10 +1,6 @@
 // Reads ranges of an opened file, in any order.
 #pragma once
 
-#include <list>
-#include <memory>
-
-#include "base/semaphore.h"
 #include "node/client/transfer/cached_nodes.h"
 #include "node/client/transfer/chunk_reader.h"
 #include "node/client/transfer/file_extents.h"
@@ -32,13 +28,9 @@ class FileReader {
   Task<Result<std::vector<FilePart>>> find(std::uint64_t begin, std::uint64_t end, std::size_t max);
 
  private:
-  struct Unpacked;
   Task<Result<std::uint64_t>> seek(std::uint64_t offset, bool hole);
   // The same without the patches. The size of the file if there is none.
   Task<Result<std::uint64_t>> seek_extent(std::uint64_t offset, bool hole);
-  Task<Result<Buffer>> read_part(chunker::FileExtent placed, std::uint64_t from, std::uint64_t count);
-  // The plain bytes of an extent whose chunk cannot be read in parts.
-  Task<Result<Buffer>> unpacked(chunker::FileExtent placed);
   Task<Status> fill(chunker::FileExtent placed, std::uint64_t from, MutableBytes into);
 
   Env& env_;
@@ -46,8 +38,7 @@ class FileReader {
   Result<Patches> patches_;
   ChunkReader chunks_;
   CachedNodes nodes_;
-  std::optional<FileExtents> extents_;             // of a file in chunks
-  std::list<std::shared_ptr<Unpacked>> unpacked_;  // the most recently used first
+  std::optional<FileExtents> extents_;  // of a file in chunks
 };
 
 }  // namespace vnetfs::node

@@ -285,8 +285,7 @@ Task<Result<Buffers>> StripeReader::read_whole(Requests& requests, bool verify) 
 Task<Result<StoredBytes>> StripeReader::read(Stripe stripe, StoredRange range, HolderErrors& errors) {
   const chunker::StripeLayout& layout = stripe.layout;
   CO_RETURN_IF_ERROR(chunker::validate(layout));
-  if (!range.whole && (layout.compressed || range.offset + range.length > layout.stored_size))
-    co_return Code::invalid_argument;
+  if (!range.whole && range.offset + range.length > layout.stored_size) co_return Code::invalid_argument;
   const bool verify = options_.verify_shards && !verified_.contains(range.chunk);
   const StoredRange all{.chunk = range.chunk};
   Requests requests(*this, stripe, verify ? all : range, errors);
