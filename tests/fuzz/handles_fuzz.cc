@@ -14,8 +14,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   CHECK(table.open("/proc/self/fd/" + std::to_string(file)).ok());
   CHECK(::pwrite(file, data, size, kFirstBucketAt) == static_cast<ssize_t>(size));
   ::close(file);
-  const mount::HandleTable::Location location{7, std::string(size % 255 + 1, 'n')};
+  const mount::HandleTable::Locations location{{7, std::string(size % 255 + 1, 'n')}, {8, "link"}};
   CHECK(table.set(0, location).ok() && *table.find(0) == location);
-  CHECK(table.set(0, std::nullopt).ok() && table.find(0).is(Code::not_found));
+  CHECK(table.set(0, {}).ok() && table.find(0)->empty());
   return 0;
 }

@@ -7,6 +7,8 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <optional>
+#include <span>
 
 #include "base/endian.h"
 
@@ -40,14 +42,17 @@ class HandleBucket {
     return Status();
   }
 
-  std::optional<std::size_t> find(std::uint64_t number) const {
-    for (std::size_t at = 0; at < used_; at = next(at))
+  std::optional<std::size_t> find(std::uint64_t number, std::size_t from = 0) const {
+    for (std::size_t at = from; at < used_; at = next(at))
       if (load_le<std::uint64_t>(&bytes_[at]) == number) return at;
     return std::nullopt;
   }
-  HandleTable::Location location(std::size_t at) const {
-    return {load_le<std::uint64_t>(&bytes_[at + kDirectoryAt]),
-            std::string(bytes_.begin() + at + kNameAt, bytes_.begin() + next(at))};
+  HandleTable::Locations locations(std::uint64_t number) const {
+    HandleTable::Locations all;
+    for (auto at = find(number); at; at = find(number, next(*at)))
+      all.push_back({load_le<std::uint64_t>(&bytes_[*at + kDirectoryAt]),
+                     std::string(bytes_.begin() + *at + kNameAt, bytes_.begin() + next(*at))});
+    return all;
   }
   void remove(std::size_t at) {
     const std::size_t end = next(at);
@@ -60,10 +65,14 @@ class HandleBucket {
     while (const auto at = find(number)) remove(*at);
     return used_ < before;
   }
-  bool fits(const std::string& name) const { return used_ + kNameAt + name.size() <= kSize; }
+  bool fits(std::span<const HandleTable::Location> locations) const {
+    std::size_t end = used_;
+    for (const HandleTable::Location& location : locations) end += kNameAt + location.name.size();
+    return end <= kSize;
+  }
   void add(std::uint64_t number, const HandleTable::Location& location) {
     CHECK(!location.name.empty() && location.name.size() <= UINT8_MAX);
-    while (!fits(location.name)) remove(0);
+    while (!fits(std::span(&location, 1))) remove(0);
     store_le(&bytes_[used_], number);
     store_le(&bytes_[used_ + kDirectoryAt], location.directory);
     bytes_[used_ + kLengthAt] = static_cast<std::uint8_t>(location.name.size());
@@ -100,25 +109,26 @@ Status HandleTable::open(const std::string& path) {
   return Status();
 }
 
-Result<HandleTable::Location> HandleTable::find(std::uint64_t number) const {
+Result<HandleTable::Locations> HandleTable::find(std::uint64_t number) const {
   HandleBucket bucket;
-  for (unsigned level = 0; is_open() && level < kHandleLevels; ++level) {
+  Locations found;
+  for (unsigned level = 0; is_open() && level < kHandleLevels && found.empty(); ++level) {
     RETURN_IF_ERROR(bucket.read(file_, level, number));
-    if (const auto at = bucket.find(number)) return bucket.location(*at);
+    found = bucket.locations(number);
   }
-  return Code::not_found;
+  return found;
 }
 
-Status HandleTable::set(std::uint64_t number, const std::optional<Location>& location) {
+Status HandleTable::set(std::uint64_t number, Locations locations) {
+  if (locations.size() > kLocationsMax) locations.erase(locations.begin(), locations.end() - kLocationsMax);
   HandleBucket bucket;
-  // The new entry is written before the old one is removed, so that a failure in between leaves one.
+  // The new entries are written before the old ones are removed, so that a failure in between leaves some.
   unsigned written = kHandleLevels;
-  if (const auto old = find(number); old.ok() && location == *old) return Status();
-  for (unsigned level = 0; location && written == kHandleLevels; ++level) {
+  for (unsigned level = 0; !locations.empty() && written == kHandleLevels; ++level) {
     RETURN_IF_ERROR(bucket.read(file_, level, number));
     bucket.forget(number);
-    if (!bucket.fits(location->name) && level + 1 < kHandleLevels) continue;
-    bucket.add(number, *location);
+    if (!bucket.fits(locations) && level + 1 < kHandleLevels) continue;
+    for (const Location& location : locations) bucket.add(number, location);
     RETURN_IF_ERROR(bucket.write(file_));
     written = level;
   }

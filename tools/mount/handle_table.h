@@ -1,13 +1,13 @@
-// A local file that says where the inode with a number was last seen. The cluster finds files by their names, but a
-// file handle of the kernel, and so that of an NFS client, contains only the number.
+// A local file that says under which names the inode with a number was last seen. The cluster finds files by their
+// names, but a file handle of the kernel, and so that of an NFS client, contains only the number.
 //
 // The entries are hints that the caller verifies, so the file needs neither syncs nor checksums. Its format is in
 // docs/formats/handle-table.md.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 
@@ -30,9 +30,14 @@ class HandleTable {
   Status open(const std::string& path);
   bool is_open() const { return file_ >= 0; }
 
-  Result<Location> find(std::uint64_t number) const;
-  // Without a location, removes the entry. A full table drops old entries.
-  Status set(std::uint64_t number, const std::optional<Location>& location);
+  // Of a file with hard links, the latest names are kept.
+  static constexpr std::size_t kLocationsMax = 8;
+  using Locations = std::vector<Location>;  // the latest last
+
+  // Empty if there are none.
+  Result<Locations> find(std::uint64_t number) const;
+  // Without locations, removes the entries. A full table drops old entries.
+  Status set(std::uint64_t number, Locations locations);
 
  private:
   int file_ = -1;

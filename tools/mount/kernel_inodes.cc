@@ -16,6 +16,11 @@ constexpr Duration kHandleWarningPause = seconds(60);
 
 std::uint64_t address_number(const node::MountedInode& inode) { return reinterpret_cast<std::uint64_t>(&inode); }
 
+HandleTable::Locations locations_in(const HandleTable& table, std::uint64_t number) {
+  auto found = table.find(number);
+  return found.ok() ? std::move(*found) : HandleTable::Locations();
+}
+
 }  // namespace
 
 std::uint64_t KernelInodes::lasting_number(const node::MountedInode& inode) const {
@@ -48,7 +53,7 @@ KernelInodes::Handle KernelInodes::tell(node::MountedInode& inode) {
   }
   Known& known = known_[number];
   ++known.references;
-  if (inode.names != nullptr) record_name(number);
+  if (inode.names != nullptr) record(number, HandleTable::Location());
   return {number, known.generation};
 }
 
@@ -62,12 +67,23 @@ void KernelInodes::forget(std::uint64_t number, std::uint64_t count) {
   mount_.forget(inode, count);
 }
 
-void KernelInodes::record_name(std::uint64_t number) {
+void KernelInodes::record_names(std::uint64_t number, node::MountedInode& directory, const std::string& lost) {
+  // Renaming a file to another of its names changes nothing.
+  if (handles_.is_open() && number_at(directory, lost) != number) record(number, {lasting_number(directory), lost});
+}
+
+void KernelInodes::record(std::uint64_t number, const HandleTable::Location& lost) {
   const node::MountedInode* inode = handles_.is_open() ? find(number) : nullptr;
   if (inode == nullptr || number != lasting_number(*inode)) return;
-  std::optional<HandleTable::Location> location;
-  if (inode->names != nullptr) location = {lasting_number(*inode->names->directory), inode->names->name};
-  const Status recorded = handles_.set(number, location);
+  const HandleTable::Locations before = locations_in(handles_, number);
+  HandleTable::Locations locations = before;
+  std::erase(locations, lost);
+  if (inode->names != nullptr) {
+    const HandleTable::Location newest{lasting_number(*inode->names->directory), inode->names->name};
+    if (inode->directory()) locations.clear();
+    if (std::ranges::count(locations, newest) == 0) locations.push_back(newest);
+  }
+  const Status recorded = locations == before ? Status() : handles_.set(number, std::move(locations));
   if (recorded.ok() || env_.now() < warn_after_) return;
   warn_after_ = env_.now() + kHandleWarningPause;
   env_.log().warn("mount", "cannot write the file of --handles; handles of NFS clients may become stale",
@@ -84,23 +100,33 @@ Task<Result<node::Mount::Entry>> KernelInodes::refer_to(node::MountedInode& inod
 }
 
 Task<Result<node::Mount::Entry>> KernelInodes::look_up(std::uint64_t number) {
-  std::vector<std::string> names;  // upwards, to an inode that the kernel has
-  std::uint64_t above = number;
-  while (find(above) == nullptr) {
-    auto location = handles_.find(above);
-    if (!location.ok() || !node::check_name(location->name).ok() || names.size() == kHandleDepthMax)
-      co_return Code::stale;
-    names.push_back(std::move(location->name));
-    above = location->directory;
+  Result<node::Mount::Entry> entry = Code::stale;
+  if (node::MountedInode* known = find(number)) entry = co_await refer_to(*known);
+  // The kernel may still have a file whose only known name is gone.
+  HandleTable::Locations locations = locations_in(handles_, number);
+  for (; !locations.empty() && (entry.is(Code::stale) || entry.is(Code::not_found)); locations.pop_back())
+    entry = co_await look_up_at(number, std::move(locations.back()));
+  if (entry.is(Code::not_found)) co_return Code::stale;
+  co_return entry;
+}
+
+Task<Result<node::Mount::Entry>> KernelInodes::look_up_at(std::uint64_t number, HandleTable::Location location) {
+  std::vector<std::string> names;  // upwards, to a directory that the kernel has
+  while (true) {
+    if (!node::check_name(location.name).ok() || names.size() == kHandleDepthMax) co_return Code::stale;
+    names.push_back(std::move(location.name));
+    if (find(location.directory) != nullptr) break;
+    HandleTable::Locations above = locations_in(handles_, location.directory);
+    if (above.empty()) co_return Code::stale;
+    location = std::move(above.back());
   }
-  auto entry = co_await refer_to(*find(above));
+  auto entry = co_await refer_to(*find(location.directory));
   for (; entry.ok() && !names.empty(); names.pop_back()) {
     node::MountedInode& directory = *entry->inode;
     entry = Code::stale;
     if (directory.directory()) entry = co_await mount_.look_up(directory, names.back());
     mount_.forget(directory, 1);
   }
-  if (entry.is(Code::not_found)) co_return Code::stale;
   if (!entry.ok() || lasting_number(*entry->inode) == number) co_return entry;
   // Another file has the name now.
   mount_.forget(*entry->inode, 1);

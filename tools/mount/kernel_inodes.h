@@ -32,8 +32,8 @@ class KernelInodes {
   std::uint64_t number_of(const node::MountedInode& inode) const;
   // 0 if the mount does not know the name.
   std::uint64_t number_at(node::MountedInode& directory, std::string_view name) const;
-  // Call it when an inode has got or lost a name.
-  void record_name(std::uint64_t number);
+  // Call it when an inode has lost this name.
+  void record_names(std::uint64_t number, node::MountedInode& directory, const std::string& lost);
 
   // The inode of a file handle, and the directory that contains a directory. `stale` if they are not found.
   Task<Result<node::Mount::Entry>> look_up(std::uint64_t number);
@@ -46,6 +46,9 @@ class KernelInodes {
     std::uint32_t generation = 0;
   };
   std::uint64_t lasting_number(const node::MountedInode& inode) const;
+  // Adds the newest name of the inode.
+  void record(std::uint64_t number, const HandleTable::Location& lost);
+  Task<Result<node::Mount::Entry>> look_up_at(std::uint64_t number, HandleTable::Location location);
   Task<Result<node::Mount::Entry>> refer_to(node::MountedInode& inode);
 
   Env& env_;
