@@ -2,22 +2,18 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/id.h"
 #include "base/task.h"
 #include "net/handshaker.h"
+#include "net/messages/access.h"
 #include "net/messages/members.h"
 #include "net/messages/secret.h"
 
 namespace vnetfs::net {
-
-// A name and a password that stand for an access key over HTTP. Both are empty for most keys.
-struct Login {
-  std::string name, password;
-  VORTEX_FIELDS(name, password)
-};
 
 struct AccessKey {
   Secret secret;
@@ -25,6 +21,7 @@ struct AccessKey {
   bool unconfirmed = false;  // as remembered: the key may have been revoked since
   std::shared_ptr<const AccessRights> rights;
   Login login;
+  std::optional<WrappedKey> password;  // of the user who signs in with this key
 };
 
 // The id of the join token that nodes derive from --cluster-secret-file. It is valid before there is a cluster.

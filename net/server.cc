@@ -154,7 +154,7 @@ std::set<std::string> Server::unconfirmed_keys() const {
 
 void Server::confirm_key(const std::string& access_key, std::shared_ptr<const AccessRights> rights) {
   for (Channel* channel : channels_)
-    if (channel->peer().unconfirmed && channel->peer().credential == access_key) channel->confirm(rights);
+    if (channel->peer().role == Role::client && channel->peer().credential == access_key) channel->confirm(rights);
 }
 
 void Server::close_key(const std::string& access_key, const Error& reason) {

@@ -37,6 +37,7 @@ class Server {
   void close_channels(const NodeId& id, const Error& reason);
   // The same for the ids of keys that could not be looked up yet; see PeerInfo::unconfirmed.
   std::set<std::string> unconfirmed_keys() const;
+  // All connections with this key get these rights, and are confirmed.
   void confirm_key(const std::string& access_key, std::shared_ptr<const AccessRights> rights);
   // The same as close_channels() for all clients with this access key.
   void close_key(const std::string& access_key, const Error& reason);

@@ -12,9 +12,9 @@
 #include "node/managers/recovery/recovery.h"
 #include "node/managers/trash/retention.h"
 #include "node/model/access/access_key.h"
-#include "node/model/access/access_registry_adapter.h"
-#include "node/model/access/server_keys.h"
+#include "node/server/admin/access_service.h"
 #include "node/server/admin/administration.h"
+#include "node/server/admin/cluster_clock.h"
 #include "node/server/admin/founding.h"
 #include "node/server/admin/history_service.h"
 #include "node/server/admin/machine_keys.h"
@@ -125,8 +125,8 @@ struct Node::Parts {
   std::unique_ptr<NodeReporter> reporter;
   std::unique_ptr<Administration> administration;
   std::unique_ptr<HistoryService> history;
-  std::unique_ptr<ServerKeys> connected_keys;
-  std::unique_ptr<RevokedKeyMonitor> revoked_key_monitor;
+  std::unique_ptr<AccessService> accounts;
+  std::unique_ptr<ClusterClock> clock;
   TaskGroup providing{env.loop()};
 };
 
@@ -155,7 +155,8 @@ Task<Status> Node::Parts::open() {
     const auto member = membership->directory().find(id);
     return member && dht::is_member(member->state);
   });
-  TreeOptions tree;
+  clock = std::make_unique<ClusterClock>(env, dispatcher, *membership);
+  TreeOptions tree{.cluster_time = [this] { return clock->read(); }};
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.parts_if_busy = [this](const Id& partition_key) { return metadata->parts_if_busy(partition_key); };
   tree.committed = [this](const Id& partition_key, dht::Version version) { metadata->note(partition_key, version); };
@@ -201,9 +202,8 @@ Task<Status> Node::Parts::open() {
   serve_status();
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
   membership->use(*registry, *decisions);
-  connected_keys = std::make_unique<ServerKeys>(membership->server(), *registry);
-  revoked_key_monitor =
-      std::make_unique<RevokedKeyMonitor>(env, registry->access(), registry->known_keys(), *connected_keys);
+  accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry);
+  accounts->serve(dispatcher);
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
@@ -353,7 +353,7 @@ Task<Status> Node::Parts::begin() {
   });
   if (bootstrap) bootstrap->admit_peers();
   maintain_machine_keys();
-  revoked_key_monitor->start();
+  accounts->monitor().start();
   history->start();
   // A node must be able to start on a full disk.
   Status provided = co_await provide_recovery_key();
@@ -512,7 +512,7 @@ Task<void> Node::Parts::stop() {
   if (meta_disk) co_await meta_disk->stop();
   if (membership) membership->when_taking_part(nullptr);
   co_await providing.stop();
-  if (revoked_key_monitor) co_await revoked_key_monitor->stop();
+  if (accounts) co_await accounts->monitor().stop();
   co_await extension.stop();
   if (history) co_await history->stop();
   if (mount_reports) co_await mount_reports->stop();

@@ -1,4 +1,4 @@
-// Administration: tokens, access keys and membership.
+// Administration: join tokens, membership and clocks.
 #pragma once
 
 #include <cstdint>
@@ -49,39 +49,6 @@ struct RevokeTokenRequest {
   VORTEX_FIELDS(id)
 };
 
-// Rules are written as in "rw:/photos".
-struct CreateKeyRequest {
-  std::vector<std::string> rules;
-  std::string label;
-  VORTEX_FIELDS(rules, label)
-};
-struct CreateKeyResponse {
-  std::string key;
-  std::string id;
-  VORTEX_FIELDS(key, id)
-};
-struct KeyReport {
-  std::string id;
-  std::string label;
-  std::vector<std::string> rules;
-  std::int64_t created_ns = 0;
-  VORTEX_FIELDS(id, label, rules, created_ns)
-};
-struct ListKeysRequest {
-  std::optional<std::string> only;  // the id or the name of a key
-  VORTEX_FIELDS(only)
-};
-struct ListKeysResponse {
-  std::vector<KeyReport> keys;
-  std::string s3_secret;  // of that key; the key itself is shown only when it is created
-  std::string s3_id;      // its name if it has one, or else its id
-  VORTEX_FIELDS(keys, s3_secret, kExtensions, s3_id)
-};
-struct RevokeKeyRequest {
-  std::string id;
-  VORTEX_FIELDS(id)
-};
-
 // Nodes in one request. All of them are changed, or none.
 inline constexpr std::size_t kNodesAtOnceMax = 256;
 
@@ -105,15 +72,20 @@ struct ChangedMembers {
   VORTEX_FIELDS(members)
 };
 
+// Asks a member for the time of its clock.
+struct ReadClockRequest : Empty {};
+struct ReadClockResponse {
+  std::int64_t wall_ns = 0;
+  VORTEX_FIELDS(wall_ns)
+};
+
 // clang-format off
 #define VORTEX_ADMIN_MESSAGES(X) \
   X(176, ListMembers,      ListMembersRequest,      ListMembersResponse,      kFrameBodyMax, 0, 0, frame, true,  client, normal) \
+  X(178, ReadClock,        ReadClockRequest,        ReadClockResponse,        1 * kKiB,      0, 0, frame, true,  member, normal) \
   X(179, CreateToken,      CreateTokenRequest,      CreateTokenResponse,      4 * kKiB,      0, 0, frame, false, admin, normal) \
   X(180, ListTokens,       ListTokensRequest,       ListTokensResponse,       kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
   X(181, RevokeToken,      RevokeTokenRequest,      Empty,      1 * kKiB,      0, 0, frame, true,  admin, normal) \
-  X(182, CreateKey,        CreateKeyRequest,        CreateKeyResponse,        kFrameBodyMax, 0, 0, frame, false, admin, normal) \
-  X(183, ListKeys,         ListKeysRequest,         ListKeysResponse,         kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
-  X(184, RevokeKey,        RevokeKeyRequest,        Empty,        1 * kKiB,      0, 0, frame, true,  admin, normal) \
   X(185, SetMembershipState,      SetMembershipStateRequest,      ChangedMembers,      kFrameBodyMax, 0, 0, frame, true,  admin, normal) \
   X(187, SetMaintenance,   SetMaintenanceRequest,   ChangedMembers,           kFrameBodyMax, 0, 0, frame, true,  admin, normal)
 // clang-format on

@@ -3,6 +3,7 @@
 // otherwise include the file in net/messages/.
 #pragma once
 
+#include "net/messages/access.h"
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
 #include "net/messages/file_records.h"
@@ -34,6 +35,7 @@
   VORTEX_LEASES_MESSAGES(X)        \
   VORTEX_STATUS_MESSAGES(X)        \
   VORTEX_ADMIN_MESSAGES(X)         \
+  VORTEX_ACCESS_MESSAGES(X)        \
   VORTEX_READ_RECORDS_MESSAGES(X)  \
   VORTEX_REPAIR_MESSAGES(X)        \
   VORTEX_REMOVAL_MESSAGES(X)       \

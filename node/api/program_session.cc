@@ -67,9 +67,11 @@ class ProgramSession::Walk {
   }
   // Creates the missing name.
   Task<Result<OpenFiles::Descriptor>> create(const Opening& how) {
-    CO_ASSIGN_OR_RETURN(Mount::Created created, co_await mount_.create(directory(), name_, how.made, how.exclusive));
-    known_.push_back(created.entry.inode);
-    co_return std::move(created.descriptor);
+    auto created = co_await mount_.create(directory(), name_, how.made);
+    if (created.is(Code::exists) && !how.exclusive) co_return Code::stale;
+    if (!created.ok()) co_return created.error();
+    known_.push_back(created->entry.inode);
+    co_return std::move(created->descriptor);
   }
   static Error outside() { return Error(Code::invalid_path, "the path leads out of the directory of the session"); }
 

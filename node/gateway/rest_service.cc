@@ -34,7 +34,7 @@ constexpr std::pair<std::string_view, std::string_view> kTypes[] = {
 
 struct Credentials {
   std::string id;
-  std::string password;               // the secret for S3
+  std::string password;               // the secret for S3, or the password of a user
   std::optional<net::Secret> secret;  // or that of the access key itself
 };
 
@@ -57,11 +57,6 @@ std::optional<Credentials> credentials_in(const HttpRequest& request) {
   }
   if (credentials.id.empty()) return std::nullopt;
   return credentials;
-}
-
-bool prove(const Credentials& credentials, const net::AccessKey& key) {
-  if (credentials.secret) return *credentials.secret == key.secret;
-  return equal_constant_time(as_bytes(credentials.password), as_bytes(node::s3_secret_of(key)));
 }
 
 // The path in its only spelling. A slash at the end stays: it names a directory.
@@ -252,15 +247,16 @@ Task<Reply> RestService::store_body(HttpConnection& http, node::ClientParts& cli
 Task<Result<RestService::Authenticated>> RestService::authenticate(HttpConnection& http) {
   const auto credentials = credentials_in(http.request());
   if (!credentials) co_return Code::permission_denied;
-  auto key = co_await keys_.find(credentials->id, http.stream().peer().host);
-  if (key.is(Code::not_found)) co_return Code::permission_denied;
+  const std::string& peer = http.stream().peer().host;
+  auto lookup = credentials->secret
+                    ? keys_.find(credentials->id, peer)
+                    : keys_.log_in(credentials->id, credentials->password, peer, KeyClients::DerivedSecrets::accept);
+  auto key = co_await std::move(lookup);
+  if (key.is(Code::not_found) || key.is(Code::unauthenticated)) co_return Code::permission_denied;
   if (!key.ok()) co_return key.error();
-  Status proven;
-  if (!prove(*credentials, *key)) proven = Code::unauthenticated;
-  if (!credentials->secret) proven = keys_.limit_attempts(*key, http.stream().peer().host, std::move(proven));
-  if (proven.is(Code::unauthenticated)) co_return Code::permission_denied;
-  if (!proven.ok()) co_return proven.error();
-  Authenticated caller{credentials->id, std::move(*key)};
+  if (key->expired || (credentials->secret && !(*credentials->secret == key->secret)))
+    co_return Code::permission_denied;
+  Authenticated caller{key->password ? node::AccessKeyText::id_of(key->secret) : credentials->id, std::move(*key)};
   co_return caller;
 }
 

@@ -47,7 +47,7 @@ target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
 foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
-foreach(name byte_ranges dates digest escaped_name form_parser form_policy http_message lifecycle_rules object_checksum
+foreach(name byte_ranges dates digest form_parser form_policy http_message lifecycle_rules lock_settings object_checksum
         encrypted_layout object_metadata object_parts object_path public_policy uri version_label xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(s3_fuzz PRIVATE ${source})

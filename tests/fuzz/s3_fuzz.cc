@@ -6,13 +6,14 @@
 #include "node/gateway/http/byte_ranges.h"
 #include "node/gateway/http/form_parser.h"
 #include "node/gateway/objects/encrypted_layout.h"
-#include "node/gateway/objects/escaped_name.h"
 #include "node/gateway/objects/object_parts.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/gateway/objects/version_label.h"
 #include "node/gateway/s3/form_policy.h"
 #include "node/gateway/s3/lifecycle_rules.h"
+#include "node/gateway/s3/lock_settings.h"
 #include "node/gateway/s3/public_policy.h"
+#include "node/model/schema/escaped_name.h"
 #include "node/model/schema/path.h"
 
 using namespace vnetfs;
@@ -22,10 +23,10 @@ namespace {
 
 // No key leads out of its bucket, and the order of keys is kept.
 void check_key(const std::string& key) {
-  CHECK(unescape_key(escape_key(key)) == key);
-  if (const auto text = unescape_key(key)) CHECK(escape_key(*text) == key);
+  CHECK(node::unescape_key(node::escape_key(key)) == key);
+  if (const auto text = node::unescape_key(key)) CHECK(node::escape_key(*text) == key);
   const std::string first = key.substr(0, key.size() / 2), second = key.substr(key.size() / 2);
-  CHECK((first < second) == (escape_key(first) < escape_key(second)));
+  CHECK((first < second) == (node::escape_key(first) < node::escape_key(second)));
   const auto paths = paths_of("bucket", key);
   CHECK(paths.ok() || key.empty() || key.size() > kKeyMax);
   if (!paths.ok()) return;
@@ -68,6 +69,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     file.attributes.modified = INT64_MAX;
     if (const auto expiry = expiry_of(*rules, "key", file, kDay)) CHECK(expiry->at >= 0);
   }
+  if (const auto lock = read_lock_configuration(text); lock.ok())
+    CHECK(validate(*lock).ok() && *read_lock_configuration(lock_configuration_xml(*lock)) == *lock);
+  if (const auto term = read_retention(text, 0); term.ok()) CHECK(validate(*term).ok());
+  (void)read_legal_hold(text).ok();
   CHECK(text.ends_with(split_lifecycle(text).xml));
   if (const auto label = parse_version_label(text)) CHECK(as_text(label->attribute().value) == text);
   CHECK(parse_parts(text, 100).size() <= kPartsMax);

@@ -148,7 +148,7 @@ class Burst {
     NameOperation& operation = begin(Kind::create, name);
     node::NewInode made;
     made.uid = operation.file = ++bursts_.files;
-    auto created = co_await names_.create(*directory_, std::to_string(name), std::move(made), true);
+    auto created = co_await names_.create(*directory_, std::to_string(name), std::move(made));
     if (!created.ok()) co_return end(operation, created.error());
     CO_RETURN_IF_ERROR(end(operation, Status()));
     if (env_.random().chance(0.2)) CO_RETURN_IF_ERROR(co_await sleep_up_to(env_, 300));

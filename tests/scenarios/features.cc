@@ -1,7 +1,7 @@
 // All features at once. Mounts, S3, WebDAV and the library use one small tree with a trash, snapshots, versions, a
-// quota, symbolic and hard links, open files, uploads in parts, limited keys and a public bucket. Meanwhile nodes fail
-// and are upgraded and evicted, the metadata replicas change, a machine is in maintenance, a machine or a zone loses
-// power, and then all of them. Every answer must agree with one model (features_model.h).
+// quota, symbolic and hard links, open files, uploads in parts, users, limited keys, locked files and a public bucket.
+// Meanwhile nodes fail and are upgraded and evicted, the metadata replicas change, a machine is in maintenance, a
+// machine or a zone loses power, and then all of them. Every answer must agree with one model (features_model.h).
 #include "tests/scenarios/features_cluster.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"

@@ -31,14 +31,6 @@ Task<void> repeat_work(Env& env, ClusterPlan plan, node::AccessKeyText key, Admi
   co_await client.session.stop();
 }
 
-Task<Status> create_key(FullClient& admin, Key key, KeyTexts* keys) {
-  net::CreateKeyRequest request;
-  request.rules = rules_of(key);
-  CO_ASSIGN_OR_RETURN(const auto made, co_await admin.session.ask<net::CreateKey>(request, kAdminRequestTimeout));
-  CO_ASSIGN_OR_RETURN((*keys)[key], node::AccessKeyText::parse(made.key));
-  co_return Status();
-}
-
 Task<Status> list_keys(FullClient& admin, std::vector<std::string>* ids) {
   const net::ListKeysRequest request;
   CO_ASSIGN_OR_RETURN(const auto listed, co_await admin.session.ask<net::ListKeys>(request, kAdminRequestTimeout));
@@ -160,6 +152,26 @@ bool ZonedCluster::start() {
   for (Key key : {Key::tenant, Key::payroll})
     administer("creating a key", [this, key](FullClient& admin) { return create_key(admin, key, &keys_); });
   return read_keys();
+}
+
+Task<Status> create_key(FullClient& admin, Key key, KeyTexts* keys) {
+  net::CreateKeyRequest request;
+  if (key == Key::tenant) {
+    net::ChangeAccountRequest group{net::AccountKind::group, net::AccountAction::create, name_of(key)}, user = group;
+    group.change.rules = rules_of(key);
+    user.kind = net::AccountKind::user;
+    user.change.groups.emplace(1, group.name);
+    auto made = co_await admin.session.ask<net::ChangeAccount>(group, kAdminRequestTimeout);
+    if (made.ok() || made.is(Code::exists))
+      made = co_await admin.session.ask<net::ChangeAccount>(user, kAdminRequestTimeout);
+    if (!made.ok() && !made.is(Code::exists)) co_return made.error();
+    request.user = user.name;
+  } else {
+    request.rules = rules_of(key);
+  }
+  CO_ASSIGN_OR_RETURN(const auto made, co_await admin.session.ask<net::CreateKey>(request, kAdminRequestTimeout));
+  CO_ASSIGN_OR_RETURN((*keys)[key], node::AccessKeyText::parse(made.key));
+  co_return Status();
 }
 
 bool ZonedCluster::read_keys() {

@@ -9,6 +9,9 @@
 
 namespace vnetfs::sim::features {
 
+// The key of the tenant belongs to a user, which has its rights through a group.
+Task<Status> create_key(FullClient& admin, Key key, KeyTexts* keys);
+
 class ZonedCluster {
  public:
   explicit ZonedCluster(Run& run);

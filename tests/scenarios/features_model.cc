@@ -139,9 +139,9 @@ std::string name_of(Key key) {
 
 std::vector<std::string> rules_of(Key key) {
   if (key == Key::admin) return {"rwa:/"};
-  if (key == Key::tenant) return {"rw:/tenant", "rw:/shared"};
+  if (key == Key::tenant) return {"rw:/tenant", "rw:/shared", "rw:/vault"};
   if (key == Key::everyone) return {"r:/shared"};
-  return {"rw:/payroll", "r:/shared", "w:/tenant/in"};
+  return {"rw:/payroll", "r:/shared", "w:/tenant/in", "rc:/vault"};
 }
 
 bool may(Key key, Right right, const std::string& path) {

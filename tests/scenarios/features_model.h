@@ -15,6 +15,8 @@ namespace vnetfs::sim::features {
 // The tree has three buckets. The first one has a quota, the second one has versions and is public.
 inline const std::string kQuotaBucket = "/tenant", kVersionedBucket = "/shared", kPrivateBucket = "/payroll";
 inline const std::array<std::string, 3> kBuckets = {kQuotaBucket, kVersionedBucket, kPrivateBucket};
+// Another bucket has locked files, and a model of its own (features_vault.h).
+inline const std::string kVaultBucket = "/vault";
 inline constexpr std::uint64_t kQuotaBytes = 5000;
 // The paths that the workload gives to directories in buckets, and to files. A store through a symbolic link can create
 // a file elsewhere.

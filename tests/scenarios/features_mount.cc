@@ -110,7 +110,7 @@ Task<Status> MountActor::open(std::string path, SimulatedMount::Descriptor& open
 Task<Status> MountActor::create(std::string path, SimulatedMount::Descriptor& opened) {
   CO_ASSIGN_OR_RETURN(const Name name, co_await look_up(std::move(path)));
   const node::NewInode empty;
-  CO_ASSIGN_OR_RETURN(auto created, co_await mount_.names().create(*name.directory, name.name, empty, true));
+  CO_ASSIGN_OR_RETURN(auto created, co_await mount_.names().create(*name.directory, name.name, empty));
   CO_RETURN_IF_ERROR(co_await sync(*name.directory));
   mount_.files().watched().watch(*created.descriptor);
   opened = std::move(created.descriptor);

@@ -71,6 +71,7 @@ Task<Status> Workload::create_tree() {
   }
   CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));
   CO_RETURN_IF_ERROR(co_await s3_.front().enable_versions(kVersionedBucket));
+  CO_RETURN_IF_ERROR(co_await vault_.create(s3_.front()));
   co_return co_await s3_.front().publish(kVersionedBucket);
 }
 
@@ -84,12 +85,20 @@ Task<void> Workload::stop() {
 
 Task<Status> Workload::step() {
   using Step = Task<Status> (Workload::*)();
-  static const std::vector<std::pair<Step, std::uint64_t>> weights = {
-      {&Workload::read, 24},           {&Workload::store, 24},         {&Workload::copy, 10},
-      {&Workload::make_symlink, 6},    {&Workload::link, 6},           {&Workload::rename, 10},
-      {&Workload::remove, 20},         {&Workload::restore, 16},       {&Workload::read_version, 3},
-      {&Workload::take_snapshot, 1},   {&Workload::use_open_file, 60}, {&Workload::audit, 3},
-      {&Workload::rename_directory, 4}};
+  static const std::vector<std::pair<Step, std::uint64_t>> weights = {{&Workload::read, 24},
+                                                                      {&Workload::store, 24},
+                                                                      {&Workload::copy, 10},
+                                                                      {&Workload::make_symlink, 6},
+                                                                      {&Workload::link, 6},
+                                                                      {&Workload::rename, 10},
+                                                                      {&Workload::remove, 20},
+                                                                      {&Workload::restore, 16},
+                                                                      {&Workload::read_version, 3},
+                                                                      {&Workload::take_snapshot, 1},
+                                                                      {&Workload::use_open_file, 60},
+                                                                      {&Workload::audit, 3},
+                                                                      {&Workload::rename_directory, 4},
+                                                                      {&Workload::use_vault, 14}};
   std::vector<Step> steps;
   for (const auto& [each, weight] : weights) steps.insert(steps.end(), weight, each);
   return (this->*pick_from(dice_, steps))();
@@ -286,7 +295,7 @@ Task<Status> Workload::read_everything() {
     if (parent_of(name.first) != "/") CO_RETURN_IF_ERROR(co_await checker_.read(s3_.front(), name.first));
   for (const NoncurrentVersion& version : model().versions)
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
-  co_return Status();
+  co_return co_await vault_.verify_all();
 }
 
 }  // namespace vnetfs::sim::features

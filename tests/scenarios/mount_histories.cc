@@ -286,7 +286,7 @@ class NameProgram {
     Status done;
     if (kind == Kind::create) {
       operation.file = ++here_.histories.values;
-      auto created = co_await names_.create(*directory_, std::to_string(name), owned_by(operation.file, 0), true);
+      auto created = co_await names_.create(*directory_, std::to_string(name), owned_by(operation.file, 0));
       if (!created.ok()) done = created.error();
     } else if (kind == Kind::remove) {
       done = co_await names_.remove(*directory_, std::to_string(name), node::RemoveWhat::file);
@@ -344,7 +344,7 @@ class NameProgram {
     const std::uint16_t number = ++here_.histories.values;
     const std::string written = "new" + std::to_string(number);
     CO_ASSIGN_OR_RETURN(node::Mount::Created created,
-                        co_await names_.create(*directory_, written, owned_by(number, 1), true));
+                        co_await names_.create(*directory_, written, owned_by(number, 1)));
     const node::OpenFiles::WritePosition front;
     CO_RETURN_IF_ERROR(co_await here_.mount.write(*created.descriptor, front, cell_bytes(kPutCell, number, 1)));
     NameOperation& operation = begin(Kind::put, name);

@@ -57,9 +57,9 @@ std::string line_of(std::size_t mount, std::size_t number) {
 }
 
 Task<Result<node::OpenFiles::Descriptor>> open_or_create(node::Mount& mount, std::string name) {
-  auto created = co_await mount.create(mount.root(), name, node::NewInode(), false);
+  auto created = co_await mount.create(mount.root(), name, node::NewInode());
   if (created.ok()) co_return std::move(created->descriptor);
-  if (!created.is(Code::stale)) co_return created.error();
+  if (!created.is(Code::exists)) co_return created.error();
   CO_ASSIGN_OR_RETURN(node::Mount::Entry entry, co_await mount.look_up(mount.root(), std::move(name)));
   CO_ASSIGN_OR_RETURN(node::OpenFiles::Opened opened, co_await mount.files().open(*entry.inode, false));
   co_return std::move(opened.descriptor);

@@ -32,7 +32,7 @@ def workloads(cluster):
 
 @functools.cache
 def s3_variables(cluster):
-    key = cluster.json("key", "create", "rw:/")
+    key = cluster.json("key", "create", "rwm:/")
     return {"AWS_ACCESS_KEY_ID": key["s3_access_key_id"], "AWS_SECRET_ACCESS_KEY": key["s3_secret_access_key"],
             "AWS_ENDPOINT_URL": f"http://127.0.0.1:{cluster.base_port + 1000}"}
 

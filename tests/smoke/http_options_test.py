@@ -236,7 +236,7 @@ def lifecycle(cluster, s3):
         text = "".join(f"<Rule><Status>Enabled</Status><Filter>{selected}</Filter>{action}</Rule>" for selected, action in rules)
         return owner.ask("PUT", "/aging", {"lifecycle": ""}, body=f"<LifecycleConfiguration>{text}</LifecycleConfiguration>".encode())
 
-    owner = with_key(cluster, s3, "rw:/aging")
+    owner = with_key(cluster, s3, "rwm:/aging")
     put(s3, "/aging")
     # A pass goes by the order of the keys, so it has seen the others when the last one expires.
     for key, tags in (("a", "x=1"), ("b", "x=1&y=3"), ("c", "z=1"), ("last", "x=1&y=2&z=1")):

@@ -273,7 +273,7 @@ def refusals(cluster, s3):
     expect_refusal(s3.ask("GET", "/photos", now="20200101T000000Z"), "RequestTimeTooSkewed", "an old request")
     expect_refusal(S3(s3.address, s3.key, "wrong").ask("GET", "/photos"), "SignatureDoesNotMatch", "a wrong secret")
     expect_refusal(S3(s3.address, "0" * 32, "wrong").ask("GET", "/photos"), "InvalidAccessKeyId", "an unknown key")
-    expect_refusal(s3.ask("PUT", "/photos/o", {"retention": ""}, body=b"<Retention/>"), "NotImplemented", "an unknown operation")
+    expect_refusal(s3.ask("PUT", "/photos/o", {"restore": ""}, body=b"<RestoreRequest/>"), "NotImplemented", "an unknown operation")
     expect(s3.ask("GET", "/photos/o").body == b"two", "which does not store an object")
     expect(s3.ask("GET", "/photos/o", {"tagging": ""}).texts("TagSet") == [""], "the object has no tags")
     expect_refusal(s3.ask("GET", "/photos", {"policy": ""}), "NoSuchBucketPolicy", "buckets have no policy")

@@ -184,9 +184,32 @@ def times(here, there, rounds):
             file.write(b"x" * size)
             os.fsync(file.fileno())
             file.write(b"y" * size)
-            written = os.fstat(file.fileno()).st_mtime_ns
+            written = os.fstat(file.fileno())
         for side in there, here:
-            expect(os.stat(f"{side}/{size}").st_mtime_ns == written, f"another time of modification for {size} bytes")
+            stored = os.stat(f"{side}/{size}")
+            expect(stored.st_mtime_ns == written.st_mtime_ns, f"another time of modification for {size} bytes")
+            expect(stored.st_ctime_ns == written.st_ctime_ns, f"another time of change for {size} bytes")
+
+
+def lock_file(here, there, rounds):
+    """Opening with O_CREAT succeeds however often others create and remove the name meanwhile."""
+    errors = []
+
+    def create_and_remove(side):
+        for _ in range(4 * rounds):
+            try:
+                os.close(os.open(side + "/lock", os.O_RDWR | os.O_CREAT))
+            except OSError as error:
+                errors.append(error)
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(side + "/lock")
+
+    threads = [threading.Thread(target=create_and_remove, args=(side,)) for side in (here, there)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    expect(not errors, f"{len(errors)} calls failed: {errors[:1]}")
 
 
 def direct(here, there, rounds):
@@ -376,8 +399,8 @@ def wait_channel(thread):
         return ""
 
 
-PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, direct, sparse, racing,
-         both_rename, tail, descriptors, git_add, suspended)
+PARTS = (closed, replaced, rotated, both_open, names, burst, sweep, locking, times, lock_file, direct, sparse,
+         racing, both_rename, tail, descriptors, git_add, suspended)
 
 
 def main():

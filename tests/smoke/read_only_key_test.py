@@ -330,7 +330,7 @@ def main(programs):
         key, credentials = create_key(cluster, "r:/pub")
         other_key, _ = create_key(cluster, "rw:/secret")
         third_key, third_credentials = create_key(cluster, "rw:/pub", "rw:/pubx")
-        writer_key, writer_credentials = create_key(cluster, "rw:/pub", "rw:/pubx", "rw:/secret")
+        writer_key, writer_credentials = create_key(cluster, "rwm:/pub", "rwm:/pubx", "rw:/secret")
         addresses = [node["http"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
         webdav(addresses[0], key)
         lock_by_another_name(cluster, addresses[0], key, writer_key)

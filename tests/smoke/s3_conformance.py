@@ -28,7 +28,6 @@ LEFT_OUT = {
     "policies": r"bucket_policy|public_access_block",
     "grants of access control lists": r"public-read-write|authenticated-read|bucket-owner-|AccessControlPolicy|Grant[A-Z]|x-amz-grant|[Oo]wnership",
     "SSE-KMS": r"def \w*(sse|encryption)_kms",
-    "object lock": r"ObjectLock|object_lock",
     "logs and notifications": r"bucket_logging|bucket_notification",
 }
 

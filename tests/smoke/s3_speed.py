@@ -120,7 +120,7 @@ def one_round(cluster, servers, options):
 
 def clients_of(cluster):
     cluster.wait_healthy()
-    key = cluster.json("key", "create", "rw:/")
+    key = cluster.json("key", "create", "rwm:/")
     return [S3(node["http"], key["s3_access_key_id"], key["s3_secret_access_key"]) for node in cluster.json("dev", "status")["nodes"]]
 
 

@@ -179,7 +179,7 @@ def lifecycle(cluster, s3):
         {noncurrent.format("")}<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>
       <Rule><Status>Enabled</Status><Prefix>kept</Prefix>{noncurrent.format("<NewerNoncurrentVersions>1</NewerNoncurrentVersions>")}</Rule>
       <Rule><Status>Disabled</Status><Prefix></Prefix><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"""
-    owner = with_key(cluster, s3, "rw:/aging")
+    owner = with_key(cluster, s3, "rwm:/aging")
     expect_status(owner.ask("PUT", "/aging", {"lifecycle": ""}, body=rules.encode()), 200, "set lifecycle rules")
     expect(s3.ask("GET", "/aging", {"lifecycle": ""}).texts("Days") == ["1", "1"], "read them")
     expect('rule-id="logs"' in s3.ask("PUT", "/aging/logs/3").headers["x-amz-expiration"], "when an object expires")

@@ -64,7 +64,7 @@ struct SavedInode : node::Inode {
   std::optional<SavedPolicy> saved_policy;
   VORTEX_FIELDS(id, type, version, links, attributes.mode, attributes.uid, attributes.gid, attributes.accessed,
                 attributes.modified, attributes.changed, attributes.born, attributes.xattrs, size, etag, target,
-                manifest, uploads, saved_policy, device, patched, kExtensions)
+                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking)
 };
 
 bool valid_extent(const Extent& extent) {
@@ -166,6 +166,7 @@ node::Inode portable(node::Inode inode) {
   inode.manifest.reset();
   inode.uploads.clear();
   inode.patched = false;
+  if (inode.lock) inode.lock = node::ObjectLock{inode.lock->retention, inode.lock->legal_hold};
   return inode;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/lru_cache.h"
 #include "base/semaphore.h"
+#include "node/client/remote/locking_tree.h"
 #include "node/client/remote/remote_quotas.h"
 #include "node/client/remote/remote_trash.h"
 #include "node/client/remote/store_with_retries.h"
@@ -329,6 +330,13 @@ Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPol
   co_return Status();
 }
 
+Task<Status> restore_lock(remote::Remote& to, std::string path, node::AttributeChange change, Problems& problems) {
+  auto setting = change.locking ? node::set_default_retention(to.names, path, *change.locking, to.timeout)
+                                : node::without_response(to.names.set(path, false, change, to.timeout));
+  const Status set = co_await std::move(setting);
+  co_return set.is(Code::not_found) ? Status() : note_refusal(set, path, "object lock", problems);
+}
+
 std::size_t request_bytes(const FileToRestore& file) {
   std::size_t bytes = kBytesPerFile + file.path.size() + file.entry.inode.size;
   for (const node::Xattr& xattr : file.entry.inode.attributes.xattrs)
@@ -377,8 +385,9 @@ class TreeRestorer {
   std::vector<Directory> left_;  // their attributes are not set yet
   std::vector<FileToRestore> small_files_, links_;
   std::size_t small_bytes_ = 0;
-  std::map<Id, std::string> first_names_;              // of files that have several
-  std::map<std::string, DirectoryPolicies> policies_;  // by path in the cluster
+  std::map<Id, std::string> first_names_;               // of files that have several
+  std::map<std::string, DirectoryPolicies> policies_;   // by path in the cluster
+  std::map<std::string, node::AttributeChange> locks_;  // the same
   remote::ParallelTransfers transfers_;
 };
 
@@ -402,6 +411,8 @@ Task<Status> TreeRestorer::run(EntryReader& entries) {
 Task<Status> TreeRestorer::set_policies() {
   for (const auto& directory : policies_)
     CO_RETURN_IF_ERROR(co_await start(restore_policies(to_, directory.first, directory.second, restored_.problems)));
+  for (const auto& lock : locks_)
+    CO_RETURN_IF_ERROR(co_await start(restore_lock(to_, lock.first, lock.second, restored_.problems)));
   co_return co_await transfers_.join();
 }
 
@@ -463,6 +474,12 @@ Task<Status> TreeRestorer::prepare_target(const Entry& entry) {
 
 Task<Status> TreeRestorer::add(std::string path, Entry entry) {
   const bool skipped = !open_.empty() && open_.back().failed;
+  const node::FileTime now = to_.env.clock().wall_now().time_since_epoch().count();
+  entry.inode.attributes.born = now;  // it inherits nothing
+  const std::optional<node::ObjectLock>& lock = entry.inode.lock;
+  if (!skipped && lock && lock->retention.until > now) locks_[path].lock.retention = lock->retention;
+  if (!skipped && lock && lock->legal_hold) locks_[path].lock.legal_hold = true;
+  if (!skipped && entry.inode.locking && entry.inode.locking->own) locks_[path].locking = entry.inode.locking;
   if (entry.inode.type == node::FileType::directory) {
     Directory directory{.path = std::move(path), .attributes = entry.inode.attributes};
     Status made;

@@ -43,4 +43,10 @@ inline Result<std::string> read_text_file(const std::string& path) {
   return text.str();
 }
 
+// The first line of a file, or of the standard input for "-".
+inline Result<std::string> read_secret_file(const std::string& path) {
+  ASSIGN_OR_RETURN(const std::string text, read_text_file(path == "-" ? "/dev/stdin" : path));
+  return text.substr(0, text.find_first_of("\r\n"));
+}
+
 }  // namespace vnetfs::cli

@@ -2,6 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
+#include "net/messages/access.h"
 #include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/local_server.h"
@@ -85,15 +86,65 @@ void put_s3(cli::Output& out, const std::string& id, const std::string& secret) 
   out.put("s3_secret_access_key", secret);
 }
 
+// Nothing without --expires, and 0 for "never".
+Result<std::optional<std::uint64_t>> key_life(const cli::Invocation& invocation) {
+  const std::optional<std::string> text = invocation.text("--expires");
+  if (!text || text == "never") return text ? std::optional<std::uint64_t>(0) : std::nullopt;
+  const Result<Duration> life = parse_duration(*text);
+  if (!life.ok() || *life < seconds(1)) return cli::invalid_value("--expires", *text, "a time such as 30d, or never");
+  return std::optional<std::uint64_t>(*life / seconds(1));
+}
+
 Task<Status> key_create(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  net::CreateKeyRequest request{.rules = invocation.arguments, .label = invocation.text("--label").value_or("")};
+  net::CreateKeyRequest request{invocation.arguments, invocation.text("--label").value_or(""),
+                                invocation.text("--user").value_or("")};
+  CO_ASSIGN_OR_RETURN(const std::optional<std::uint64_t> life, key_life(invocation));
+  request.life_s = life.value_or(0);
+  if (invocation.has("--s3-id") != invocation.has("--s3-secret-file"))
+    co_return Error(Code::invalid_argument, "--s3-id and --s3-secret-file belong together");
+  if (const auto file = invocation.text("--s3-secret-file")) {
+    request.login.name = *invocation.text("--s3-id");
+    CO_ASSIGN_OR_RETURN(request.login.password, cli::read_secret_file(*file));
+  }
   CO_ASSIGN_OR_RETURN(net::CreateKeyResponse made, co_await at.session.ask<net::CreateKey>(request, at.timeout));
   out.text(made.key + "\n");
   out.put("key", made.key);
   out.put("id", made.id);
   CO_ASSIGN_OR_RETURN(const node::AccessKeyText key, node::AccessKeyText::parse(made.key));
-  put_s3(out, made.id, node::s3_secret_of(key.secret));
+  const bool imported = !request.login.name.empty();
+  put_s3(out, imported ? request.login.name : made.id,
+         imported ? request.login.password : node::s3_secret_of(key.secret));
   co_return Status();
+}
+
+Task<Status> key_set(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  net::ChangeKeyRequest request{.id = invocation.arguments[0]};
+  if (invocation.arguments.size() > 1 || invocation.has("--no-rules"))
+    request.change.rules.emplace(invocation.arguments.begin() + 1, invocation.arguments.end());
+  request.change.label = invocation.text("--label");
+  CO_ASSIGN_OR_RETURN(request.change.life_s, key_life(invocation));
+  if (!request.change.rules && !request.change.label && !request.change.life_s)
+    co_return Error(Code::invalid_argument, "nothing to change: give rules, --label or --expires");
+  auto done = co_await at.session.ask<net::ChangeKey>(request, at.timeout);
+  if (!done.ok()) co_return explain_id("access key", "key list", request.id, done.error(), out);
+  co_return Status();
+}
+
+json key_json(const net::KeyReport& key) {
+  return {{"id", key.id},
+          {"label", key.label},
+          {"rules", key.rules},
+          {"user", key.user.empty() ? json() : json(key.user)},
+          {"created", node::time_text(key.created_ns)},
+          {"expires", key.expires_ns == 0 ? json() : json(node::time_text(key.expires_ns))}};
+}
+
+std::string key_rules_text(const net::KeyReport& key) {
+  return key.rules.empty() ? "(those of the user)" : rules_text(key.rules);
+}
+
+std::string expiry_text(const net::KeyReport& key) {
+  return key.expires_ns == 0 ? "never" : node::time_text(key.expires_ns);
 }
 
 Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
@@ -104,24 +155,23 @@ Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output
   if (!found.ok()) co_return explain_id("access key", "key list", *request.only, found.error(), out);
   const net::KeyReport& key = found->keys.front();
   TextTable table{"LABEL", "RULES", "S3 ACCESS KEY ID", "S3 SECRET ACCESS KEY"};
-  table.row({label_text(key.label), rules_text(key.rules), found->s3_id, found->s3_secret});
+  table.row({label_text(key.label), key_rules_text(key), found->s3_id, found->s3_secret});
   out.text(table.to_text());
-  out.put("id", key.id);
-  out.put("label", key.label);
-  out.put("rules", key.rules);
+  const json fields = key_json(key);
+  for (const auto& field : fields.items()) out.put(field.key(), field.value());
   put_s3(out, found->s3_id, found->s3_secret);
   co_return Status();
 }
 
-Task<Status> key_list(Remote& at, const cli::Invocation&, cli::Output& out) {
+Task<Status> key_list(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   const net::ListKeysRequest request;
   CO_ASSIGN_OR_RETURN(net::ListKeysResponse all, co_await at.session.ask<net::ListKeys>(request, at.timeout));
   json keys = json::array();
-  TextTable table{"ID", "LABEL", "RULES"};
+  TextTable table{"ID", "LABEL", "USER", "EXPIRES", "RULES"};
   for (const net::KeyReport& key : all.keys) {
-    keys.push_back(
-        {{"id", key.id}, {"label", key.label}, {"rules", key.rules}, {"created", node::time_text(key.created_ns)}});
-    table.row({key.id, label_text(key.label), rules_text(key.rules)});
+    if (key.user != invocation.text("--user").value_or(key.user)) continue;
+    keys.push_back(key_json(key));
+    table.row({key.id, label_text(key.label), label_text(key.user), expiry_text(key), key_rules_text(key)});
   }
   out.text(table.to_text());
   out.put("keys", keys);
@@ -153,15 +203,32 @@ std::vector<cli::Command> access_commands() {
   all.push_back(cli::declare("Access", "token list", "", "list join tokens", remote::with_cluster(token_list)));
   all.push_back(
       cli::declare("Access", "token revoke", "ID", "revoke a join token", remote::with_cluster(token_revoke)));
-  all.push_back(cli::declare(
-      "Access", "key create", "RULE...", "create an access key", remote::with_cluster(key_create),
-      {{"--label", "TEXT", "name of the key in lists and error messages"}},
-      "A rule is RIGHTS:PATH. The rights are r (read), w (write) and a (administer the cluster, only with the path "
-      "/).\n"
-      "They apply to the path and everything below it. 'vortex key create r:/ rw:/photos' creates a key that reads\n"
-      "all files and writes to /photos."));
   all.push_back(
-      cli::declare("Access", "key list", "", "list access keys and their rights", remote::with_cluster(key_list)));
+      cli::declare("Access", "key create", "[RULE...]", "create an access key", remote::with_cluster(key_create),
+                   {{"--label", "TEXT", "name of the key in lists and error messages"},
+                    {"--user", "NAME", "user whose rights it has, limited by the rules if there are any"},
+                    {"--expires", "TIME", "time until it expires (default: never)"},
+                    {"--s3-id", "ID", "access key id that an S3 application has already"},
+                    {"--s3-secret-file", "FILE", "file with the secret for that id; - for standard input"}},
+                   "A rule is RIGHTS:PATH, and applies to the path and everything below it. The rights are:\n"
+                   "\n"
+                   "r   read\n"
+                   "w   write: create, change and remove files\n"
+                   "c   create files, but neither change nor remove any\n"
+                   "m   manage, together with w: change policies, delete snapshots and versions, empty the trash\n"
+                   "a   administer the cluster; only with the path /, and includes m\n"
+                   "\n"
+                   "'vortex key create r:/ rw:/photos' creates a key that reads all files and writes to /photos. A key "
+                   "that has all\n"
+                   "rights of its user can create, list and revoke the keys of that user."));
+  all.push_back(cli::declare("Access", "key set", "ID [RULE...]", "change the rules, label or expiry of an access key",
+                             remote::with_cluster(key_set),
+                             {{"--label", "TEXT", "new label"},
+                              {"--expires", "TIME", "time from now until it expires, or never"},
+                              {"--no-rules", "", "give it all rights of its user"}},
+                             "The rules replace the present ones, also for clients that are connected."));
+  all.push_back(cli::declare("Access", "key list", "", "list access keys and their rights",
+                             remote::with_cluster(key_list), {{"--user", "NAME", "only the keys of this user"}}));
   all.push_back(cli::declare("Access", "key show", "ID", "show an access key and its credentials for S3",
                              remote::with_cluster(key_show)));
   all.push_back(cli::declare(

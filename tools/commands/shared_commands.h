@@ -7,8 +7,12 @@
 
 namespace vnetfs {
 
+// Takes the place of --password-file. No command declares it, so a password never appears on a command line.
+inline constexpr const char* kPasswordValue = "--password";
+
 // One function per command or group of related commands, each in a file of the same name.
 std::vector<cli::Command> access_commands();
+std::vector<cli::Command> account_commands();
 std::vector<cli::Command> cluster_commands();
 cli::Command doctor_command();
 std::vector<cli::Command> file_commands();
@@ -16,6 +20,7 @@ std::vector<cli::Command> nodes_commands();
 std::vector<cli::Command> policy_commands();
 std::vector<cli::Command> removal_commands();
 std::vector<cli::Command> repair_commands();
+std::vector<cli::Command> retention_commands();
 std::vector<cli::Command> settings_commands();
 std::vector<cli::Command> upgrade_commands();
 cli::Command where_command();

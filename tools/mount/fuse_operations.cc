@@ -26,22 +26,6 @@ using Reply = KernelAttributes::Reply;
 constexpr unsigned kBackgroundRequests = 256;
 constexpr unsigned kNoReplace = 1, kExchange = 2, kWhiteout = 4;  // the flags of renameat2()
 
-// A name that is too long is refused here: the cluster does not distinguish it from other invalid names.
-bool too_long(fuse_req_t request, const std::string& name) {
-  if (name.size() <= kNameMax) return false;
-  fuse_reply_err(request, ENAMETOOLONG);
-  return true;
-}
-
-fuse_entry_param entry_of(FuseServer& server, const Mount::Entry& entry) {
-  fuse_entry_param out = tell_kernel(server, *entry.inode);
-  const auto shown = server.attributes().show(*entry.inode, entry.status, Reply::to_kernel);
-  out.attr = shown.attributes;
-  out.attr_timeout = shown.timeout;
-  out.entry_timeout = server.attributes().name_timeout(entry);
-  return out;
-}
-
 void reply_entry(fuse_req_t request, const Result<Mount::Entry>& entry) {
   FuseServer& server = server_of(request);
   if (!entry.ok()) return fail(request, entry.error());
@@ -62,11 +46,6 @@ void reply_attributes(fuse_req_t request, MountedInode& inode, const Result<node
   if (shown.ignored) server.outdate_request(inode);
   fuse_reply_attr(request, &shown.attributes, shown.timeout);
   server.check_suspended(began, inode);
-}
-
-node::NewInode new_inode(fuse_req_t request, node::FileType type, mode_t mode) {
-  const fuse_ctx& program = *fuse_req_ctx(request);
-  return {.type = type, .mode = mode & node::kModeMask, .uid = program.uid, .gid = program.gid};
 }
 
 // Names.
@@ -132,8 +111,8 @@ template <node::RemoveWhat what>
 Task<void> remove(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name) {
   if (too_long(request, name)) co_return;
   const fuse_ino_t number = server.inodes().number_at(parent, name);
-  const Status removed = co_await server.files().remove(parent, std::move(name), what);
-  server.inodes().record_name(number);
+  const Status removed = co_await server.files().remove(parent, name, what);
+  if (removed.ok()) server.inodes().record_names(number, parent, name);
   reply_status(request, removed);
 }
 
@@ -151,10 +130,9 @@ Task<void> rename(FuseServer& server, fuse_req_t request, MountedInode& parent, 
   MountedInode& to_parent = server.inode(to_number);
   KernelInodes& inodes = server.inodes();
   const fuse_ino_t moved = inodes.number_at(parent, name), replaced = inodes.number_at(to_parent, to_name);
-  const Status renamed =
-      co_await server.files().rename(parent, std::move(name), to_parent, std::move(to_name), mode, whiteout);
-  inodes.record_name(moved);
-  inodes.record_name(replaced);
+  const Status renamed = co_await server.files().rename(parent, name, to_parent, to_name, mode, whiteout);
+  if (renamed.ok()) inodes.record_names(moved, parent, name);
+  if (renamed.ok()) inodes.record_names(replaced, to_parent, to_name);
   reply_status(request, renamed);
 }
 
@@ -207,18 +185,6 @@ Task<void> set_attributes(FuseServer& server, fuse_req_t request, MountedInode& 
 
 // Extended attributes and access control lists.
 
-constexpr int kGroupsMax = 65'536;  // NGROUPS_MAX of Linux
-
-// The kernel tells neither the capabilities of the program nor its other groups.
-bool keeps_set_group(fuse_req_t request, std::uint32_t gid) {
-  const fuse_ctx& program = *fuse_req_ctx(request);
-  if (program.uid == 0 || program.gid == gid) return true;
-  std::vector<gid_t> groups(kGroupsMax);
-  groups.resize(
-      static_cast<std::size_t>(std::clamp(fuse_req_getgroups(request, kGroupsMax, groups.data()), 0, kGroupsMax)));
-  return std::ranges::find(groups, gid) != groups.end();
-}
-
 Task<void> get_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, std::string name,
                    std::size_t size_max) {
   if (server.attributes().is_plain_in_call(fuse_req_ctx(request)->pid, inode)) co_return refuse(request, ENODATA);
@@ -229,7 +195,9 @@ Task<void> get_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, 
 }
 
 Task<void> set_acl(FuseServer& server, fuse_req_t request, MountedInode& inode, node::Xattr list) {
-  node::KeepsSetGroup keeps = [request](std::uint32_t gid) { return keeps_set_group(request, gid); };
+  node::KeepsSetGroup keeps = [request](std::uint32_t gid) {
+    return fuse_req_ctx(request)->uid == 0 || is_in_group(request, gid);
+  };
   Status set = co_await node::write_acl(server.files(), inode, std::move(list), std::move(keeps),
                                         required_owner(server, request));
   if (set.is(Code::too_large)) set = Code::no_space;
@@ -281,48 +249,6 @@ Task<void> remove_xattr(FuseServer& server, fuse_req_t request, MountedInode& in
 }
 
 // Files. The handle of an open file is its OpenFiles::Use.
-
-void note_read(FuseServer& server, OpenFiles::Use& use, int flags) {
-  if (server.options().access_times && (flags & O_NOATIME) == 0) server.files().access_times().note_read(use.inode());
-}
-
-Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fuse_file_info info) {
-  const Status writable = node::check_writable(inode);
-  if ((info.flags & O_ACCMODE) != O_RDONLY && !writable.ok()) co_return fail(request, writable.error());
-  auto opened = co_await server.open_files().open(inode, (info.flags & O_TRUNC) != 0);
-  if (!opened.ok()) co_return fail(request, opened.error());
-  info.keep_cache = opened->keep_pages ? 1 : 0;
-  note_opened(request, info, *opened->descriptor);
-  if (Interception::has_untold_size(inode)) co_await server.interception().tell_size(inode);
-  if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(*opened->descriptor);
-  // The kernel does not tell when it reads from its pages.
-  if ((info.flags & O_ACCMODE) == O_RDONLY && opened->keep_pages) note_read(server, *opened->descriptor, info.flags);
-  info.fh = reinterpret_cast<std::uint64_t>(opened->descriptor.get());
-  if (fuse_reply_open(request, &info) == 0) (void)opened->descriptor.release();  // deleted by on_release()
-}
-
-Task<void> create(FuseServer& server, fuse_req_t request, MountedInode& parent, std::string name, mode_t mode,
-                  fuse_file_info info) {
-  if (too_long(request, name)) co_return;
-  node::NewInode made = new_inode(request, node::FileType::regular, mode);
-  const bool exclusive = (info.flags & O_EXCL) != 0;
-  Status inherited = co_await node::inherit_acls(server.files(), parent, made, fuse_req_ctx(request)->umask);
-  if (!inherited.ok()) co_return fail(request, inherited.error());
-  Task<Result<Mount::Created>> creation = name == "/" ? server.files().create_unnamed(parent, std::move(made))
-                                                      : server.files().create(parent, name, std::move(made), exclusive);
-  auto created = co_await std::move(creation);
-  if (!created.ok()) co_return fail(request, created.error());
-  info.fh = reinterpret_cast<std::uint64_t>(created->descriptor.get());
-  info.keep_cache = 1;
-  note_opened(request, info, *created->descriptor);
-  if ((info.flags & O_ACCMODE) != O_WRONLY) server.open_files().watched().watch(*created->descriptor);
-  const fuse_entry_param entry = entry_of(server, created->entry);
-  if (fuse_reply_create(request, &entry, &info) == 0) {
-    (void)created->descriptor.release();  // deleted by on_release()
-  } else {
-    server.inodes().forget(entry.ino, 1);
-  }
-}
 
 Task<void> release(FuseServer& server, fuse_req_t request, OpenFiles::Descriptor descriptor) {
   reply_status(request, co_await server.open_files().locks().unlock_all(*descriptor));
@@ -568,8 +494,7 @@ const fuse_lowlevel_ops& fuse_operations() {
     all.listxattr = start_task<list_xattrs>;
     all.setxattr = on_setxattr;
     all.removexattr = start_task<remove_xattr>;
-    all.open = start_task<open>;
-    all.create = start_task<create>;
+    add_open_operations(all);
     all.release = on_release;
     all.read = start_task<read>;
     add_write_operation(all);

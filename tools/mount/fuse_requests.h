@@ -1,6 +1,8 @@
 // What the operations of FUSE share.
 #pragma once
 
+#include <fcntl.h>
+
 #include <cerrno>
 
 #include "tools/mount/fuse_server.h"
@@ -69,9 +71,38 @@ inline void reply_bytes(fuse_req_t request, ByteView bytes, std::size_t size_max
   }
 }
 
+// A name that is too long is refused here: the cluster does not distinguish it from other invalid names.
+inline bool too_long(fuse_req_t request, const std::string& name) {
+  if (name.size() <= kNameMax) return false;
+  fuse_reply_err(request, ENAMETOOLONG);
+  return true;
+}
+
+inline fuse_entry_param entry_of(FuseServer& server, const node::Mount::Entry& entry) {
+  fuse_entry_param out = tell_kernel(server, *entry.inode);
+  const auto shown = server.attributes().show(*entry.inode, entry.status, KernelAttributes::Reply::to_kernel);
+  out.attr = shown.attributes;
+  out.attr_timeout = shown.timeout;
+  out.entry_timeout = server.attributes().name_timeout(entry);
+  return out;
+}
+
+inline node::NewInode new_inode(fuse_req_t request, node::FileType type, mode_t mode) {
+  const fuse_ctx& program = *fuse_req_ctx(request);
+  return {.type = type, .mode = mode & node::kModeMask, .uid = program.uid, .gid = program.gid};
+}
+
+inline void note_read(FuseServer& server, node::OpenFiles::Use& use, int flags) {
+  if (server.options().access_times && (flags & O_NOATIME) == 0) server.files().access_times().note_read(use.inode());
+}
+
+// The kernel tells only one group of the program with its request.
+bool is_in_group(fuse_req_t request, std::uint32_t gid);
+
 // Records how a file is being opened, and decides whether its reads and writes bypass the kernel's pages.
 void note_opened(fuse_req_t request, fuse_file_info& info, node::OpenFiles::Use& use);
 
+void add_open_operations(fuse_lowlevel_ops& operations);
 void add_write_operation(fuse_lowlevel_ops& operations);
 void add_interception_operation(fuse_lowlevel_ops& operations);
 void add_lock_operations(fuse_lowlevel_ops& operations);

@@ -40,6 +40,8 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
       if (attempt != Attempt::store && attempt != Attempt::create) return "";
       return "'vortex mkdir -p " + printable(parent_of(path)) + "' creates it";
     case Code::permission_denied:
+      if (error.message().find("object lock") != std::string_view::npos)
+        return "'vortex help retention set' explains object lock";
       return error.message().find("(SSE-C)") == std::string_view::npos ? kUseOtherKey : "";
     case Code::no_space:
       if (node::is_quota_exceeded(error))

@@ -29,7 +29,7 @@ node::Attributes attributes_of(const struct stat& about) {
                               .gid = about.st_gid,
                               .modified = std::int64_t(about.st_mtim.tv_sec) * kSecond + about.st_mtim.tv_nsec};
   if (attributes.modified == 0) attributes.modified = 1;  // 0 stands for the current time
-  attributes.accessed = attributes.changed = attributes.born = attributes.modified;
+  attributes.accessed = attributes.modified;
   return attributes;
 }
 
@@ -65,7 +65,7 @@ node::Attributes new_attributes(Env& env, std::uint32_t mode) {
   attributes.uid = ::geteuid();
   attributes.gid = ::getegid();
   attributes.modified = env.clock().wall_now().time_since_epoch().count();
-  attributes.accessed = attributes.changed = attributes.born = attributes.modified;
+  attributes.accessed = attributes.modified;
   return attributes;
 }
 

@@ -333,9 +333,13 @@ Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attrib
   change.mode = attributes.mode;
   change.uid = attributes.uid;
   change.gid = attributes.gid;
+  change.imported_owner = true;
   change.modified = attributes.modified;
   change.xattrs = std::move(attributes.xattrs);
-  co_return co_await to_.change(path, false, std::move(change));
+  const auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
+  // A key that may only create leaves directories as it has created them.
+  if (set.ok() || set.is(Code::permission_denied)) co_return Status();
+  co_return to_.failed(Attempt::change, path, set.error());
 }
 
 Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present) {

@@ -2,13 +2,13 @@
 
 #include "node/client/mount/snapshot_inodes.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/inheritance.h"
 #include "node/model/schema/object_names.h"
 
 namespace vnetfs::node {
 
 namespace {
 
-constexpr std::uint32_t kSetGroup = 02000;
 // How long the kernel may use the attributes of a directory with a write lease, unless that is returned before. A lease
 // is not revoked so soon after it was trusted.
 constexpr Duration kLeasedDirectoryShown = seconds(1);
@@ -194,9 +194,10 @@ Result<Inode> Mount::find_cached(const std::vector<std::string>& names) {
 
 Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& made) const {
   Attributes attributes{.mode = made.mode & kModeMask, .uid = made.uid, .gid = made.gid, .xattrs = made.xattrs};
-  if ((directory.mode & kSetGroup) != 0) {
+  attributes.born = env_.clock().wall_now().time_since_epoch().count();
+  if ((directory.mode & kSetGroupBit) != 0) {
     attributes.gid = directory.gid;
-    if (made.type == FileType::directory) attributes.mode |= kSetGroup;
+    if (made.type == FileType::directory) attributes.mode |= kSetGroupBit;
   }
   return attributes;
 }
@@ -204,6 +205,7 @@ Attributes Mount::attributes_of(const MountedInode& directory, const NewInode& m
 Task<Result<Inode>> Mount::request_new(MountedInode& directory, std::string name, NewInode made, Change change) {
   const Attributes attributes = attributes_of(directory, made);
   if (made.type == FileType::regular) {
+    change.in_place = true;
     CO_ASSIGN_OR_RETURN(ChangeResult created,
                         co_await client_.create(directory, std::move(name), attributes, std::move(change)));
     changed_.add(std::move(created.directory));
@@ -258,11 +260,10 @@ Task<Result<Mount::Entry>> Mount::make(MountedInode& directory, std::string name
   co_return co_await add(directory, std::move(name), std::move(made), inode, false);
 }
 
-Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string name, NewInode made, bool exclusive) {
+Task<Result<Mount::Created>> Mount::create(MountedInode& directory, std::string name, NewInode made) {
   Inode inode;
   const Instant asked = env_.now();
   auto entry = co_await add(directory, std::move(name), std::move(made), inode, true);
-  if (entry.is(Code::exists) && !exclusive) co_return Code::stale;
   if (!entry.ok()) co_return entry.error();
   // The result of a repeated request may be old.
   const Instant confirmed = inode.lease && !inode.lease->recalled ? asked : Instant();

@@ -73,9 +73,8 @@ class Mount {
     Entry entry;
     OpenFiles::Descriptor descriptor;
   };
-  // Creates and opens a file. If it exists, the result is `exists`, or `stale` unless that is an error: the kernel then
-  // looks the file up and opens it.
-  Task<Result<Created>> create(MountedInode& directory, std::string name, NewInode made, bool exclusive);
+  // Creates and opens a file. The result is `exists` if the name is taken.
+  Task<Result<Created>> create(MountedInode& directory, std::string name, NewInode made);
   // Creates and opens a file without a name, as for O_TMPFILE. link() can give it one.
   Task<Result<Created>> create_unnamed(MountedInode& directory, NewInode made);
   Task<Result<Entry>> link(MountedInode& inode, MountedInode& directory, std::string name);

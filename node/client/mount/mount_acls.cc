@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "node/model/schema/inheritance.h"
+
 namespace vnetfs::node {
 
 namespace {
 
-constexpr std::uint32_t kPermissionBits = 0777, kSetGroupBit = 02000;
+constexpr std::uint32_t kPermissionBits = 0777;
 
 std::optional<PosixAcl> acl_among(const std::vector<Xattr>& xattrs, std::string_view name) {
   auto found = std::ranges::find(xattrs, name, &Xattr::name);
@@ -15,8 +17,6 @@ std::optional<PosixAcl> acl_among(const std::vector<Xattr>& xattrs, std::string_
   if (!acl.ok()) return std::nullopt;
   return std::move(*acl);
 }
-
-Xattr xattr_of(std::string_view name, const PosixAcl& acl) { return {std::string(name), acl.encode()}; }
 
 Task<Status> change_acl(Mount& mount, MountedInode& inode, AttributeChange change, std::optional<std::uint32_t> owner) {
   const bool xattrs = !change.xattrs.empty() || !change.xattrs_gone.empty();
@@ -66,17 +66,10 @@ Task<Status> write_acl(Mount& mount, MountedInode& inode, Xattr list, KeepsSetGr
 
 Task<Status> inherit_acls(Mount& mount, MountedInode& directory, NewInode& made, std::uint32_t umask) {
   if (made.type == FileType::symlink) co_return Status();
-  CO_ASSIGN_OR_RETURN(const std::vector<Xattr> xattrs, co_await mount.xattrs(directory));
-  const std::optional<PosixAcl> inherited = acl_among(xattrs, kDefaultAcl);
-  if (!inherited) {
+  Attributes parent;
+  CO_ASSIGN_OR_RETURN(parent.xattrs, co_await mount.xattrs(directory));
+  if (!Inheritance::of(parent, std::nullopt).pass_acl(made.type, made.mode, made.xattrs))
     made.mode &= ~(umask & kPermissionBits);
-    co_return Status();
-  }
-  made.mode &= ~kPermissionBits | inherited->permission_bits();
-  PosixAcl access = *inherited;
-  access.set_permission_bits(made.mode);
-  if (!access.is_minimal()) made.xattrs.push_back(xattr_of(kAccessAcl, access));
-  if (made.type == FileType::directory) made.xattrs.push_back(xattr_of(kDefaultAcl, *inherited));
   co_return Status();
 }
 

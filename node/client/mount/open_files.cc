@@ -196,6 +196,13 @@ Task<Status> OpenFiles::validate(MountedInode& inode, Duration valid, DropPages 
   co_return Status();
 }
 
+Status OpenFiles::check_unlocked(const OpenFile& file) const {
+  const std::optional<ObjectLock>& lock = file.inode.lock;
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  const ClusterTime time{now, now};
+  return lock && lock->in_force(time) && !lock->is_draft(time) ? file_is_locked("the file", *lock) : Status();
+}
+
 Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool truncate) {
   if (truncate) CO_RETURN_IF_ERROR(check_writable(inode));
   auto use = std::make_unique<FileUse>(*this, inode, FileUse::By::descriptor);
@@ -203,7 +210,7 @@ Task<Result<OpenFiles::Opened>> OpenFiles::open(MountedInode& inode, bool trunca
   if (!is_current_to_read(inode) && !file.known() && !truncate)
     CO_RETURN_IF_ERROR(co_await small_files_.read_ahead(inode));
   if (!is_current_to_read(inode)) CO_RETURN_IF_ERROR(co_await validate(inode, Duration(0)));
-  if (!truncate) CO_RETURN_IF_ERROR(check_plaintext(file.inode));
+  CO_RETURN_IF_ERROR(truncate ? check_unlocked(file) : check_plaintext(file.inode));
   Opened opened{.keep_pages = inode.cached == file.inode.etag};
   inode.cached = file.inode.etag;
   // With old attributes, the program would not read beyond the old end of the file.

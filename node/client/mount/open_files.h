@@ -53,6 +53,8 @@ class OpenFiles {
   };
   // With the current state of the file.
   Task<Result<Opened>> open(MountedInode& inode, bool truncate);
+  // Spares a program the failure of its first write. The nodes decide, by their clocks.
+  Status check_unlocked(const OpenFile& file) const;
   // Opens a file that was just created.
   Descriptor open_created(MountedInode& inode, Inode created);
 

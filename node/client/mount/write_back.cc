@@ -196,8 +196,10 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
         is_permanent(stored.error()) && (file.write_back.batch()->is_retry || !stored.is(Code::stale));
     file.write_back.fail(stored.error());
     const bool closed = file.uses == 1;
-    // What a quota refuses would keep the file from being truncated, and take the buffers that other files need.
-    const bool given_up = permanent || is_quota_exceeded(stored.error()) || (closed && !may_succeed(stored.error()));
+    // What a quota or a lock refuses would keep the file from being truncated, and take the buffers that other files
+    // need.
+    const bool refused = is_quota_exceeded(stored.error()) || stored.is(Code::permission_denied);
+    const bool given_up = permanent || refused || (closed && !may_succeed(stored.error()));
     env_.log().warn("mount", given_up ? "changes of a file are lost" : "cannot store changes yet",
                     Field("inode", inode.id), Field("why", stored.error()));
     if (given_up) give_up(inode, stored.error());
@@ -288,6 +290,7 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   options.change = client_.names().change(client_.timeout());
   options.change.operation = file.write_back.batch()->operation;
   options.change.is_retry = file.write_back.batch()->is_retry;
+  options.change.in_place = true;
   options.attributes.modified = file.written;
   std::string path = file.locked_handle();
   if (path.empty()) path = file.handle;

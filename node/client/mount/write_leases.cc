@@ -134,7 +134,7 @@ std::optional<LeaseUse> FileLeases::for_request(OpenFile& file, bool last) {
   if (!lease.in_inode) return std::nullopt;
   const bool ends = last && lease.state == FileLease::State::returning && file.fresh.empty();
   lease.ending = ends && !file.write_back.batch()->is_retry;
-  return LeaseUse{lease.ending ? LeaseStep::end : LeaseStep::keep, *lease.in_inode};
+  return LeaseUse{lease.ending ? LeaseStep::end : LeaseStep::keep, *lease.in_inode, file.status().changed};
 }
 
 void FileLeases::confirm(MountedInode& inode, const Inode& found, Instant sent) {

@@ -1,11 +1,16 @@
 #include "node/gateway/http/key_clients.h"
 
+#include "base/hash.h"
+#include "base/pool.h"
+#include "node/model/access/access_changes.h"
+#include "node/model/access/access_key.h"
+
 namespace vnetfs::gateway {
 
 namespace {
 
-// Nodes notice after about as long that a key was revoked.
-constexpr Duration kKnownFor = seconds(30);
+// The nodes check the present rights of a key anyway. A right that was added is of use after this time.
+constexpr Duration kKnownFor = seconds(5);
 constexpr std::size_t kKnownMax = 1024;
 constexpr std::size_t kLookupsAtOnce = 32;
 // Each lookup costs a read from several nodes, and needs no credentials.
@@ -17,6 +22,15 @@ constexpr std::size_t kLongPasswordBytes = 32;
 // Each client has connections to all nodes.
 constexpr std::size_t kClientsMax = 64;
 constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
+
+Error too_many_wrong_passwords() {
+  return Error(Code::busy, "too many requests with a wrong secret key came from this address; try again in a minute");
+}
+
+bool is_password_of(const WrappedKey& wrapped, const std::string& password) {
+  const Result<UserKey> key = UserKey::from_passphrase(password, wrapped.origin);
+  return key.ok() && unwrap(wrapped, *key).ok();
+}
 
 }  // namespace
 
@@ -34,6 +48,9 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       known_(kKnownMax),
       guesses_(kGuessersMax),
       wrong_passwords_(kGuessersMax),
+      salt_(env.random().id()),
+      verified_(kKnownMax),
+      verifying_(env.loop(), 1),
       disconnecting_(env.loop()) {}
 
 bool KeyClients::Guesses::admit(Instant now, unsigned more) {
@@ -46,7 +63,46 @@ bool KeyClients::Guesses::admit(Instant now, unsigned more) {
 Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome) {
   if (key.login.password.empty() || key.login.password.size() >= kLongPasswordBytes) return outcome;
   if (wrong_passwords_[peer].admit(env_.now(), outcome.is(Code::unauthenticated) ? 1 : 0)) return outcome;
-  return Error(Code::busy, "too many requests with a wrong secret key came from this address; try again in a minute");
+  return too_many_wrong_passwords();
+}
+
+Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::string password, std::string peer) {
+  // The password may just have been changed.
+  known_.erase(node::sign_in_name(name));
+  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await find(node::sign_in_name(name), peer));
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await verifying_.acquire(1));
+  if (!wrong_passwords_[peer].admit(env_.now(), 0)) co_return too_many_wrong_passwords();
+  auto check = [wrapped = key.password, password] { return wrapped && is_password_of(*wrapped, password); };
+  const bool right = co_await env_.pool().run(std::move(check));
+  if (right) co_return key;
+  wrong_passwords_[peer].admit(env_.now(), 1);
+  co_return Code::unauthenticated;
+}
+
+Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string password, std::string peer,
+                                                DerivedSecrets derived) {
+  const Error wrong(Code::unauthenticated, "the name or the password is wrong");
+  if (password.empty() || name.find(':') != std::string::npos) co_return wrong;
+  const Id credentials = hmac_sha256(salt_.bytes, as_bytes(name + ":" + password));
+  if (const std::string* id = verified_.find(credentials)) {
+    auto known = co_await find(*id, peer);
+    if (!known.is(Code::not_found)) co_return known;
+    verified_.erase(credentials);
+  }
+  auto key = co_await find(name, peer);
+  if (!key.ok() && !key.is(Code::not_found)) co_return key;
+  const bool has_secret = key.ok() && (derived == DerivedSecrets::accept || !key->login.password.empty());
+  if (has_secret && equal_constant_time(as_bytes(password), as_bytes(node::s3_secret_of(*key)))) {
+    CO_RETURN_IF_ERROR(limit_attempts(*key, peer, Status()));
+    co_return key;
+  }
+  Result<net::AccessKey> user = Code::not_found;
+  if (node::check_account_name(name).ok()) user = co_await log_in_user(name, password, peer);
+  if (user.ok()) verified_.put(credentials, node::AccessKeyText::id_of(user->secret));
+  if (user.ok()) co_return user;
+  if (key.ok()) co_return limit_attempts(*key, peer, wrong).error();
+  if (user.is(Code::not_found) || user.is(Code::unauthenticated)) co_return wrong;
+  co_return user;
 }
 
 Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
@@ -96,18 +152,20 @@ Status KeyClients::make_space() {
 Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await client->parts.session.stop(); }
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret) {
+  const Known* known = known_.find(id);
+  const bool administrator = known && is_administrator(known->key);
+  // A name may belong to another key later.
+  if (!node::is_credential_id(id)) id = node::AccessKeyText::id_of(secret);
   if (clients_.find(id) == clients_.end()) {
-    const Known* known = known_.find(id);
-    const bool administrator = known && is_administrator(known->key);
     Status free_space = make_space();
     if (!free_space.ok() && !administrator) co_return free_space.error();
     node::SessionOptions options = common_;
     options.key.secret = secret;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
     if (own_node_) clients_[id]->parts.holders.own = own_node_(id);
-    clients_[id]->parts.administrator = administrator;
   }
   std::shared_ptr<KeyClient> client = clients_[id];
+  if (known) client->parts.administrator = administrator;
   client->used = env_.now();
   if (client->connected) co_return client;
   CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));
@@ -132,7 +190,7 @@ Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
       if (unused_for(id) == Duration(0)) continue;
       auto key = co_await find_(id);
       if (key.is(Code::cancelled)) co_return;
-      const bool revoked = key.is(Code::not_found);
+      const bool revoked = key.is(Code::not_found) || (key.ok() && key->expired);
       if (revoked) known_.erase(id);
       const Duration kept = clients_.size() * gateways > kClientsMax ? kCheckEvery : kUnusedMax;
       if (unused_for(id) <= (revoked ? Duration(0) : kept)) continue;

@@ -49,6 +49,10 @@ class KeyClients {
   // Returns `outcome`, the result of checking a password or a signature of `key`. A short password can be guessed, so
   // after too many `unauthenticated` outcomes from `peer`, the result is `busy` for the right password too.
   Status limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome);
+  // The key for a name and a password: the id or the S3 name of a key with its secret, or the name of a user with the
+  // user's password. `unauthenticated` if they are wrong.
+  enum class DerivedSecrets { accept, refuse };
+  Task<Result<net::AccessKey>> log_in(std::string name, std::string password, std::string peer, DerivedSecrets derived);
   // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
 
@@ -64,6 +68,7 @@ class KeyClients {
     bool admit(Instant now, unsigned more);
   };
   Task<Result<net::AccessKey>> look_up(std::string id);
+  Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer);
   Status make_space();
   Task<void> disconnect(std::shared_ptr<KeyClient> client);
 
@@ -77,7 +82,11 @@ class KeyClients {
   LruCache<std::string, Known> known_;
   LruCache<std::string, Guesses> guesses_;          // by address: lookups of unknown ids, except those that were found
   LruCache<std::string, Guesses> wrong_passwords_;  // by address
-  std::map<std::string, std::shared_ptr<KeyClient>> clients_;
+  // Checking the password of a user is slow on purpose. The ids of their keys, by a salted hash of name and password.
+  const Id salt_;
+  LruCache<Id, std::string> verified_;
+  Semaphore verifying_;
+  std::map<std::string, std::shared_ptr<KeyClient>> clients_;  // by the id of the key
   TaskGroup disconnecting_;
 };
 

@@ -7,6 +7,7 @@
 #include "node/gateway/objects/object_path.h"
 #include "node/model/access/link_rights.h"
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/posix_acl.h"
 
 namespace vnetfs::gateway {
 
@@ -26,8 +27,10 @@ Task<Result<node::ChangeResult>> remove_name(node::ClientParts& client, std::str
 // Removes an empty directory. `in_use` if that would lose something that was set by other means than S3.
 Task<Result<node::ChangeResult>> remove_plain_directory(node::ClientParts& client, std::string path,
                                                         const node::Inode& directory) {
+  // The node knows whether access control lists are inherited.
   auto of_s3 = [](const node::Xattr& xattr) {
-    return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute;
+    return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute ||
+           node::is_acl_name(xattr.name);
   };
   if (!std::ranges::all_of(directory.attributes.xattrs, of_s3)) co_return Code::in_use;
   auto removed = co_await remove_name(client, std::move(path), node::RemoveWhat::plain_directory, node::Precondition());

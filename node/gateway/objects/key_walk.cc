@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "base/bounded_tasks.h"
-#include "node/gateway/objects/escaped_name.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
+#include "node/model/schema/escaped_name.h"
 
 namespace vnetfs::gateway {
 
@@ -43,32 +43,32 @@ std::string before_name(std::string name) {
 
 EscapedWalk::EscapedWalk(BucketDirectories& directories, std::string directory, std::string from, std::uint32_t page)
     : directories_(directories), from_(std::move(from)), page_(page) {
-  const std::string escaped = escape_key(from_);
+  const std::string escaped = node::escape_key(from_);
   std::size_t at = 0;
-  for (; escaped.size() - at > kSegmentBytes; at += kSegmentBytes) {
-    const std::string name = kSegmentBegins + escaped.substr(at, kSegmentBytes) + kSegmentContinues;
+  for (; escaped.size() - at > node::kSegmentBytes; at += node::kSegmentBytes) {
+    const std::string name = node::kSegmentBegins + escaped.substr(at, node::kSegmentBytes) + node::kSegmentContinues;
     enter(directory, escaped.substr(0, at), name);
     directory.append(name).append("/");
   }
-  enter(std::move(directory), escaped.substr(0, at), before_name(kSegmentBegins + escaped.substr(at)));
+  enter(std::move(directory), escaped.substr(0, at), before_name(node::kSegmentBegins + escaped.substr(at)));
 }
 
 void EscapedWalk::enter(std::string path, std::string escaped, std::string after) {
   frames_.push_back({.path = std::move(path), .escaped = std::move(escaped), .after = std::move(after)});
 }
 
-// Other interfaces can create any name here; what escaped_path() cannot have returned is left out.
+// Other interfaces can create any name here; what node::escaped_path() cannot have returned is left out.
 void EscapedWalk::visit(node::ListedInode named) {
   const Frame& frame = frames_.back();
   const std::string_view segment = std::string_view(named.name).substr(1);
-  if (named.name.front() != kSegmentBegins || (segment.empty() && !frame.escaped.empty())) return;
-  if (segment.size() > kSegmentBytes) {
-    const bool continues = segment.size() == kSegmentBytes + 1 && segment.back() == kSegmentContinues;
+  if (named.name.front() != node::kSegmentBegins || (segment.empty() && !frame.escaped.empty())) return;
+  if (segment.size() > node::kSegmentBytes) {
+    const bool continues = segment.size() == node::kSegmentBytes + 1 && segment.back() == node::kSegmentContinues;
     if (continues && named.inode.type == node::FileType::directory)
-      enter(frame.path + named.name + "/", frame.escaped + std::string(segment.substr(0, kSegmentBytes)), "");
+      enter(frame.path + named.name + "/", frame.escaped + std::string(segment.substr(0, node::kSegmentBytes)), "");
     return;
   }
-  auto text = unescape_key(frame.escaped + std::string(segment));
+  auto text = node::unescape_key(frame.escaped + std::string(segment));
   if (!text || *text < from_) return;
   head_ = Entry{std::move(*text), std::move(named.inode)};
 }

@@ -35,6 +35,16 @@ Task<Result<bool>> has_same_content(node::ClientParts& client, const node::Inode
   co_return chunker::etag_of_inline(content.view()) == file.etag;
 }
 
+// What a copy lacks that was made before the file got its lock.
+node::LockChange missing_lock(const node::Inode& file, const node::Inode& copy) {
+  node::LockChange change;
+  const node::ObjectLock wanted = file.lock.value_or(node::ObjectLock()),
+                         present = copy.lock.value_or(node::ObjectLock());
+  if (!present.retention.covers(wanted.retention)) change.retention = wanted.retention;
+  if (wanted.legal_hold && !present.legal_hold) change.legal_hold = true;
+  return change;
+}
+
 }  // namespace
 
 Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
@@ -105,13 +115,15 @@ Task<Status> NoncurrentVersions::copy_attributes(const ObjectFile& file, const O
   if (file.inode.etag != copy.inode.etag)
     node::move_description(wanted.xattrs, to_hex(file.inode.etag), to_hex(copy.inode.etag));
   const bool same_xattrs = wanted.xattrs == present.xattrs && wanted.mode == present.mode;
-  if (same_content && same_xattrs && wanted.modified == present.modified) co_return Status();
+  const node::LockChange lock = missing_lock(file.inode, copy.inode);
+  if (same_content && same_xattrs && wanted.modified == present.modified && lock.empty()) co_return Status();
   // The copy is outdated only if it was read while the file had not changed.
   auto now = co_await client_.names.stat(file.path, false, client_.timeout);
   if (!now.ok() && !is_absent(now.error())) co_return now.error();
   if (!now.ok() || now->version != file.inode.version) co_return Code::precondition_failed;
   if (!same_content) co_return Code::exists;
   node::AttributeChange change;
+  change.lock = lock;
   change.modified = wanted.modified;
   change.mode = wanted.mode;
   change.xattrs = wanted.xattrs;
@@ -159,6 +171,8 @@ Task<Status> NoncurrentVersions::remove_nulls_before(VersionLabel label) const {
     if (!earlier) co_return Status();
     CO_RETURN_IF_ERROR(co_await loop.next());
     Status removed = co_await remove_unchanged(client_, earlier->file);
+    // The later one hides it.
+    if (removed.is(Code::permission_denied)) co_return Status();
     if (!removed.ok() && !removed.is(Code::precondition_failed)) co_return removed;
     co_await remove_if_empty();
   }

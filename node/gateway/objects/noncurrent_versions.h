@@ -62,7 +62,7 @@ class NoncurrentVersions {
   // `precondition_failed` if the caller has to read the file again, and with `exists` if other content has this label.
   Task<Status> keep(const ObjectFile& file, VersionLabel label) const;
   Task<Status> add_marker(VersionLabel label) const;
-  // Removes the null versions that are earlier than this one.
+  // Removes the null versions that are earlier than this one, if the client may.
   Task<Status> remove_nulls_before(VersionLabel label) const;
   // Removes the directory if no version is left in it.
   Task<void> remove_if_empty() const;

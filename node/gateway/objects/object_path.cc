@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/limits.h"
-#include "node/gateway/objects/escaped_name.h"
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/escaped_name.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 
@@ -18,7 +18,7 @@ constexpr std::size_t kBucketNameMin = 3, kBucketNameMax = 63;
 constexpr std::size_t kVersionNameReserve = 40;
 
 std::string path_in(const std::string& directory, std::string_view reserved, std::string_view rest) {
-  return directory + std::string(reserved) + "/" + escaped_path(rest);
+  return directory + std::string(reserved) + "/" + node::escaped_path(rest);
 }
 
 }  // namespace

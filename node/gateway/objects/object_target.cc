@@ -6,11 +6,12 @@
 namespace vnetfs::gateway {
 
 ObjectTarget::ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersioning versioning,
-                           ObjectConditions conditions)
+                           ObjectConditions conditions, node::LockChange lock)
     : client_(client),
       versions_(client, std::move(paths)),
       versioning_(std::move(versioning)),
       conditions_(std::move(conditions)),
+      lock_(std::move(lock)),
       path_(versions_.paths().natural.empty() ? versions_.paths().escaped : versions_.paths().natural) {}
 
 Task<Result<ObjectLocation>> ObjectTarget::locate(SymbolicLinks links) {
@@ -47,6 +48,7 @@ std::string ObjectTarget::other_name() const {
 }
 
 Task<Status> ObjectTarget::prepare(node::Change& change, node::Attributes& attributes) {
+  change.lock = lock_;
   while (true) {
     CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await versioning_());
     const bool versioned = versioning != Versioning::off;

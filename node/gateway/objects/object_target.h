@@ -13,7 +13,8 @@ using FindVersioning = std::function<Task<Result<Versioning>>()>;
 
 class ObjectTarget {
  public:
-  ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersioning versioning, ObjectConditions conditions);
+  ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersioning versioning, ObjectConditions conditions,
+               node::LockChange lock = node::LockChange());
 
   // Where the object is expected to go.
   const std::string& path() const { return path_; }
@@ -45,6 +46,7 @@ class ObjectTarget {
   ObjectVersions versions_;
   const FindVersioning versioning_;
   const ObjectConditions conditions_;
+  const node::LockChange lock_;
   std::string path_;
   std::optional<VersionLabel> label_, announced_;
   ConflictLoop conflicts_{client_.env}, missing_{client_.env, ConflictLoop::kBrief};

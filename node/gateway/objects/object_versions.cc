@@ -179,7 +179,31 @@ Task<Status> ObjectVersions::replace_by_earlier(const ObjectFile& current) {
   co_return Status();
 }
 
-Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectConditions conditions) {
+// The nodes would let a locked file go if an interrupted store has left a copy of it, and then refuse to remove that.
+// They also refuse to remove a retention that is in force, by their clocks.
+Task<Status> ObjectVersions::unlock_version(const ObjectFile& file, bool bypass_governance) {
+  const std::optional<node::ObjectLock>& lock = file.inode.lock;
+  if (lock && lock->legal_hold) co_return node::file_is_locked("the version", *lock);
+  if (!lock || lock->retention.mode == node::RetentionMode::none) co_return Status();
+  node::AttributeChange change;
+  change.lock.retention.emplace();
+  change.lock.bypass_governance = bypass_governance;
+  CO_RETURN_IF_ERROR(co_await set_unchanged(client_, file, std::move(change)));
+  co_return Code::precondition_failed;
+}
+
+Task<Status> ObjectVersions::remove_stored(const ObjectFile& file) {
+  if (parent_of(file.path) != paths_.versions) co_return co_await replace_by_earlier(file);
+  auto place = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
+  if (!place.ok() && !place.is(Code::invalid_path)) co_return place.error();
+  // This gives it an id of its own, or it would be removed next.
+  if (place.ok() && place->file && is_changed_copy(*place->file, file))
+    CO_RETURN_IF_ERROR(co_await keep_current(place->file, Versioning::enabled));
+  co_return co_await remove_unchanged(client_, file);
+}
+
+Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectConditions conditions,
+                                                      bool bypass_governance) {
   Deletion deletion{.version = id};
   // A request that is repeated does not find the version any more, and has to finish what the first one began.
   const auto named = parse_version_label(id);
@@ -193,19 +217,8 @@ Task<Result<Deletion>> ObjectVersions::remove_version(std::string id, ObjectCond
     if (gone && id == kNullVersion && !is_same_version(*gone, file->inode)) break;
     CO_RETURN_IF_ERROR(co_await loop.next());
     CO_RETURN_IF_ERROR(conditions.check(file->inode));
-    Status removed;
-    if (parent_of(file->path) == paths_.versions) {
-      auto place = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
-      if (!place.ok() && !place.is(Code::invalid_path)) co_return place.error();
-      if (place.ok() && place->file && is_changed_copy(*place->file, *file)) {
-        // This gives it an id of its own, or it would be removed next.
-        const auto labelled = co_await keep_current(place->file, Versioning::enabled);
-        if (!labelled.ok()) removed = labelled.error();
-      }
-      if (removed.ok()) removed = co_await remove_unchanged(client_, *file);
-    } else {
-      removed = co_await replace_by_earlier(*file);
-    }
+    Status removed = co_await unlock_version(*file, bypass_governance);
+    if (removed.ok()) removed = co_await remove_stored(*file);
     if (interfered(removed)) continue;
     CO_RETURN_IF_ERROR(std::move(removed));
     conditions = ObjectConditions();

@@ -36,7 +36,7 @@ class ObjectVersions {
   Task<Result<Deletion>> remove_current(Versioning versioning, ObjectConditions conditions);
   // Removes a version for good. If it was the latest, the one before it becomes current. Succeeds if there is none
   // such.
-  Task<Result<Deletion>> remove_version(std::string id, ObjectConditions conditions);
+  Task<Result<Deletion>> remove_version(std::string id, ObjectConditions conditions, bool bypass_governance = false);
 
  private:
   VersionLabel new_label(std::uint64_t sequence, bool null);
@@ -46,6 +46,9 @@ class ObjectVersions {
   Task<Result<std::uint64_t>> retire_current(const std::optional<ObjectFile>& current, Versioning versioning);
   Task<Result<Deletion>> remove_unversioned(ObjectConditions conditions);
   Task<Result<Deletion>> add_marker(Versioning versioning, ObjectConditions conditions);
+  // `precondition_failed` if the caller has to read the file again, also after its retention was bypassed.
+  Task<Status> unlock_version(const ObjectFile& file, bool bypass_governance);
+  Task<Status> remove_stored(const ObjectFile& file);
   Task<Status> replace_by_earlier(const ObjectFile& current);
   // Makes the latest version current if it is earlier than `removed`, and hides a file that is earlier than a delete
   // marker if this operation has `caused` that.

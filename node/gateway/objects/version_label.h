@@ -12,9 +12,8 @@
 namespace vnetfs::gateway {
 
 enum class Versioning { off, enabled, suspended };
-// Of a bucket: "Enabled" or "Suspended".
-inline constexpr std::string_view kVersioningAttribute = "user.s3.versioning";
 using node::kVersionAttribute;
+using node::kVersioningAttribute;
 // The id of the version that was stored while versioning was not enabled.
 inline constexpr std::string_view kNullVersion = "null";
 

@@ -128,8 +128,10 @@ Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const Nonc
     };
     const bool due = std::ranges::any_of(rules_, expires);
     ++newer;
-    if (!due) ++left;
-    if (due) CO_RETURN_IF_ERROR(co_await remove_version(version->file));
+    Status removed;
+    if (due) removed = co_await remove_version(version->file);
+    if (!removed.ok() && !node::is_file_locked(removed.error())) co_return removed;
+    if (!due || !removed.ok()) ++left;
   }
   auto ends_marker = [&](const LifecycleRule& rule) {
     const node::Inode& file = marker->inode;
@@ -212,8 +214,9 @@ Task<Status> LifecyclePass::run() {
     CO_RETURN_IF_ERROR(co_await confirm_());
     Status expired = co_await expire_key(*found);
     if (expired.is(Code::cancelled)) co_return expired;
-    // What a client has changed meanwhile is left to the next pass.
-    if (first.ok() && !expired.is(Code::precondition_failed)) first = std::move(expired);
+    // What a client has changed meanwhile is left to the next pass, and so is what is locked.
+    if (first.ok() && !expired.ok() && !expired.is(Code::precondition_failed) && !node::is_file_locked(expired.error()))
+      first = std::move(expired);
   }
 }
 

@@ -9,6 +9,7 @@
 #include "net/messages/secret.h"
 #include "node/gateway/http/http_message.h"
 #include "node/model/schema/inode.h"
+#include "node/model/schema/object_names.h"
 
 namespace vnetfs::gateway {
 
@@ -52,7 +53,7 @@ std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const s
 
 // The attribute of the bucket. Rules are applied with the rights of the access key that has set them; the proof keeps
 // others who can set attributes from naming that key.
-inline constexpr std::string_view kLifecycleAttribute = "user.s3.lifecycle";
+using node::kLifecycleAttribute;
 struct LifecycleText {
   std::string_view key, proof, xml;
 };

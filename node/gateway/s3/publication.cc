@@ -1,5 +1,6 @@
 #include "node/gateway/s3/publication.h"
 
+#include "net/messages/access.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/model/access/rights.h"
 
@@ -22,7 +23,8 @@ std::string publication_label(const std::string& bucket, const node::Inode& dire
 Task<Result<std::vector<std::string>>> keys_labelled(node::ClientParts& client, std::string label) {
   const net::ListKeysRequest request;
   auto all = co_await client.session.ask<net::ListKeys>(request, client.timeout);
-  if (all.is(Code::permission_denied))
+  // A user would see only the user's own keys.
+  if (all.is(Code::permission_denied) || (all.ok() && !client.administrator))
     co_return Error(Code::permission_denied, "only an administrator can make a bucket public, or private again");
   if (!all.ok()) co_return all.error();
   std::vector<std::string> ids;
@@ -40,8 +42,9 @@ std::string published_key(const node::Inode& directory, Publication kind) {
 bool is_key_of_publication(const net::AccessKey& key, const std::string& bucket, const node::Inode& directory,
                            Publication kind) {
   const auto* rights = dynamic_cast<const node::Rights*>(key.rights.get());
-  return rights && rights->label() == publication_label(bucket, directory, kind) && rights->rules().size() == 1 &&
-         node::to_string(rights->rules().front()) == "r:/" + bucket;
+  // Users choose the labels of their keys.
+  return rights && rights->identity().user.empty() && rights->label() == publication_label(bucket, directory, kind) &&
+         rights->rules().size() == 1 && node::to_string(rights->rules().front()) == "r:/" + bucket;
 }
 
 Task<Status> publish(node::ClientParts& client, std::string bucket, node::Inode directory, Publication kind) {

@@ -6,6 +6,7 @@
 
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/dates.h"
+#include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/key_walk.h"
@@ -13,6 +14,7 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/model/access/rights.h"
 
@@ -78,7 +80,7 @@ Task<Status> check_empty(S3Request& request, std::string path) {
 // Nothing of a removed bucket applies to the next one with its name.
 Task<void> forget_bucket(S3Request& request) {
   const node::Inode& directory = request.settings->directory;
-  if (directory.attributes.xattrs.empty()) co_return;
+  if (directory.attributes.xattrs.empty() && !directory.locking) co_return;
   node::Inode gone{.id = directory.id};
   // A key that stays because the client may not revoke it cannot be used for another bucket.
   static constexpr std::array kKinds = {Publication::acl, Publication::policy, Publication::listing};
@@ -119,6 +121,9 @@ Task<Reply> create_bucket(S3Request& request) {
   if (!acl.empty() && acl != "private" && acl != kPublicRead) co_return refuse(s3::kNoAcls);
   if (acl == kPublicRead && !request.access.rights->administrator())
     co_return refuse(s3::kAccessDenied, "only an administrator can make a bucket public");
+  const bool locking = lower_case(request.head.header("x-amz-bucket-object-lock-enabled")) == "true";
+  if (locking && !(request.rights() && request.rights()->allow(node::Permission::manage, "/" + request.bucket)))
+    co_return refuse(s3::kAccessDenied, "object lock requires the right m (manage) for the bucket");
   auto made = co_await request.client.names.make_directory("/" + request.bucket, false, std::move(attributes),
                                                            request.client.timeout);
   // As in us-east-1 of AWS, the request can be repeated. But it must not seem to make a bucket public or private.
@@ -129,6 +134,7 @@ Task<Reply> create_bucket(S3Request& request) {
     if (!same) co_return refuse(kBucketAlreadyExists);
   }
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
+  if (locking) CO_EXPLAIN_IF_ERROR(co_await enable_object_lock(request), s3::kNoSuchBucket);
   Reply reply;
   if (acl == kPublicRead) reply = co_await set_bucket_acl(request, std::move(*made), std::string(acl));
   reply.head.add("Location", "/" + request.bucket);

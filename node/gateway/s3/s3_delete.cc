@@ -8,6 +8,7 @@
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_body.h"
+#include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
 
 namespace vnetfs::gateway {
@@ -51,7 +52,11 @@ Task<Result<Deletion>> delete_one(S3Request& request, const DeleteRequest& objec
   }
   const bool current = !object.version || (null && versioning == Versioning::off);
   if (current) co_return co_await versions.remove_current(versioning, std::move(conditions));
-  co_return co_await versions.remove_version(*object.version, std::move(conditions));
+  // The nodes take the current version for an ordinary file.
+  const std::string& path = paths->natural.empty() ? paths->escaped : paths->natural;
+  if (!request.rights() || !request.rights()->allow(node::Permission::manage, path))
+    co_return Error(Code::permission_denied, "deleting a version requires the right m (manage)");
+  co_return co_await versions.remove_version(*object.version, std::move(conditions), bypasses_governance(request.head));
 }
 
 // The reply for a bucket that does not exist; deleting what is not there succeeds otherwise.

@@ -8,6 +8,7 @@
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_parts.h"
+#include "node/gateway/s3/lock_settings.h"
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/model/schema/path.h"
@@ -234,6 +235,7 @@ Task<Reply> get_object(S3Request& request) {
   const auto checksum = checksum_of(file.inode);
   if (verifies && checksum) describe(*checksum, response);
   if (!request.anonymous) {
+    describe_lock(file.inode, response);
     override_headers(request.head, response);
     CO_EXPLAIN_IF_ERROR(
         co_await request.sync_metadata.add(request.head, request.client, request.limits, file, response),

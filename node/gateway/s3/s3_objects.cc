@@ -160,13 +160,6 @@ Task<std::optional<Reply>> copy_once(S3Request& request, NamedObject name, KeyPa
 
 }  // namespace
 
-bool demands_lock(const HttpRequest& request) {
-  return std::ranges::any_of(request.headers, [](const HttpField& field) {
-    return field.name.starts_with("x-amz-object-lock") ||
-           (field.name == "x-amz-bucket-object-lock-enabled" && lower_case(field.value) == "true");
-  });
-}
-
 Result<KeyPaths> paths_of_new(const S3Request& request) {
   if (request.key.size() > kKeyMax) return Error(Code::too_large, "a key can have at most 1024 bytes");
   return paths_of(request.bucket, request.key);
@@ -181,7 +174,7 @@ ObjectConditions conditions_in(const HttpRequest& request) {
 
 ObjectTarget target_of(S3Request& request, KeyPaths paths, ObjectConditions conditions) {
   auto versioning = [&request] { return request.buckets.versioning(request.bucket); };
-  return ObjectTarget(request.client, std::move(paths), versioning, std::move(conditions));
+  return ObjectTarget(request.client, std::move(paths), versioning, std::move(conditions), request.lock);
 }
 
 Reply explain_store(const Error& error, const ObjectTarget& target) {

@@ -40,6 +40,7 @@ struct S3Request {
   std::string bucket, key;           // may be empty
   ChunkSignatures signatures;
   RequestedEncryption encryption;
+  node::LockChange lock;  // for the object that is stored
 
   // Null if the key has no rules.
   const node::Rights* rights() const { return dynamic_cast<const node::Rights*>(access.rights.get()); }
@@ -96,8 +97,6 @@ void describe_version(const S3Request& request, const node::Inode& file, HttpRes
 void describe_stored(const S3Request& request, const ObjectTarget& target, const node::Inode& file,
                      HttpResponse& response);
 
-// Whether the request asks for an object lock, on which its client would rely.
-bool demands_lock(const HttpRequest& request);
 // The paths for an object that is to be stored. `too_large` if S3 does not allow such a long key.
 Result<KeyPaths> paths_of_new(const S3Request& request);
 // If-Match and If-None-Match.

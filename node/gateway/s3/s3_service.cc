@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/gateway/s3/s3_encryption.h"
+#include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature.h"
 #include "node/gateway/s3/signature_v2.h"
@@ -74,7 +75,7 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
   if (version && !is_version_id(*version)) return invalid_version;
   if (names_setting(request)) return setting_operation(request.method);
   // With "events", clients of MinIO wait for notifications.
-  if (demands_lock(request) || request.parameter("events")) return not_implemented;
+  if (request.parameter("events")) return not_implemented;
   const std::string_view owner = request.header("x-amz-expected-bucket-owner");
   if (!owner.empty() && owner != kOwner) return belongs_to_another;
   if (name.bucket.empty()) return request.method == "GET" ? list_buckets : not_allowed;
@@ -102,9 +103,9 @@ bool may_change_bucket(const net::AccessKey& key, const std::string& bucket) {
   if (!rights) return false;
   const std::string path = "/" + bucket;
   auto writes_inside = [rights, &path](const node::AccessRule& rule) {
-    return rule.prefix.starts_with(path + "/") && rights->allow(node::Permission::write, rule.prefix);
+    return rule.prefix.starts_with(path + "/") && rights->allow(node::Permission::create, rule.prefix);
   };
-  return rights->allow(node::Permission::write, path) || std::ranges::any_of(rights->rules(), writes_inside);
+  return rights->allow(node::Permission::create, path) || std::ranges::any_of(rights->rules(), writes_inside);
 }
 
 }  // namespace
@@ -152,6 +153,7 @@ Task<Reply> S3Service::perform(HttpConnection& http, Caller caller, TransferLimi
                     .bucket = std::move(name.bucket),
                     .key = std::move(name.key)};
   CO_RETURN_IF_REFUSED(read_encryption(request, request.head));
+  if (changes && !request.key.empty()) CO_RETURN_IF_REFUSED(read_lock(request, request.head));
   // Deletions check each of their keys. An upload can still be aborted.
   if (changes && http.request().method != "DELETE")
     CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);

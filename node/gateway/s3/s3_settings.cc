@@ -9,6 +9,7 @@
 #include "node/gateway/s3/public_policy.h"
 #include "node/gateway/s3/publication.h"
 #include "node/gateway/s3/s3_encryption.h"
+#include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/model/access/rights.h"
 
@@ -50,7 +51,7 @@ constexpr std::array<SettingName, 28> kSettings = {
      {"logging"},
      {"metrics"},
      {"notification"},
-     {"object-lock", absent("ObjectLockConfigurationNotFoundError")},
+     {"object-lock"},
      {"ownershipControls", absent("OwnershipControlsNotFoundError")},
      {"policy", absent("NoSuchBucketPolicy")},
      {"policyStatus", absent("NoSuchBucketPolicy")},
@@ -150,6 +151,7 @@ Task<Reply> put_versioning(S3Request& request, ObjectFile bucket, std::string te
   auto state = read_value(text, "VersioningConfiguration", "Status");
   if (!state.ok() || (*state != "Enabled" && *state != "Suspended")) co_return refuse(s3::kMalformedXml);
   if (*read_value(text, "VersioningConfiguration", "MfaDelete") == "Enabled") co_return refuse(s3::kNotImplemented);
+  if (*state != "Enabled" && has_object_lock(bucket.inode)) co_return refuse(kInvalidBucketState);
   co_return co_await set_attribute_of(request, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
 }
 
@@ -206,7 +208,9 @@ using PutSetting = Task<Reply> (*)(S3Request&, ObjectFile, std::string);
 PutSetting setter_for(std::string_view setting, bool object) {
   if (setting == "tagging") return put_tags;
   if (setting == "acl") return put_acl;
-  if (object) return nullptr;
+  if (object && setting == "retention") return put_retention;
+  if (object) return setting == "legal-hold" ? put_legal_hold : nullptr;
+  if (setting == "object-lock") return put_lock_configuration;
   if (setting == "encryption") return put_encryption;
   if (setting == "cors") return put_cors;
   if (setting == "lifecycle") return put_lifecycle;
@@ -223,6 +227,7 @@ std::string_view attribute_for(std::string_view setting, bool object) {
 }
 
 Reply object_setting(const S3Request& request, std::string_view name, const node::Inode& file) {
+  if (name == "retention" || name == "legal-hold") return lock_setting(request, name, file);
   if (name != "acl" && name != "tagging") return refuse(s3::kNotImplemented);
   const std::vector<node::Xattr>& attributes = file.attributes.xattrs;
   Reply reply = xml_reply(name == "acl" ? acl_xml(text_in(attributes, kAclAttribute) == kPublicRead)
@@ -235,6 +240,7 @@ Reply object_setting(const S3Request& request, std::string_view name, const node
 Reply bucket_setting(const S3Request& request, const SettingName& setting, const node::Inode& directory) {
   const std::string_view name = setting.parameter;
   const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
+  if (name == "object-lock") return lock_setting(request, name, directory);
   if (name == "acl") return xml_reply(acl_xml(!published_key(directory, Publication::acl).empty()));
   if (const HttpFields tags = tags_of(attributes); name == "tagging" && !tags.empty()) return xml_reply(tags_xml(tags));
   if (name == "cors") {
@@ -282,7 +288,8 @@ Task<Reply> get_setting(S3Request& request) {
   const bool hidden = refused.error == &s3::kAccessDenied && !object;
   if (refused.error && !hidden) co_return refused;
   const auto* rights = request.rights();
-  if (hidden && setting.parameter == "versioning" && rights && rights->allow_traversal("/" + request.bucket))
+  const bool needed = setting.parameter == "versioning" || setting.parameter == "object-lock";
+  if (hidden && needed && rights && rights->allow_traversal("/" + request.bucket))
     holder.inode = request.settings->directory;
   co_return object ? object_setting(request, setting.parameter, holder.inode)
                    : bucket_setting(request, setting, holder.inode);

@@ -15,6 +15,7 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_parts.h"
 #include "node/gateway/objects/object_writer.h"
+#include "node/gateway/s3/lock_settings.h"
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/slow_response.h"
@@ -64,11 +65,12 @@ Task<Result<std::string>> new_upload_id(S3Request& request, const KeyPaths& path
   const std::vector<std::string> prefixes = natural_prefixes(request.key);
   for (const std::string& prefix : prefixes) {
     const std::string uploads = uploads_of(request.bucket, prefix);
-    if (!rights->allow(node::Permission::write, uploads)) continue;
-    if (rights->allow(node::Permission::read, uploads)) co_return random_upload_id(request.client.env, prefix.size());
+    if (!rights->allow(node::Permission::create, uploads)) continue;
+    if (rights->allow(node::Permission::read, uploads) && rights->allow(node::Permission::write, uploads))
+      co_return random_upload_id(request.client.env, prefix.size());
     co_return without_signature(random_upload_id(request.client.env, prefix.size() + kPrivateUpload));
   }
-  if (paths.natural.empty() || !rights->allow(node::Permission::write, paths.natural)) co_return denied;
+  if (paths.natural.empty() || !rights->allow(node::Permission::create, paths.natural)) co_return denied;
   // The key is for this path alone. If that is a directory, parts beside it would escape its quota.
   const auto file = co_await request.buckets.find_file(paths.natural);
   if (!file.ok() && !file.is(Code::not_found)) co_return file.error();
@@ -132,6 +134,7 @@ std::string part_path(const std::string& directory, unsigned number) {
 struct Upload {
   std::string directory, key;
   std::vector<node::Xattr> metadata;
+  node::LockChange lock;
   std::string algorithm;                      // of the announced checksums; may be empty
   bool whole_checksum = false;                // that of the object is one of its content
   std::optional<EncryptedLayout> encryption;  // with SSE-C; it has no parts
@@ -165,6 +168,8 @@ Task<Result<Upload>> find_upload(S3Request& request) {
       const std::string_view text = as_text(xattr.value);
       upload.algorithm = std::string(text.substr(0, text.find(' ')));
       upload.whole_checksum = text.ends_with(kWhole);
+    } else if (xattr.name == kUploadLockAttribute) {
+      CO_ASSIGN_OR_RETURN(upload.lock, decode<node::LockChange>(xattr.value));
     } else if (xattr.name == node::kSseCAttribute) {
       upload.encryption.emplace(std::string(as_text(xattr.value)));
     } else {
@@ -436,6 +441,8 @@ Task<Reply> create_upload(S3Request& request) {
   auto checksum = announced_checksum(request.head);
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, checksum.error());
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, request.key));
+  if (!request.lock.empty())
+    set_attribute(*metadata, node::Xattr{std::string(kUploadLockAttribute), encode(request.lock)});
   if (!checksum->empty()) set_attribute(*metadata, text_attribute(kAnnouncedAttribute, *checksum));
   CO_ASSIGN_OR_EXPLAIN(const auto id, co_await new_upload_id(request, paths), s3::kNoSuchKey);
   CO_ASSIGN_OR_EXPLAIN(const auto directory, upload_directory(request, id), s3::kNoSuchKey);
@@ -492,6 +499,7 @@ Task<Reply> complete_upload(S3Request& request) {
   // As with AWS, only checksums need the key. Many clients do not send it otherwise.
   CO_RETURN_IF_REFUSED(unlock_upload(request, object.upload, !object.upload.algorithm.empty()));
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchKey);
+  request.lock = object.upload.lock;
   ObjectTarget target = target_of(request, std::move(paths), conditions_in(request.head));
   Reply found = co_await find_ranges(request, object);
   if (object.ranges.empty()) co_return found;

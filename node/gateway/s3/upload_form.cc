@@ -9,6 +9,7 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
 #include "node/gateway/s3/s3_encryption.h"
+#include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature.h"
 
@@ -152,7 +153,7 @@ Task<Reply> UploadForm::store(S3Request& request) {
   sizes_ = *sizes;
   const auto headers = as_headers(fields);
   if (!headers.ok()) co_return refuse(s3::kMalformedXml);
-  if (demands_lock(*headers)) co_return refuse(s3::kNotImplemented);
+  CO_RETURN_IF_REFUSED(read_lock(request, *headers));
   auto metadata = metadata_in(*headers);
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   CO_RETURN_IF_REFUSED(read_encryption(request, *headers));

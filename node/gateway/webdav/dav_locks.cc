@@ -243,7 +243,7 @@ FindFile DavGuard::within(std::shared_ptr<const net::AccessRights> rights, FindF
 Task<Result<RealPath>> DavGuard::locate(std::string path, bool follow) {
   auto at = co_await paths_.find(std::move(path), follow);
   const auto* known = dynamic_cast<const node::Rights*>(rights_.get());
-  const bool denied = at.ok() && known && !known->allow(node::Permission::write, at->path);
+  const bool denied = at.ok() && known && !known->allow(node::Permission::create, at->path);
   if (denied) co_return may_not_change();
   co_return at;
 }

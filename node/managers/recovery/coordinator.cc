@@ -198,14 +198,17 @@ std::vector<ByteVector> RecoveryCoordinator::restore_keys(std::uint32_t epoch) {
   open.kind = dht::CommandKind::open_session;
   store.operation.session = dht::groups::start_of(epoch) + 1;
   std::size_t bytes = 0;
-  for (const bool administration : {true, false})
-    for (const auto& [id, key] : keys_.known_keys().all()) {
-      if (key.rights->administrator() != administration) continue;
-      for (dht::Write& write : keys_.access().restoring(key)) {
-        bytes += encode(write).size();
-        if (bytes <= kKeyBytesRestored) store.batch.writes.push_back(std::move(write));
-      }
+  auto add = [&](std::vector<dht::Write> writes) {
+    for (dht::Write& write : writes) {
+      bytes += encode(write).size();
+      if (bytes <= kKeyBytesRestored) store.batch.writes.push_back(std::move(write));
     }
+  };
+  for (const bool administration : {true, false}) {
+    for (const auto& [id, key] : keys_.known_keys().all())
+      if (key.rights->administrator() == administration) add(keys_.access().restoring(key));
+    if (administration) add(keys_.known_keys().accounts().changes_since(AccessRecords()).writes);
+  }
   return {dht::encode_command(open), dht::encode_command(store)};
 }
 

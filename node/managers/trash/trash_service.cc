@@ -163,6 +163,7 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(request.path));
   if (!caller.may(Permission::read, path)) co_return caller.denied("read", path);
   if (!caller.may(Permission::write, path)) co_return caller.denied("write", path);
+  if (!caller.may(Permission::manage, path)) co_return caller.cannot_manage("empty the trash", path);
   const ChangeTarget above{.caller = caller, .path = path};
   const Instant until = env_.now() + timeout / 2;
   CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), true, std::move(request.after), timeout / 2));
@@ -262,6 +263,8 @@ Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::Se
           "scheduling snapshots needs an administration key (rwa:/), because they concern the whole cluster");
   CO_ASSIGN_OR_RETURN(Namespace::Base directory,
                       co_await files_.names().find_directory(caller, request.path, Permission::write, timeout));
+  if (!caller.may(Permission::manage, directory.path))
+    co_return caller.cannot_manage("change a policy", directory.path);
   CO_RETURN_IF_ERROR(co_await set_policy(directory.id, request, timeout));
   if (request.trash) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kPolicyKnownAfter));
   co_return co_await describe(directory.id, timeout);

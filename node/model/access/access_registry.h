@@ -1,4 +1,4 @@
-// The cluster's access keys and join tokens, stored as records that every node reads.
+// The cluster's access keys, users, groups and join tokens, stored as records that every node reads.
 #pragma once
 
 #include <functional>
@@ -12,12 +12,11 @@
 #include "dht/records.h"
 #include "net/credentials.h"
 #include "net/join_token.h"
+#include "node/model/access/access_changes.h"
 #include "node/model/access/access_key.h"
-#include "node/model/access/rights.h"
 
 namespace vnetfs::node {
 
-inline constexpr std::size_t kLabelMax = 128;
 inline constexpr std::uint32_t kTokenUsesMax = 1'000;
 inline constexpr Duration kTokenLifeMax = std::chrono::hours(24 * 365);
 
@@ -37,7 +36,7 @@ struct JoinTokenInfo {
   std::optional<NodeId> maker;  // of a machine's token
 };
 
-// Every method is linearizable. A revoked key cannot open new connections; RevokedKeyMonitor closes the existing ones.
+// Every method is linearizable. A revoked key cannot open new connections; KeyMonitor closes the existing ones.
 // An expired token stays until it is revoked, so that a node that presents it gets a specific error.
 class AccessRegistry {
  public:
@@ -52,16 +51,18 @@ class AccessRegistry {
   // The id of the key whose login has this name, or else the name itself, which may be an id.
   Task<Result<std::string>> id_for(std::string name, Duration timeout);
   Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);
-  // `precondition_failed`: no other key could administer the cluster.
+  Task<Result<AccessRecords>> read_all(Duration timeout);
+  // Applies a change for this caller. `precondition_failed`: no key could administer the cluster any more, or only
+  // until it expires. Returns whether some key has lost that right.
+  using Change = std::function<Status(AccessChanges&)>;
+  Task<Result<bool>> change(Rights caller, Change apply, Duration timeout);
   Task<Status> revoke_key(std::string id, Duration timeout);
   Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
-  // All keys by their ids, or the first `max` of them.
-  Task<Result<std::map<std::string, net::AccessKey>>> all_keys(std::size_t max, Duration timeout);
   // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
   // `not_leader` if this node has no replica of it.
   using ReadLocally = std::function<Task<Result<std::optional<ByteVector>>>(const dht::Key&)>;
-  // Reads a key in this way, and returns it as unconfirmed.
-  static Task<Result<net::AccessKey>> find_key_locally(std::string id, const ReadLocally& read);
+  // Reads a key, its user and the user's groups in this way.
+  Task<Result<net::AccessKey>> read_key(std::string id, const ReadLocally& read) const;
   // The writes that store a key again after its records were lost.
   std::vector<dht::Write> restoring(const net::AccessKey& key) const;
   // The partition key of all access keys.
@@ -85,10 +86,12 @@ class AccessRegistry {
   // True for partition keys of access keys and join tokens, whose records must not be shown to anyone.
   static bool keeps(const Id& partition_key);
 
- private:
   std::int64_t wall_now() const;
+
+ private:
   // All records with this partition key.
-  Task<Result<std::vector<dht::Record>>> all(Id partition_key, Duration timeout, std::size_t max = SIZE_MAX);
+  Task<Result<std::vector<dht::Record>>> all(Id partition_key, Duration timeout);
+  Task<Result<std::optional<ByteVector>>> value_of(Instant deadline, dht::Key key);
   Task<Status> add(dht::Key key, ByteVector value, Duration timeout);
 
   std::function<bool(const NodeId&)> is_member_ = [](const NodeId&) { return false; };

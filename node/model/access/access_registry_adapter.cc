@@ -39,7 +39,8 @@ Task<Status> AccessRegistryAdapter::redeem_token(std::string id, NodeId joiner) 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::recall(std::string id) const {
   // The replica also shows whether the key was revoked.
   Result<net::AccessKey> found(Code::not_leader);
-  if (read_locally_) found = co_await AccessRegistry::find_key_locally(id, read_locally_);
+  if (read_locally_) found = co_await registry_.read_key(id, read_locally_);
+  if (found.ok()) found->unconfirmed = true;
   if (found.ok() || found.is(Code::not_found)) co_return found;
   if (auto key = known_.find(id)) co_return std::move(*key);
   co_return found;
@@ -71,11 +72,11 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_by_id_or_name(std::stri
   // A known name also works while the records cannot be read.
   const auto known =
       std::ranges::find_if(known_.all(), [&text](const auto& each) { return each.second.login.name == text; });
-  if (known != known_.all().end()) text = known->first;
-  auto found = co_await find_access_key(text);
+  std::string tried = known != known_.all().end() ? known->first : text;
+  auto found = co_await find_access_key(tried);
   if (!found.is(Code::not_found)) co_return found;
   CO_ASSIGN_OR_RETURN(std::string id, co_await registry_.id_for(text, kAdapterTimeout));
-  if (id == text) co_return found;
+  if (id == tried) co_return found;
   co_return co_await find_access_key(std::move(id));
 }
 

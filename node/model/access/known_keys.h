@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "net/credentials.h"
+#include "node/model/access/access_records.h"
 
 namespace vnetfs::node {
 
@@ -15,7 +15,14 @@ inline constexpr std::size_t kKnownKeysMax = 4096;
 class KnownKeys {
  public:
   // Replaces all keys by the current ones of the cluster, so that revoked keys are forgotten.
-  void replace(std::map<std::string, net::AccessKey> keys) { keys_ = std::move(keys); }
+  void replace(AccessRecords current, std::int64_t now_ns) {
+    keys_.clear();
+    for (const auto& [id, key] : current.keys) remember(id, current.resolve(key, now_ns));
+    current.keys.clear();
+    accounts_ = std::move(current);
+  }
+  // The users and groups as of then.
+  const AccessRecords& accounts() const { return accounts_; }
   void remember(const std::string& id, const net::AccessKey& key) {
     if (keys_.size() < kKnownKeysMax) keys_[id] = key;
   }
@@ -32,6 +39,7 @@ class KnownKeys {
 
  private:
   std::map<std::string, net::AccessKey> keys_;
+  AccessRecords accounts_;
 };
 
 }  // namespace vnetfs::node

@@ -14,22 +14,14 @@ constexpr std::size_t kLinkRightsBytesMax = 2 * kPathMax;
 // Of one resolution. Targets such as "a/../a/.." could make it collect gigabytes of rules otherwise.
 constexpr std::size_t kRestrictionsMax = 128;
 
-// Appends the rules of `from`, as far as `limit` permits the same.
-void add_common_rules(const Rights& from, const Rights& limit, std::vector<AccessRule>& common) {
-  for (const AccessRule& rule : from.rules()) {
-    AccessRule both{.prefix = rule.prefix};
-    for (Permission permission : {Permission::read, Permission::write})
-      if (limit.allow(permission, rule.prefix)) both.permissions |= static_cast<std::uint8_t>(permission);
-    both.permissions &= rule.permissions;
-    if (both.permissions != 0 && std::ranges::find(common, both) == common.end()) common.push_back(std::move(both));
-  }
-}
-
+// The right to create is left out: a key that may write could be made to replace a file through the link.
 Rights common_rights(const Rights& one, const Rights& other) {
   std::vector<AccessRule> common;
-  add_common_rules(one, other, common);
-  add_common_rules(other, one, common);
-  common.resize(std::min(common.size(), kAccessRulesMax));
+  for (AccessRule rule : common_rules(one.rules(), other.rules())) {
+    rule.permissions &= static_cast<std::uint8_t>(Permission::read) | static_cast<std::uint8_t>(Permission::write);
+    if (rule.permissions != 0 && common.size() < kAccessRulesMax && std::ranges::count(common, rule) == 0)
+      common.push_back(std::move(rule));
+  }
   return Rights(std::move(common));
 }
 

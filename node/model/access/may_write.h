@@ -13,9 +13,7 @@ namespace vnetfs::node {
 inline Status check_may_write(const net::RequestContext& context) {
   if (context.peer->role == net::Role::member) return Status();
   const auto* rights = dynamic_cast<const Rights*>(context.peer->rights.get());
-  auto permits = [](const AccessRule& rule) {
-    return (rule.permissions & static_cast<std::uint8_t>(Permission::write)) != 0;
-  };
+  auto permits = [](const AccessRule& rule) { return rule.grants(Permission::create); };
   if (!rights || std::ranges::none_of(rights->rules(), permits)) return Code::permission_denied;
   return Status();
 }

@@ -1,6 +1,7 @@
-// Joining the parts of an upload reads them. So a key that may only write gets a private upload, whose directory it may
-// read. The gateway signs the name of that directory for the key, with a secret that only members know, and does not
-// tell it to the client: so the client can neither read there itself, nor have others store their files there.
+// Joining the parts of an upload reads them. So a key that may only write or create gets a private upload, whose
+// directory it may read and write. The gateway signs the name of that directory for the key, with a secret that only
+// members know, and does not tell it to the client: so the client can neither read there itself, nor have others store
+// their files there.
 //
 // A key for a single file is a guest in the directory of that file. The signature of its upload includes the path of
 // ".vortex-uploads", and permits writing, too.
@@ -44,7 +45,7 @@ inline bool is_in_guest_upload(const Rights& rights, std::string_view path) {
 // Mounts follow symbolic links themselves. With a link into its upload, a key could read what others store through it.
 inline Status check_link_target(const Rights& rights, std::string_view target) {
   auto only_writes = [&rights](const AccessRule& rule) {
-    return rights.allow(Permission::write, rule.prefix) && !rights.allow(Permission::read, rule.prefix);
+    return rights.allow(Permission::create, rule.prefix) && !rights.allow(Permission::read, rule.prefix);
   };
   if (target.find(kUploadsDirectory) == target.npos || std::ranges::none_of(rights.rules(), only_writes))
     return Status();

@@ -12,8 +12,12 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::array<std::pair<char, Permission>, 3> kLetters = {
-    {{'r', Permission::read}, {'w', Permission::write}, {'a', Permission::admin}}};
+constexpr std::array<std::pair<char, Permission>, 5> kLetters = {{{'r', Permission::read},
+                                                                  {'w', Permission::write},
+                                                                  {'c', Permission::create},
+                                                                  {'m', Permission::manage},
+                                                                  {'a', Permission::admin}}};
+constexpr const char* kLettersHint = "; use r (read), w (write), c (create only), m (manage), a (admin)";
 
 bool covers(std::string_view prefix, std::string_view path) {
   if (prefix == "/") return true;
@@ -24,19 +28,50 @@ bool has(const AccessRule& rule, Permission permission) {
   return (rule.permissions & static_cast<std::uint8_t>(permission)) != 0;
 }
 
+// Appends the rules of `from`, as far as `limit` permits the same.
+void add_common_rules(const std::vector<AccessRule>& from, const std::vector<AccessRule>& limit,
+                      std::vector<AccessRule>& common) {
+  for (const AccessRule& rule : from) {
+    AccessRule both{.prefix = rule.prefix};
+    // In this order, what another permission implies is left out.
+    for (Permission permission :
+         {Permission::read, Permission::write, Permission::admin, Permission::create, Permission::manage}) {
+      auto permits = [&](const AccessRule& other) {
+        return other.grants(permission) && covers(other.prefix, rule.prefix);
+      };
+      if (rule.grants(permission) && !both.grants(permission) && std::ranges::any_of(limit, permits))
+        both.permissions |= static_cast<std::uint8_t>(permission);
+    }
+    if (both.permissions != 0 && std::ranges::find(common, both) == common.end()) common.push_back(std::move(both));
+  }
+}
+
 Error wrong_rule(std::string_view text, const std::string& why) {
   return Error(Code::invalid_argument, "access rule \"" + std::string(text) + "\": " + why);
 }
 
 }  // namespace
 
+bool AccessRule::grants(Permission permission) const {
+  if (permission == Permission::create && has(*this, Permission::write)) return true;
+  return has(*this, permission) || (permission == Permission::manage && has(*this, Permission::admin));
+}
+
+std::vector<AccessRule> common_rules(const std::vector<AccessRule>& one, const std::vector<AccessRule>& other) {
+  std::vector<AccessRule> common;
+  add_common_rules(one, other, common);
+  add_common_rules(other, one, common);
+  return common;
+}
+
 Rights Rights::everything() { return Rights({AccessRule{.permissions = kPermissionsAll}}); }
 
 bool Rights::allow(Permission permission, std::string_view path) const {
-  auto permits = [&](const AccessRule& rule) { return has(rule, permission) && covers(rule.prefix, path); };
+  auto permits = [&](const AccessRule& rule) { return rule.grants(permission) && covers(rule.prefix, path); };
   if (std::ranges::any_of(rules_, permits)) return true;
-  if (permission != Permission::admin && is_in_guest_upload(*this, path)) return true;
-  return permission == Permission::read && is_in_own_upload(*this, path) && allow(Permission::write, path);
+  if (permission == Permission::admin || permission == Permission::manage) return false;
+  if (is_in_guest_upload(*this, path)) return true;
+  return permission != Permission::create && is_in_own_upload(*this, path) && allow(Permission::create, path);
 }
 
 bool Rights::allow_traversal(std::string_view path) const {
@@ -65,10 +100,10 @@ Result<AccessRule> parse_access_rule(std::string_view text) {
   for (char letter : text.substr(0, colon)) {
     auto known = std::ranges::find(kLetters, letter, [](const auto& each) { return each.first; });
     if (known == kLetters.end())
-      return wrong_rule(text, std::string("unknown permission '") + letter + "'; use r (read), w (write), a (admin)");
+      return wrong_rule(text, std::string("unknown permission '") + letter + "'" + kLettersHint);
     rule.permissions |= static_cast<std::uint8_t>(known->second);
   }
-  if (rule.permissions == 0) return wrong_rule(text, "it grants no permission; use r (read), w (write), a (admin)");
+  if (rule.permissions == 0) return wrong_rule(text, std::string("it grants no permission") + kLettersHint);
   rule.prefix = text.substr(colon + 1);
   if (!rule.prefix.starts_with('/')) return wrong_rule(text, "the path must begin with /");
   if (rule.prefix.size() > kPathMax) return wrong_rule(text, "the path is too long");
@@ -79,6 +114,22 @@ Result<AccessRule> parse_access_rule(std::string_view text) {
   if (has(rule, Permission::admin) && rule.prefix != "/")
     return wrong_rule(text, "permission 'a' applies to the whole cluster and needs the path /");
   return rule;
+}
+
+Result<std::vector<AccessRule>> parse_access_rules(const std::vector<std::string>& texts) {
+  if (texts.size() > kAccessRulesMax)
+    return Error(Code::invalid_argument, "there can be at most " + std::to_string(kAccessRulesMax) + " rules");
+  std::vector<AccessRule> rules;
+  for (const std::string& text : texts) {
+    ASSIGN_OR_RETURN(rules.emplace_back(), parse_access_rule(text));
+  }
+  return rules;
+}
+
+std::vector<std::string> to_strings(const std::vector<AccessRule>& rules) {
+  std::vector<std::string> texts;
+  for (const AccessRule& rule : rules) texts.push_back(to_string(rule));
+  return texts;
 }
 
 std::string to_string(const AccessRule& rule) {

@@ -1,4 +1,4 @@
-// What an access key permits: reading, writing and administration, each below certain paths.
+// What an access key permits below which paths, and whose it is.
 #pragma once
 
 #include <cstdint>
@@ -15,8 +15,10 @@ namespace vnetfs::node {
 
 enum class Permission : std::uint8_t {
   read = 1,
-  write = 2,  // does not imply reading
-  admin = 4,  // manage nodes, keys and tokens; only valid for "/"
+  write = 2,    // implies `create`, but not `read`
+  admin = 4,    // manage nodes, users, keys and tokens; only valid for "/", and implies `manage`
+  create = 8,   // add files and directories, and change nothing that exists
+  manage = 16,  // change or delete what protects files: policies, snapshots, versions, the trash and object locks
 };
 
 inline constexpr std::uint8_t kPermissionsAll = 7;
@@ -26,14 +28,33 @@ inline constexpr std::size_t kAccessRulesMax = 64;
 struct AccessRule {
   std::string prefix = "/";
   std::uint8_t permissions = 0;
+  bool grants(Permission permission) const;
   bool operator==(const AccessRule&) const = default;
   VORTEX_FIELDS(prefix, permissions)
 };
 
+// What the records of an access key and of its user say, besides the rights that follow from them.
+struct KeyIdentity {
+  std::string key;                 // its id
+  std::string user;                // empty: the key belongs to no user
+  std::uint32_t uid = 0, gid = 0;  // the owner of new files
+  std::string home;
+  std::vector<AccessRule> rules;  // of the key itself. A user's key without any has all rights of the user
+  std::int64_t expires_ns = 0;    // wall time; 0: never
+
+  KeyIdentity() {}
+  // Such a key may manage the keys and the password of its user.
+  bool stands_for_user() const { return !user.empty() && rules.empty(); }
+};
+
 class Rights final : public net::AccessRights {
  public:
-  explicit Rights(std::vector<AccessRule> rules, std::string label = std::string(), Id handle_secret = Id())
-      : rules_(std::move(rules)), label_(std::move(label)), handle_secret_(handle_secret) {}
+  explicit Rights(std::vector<AccessRule> rules, std::string label = std::string(), Id handle_secret = Id(),
+                  KeyIdentity identity = KeyIdentity())
+      : rules_(std::move(rules)),
+        label_(std::move(label)),
+        handle_secret_(handle_secret),
+        identity_(std::move(identity)) {}
   static Rights everything();
 
   // True when a rule grants the permission for this path, which must be absolute and normalized.
@@ -48,15 +69,22 @@ class Rights final : public net::AccessRights {
   const std::string& label() const { return label_; }  // of the access key; may be empty
   // Signs the file handles of the access key. Only members know it.
   const Id& handle_secret() const { return handle_secret_; }
+  const KeyIdentity& identity() const { return identity_; }
 
  private:
   std::vector<AccessRule> rules_;
   std::string label_;
   Id handle_secret_;
+  KeyIdentity identity_;
 };
+
+// The rules that permit what both lists permit.
+std::vector<AccessRule> common_rules(const std::vector<AccessRule>& one, const std::vector<AccessRule>& other);
 
 // Parses rules like "rw:/photos", "r:/" or "rwa:/". The error says what is wrong.
 Result<AccessRule> parse_access_rule(std::string_view text);
+Result<std::vector<AccessRule>> parse_access_rules(const std::vector<std::string>& texts);
 std::string to_string(const AccessRule& rule);
+std::vector<std::string> to_strings(const std::vector<AccessRule>& rules);
 
 }  // namespace vnetfs::node

@@ -6,7 +6,7 @@
 
 #include "net/server.h"
 #include "node/model/access/access_registry_adapter.h"
-#include "node/model/access/revoked_key_monitor.h"
+#include "node/model/access/key_monitor.h"
 
 namespace vnetfs::node {
 
@@ -18,9 +18,7 @@ class ServerKeys final : public ConnectedKeys {
   void confirm(const std::string& key, std::shared_ptr<const net::AccessRights> rights) override {
     server_.confirm_key(key, std::move(rights));
   }
-  void close_revoked(const std::string& key) override {
-    server_.close_key(key, Error(Code::unauthenticated, "the access key was revoked"));
-  }
+  void close(const std::string& key, const Error& reason) override { server_.close_key(key, reason); }
 
  private:
   std::set<std::string> recorded(std::set<std::string> keys) const {

@@ -1,5 +1,7 @@
 #include "node/model/protocol/change.h"
 
+#include <algorithm>
+
 namespace vnetfs::node {
 
 Status check(const Precondition& only_if, const Inode& inode) {
@@ -11,6 +13,11 @@ Status check(const Precondition& only_if, const Inode& inode) {
   if (only_if.etag && *only_if.etag != inode.etag)
     return Error(Code::precondition_failed, "the file has ETag " + to_hex(inode.etag));
   return Status();
+}
+
+FileTime Change::time_of_change(const Inode& file, FileTime now) const {
+  if (!lease || lease->step == LeaseStep::take || lease->changed < file.attributes.changed) return now;
+  return std::clamp(lease->changed, now - kClientClockOff.count(), now + kClientClockOff.count());
 }
 
 void set_mode_owner_and_times(Attributes& attributes, const AttributeChange& change) {

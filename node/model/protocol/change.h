@@ -44,7 +44,22 @@ constexpr LeaseStep max_enum_value(LeaseStep) { return LeaseStep::end; }
 struct LeaseUse {
   LeaseStep step = LeaseStep::keep;
   WriteLease lease;
-  VORTEX_FIELDS(step, lease)
+  FileTime changed = 0;  // the time of change that the client has shown for what it had buffered
+  VORTEX_FIELDS(step, lease, changed)
+};
+
+// Times that the members set otherwise are taken from a client with a lease, if its clock is about right.
+inline constexpr Duration kClientClockOff = std::chrono::minutes(10);
+
+// Only the fields that are set are changed.
+struct LockChange {
+  std::optional<RetentionTerm> retention;
+  std::optional<bool> legal_hold;
+  bool bypass_governance = false;  // a retention in that mode may be shortened or removed
+
+  LockChange() {}
+  bool empty() const { return !retention && !legal_hold; }
+  VORTEX_FIELDS(retention, legal_hold, bypass_governance)
 };
 
 struct Change {
@@ -63,9 +78,15 @@ struct Change {
   std::optional<LeaseUse> lease;
   // A new file does not get the name. It is found as if it had just lost it, so that the client can pin it.
   bool unnamed = false;
+  // More changes of this content may follow, so a lock from the directory begins as a draft (ObjectLock).
+  bool in_place = false;
+  // For a new content, in place of the default of its directory.
+  LockChange lock;
   Change() {}
+  // The time of change that a file gets.
+  FileTime time_of_change(const Inode& file, FileTime now) const;
   // The timeout is that of the request, and the other fields are set by the node.
-  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions, lease, unnamed)
+  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions, lease, unnamed, in_place, lock)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);
@@ -86,12 +107,17 @@ struct AttributeChange {
   bool xattrs_new = false;               // `exists` when one of `xattrs` already exists
   bool xattrs_there = false;             // `not_found` when one of `xattrs` does not exist
   std::optional<FilePolicy> policy;      // of directories
+  std::optional<DirectoryLock> locking;  // of directories
+  LockChange lock;                       // of regular files
+  bool imported_owner = false;  // `uid` and `gid` are those of a local file, and are ignored for the key of a user
 
   AttributeChange() {}
   bool empty() const {
-    return !mode && !uid && !gid && !accessed && !modified && xattrs.empty() && xattrs_gone.empty() && !policy;
+    return !mode && !uid && !gid && !accessed && !modified && xattrs.empty() && xattrs_gone.empty() && !policy &&
+           !locking && lock.empty();
   }
-  VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy, kExtensions)
+  VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy, kExtensions,
+                locking, lock, imported_owner)
 };
 
 // Applies the mode, owner, group, access time and modification time of a change: the parts that cannot fail.

@@ -48,6 +48,12 @@ nlohmann::json file_json(const std::string& path, const Inode& inode) {
                          {"gid", inode.attributes.gid},
                          {"links", inode.links}};
   if (inode.type == FileType::symlink) json["target"] = inode.target;
+  if (inode.lock && (inode.lock->legal_hold || inode.lock->retention.mode != RetentionMode::none)) {
+    const RetentionTerm& retention = inode.lock->retention;
+    json["lock"] = {{"mode", to_string(retention.mode)},
+                    {"until", retention.until == 0 ? nlohmann::json() : nlohmann::json(time_text(retention.until))},
+                    {"legal_hold", inode.lock->legal_hold}};
+  }
   std::uint64_t chunks = 0;
   if (inode.manifest)
     for (const chunker::Record& record : inode.manifest->records)

@@ -11,9 +11,10 @@ const Id kRootDirectory = [] {
 }();
 
 std::size_t estimated_size(const Inode& inode) {
-  constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8, kLeaseBytes = 100;
+  constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
   if (inode.lease) bytes += kLeaseBytes;
+  if (inode.lock || inode.locking) bytes += kLockBytes;
   for (const Xattr& xattr : inode.attributes.xattrs) bytes += kXattrBytes + xattr.name.size() + xattr.value.size();
   return bytes + (inode.manifest ? inode.manifest->records.size() * chunker::kRecordSize : 0);
 }
@@ -31,7 +32,8 @@ Inode to_inode(DirectoryHeader header) {
                .type = FileType::directory,
                .version = header.version,
                .attributes = std::move(header.attributes),
-               .policy = std::move(header.policy)};
+               .policy = std::move(header.policy),
+               .locking = header.locking};
 }
 
 Result<Entry> decode_entry(ByteView bytes) {

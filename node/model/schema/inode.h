@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "chunker/manifest.h"
+#include "node/model/schema/object_lock.h"
 #include "node/model/schema/policy.h"
 #include "node/model/schema/record_codec.h"
 #include "node/model/schema/write_lease.h"
@@ -27,9 +28,6 @@ enum class FileType : std::uint8_t {
 constexpr FileType max_enum_value(FileType) { return FileType::block_device; }
 constexpr bool is_special(FileType type) { return type >= FileType::fifo; }
 
-// Nanoseconds since 1970.
-using FileTime = std::int64_t;
-
 struct Xattr {
   std::string name;
   ByteVector value;
@@ -43,6 +41,8 @@ inline constexpr std::uint32_t kLinksMax = 65'000;
 struct Attributes {
   std::uint32_t mode = 0644;  // permission bits; enforced by mounts only
   std::uint32_t uid = 0, gid = 0;
+  // A request for a new file that sets `born` has all attributes of the file, which then inherits none. The node sets
+  // that time and `changed` itself.
   FileTime accessed = 0, modified = 0, changed = 0, born = 0;
   std::vector<Xattr> xattrs;  // sorted by name
   bool operator==(const Attributes&) const = default;
@@ -69,13 +69,15 @@ struct Inode {
   bool patched = false;  // the content record has small changes (node/model/schema/patches.h) on top of the manifest
   std::optional<WriteLease> lease;  // of a regular file; taking and ending it changes no version
   std::uint64_t holes = 0;          // at least so many of its bytes take no space
+  std::optional<ObjectLock> lock;
+  std::optional<DirectoryLock> locking;
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease, holes)
+                kExtensions, lease, holes, lock, locking)
 };
 
 // About the size of its encoding, and not less.
@@ -112,7 +114,8 @@ struct DirectoryHeader {
   Attributes attributes;
   std::optional<FilePolicy> policy;
   std::string name;  // in the parent
-  VORTEX_FIELDS(id, parent, version, attributes, policy, name)
+  std::optional<DirectoryLock> locking;
+  VORTEX_FIELDS(id, parent, version, attributes, policy, name, kExtensions, locking)
 };
 
 // The inode that clients see. Its modification time may have to be taken from the directory's parts.
@@ -146,7 +149,8 @@ struct PartHeader {
   static constexpr std::uint8_t kFormat = 1;
   Id directory;
   Part part;
-  VORTEX_FIELDS(directory, part)
+  bool plain = false;  // true only if new entries of the directory inherit nothing (inheritance.h)
+  VORTEX_FIELDS(directory, part, kExtensions, plain)
 };
 // Replaces the header when the part is split in two.
 struct PartFork {

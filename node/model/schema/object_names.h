@@ -10,6 +10,9 @@ inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsD
 
 // The place of a file among the versions of its key. A file that is renamed to another key loses it.
 inline constexpr std::string_view kVersionAttribute = "user.s3.version";
+// Of a bucket: "Enabled" or "Suspended"; and its lifecycle rules. Changing them requires the right to manage it.
+inline constexpr std::string_view kVersioningAttribute = "user.s3.versioning",
+                                  kLifecycleAttribute = "user.s3.lifecycle";
 // Of a directory that exists only because keys name it.
 inline constexpr std::string_view kImpliedAttribute = "user.s3.implied";
 // Of such a directory that has been mounted, and therefore outlives its last object.

@@ -3,7 +3,6 @@
 #include "base/backoff.h"
 #include "net/channel.h"
 #include "net/typed_handlers.h"
-#include "node/model/access/access_key.h"
 #include "node/server/admin/upgrades.h"
 #include "node/server/scan/led_records.h"
 
@@ -102,58 +101,16 @@ Task<Result<net::ListTokensResponse>> Administration::answer(net::ListTokensRequ
   co_return response;
 }
 
-Task<Result<net::CreateKeyResponse>> Administration::answer(net::CreateKeyRequest request, Duration timeout) {
-  std::vector<AccessRule> rules;
-  for (const std::string& text : request.rules) {
-    CO_ASSIGN_OR_RETURN(AccessRule rule, parse_access_rule(text));
-    rules.push_back(std::move(rule));
-  }
-  AccessKeyText key{.cluster = membership_.cluster()};
-  CO_ASSIGN_OR_RETURN(key.secret, co_await registry_.create_key(std::move(rules), request.label, timeout));
-  co_return net::CreateKeyResponse{key.to_text(), key.id()};
-}
-
-Task<Result<net::ListKeysResponse>> Administration::answer(net::ListKeysRequest request, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<AccessKeyInfo> keys, co_await registry_.keys(timeout));
-  net::ListKeysResponse response;
-  if (request.only) {
-    CO_ASSIGN_OR_RETURN(request.only, co_await registry_.id_for(*request.only, timeout));
-    CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await registry_.find_key(*request.only, timeout));
-    response.s3_secret = s3_secret_of(key);
-    response.s3_id = key.login.name.empty() ? *request.only : key.login.name;
-  }
-  for (const AccessKeyInfo& info : keys) {
-    if (request.only && info.id != *request.only) continue;
-    net::KeyReport& report = response.keys.emplace_back(net::KeyReport{info.id, info.label, {}, info.created_ns});
-    for (const AccessRule& rule : info.rules) report.rules.push_back(to_string(rule));
-  }
-  co_return response;
-}
-
-// A key that could administer the cluster could also let nodes join, which then knew the cluster secret.
-Task<Status> Administration::answer(net::RevokeKeyRequest request, Duration timeout) {
-  Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(request.id, co_await registry_.id_for(request.id, timeout));
-  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await registry_.find_key(request.id, timeout));
-  CO_RETURN_IF_ERROR(co_await registry_.revoke_key(request.id, deadline - env_.now()));
-  if (!key.rights || !key.rights->administrator()) co_return Status();
-  Status requested = co_await decisions_.request_secret(deadline - env_.now());
-  if (!requested.ok())
-    co_return std::move(requested).error().with_context(
-        "revoked, but the cluster secret was not replaced; run 'vortex secret replace'");
-  co_return Status();
-}
-
 Task<Status> Administration::answer(net::RevokeTokenRequest request, Duration timeout) {
   return registry_.revoke_token(std::move(request.id), timeout);
 }
 
 void Administration::serve(net::Dispatcher& dispatcher) {
   serve_upgrades(env_, dispatcher, membership_, decisions_);
-  dispatcher.on<net::CreateToken, net::ListTokens, net::RevokeToken, net::CreateKey, net::ListKeys, net::RevokeKey,
-                net::ReplaceSecret, net::ReadRecords>([this](net::RequestContext context, auto request) {
-    return answer(std::move(request), context.deadline - env_.now());
-  });
+  dispatcher.on<net::CreateToken, net::ListTokens, net::RevokeToken, net::ReplaceSecret, net::ReadRecords>(
+      [this](net::RequestContext context, auto request) {
+        return answer(std::move(request), context.deadline - env_.now());
+      });
 }
 
 }  // namespace vnetfs::node

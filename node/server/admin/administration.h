@@ -1,4 +1,4 @@
-// Serves the requests of administrators about join tokens, access keys, settings and raw records.
+// Serves the requests of administrators about join tokens, settings and raw records.
 #pragma once
 
 #include "dht/cluster/decision_store.h"
@@ -25,9 +25,6 @@ class Administration {
   Task<Result<net::CreateTokenResponse>> answer(net::CreateTokenRequest request, Duration timeout);
   Task<Result<net::ListTokensResponse>> answer(net::ListTokensRequest request, Duration timeout);
   Task<Status> answer(net::RevokeTokenRequest request, Duration timeout);
-  Task<Result<net::CreateKeyResponse>> answer(net::CreateKeyRequest request, Duration timeout);
-  Task<Result<net::ListKeysResponse>> answer(net::ListKeysRequest request, Duration timeout);
-  Task<Status> answer(net::RevokeKeyRequest request, Duration timeout);
   Task<Result<net::ReadRecordsResponse>> answer(net::ReadRecordsRequest request, Duration timeout);
   Task<Status> answer(net::ReplaceSecretRequest, Duration timeout) { return decisions_.request_secret(timeout); }
 

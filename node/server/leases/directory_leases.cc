@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/protocol/client_lease_messages.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/admin/ask_members.h"
@@ -24,8 +25,6 @@ static_assert(kDirectoriesStored < kMembersAnswerWithin);
 constexpr Duration kSlowClientsAwaited = seconds(10);
 // Meanwhile, the other members are awaited, a quota is set, and all are told.
 constexpr Duration kDirectoriesPaused = 2 * kMembersAnswerWithin + seconds(1);
-// Times that the members set otherwise are taken from the client, if its clock is about right.
-constexpr Duration kClientClockOff = std::chrono::minutes(10);
 // A client that holds leases asks for recalls again within this time.
 constexpr Duration kWatchesAgain = milliseconds(250);
 
@@ -95,6 +94,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_ASSIGN_OR_RETURN(const Namespace::Base found,
                       co_await names.find_directory(caller, std::move(request.directory), Permission::write, timeout));
   if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
+  if (is_among_versions(found.path)) co_return not_leased("the directory has versions of objects");
   net::LeaseDirectoryResponse response;
   CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
   net::LeasedFile leased{.file = found.id, .hold = request.hold};

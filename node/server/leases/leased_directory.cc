@@ -8,6 +8,7 @@
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
 
@@ -29,7 +30,8 @@ std::optional<WriteLease> inherited(std::optional<WriteLease> lease) {
 // True if the name has this version of a file that an exclusive lease would cover, or is free for version 0.
 bool is_expected(const Slot& slot, std::uint64_t version) {
   if (!slot.exists()) return version == 0;
-  return slot.entry.inode && slot.entry.inode->version == version && !slot.entry.inode->lease;
+  return slot.entry.inode && slot.entry.inode->version == version && !slot.entry.inode->lease &&
+         !slot.entry.inode->lock;
 }
 
 // A directory with a lease has a single part.
@@ -50,6 +52,8 @@ Task<Result<LoadedHeader>> LeasedDirectory::load() {
 
 Task<Status> LeasedDirectory::grant() {
   CO_ASSIGN_OR_RETURN(const LoadedHeader loaded, co_await load());
+  if (loaded.header.locking)
+    co_return Error(Code::unsupported, "no write lease is granted: the directory has object lock");
   if (const std::optional<WriteLease>& other = loaded.root.lease) {
     if (other->is(lease_)) co_return Status();
     tree_.options().leases->recall(FoundLease::of_directory(id_, *other));
@@ -57,7 +61,7 @@ Task<Status> LeasedDirectory::grant() {
   }
   BatchPlan plan;
   plan.adds_data();
-  plan.require_exists(key_of(id_, RecordKind::part));
+  plan.require_version(key_of(id_, RecordKind::part), loaded.root.header);
   plan.require_absent(key_of(id_, RecordKind::write_lease));
   plan.require_absent(lock_hold_key(id_, lease_.hold));
   write_lease(plan, id_, lease_);
@@ -78,7 +82,7 @@ Task<Status> LeasedDirectory::list(std::string after, net::LeaseDirectoryRespons
     listed.name = as_text(*name_in(record.key, RecordKind::entry));
     if (!lease_.exclusive || listed.name == kSnapshotsName) continue;
     CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.value));
-    if (entry.inode && !entry.inode->lease) listed.inode = std::move(entry.inode);
+    if (entry.inode && !entry.inode->lease && !entry.inode->lock) listed.inode = std::move(entry.inode);
   }
   into.more = !page.next.empty();
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load());
@@ -125,6 +129,7 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   const Tree::Trash not_kept;
   if (to.exists()) CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, to, none, not_kept));
   if (!to.exists()) plan.require_absent(to.location.key());
+  plan.alters(change.name, *from.entry.inode, Effect::destroys);
   plan.require_version(from.location.key(), from.version);
   plan.erase(from.location.key());
   TrashChanges(tx_, plan).note_move(id_, change.name, from.entry.id, to.location);
@@ -142,9 +147,11 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::executed_before(const Ad
 }
 
 LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const LoadedHeader& parent,
-                                                  const NewEntry& entry, std::uint64_t salt) {
+                                                  const NewEntry& entry, std::uint64_t salt,
+                                                  const std::optional<ObjectLock>& lock) {
   const EntryLocation location = location_in(id_, entry.name);
   Inode inode = node::inode_of(entry);
+  if (entry.type == FileType::regular) inode.lock = lock;
   Made made;
   made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, salt, tree_.env().random().id()));
   made.version = inode.version = tree_.first_version();
@@ -154,12 +161,24 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
     plan.write(location.key(), encode_record(entry_with(std::move(inode))));
     return made;
   }
-  const DirectoryHeader header{made.id,   id_, made.version, std::move(inode.attributes), parent.header.policy,
-                               entry.name};
+  DirectoryHeader header{made.id, id_, made.version, std::move(inode.attributes), parent.header.policy, entry.name};
+  if (parent.header.locking) header.locking.emplace();
   plan.write_directory(header);
   plan.write(location.key(), encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
   if (parent.root.lease) write_lease(plan, header.id, *inherited(parent.root.lease));
   return made;
+}
+
+// A directory can have become locking since the client has lost its lease.
+Task<Result<std::optional<ObjectLock>>> LeasedDirectory::lock_of_entries(NamespacePlan& plan,
+                                                                         const DirectoryHeader& header,
+                                                                         EntryLocation here) {
+  if (!header.locking) co_return std::nullopt;
+  CO_ASSIGN_OR_RETURN(const Inheritance passed, co_await tx_.inheritance(here));
+  Change change;
+  change.in_place = true;
+  const LockedAnew file{*plan.targets().front(), passed, change};
+  co_return co_await new_lock(tx_, plan, file);
 }
 
 Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& addition, std::vector<bool>& taken,
@@ -178,7 +197,9 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   }
   CO_ASSIGN_OR_RETURN(Slots slots, co_await read_expected(addition));
   NamespacePlan plan(addition.directory);
-  const EntryLocation here = location_in(id_, std::string());
+  EntryLocation here = location_in(id_, std::string());
+  here.part_version = loaded.root.header;
+  CO_ASSIGN_OR_RETURN(const std::optional<ObjectLock> lock, co_await lock_of_entries(plan, loaded.header, here));
   plan.operation(here, addition.change, id_, 0, tree_.wall_now());
   plan.in_part(here);
   if (added.held) plan.require_exists(lock_hold_key(id_, lease_.hold));
@@ -204,7 +225,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     } else if (!vacated.contains(entry.name)) {
       planned[plan.require_absent(entry_key(id_, entry.name))] = i;
     }
-    added.entries[i] = plan_entry(plan, loaded, entry, addition.salt);
+    added.entries[i] = plan_entry(plan, loaded, entry, addition.salt, lock);
     if (!plan.growth) plan.growth = Growth::of(id_, 0, 0);
     plan.growth->added.bytes += entry.content.size();
     ++plan.growth->added.files;

@@ -58,7 +58,10 @@ class LeasedDirectory {
   Task<Status> read_slot(std::string name, Slot& into);
   // Returns false if the change is left out. Its names are erased from `slots`.
   Task<Result<bool>> plan_change(NamespacePlan& plan, const NameChange& change, const Tree::Trash& trash, Slots& slots);
-  Made plan_entry(NamespacePlan& plan, const LoadedHeader& parent, const NewEntry& entry, std::uint64_t salt);
+  Made plan_entry(NamespacePlan& plan, const LoadedHeader& parent, const NewEntry& entry, std::uint64_t salt,
+                  const std::optional<ObjectLock>& lock);
+  Task<Result<std::optional<ObjectLock>>> lock_of_entries(NamespacePlan& plan, const DirectoryHeader& header,
+                                                          EntryLocation here);
   // What an earlier request has made of the entry, if it still has its name.
   Task<Result<Made>> find_made(const NewEntry& entry, std::uint64_t salt);
 

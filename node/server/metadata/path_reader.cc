@@ -42,7 +42,10 @@ class PathWalk {
       directory = entry->id;
       if (dht::partition_of(directory, partitions_) != state_.number()) break;
       const CachedRead part = get(key_of(directory, RecordKind::part));
-      if (const dht::PackedRecord* header = certain(part)) response.steps.back().part_version = header->version();
+      const dht::PackedRecord* header = certain(part);
+      if (header == nullptr) continue;
+      const auto decoded = decode_record<PartHeader>(header->value());
+      if (decoded.ok() && decoded->plain) response.steps.back().part_version = header->version();
     }
     return response;
   }

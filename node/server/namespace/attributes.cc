@@ -4,8 +4,10 @@
 #include "node/model/access/link_rights.h"
 #include "node/model/protocol/access_time.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/protection_rules.h"
 
 namespace vnetfs::node {
 
@@ -60,6 +62,45 @@ Status check_same_encryption(const Inode& before, const Inode& after) {
       "the file would become unreadable: with SSE-C, user.s3.etag and user.s3.sse-c change only with the content");
 }
 
+bool has_same_xattr(const Attributes& before, const Attributes& after, std::string_view name) {
+  const auto one = std::ranges::find(before.xattrs, name, &Xattr::name);
+  return one == before.xattrs.end() ? std::ranges::count(after.xattrs, name, &Xattr::name) == 0
+                                    : std::ranges::count(after.xattrs, *one) > 0;
+}
+
+// A lock also keeps the time of a file, and what identifies or describes its content.
+Effect effect_of(const Inode& file, const Attributes& after) {
+  const Attributes& before = file.attributes;
+  const bool labelled = std::ranges::count(before.xattrs, kVersionAttribute, &Xattr::name) > 0;
+  auto kept = [&](const Xattr& xattr) {
+    return !describes_content(xattr) || has_same_xattr(before, after, xattr.name);
+  };
+  if (labelled && !has_same_xattr(before, after, kVersionAttribute)) return Effect::destroys;
+  // The gateway completes the attributes of a noncurrent version, for a client that need not have the right to manage.
+  if (!file.lock) return Effect::harmless;
+  return before.modified == after.modified && std::ranges::all_of(before.xattrs, kept) &&
+                 std::ranges::all_of(after.xattrs, kept)
+             ? Effect::harmless
+             : Effect::destroys;
+}
+
+Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header, NamespacePlan& plan, FileTime now) {
+  if (!change.lock.empty()) return Error(Code::is_directory, "a directory has only a default retention");
+  if (change.policy) RETURN_IF_ERROR(validate(*change.policy));
+  if (change.locking) RETURN_IF_ERROR(validate(*change.locking));
+  const DirectoryHeader before = header;
+  header.version = next_version(header.version, now);
+  RETURN_IF_ERROR(apply(change, header.attributes, now));
+  if (change.policy) header.policy = change.policy;
+  // A subdirectory of one that becomes locking keeps its own default.
+  if (change.locking && (change.locking->own || !header.locking)) header.locking = change.locking;
+  if (header.policy != before.policy || header.locking != before.locking) plan.manages("change a policy");
+  for (const std::string_view name : {kVersioningAttribute, kLifecycleAttribute})
+    if (!has_same_xattr(before.attributes, header.attributes, name))
+      plan.manages("change versioning or lifecycle rules");
+  return Status();
+}
+
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
 // itself was found by its id.
 Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id id, EntryLocation location,
@@ -73,18 +114,18 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   const bool renamed = header.parent != location.directory || header.name != location.name;
   if (named && renamed) co_return std::nullopt;
   CO_RETURN_IF_ERROR(check(change.only_if, to_inode(header)));
-  if (attributes.policy) CO_RETURN_IF_ERROR(validate(*attributes.policy));
   FileTime now = tx.now();
   NamespacePlan plan(at);
   if (!attributes.xattrs.empty()) plan.adds_data();
-  header.version = next_version(header.version, now);
-  CO_RETURN_IF_ERROR(apply(attributes, header.attributes, now));
-  if (attributes.policy) header.policy = attributes.policy;
-  // A modification time that is set stays until the entries change, so the times recorded by the parts are removed.
-  if (attributes.modified) {
+  const Inheritance inherited = Inheritance::of(header);
+  CO_RETURN_IF_ERROR(apply_to_directory(attributes, header, plan, now));
+  const bool passes_other = Inheritance::of(header) != inherited;
+  if (attributes.modified || passes_other) {
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
+    if (passes_other) plan.renew_parts(header, parts);
+    // A modification time that is set stays until the entries change, so the times recorded by the parts are removed.
     for (const PartState& part : parts)
-      if (part.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
+      if (part.modified && attributes.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
   }
   if (named) plan.in_part(location);
   plan.unleased(id);
@@ -106,10 +147,11 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory)
     co_return co_await set_directory_at(tx, at, slot.entry.id, std::move(slot.location), change, attributes);
-  if (attributes.policy) co_return Error(Code::not_directory, "only directories have a policy");
+  if (attributes.policy || attributes.locking) co_return Error(Code::not_directory, "only directories have a policy");
   auto loaded = co_await tx.load_inode(slot);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
-  const bool read = is_access_by_reading(attributes), only_lease = change.lease && attributes.empty();
+  const bool read = is_access_by_reading(attributes) && attributes.lock.empty(),
+             only_lease = change.lease && attributes.empty();
   if (!read) CO_RETURN_IF_ERROR(apply_lease(tx.tree().options().leases, *loaded, change));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   FileTime now = tx.now();
@@ -120,12 +162,20 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
       co_return inode;
     times.accessed = *attributes.accessed;
   } else if (!only_lease) {
-    CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, now));
+    CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, change.time_of_change(inode, now)));
     CO_RETURN_IF_ERROR(check_same_encryption(loaded->inode, inode));
     inode.version = next_version(inode.version, now);
   }
   NamespacePlan plan(at);
   if (!attributes.xattrs.empty()) plan.adds_data();
+  // A client with a write lease would acknowledge changes that cannot be stored.
+  const bool takes_lease = change.lease && change.lease->step == LeaseStep::take;
+  plan.allow_creators();
+  plan.alters(at.name, loaded->inode, takes_lease ? Effect::destroys : effect_of(loaded->inode, inode.attributes));
+  if (!attributes.lock.empty()) {
+    CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
+    CO_RETURN_IF_ERROR(co_await change_lock(tx, plan, attributes.lock, inherited.locking.has_value(), inode));
+  }
   plan.unchanged(slot);
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
   if (slot.entry.kind == EntryKind::inode) {

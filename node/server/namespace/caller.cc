@@ -41,9 +41,15 @@ Error Caller::denied(std::string_view action, const Path& path) const {
                "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string());
 }
 
+Error Caller::cannot_manage(std::string_view action, const Path& path) const {
+  return Error(Code::permission_denied, "permission denied: key \"" + name + "\" cannot " + std::string(action) +
+                                            "; that requires the right m (manage) for " + path.to_string());
+}
+
 void Caller::own(Attributes& attributes) const {
-  if (attributes.uid == 0) attributes.uid = uid;
-  if (attributes.gid == 0) attributes.gid = gid;
+  const bool by_user = uid != 0 && attributes.born == 0;
+  if (by_user || attributes.uid == 0) attributes.uid = uid;
+  if (by_user || attributes.gid == 0) attributes.gid = gid;
 }
 
 void Caller::hide_content(const Path& path, Inode& inode) const {
@@ -51,6 +57,7 @@ void Caller::hide_content(const Path& path, Inode& inode) const {
   inode.manifest.reset();
   inode.etag = chunker::Etag();
   inode.uploads.clear();
+  if (inode.lock) inode.lock->original = chunker::Etag();
   std::erase_if(inode.attributes.xattrs, describes_content);
 }
 

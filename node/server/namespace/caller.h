@@ -33,7 +33,8 @@ struct Caller {
   Status check_replicas(std::uint32_t replicas) const;
   // The error for a request that is not permitted; `action` is a verb: "read".
   Error denied(std::string_view action, const Path& path) const;
-  // Sets the owner of a new file, unless the request names one.
+  Error cannot_manage(std::string_view action, const Path& path) const;
+  // Sets the owner of a new file, unless the request names one. A user is the owner unless the attributes are complete.
   void own(Attributes& attributes) const;
   // Removes what would identify the content, unless the caller may read the path: the response to a change must not
   // tell what the file contains.

@@ -24,7 +24,7 @@ Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLoca
 // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
 // was removed meanwhile.
 Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                          const Tree::Trash& trash);
+                          const Tree::Trash& trash, Effect effect = Effect::destroys);
 // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
 Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, bool own_record,
                              const std::optional<Id>& session, bool read_only = false);

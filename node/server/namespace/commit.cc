@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "dht/partition/key_space.h"
-#include "node/server/namespace/tree_transaction.h"
+#include "node/server/namespace/protection_rules.h"
 
 namespace vnetfs::node {
 
@@ -39,15 +39,31 @@ Task<Status> write_modified_before(dht::Records& records, dht::Batch& batch, Ins
   co_return Status();
 }
 
+// A condition that fails is reported instead of the refusal: the change may be another one than planned, such as a
+// replacement instead of a new file.
+Task<Result<dht::Commit>> refuse_if_current(dht::Records& records, dht::Batch batch, Error refusal, Duration timeout) {
+  batch.writes.clear();
+  batch.adds_data = false;
+  auto tested = co_await records.commit(std::move(batch), timeout);
+  if (tested.is(Code::outcome_unknown)) co_return Code::timed_out;
+  if (tested.ok() && tested->done) co_return refusal;
+  co_return tested;
+}
+
 }  // namespace
 
 Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, CommitOutcome& outcome) {
-  // Resolving a path checks this too, so that a caller learns nothing about names that it may not change.
-  for (const ChangeTarget* target : plan.targets())
-    if (!target->caller.may(Permission::write, target->path)) co_return target->caller.denied("write", target->path);
+  bool drafts = true;
+  if (!plan.locked_files().empty()) {
+    CO_ASSIGN_OR_RETURN(drafts, co_await check_locks(*this, plan));
+  }
+  // Resolving a path checks a part of this too, so that a caller learns nothing about names that it may not change.
+  CO_RETURN_IF_ERROR(check_rights(plan, drafts));
+  const Status managed = check_right_to_manage(plan);
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
+  if (!managed.ok()) co_return co_await refuse_if_current(records_, std::move(batch), managed.error(), left());
   if (!in_one_partition(batch, tree_.options()))
     CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
   QuotaGuard* quotas = plan.growth ? tree_.quotas() : nullptr;
@@ -58,14 +74,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   outcome.under_quota = !reservation.ok() || *reservation != nullptr;
   if (reservation.ok()) co_return co_await records_.commit(std::move(batch), left());
   if (reservation.is(Code::cancelled)) co_return reservation.error();
-  // A condition that fails is reported instead of the quota: the change may be another one than planned, such as a
-  // replacement instead of a new file.
-  batch.writes.clear();
-  batch.adds_data = false;
-  auto tested = co_await records_.commit(std::move(batch), left());
-  if (tested.is(Code::outcome_unknown)) co_return Code::timed_out;
-  if (tested.ok() && tested->done) co_return reservation.error();
-  co_return tested;
+  co_return co_await refuse_if_current(records_, std::move(batch), reservation.error(), left());
 }
 
 Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const Change& change) {
@@ -114,8 +123,7 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
     if (outcome.found) co_return outcome;
     Status there = co_await parts_.refresh(missing->directory, missing->part, left());
     directory_gone = there.is(Code::not_found);
-    if (directory_gone && missing->part_version != 0)
-      co_return Error(Code::stale, "the directory was removed meanwhile");
+    if (directory_gone && missing->by_path) co_return Error(Code::stale, "the directory was removed meanwhile");
     CO_RETURN_IF_ERROR(std::move(there));
   }
   co_return outcome;

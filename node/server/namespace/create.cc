@@ -2,13 +2,17 @@
 #include <algorithm>
 
 #include "dht/partition/key_space.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/upload_series.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
+#include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
@@ -20,7 +24,10 @@ namespace {
 // An id near an entry is searched for in so many times the number of partitions.
 constexpr std::uint32_t kIdTries = 16;
 
-void stamp(Attributes& attributes, FileTime now) {
+void stamp(Attributes& attributes, FileType type, const ChangeTarget& at, const Inheritance& inherited, FileTime now) {
+  // The attributes of the directory of an upload are those of the object.
+  if (attributes.born == 0 && !inherited.empty() && std::ranges::count(at.path.names, kUploadsDirectory) == 0)
+    inherited.pass_on(type, at.caller.gid, attributes);
   if (attributes.modified == 0) attributes.modified = now;
   if (attributes.accessed == 0) attributes.accessed = attributes.modified;
   attributes.changed = attributes.born = now;
@@ -110,12 +117,41 @@ Task<Status> plan_copied(TreeTransaction& tx, NamespacePlan& plan, const CopiedF
   co_return Status();
 }
 
+// Whether the file may be replaced at all.
+Status check_replaceable(const Slot& slot, const Change& change) {
+  if (change.only_if.absent) return Code::exists;
+  if (slot.entry.type == FileType::directory) return Code::is_directory;
+  if (slot.entry.type == FileType::symlink) return Error(Code::exists, "the name is a symbolic link");
+  if (is_special(slot.entry.type)) return Error(Code::invalid_argument, "not a regular file");
+  return Status();
+}
+
+// For a file that gets a new content.
+Task<Status> plan_lock(TreeTransaction& tx, NamespacePlan& plan, const LockedAnew& file, const NewContent& content,
+                       Inode& inode) {
+  inode.lock = content.lock;
+  if (!content.lock || !is_among_versions(file.at.path)) {
+    CO_ASSIGN_OR_RETURN(inode.lock, co_await new_lock(tx, plan, file));
+  }
+  co_return Status();
+}
+
+Task<Status> plan_replaced_lock(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, Slot& slot,
+                                const Change& change, const NewContent& content, const Attributes& attributes,
+                                Inode& inode) {
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
+  const LockedAnew file{at, inherited, change};
+  inode.lock.reset();
+  if (content.lock || file.may_get_lock()) CO_RETURN_IF_ERROR(co_await plan_lock(tx, plan, file, content, inode));
+  // The label of a locked file cannot be replaced, so this one must not keep that of its former content.
+  if (inode.lock && std::ranges::count(attributes.xattrs, kVersionAttribute, &Xattr::name) == 0)
+    std::erase_if(inode.attributes.xattrs, [](const Xattr& xattr) { return xattr.name == kVersionAttribute; });
+  co_return Status();
+}
+
 Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot, const Change& change,
                           const NewContent& content, const Attributes& attributes) {
-  if (change.only_if.absent) co_return Code::exists;
-  if (slot.entry.type == FileType::directory) co_return Code::is_directory;
-  if (slot.entry.type == FileType::symlink) co_return Error(Code::exists, "the name is a symbolic link");
-  if (is_special(slot.entry.type)) co_return Error(Code::invalid_argument, "not a regular file");
+  CO_RETURN_IF_ERROR(check_replaceable(slot, change));
   auto loaded = co_await tx.load_inode(slot);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   if (!content.same) CO_RETURN_IF_ERROR(apply_lease(tx.tree().options().leases, *loaded, change));
@@ -133,14 +169,19 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   }
   const Id partition_key = separates ? slot.location.partition_key : loaded->key.partition_key;
   fill(inode, content);
+  NamespacePlan plan(at);
   if (!content.same) {
     inode.version = next_version(inode.version, now) + content.steps.size();
-    inode.attributes.changed = now;
+    inode.attributes.changed = change.time_of_change(inode, now);
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
     if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
     CO_RETURN_IF_ERROR(update_xattrs(inode, loaded->inode.etag, content.copied.has_value(), attributes.xattrs));
+    plan.allow_creators();
+    plan.alters(at.name, loaded->inode,
+                change.in_place || content.keeps_uploads ? Effect::destroys : Effect::supersedes);
+    const bool plain = !inode.lock && !content.lock && change.lock.empty() && tx.passes_nothing(slot.location);
+    if (!plain) CO_RETURN_IF_ERROR(co_await plan_replaced_lock(tx, plan, at, slot, change, content, attributes, inode));
   }
-  NamespacePlan plan(at);
   // Changes that free space are possible on a full disk.
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
   plan.growth = growth_by_content(slot, loaded->inode, inode);
@@ -180,6 +221,7 @@ Task<Attempt> try_make_unnamed(TreeTransaction& tx, NamespacePlan& plan, EntryLo
                                const Change& change) {
   if (inode.size > 0 || inode.lease) co_return Error(Code::invalid_argument, "a file without a name begins empty");
   plan.adds_data();
+  plan.allow_creators();
   plan.in_part(location);
   if (!TrashChanges(tx, plan).keep_file(location, entry_with(inode), 0, std::nullopt)) co_return Code::unsupported;
   plan.operation(location, change, inode, tx.now());
@@ -208,8 +250,14 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   Inode inode{.id = tx.tree().env().random().id(), .version = tx.tree().first_version(), .attributes = attributes};
   // Other small files are hardly ever changed in place, and the search would slow down storing them.
   if (change.lease || content.manifest) inode.id = tx.tree().id_near(slot.location, FileType::regular, inode.id);
-  stamp(inode.attributes, tx.now());
+  Inheritance inherited;
+  if (!tx.passes_nothing(slot.location)) {
+    CO_ASSIGN_OR_RETURN(inherited, co_await tx.inheritance(slot.location));
+  }
+  stamp(inode.attributes, FileType::regular, at, inherited, tx.now());
   fill(inode, content);
+  const LockedAnew file{at, inherited, change};
+  if (content.lock || file.may_get_lock()) CO_RETURN_IF_ERROR(co_await plan_lock(tx, plan, file, content, inode));
   if (!change.only_if.other_name.empty()) {
     Status planned = co_await plan_other_name(tx.tree(), plan, at.directory.id, change.only_if.other_name, tx.left());
     if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
@@ -232,7 +280,8 @@ Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const 
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
   inode.id = tx.tree().env().random().id();
   inode.version = tx.tree().first_version();
-  stamp(inode.attributes, tx.now());
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(location));
+  stamp(inode.attributes, inode.type, at, inherited, tx.now());
   NamespacePlan plan(at);
   Entry entry = entry_with(inode);
   co_return co_await try_make(tx, plan, location, entry, inode, change);
@@ -249,12 +298,14 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   if (parent.is(Code::stale)) co_return tx.removed(at.directory);
   if (!parent.ok()) co_return parent.error();
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(location));
   DirectoryHeader header{.id = tx.tree().id_near(location, FileType::directory, tx.tree().env().random().id()),
                          .parent = at.directory.id,
                          .version = tx.tree().first_version(),
                          .attributes = attributes,
                          .name = at.name};
-  stamp(header.attributes, tx.now());
+  stamp(header.attributes, FileType::directory, at, inherited, tx.now());
+  if (inherited.locking) header.locking.emplace();
   header.policy = parent->header.policy;
   NamespacePlan plan(at);
   plan.write_directory(header);
@@ -269,6 +320,7 @@ Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLoca
                        Inode& inode, const Change& change) {
   FileTime now = tx.now();
   plan.adds_data();
+  plan.allow_creators();
   if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
   plan.in_part(location);
   std::size_t free = plan.name_free(location);

@@ -22,6 +22,11 @@ dht::Version DirectoryParts::version_at(const Id& partition_key, const FoundDire
   return there ? known->header : 0;
 }
 
+dht::Version DirectoryParts::known_version(const Id& partition_key) const {
+  const Place* known = places_.find(partition_key);
+  return known != nullptr ? known->header : 0;
+}
+
 void DirectoryParts::note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header) {
   Place& known = places_[partition_key];
   if (header < known.header) return;  // results may arrive out of order

@@ -32,7 +32,8 @@ struct PartOptions {
 };
 
 // Renaming a directory changes the headers of its parts. So while a part's header has the same version, its directory
-// has the same name and parent, and a change through a path requires that version.
+// has the same name and parent, and a change through a path requires that version. The same holds for what the
+// directory passes on to new entries; only directories that pass on nothing are cached.
 //
 // Invariants: an entry is in exactly one part: one without a fork, or one whose fork is `moving`, or a child of that. A
 // part is split only when the fork above it is not moving. Splits are never undone; all parts of a directory are
@@ -57,6 +58,8 @@ class DirectoryParts {
   // The version of the part's header with which the directory has this place, as far as known. Commits detect an
   // outdated one.
   dht::Version version_at(const Id& partition_key, const FoundDirectory& place) const;
+  // The same for any place.
+  dht::Version known_version(const Id& partition_key) const;
   void note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header);
   void forget_parent(const Id& partition_key) { places_.erase(partition_key); }
   // Fills `state` from the records that a scan from RecordKind::write_lease on has found.

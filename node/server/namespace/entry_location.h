@@ -28,7 +28,7 @@ struct FoundDirectory {
       : id(directory), parent(above), name(std::move(its_name)) {}
 };
 
-// An entry that is to be changed, and for whom. A commit is refused unless the caller may write the path.
+// An entry that is to be changed, and for whom. A commit checks the caller's rights for the path.
 struct ChangeTarget {
   Caller caller;
   Path path;                 // without symbolic links
@@ -47,8 +47,10 @@ struct EntryLocation {
   Part part;
   Id partition_key;
   std::optional<Id> old_partition_key;  // of the parent part, if that is being split and may still have the entry
-  // The version of the part's header that a change through a path requires. 0: the part only has to exist.
+  // The version of the part's header that a change requires, if it relies on the place of the directory or on what that
+  // passes on. 0: the part only has to exist.
   dht::Version part_version = 0;
+  bool by_path = false;
 
   dht::Key key() const { return entry_key(partition_key, name); }
   dht::Key old_key() const { return entry_key(*old_partition_key, name); }

@@ -2,6 +2,7 @@
 #include "node/model/access/link_rights.h"
 #include "node/model/schema/path.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
 
 namespace vnetfs::node {
@@ -36,6 +37,9 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   inode.version = next_version(inode.version, now);
   NamespacePlan plan(at);
   plan.add_target(source);
+  plan.alters(source.name, loaded->inode, Effect::destroys);
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to.location));
+  CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, at, inherited, inode));
   plan.growth = growth_by_link(from, to, inode);
   plan.unchanged(from);
   Entry entry = entry_of(EntryKind::linked, inode.id, inode.type);

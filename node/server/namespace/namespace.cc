@@ -47,7 +47,7 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   handle.directory = found.inode.type == FileType::directory;
   // Changes through a handle do not pass the links again.
   const bool gains =
-      at.links && caller.may(Permission::write, at.path) && !at.links->permit(Permission::write, at.path);
+      at.links && caller.may(Permission::create, at.path) && !at.links->permit(Permission::write, at.path);
   if (!gains) found.handle = handles_.issue(std::move(handle), caller.handle_key());
   co_return found;
 }
@@ -197,7 +197,7 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
   if (parsed.root()) co_return co_await stat(std::move(caller), "/", FollowSymlinks::yes, change.timeout);
   // Usually the parent exists. A caller that may not create the directory may not create any above it either.
   auto last = co_await mkdir_last(caller, path, attributes, change, false);
-  if (!last.is(Code::not_found) || !caller.may(Permission::write, parsed)) co_return last;
+  if (!last.is(Code::not_found) || !caller.may(Permission::create, parsed)) co_return last;
   Attributes usual = attributes;
   std::erase_if(usual.xattrs, [](const Xattr& xattr) { return xattr.name != kImpliedAttribute; });
   Path upper;
@@ -208,7 +208,7 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
     upper.names.push_back(parsed.names[i]);
     // A key for a single file may write to its upload, but not to the directory of all uploads (private_uploads.h).
     const bool of_uploads = i + 2 == parsed.names.size() && parsed.names[i] == kUploadsDirectory;
-    const bool forbidden = !of_uploads && !caller.may(Permission::write, upper);
+    const bool forbidden = !of_uploads && !caller.may(Permission::create, upper);
     // A key does not imply its bucket.
     if (forbidden || (i == 0 && !usual.xattrs.empty())) {
       unmade = forbidden;
@@ -233,9 +233,9 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
 Task<Result<Inode>> Namespace::mkdir_last(Caller caller, std::string path, Attributes attributes, Change change,
                                           bool unmade) {
   CO_ASSIGN_OR_RETURN(Path parsed, Path::parse(path));
-  const Permission right = caller.may(Permission::write, parsed) ? Permission::write : Permission::read;
+  const Permission right = caller.may(Permission::create, parsed) ? Permission::create : Permission::read;
   const Error denied = caller.denied("create", parsed);
-  if (right == Permission::write) {
+  if (right == Permission::create) {
     auto made = co_await mkdir(caller, path, std::move(attributes), change);
     if (made.is(Code::not_found) && unmade) co_return denied;
     if (!made.is(Code::exists)) co_return made;

@@ -63,6 +63,7 @@ class Namespace {
   Task<Result<Resolved>> resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
                                  Duration timeout);
 
+  // These require only the right to create. The commit decides whether the change needs more.
   // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.
   Task<Result<Resolved>> resolve_name(Caller caller, std::string path, Duration timeout);
   // Where the name goes if it is removed.

@@ -4,7 +4,9 @@
 
 #include "base/backoff.h"
 #include "node/model/access/private_uploads.h"
+#include "node/model/schema/inheritance.h"
 #include "node/model/schema/object_names.h"
+#include "node/model/schema/posix_acl.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/namespace.h"
@@ -39,13 +41,21 @@ bool is_place_of_gateway(const Path& path) {
   return std::ranges::any_of(path.names, reserved);
 }
 
+bool has_own_acl(const Inode& directory, const Inode& parent) {
+  Attributes inherited{.mode = 0755};
+  Inheritance::of(parent.attributes, std::nullopt).pass_on(FileType::directory, 0, inherited);
+  std::vector<Xattr> own = directory.attributes.xattrs;
+  std::erase_if(own, [](const Xattr& xattr) { return !is_acl_name(xattr.name); });
+  return !own.empty() && own != inherited.xattrs;
+}
+
 Task<Result<bool>> has_own_settings(Tree& tree, const Resolved& at, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return false;
   const Id directory = entry->id;
   CO_ASSIGN_OR_RETURN(const Inode own, co_await tree.directory(directory, timeout));
   CO_ASSIGN_OR_RETURN(const Inode above, co_await tree.directory(at.directory.id, timeout));
-  if (own.policy != above.policy) co_return true;
+  if (own.policy != above.policy || (own.locking && own.locking->own) || has_own_acl(own, above)) co_return true;
   CO_ASSIGN_OR_RETURN(const auto quota, co_await tree.records().get(quota_key(directory), timeout));
   if (quota || tree.trash().bins().empty()) co_return quota.has_value();
   CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tree.trash().read(directory, timeout));
@@ -117,7 +127,7 @@ Task<Result<Inode>> resolve_and_link(Namespace& names, const Caller& caller, std
 Task<Result<Inode>> resolve_and_set(Namespace& names, const Caller& caller, std::string path, const Change& change,
                                     FollowSymlinks follow, const AttributeChange& attributes) {
   CO_ASSIGN_OR_RETURN(Resolved at,
-                      co_await names.resolve(caller, std::move(path), Permission::write, follow, change.timeout));
+                      co_await names.resolve(caller, std::move(path), Permission::create, follow, change.timeout));
   if (at.root()) co_return co_await names.tree().set(std::move(at), attributes, change);
   if (at.wants_directory) CO_RETURN_IF_ERROR(co_await require_directory(names.tree(), at, change.timeout));
   Change same_file = change;
@@ -227,7 +237,7 @@ Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, c
 
 Task<Result<Inode>> Namespace::put(Caller caller, std::string path, NewContent content, Attributes attributes,
                                    Change change, std::optional<Resolved> known) {
-  CHECK(!known || caller.may(Permission::write, known->path));
+  CHECK(!known || caller.may(Permission::create, known->path));
   caller.own(attributes);
   // `stale` may also mean that the copied file has changed; then the caller copies it again.
   if (content.copied) co_return co_await try_put(caller, std::move(path), change, content, attributes, known);
@@ -267,6 +277,7 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
   CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
   if (attributes.xattrs_gone.size() > kXattrsBytesMax / kXattrOverhead)
     co_return Error(Code::too_large, "no file has that many extended attributes");
+  if (attributes.imported_owner && caller.uid != 0) attributes.uid = attributes.gid = std::nullopt;
   if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->copies()));
   const Path everything;
   const bool unrestricted = caller.may(Permission::read, everything) && caller.may(Permission::write, everything);

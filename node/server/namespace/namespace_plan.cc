@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "dht/partition/limits.h"
+#include "node/model/schema/inheritance.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/session.h"
 
 namespace vnetfs::node {
@@ -11,6 +13,13 @@ namespace {
 constexpr std::size_t kPartsMax = (std::size_t(2) << kPartDepthMax) - 1;
 static_assert(2 * kPartsMax + 64 <= dht::kBatchItemsMax && kPartsMax < dht::kParticipantsMax);
 }  // namespace
+
+void NamespacePlan::alters(const std::string& name, const Inode& file, Effect effect) {
+  // Not by its path, which a handle or the id of a directory can hide.
+  if (effect != Effect::harmless && version_name_of(file) == name) manages("change or delete versions of objects");
+  if (file.lock) locked_.push_back({name, file, effect});
+  alters_unlocked_ = alters_unlocked_ || !file.lock;
+}
 
 void NamespacePlan::in_part(const EntryLocation& location) {
   auto same = [&location](const auto& part) {
@@ -57,7 +66,8 @@ void NamespacePlan::write_modified(const Id& partition_key, FileTime at) {
 
 void NamespacePlan::write_directory(const DirectoryHeader& header) {
   write(key_of(header.id, RecordKind::header), encode_record(header));
-  write(key_of(header.id, RecordKind::part), encode_record(PartHeader{.directory = header.id}));
+  write(key_of(header.id, RecordKind::part),
+        encode_record(PartHeader{header.id, Part(), Inheritance::of(header).empty()}));
 }
 
 void NamespacePlan::write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes) {
@@ -87,12 +97,12 @@ void NamespacePlan::operation(const EntryLocation& location, const Change& chang
   write(std::move(key), encode_record(record));
 }
 
-void NamespacePlan::renew_parts(const Id& directory, const std::vector<PartState>& parts) {
+void NamespacePlan::renew_parts(const DirectoryHeader& directory, const std::vector<PartState>& parts) {
   for (const PartState& part : parts) {
     if (part.header == 0) continue;
     dht::Key key = key_of(part.partition_key, RecordKind::part);
     require_version(key, part.header);
-    write(std::move(key), encode_record(PartHeader{directory, part.part}));
+    write(std::move(key), encode_record(PartHeader{directory.id, part.part, Inheritance::of(directory).empty()}));
   }
 }
 

@@ -12,6 +12,13 @@
 
 namespace vnetfs::node {
 
+// What a change does to a file that exists.
+enum class Effect : std::uint8_t {
+  harmless,    // an object lock permits it
+  supersedes,  // a lock permits it if the file stays as a noncurrent version
+  destroys,    // it changes the content or the name
+};
+
 class NamespacePlan : public BatchPlan {
  public:
   // Targets must outlive the plan. A change of several entries, or for several callers, adds the others.
@@ -21,6 +28,21 @@ class NamespacePlan : public BatchPlan {
 
   // What the change adds, for quotas.
   std::optional<Growth> growth;
+
+  // For the rules of protection_rules.h. Without these calls, the plan requires the right to write.
+  // The plan changes nothing that exists, except for the files that it names with alters().
+  void allow_creators() { for_creators_ = true; }
+  void alters(const std::string& name, const Inode& file, Effect effect);
+  // The plan requires the right to manage. `action` follows "cannot" in the error.
+  void manages(const char* action) { managed_action_ = action; }
+  struct LockedFile {
+    std::string name;
+    Inode file;
+    Effect effect = Effect::destroys;
+  };
+  const std::vector<LockedFile>& locked_files() const { return locked_; }
+  bool is_for_creators() const { return for_creators_ && !alters_unlocked_; }
+  const char* managed_action() const { return managed_action_; }
 
   // Requires that the part exists, and that the directory is still where a path led to it.
   void in_part(const EntryLocation& location);
@@ -43,8 +65,9 @@ class NamespacePlan : public BatchPlan {
                  FileTime now);
   // The same for a change of a file's content, which is a part of the result.
   void operation(const EntryLocation& location, const Change& change, const Inode& result, FileTime now);
-  // Changes the versions of all part headers of a directory, so that changes through its old path fail.
-  void renew_parts(const Id& directory, const std::vector<PartState>& parts);
+  // Changes the versions of all part headers of a directory, so that changes fail that rely on its old path, or on what
+  // it passed on to new entries.
+  void renew_parts(const DirectoryHeader& directory, const std::vector<PartState>& parts);
   // Records the operation of each step. Their versions lead up to that of the result.
   void steps(const EntryLocation& location, const std::vector<ChangeStep>& all, const Inode& result, FileTime now);
   // Removes a directory with all its parts, on condition that they are empty and that it has no snapshots.
@@ -80,6 +103,9 @@ class NamespacePlan : public BatchPlan {
   Part operation_part_;
   std::vector<std::size_t> empty_;
   std::vector<std::size_t> steps_;
+  std::vector<LockedFile> locked_;
+  bool for_creators_ = false, alters_unlocked_ = false;
+  const char* managed_action_ = nullptr;
 };
 
 }  // namespace vnetfs::node

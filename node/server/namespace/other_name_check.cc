@@ -32,7 +32,7 @@ bool permits_other_name(const Caller& caller, const Path& path, std::string_view
   Path named = path;
   named.names.resize(path.names.size() - other->up - 1);
   named.names.insert(named.names.end(), other->names.begin(), other->names.end());
-  return caller.may(Permission::write, named);
+  return caller.may(Permission::create, named);
 }
 
 Task<Status> plan_other_name(Tree& tree, NamespacePlan& plan, Id directory, std::string other_name, Duration timeout) {

@@ -22,8 +22,9 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
     CO_RETURN_IF_ERROR(std::move(free));
   }
   NamespacePlan plan(at);
+  if (!is_rmdir) plan.allow_creators();
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, trash);
+  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, trash, Effect::supersedes);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   FileTime now = tx.now();
   plan.modified(slot.location, now);
@@ -42,7 +43,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
 }  // namespace
 
 Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                          const Tree::Trash& trash) {
+                          const Tree::Trash& trash, Effect effect) {
   TrashChanges trashing(tx, plan);
   FileTime now = tx.now();
   plan.require_version(slot.location.key(), slot.version);
@@ -57,6 +58,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   CO_RETURN_IF_ERROR(check(only_if, loaded.inode));
   Inode& inode = loaded.inode;
+  plan.alters(slot.location.name, inode, effect);
   const bool linked = slot.entry.kind == EntryKind::linked;
   if (linked) plan.require_version(loaded.key, loaded.version);
   bool stays = linked && inode.links > 1;

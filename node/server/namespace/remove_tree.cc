@@ -132,6 +132,7 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   const Duration timeout = change.timeout;
   CO_ASSIGN_OR_RETURN(Resolved at, co_await resolve_name(caller, std::move(path), timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
+  if (!caller.may(Permission::write, at.path)) co_return caller.denied("remove", at.path);
   CO_RETURN_IF_ERROR(co_await check_quota_stays(tree_, caller, at, timeout));
   if (change.is_retry && removed.entries == 0) {
     CO_ASSIGN_OR_RETURN(removed.done, co_await tree_.was_executed(at.directory.id, at.name, change));

@@ -4,9 +4,11 @@
 #include "dht/partition/limits.h"
 #include "node/model/access/link_rights.h"
 #include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/path.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
+#include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
@@ -104,8 +106,13 @@ Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, Re
 
 // The directory gets a new place in its header, and its parts get new versions.
 Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id directory, EntryLocation to,
-                                 const MoverRights& mover) {
+                                 const MoverRights& mover, bool to_locking) {
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(directory));
+  if (loaded.header.locking || to_locking)
+    co_return Error(Code::permission_denied,
+                    "permission denied: no directory can be moved into, out of or within a directory with object lock");
+  auto among_versions = [](const ChangeTarget* target) { return is_among_versions(target->path); };
+  if (std::ranges::any_of(plan.targets(), among_versions)) plan.manages("move versions of objects");
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
   loaded.header.parent = to.directory;
   loaded.header.name = to.name;
@@ -113,39 +120,60 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id di
   if (mover) narrow_link_rights(loaded.header.attributes.xattrs, *mover);
   plan.require_version(loaded.key, loaded.version);
   plan.write(loaded.key, encode_record(loaded.header));
-  plan.renew_parts(directory, parts);
+  plan.renew_parts(loaded.header, parts);
   plan.unleased(directory);
   co_return Status();
 }
 
+// A locked object of S3 may move between its places.
+Effect effect_of_move(const NamespacePlan& plan, const Inode& file, const ChangeTarget& to) {
+  if (!file.lock) return Effect::destroys;
+  const bool same_object =
+      versions_directory_of(plan.targets()[0]->path) == versions_directory_of(plan.targets()[1]->path);
+  const bool stays_listed = !is_among_versions(to.path) || version_name_of(file) == to.name;
+  return same_object && stays_listed ? Effect::harmless : Effect::destroys;
+}
+
 Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, EntryLocation to,
-                       const RenameOptions& options) {
+                       const ChangeTarget& target, const RenameOptions& options) {
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to));
+  plan.in_part(to);
   if (from.entry.kind != EntryKind::inode) plan.write(to.key(), encode_record(from.entry));
-  if (is_directory(from)) co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), options.mover);
+  if (is_directory(from))
+    co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), options.mover,
+                                           inherited.locking.has_value());
   CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(from));
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   TrashChanges(tx, plan).note_move(from.location.partition_key, from.location.name, from.entry.id, to);
   Inode inode = loaded.inode;
+  plan.alters(from.location.name, inode, effect_of_move(plan, inode, target));
+  if (version_name_of(inode) == from.location.name) plan.manages("move versions of objects");
   adjust_to_new_name(inode, options);
+  // A version that becomes current again has had its retention.
+  if (!is_among_versions(plan.targets()[0]->path) && !is_among_versions(plan.targets()[1]->path))
+    CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
   if (from.entry.kind == EntryKind::inode) {
     inode.attributes.changed = tx.now();
     plan.write(to.key(), encode_record(entry_with(inode)));
     co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
   }
   plan.require_version(loaded.key, loaded.version);
-  if (inode.attributes != loaded.inode.attributes) plan.write(loaded.key, encode_record(inode));
+  if (inode.attributes != loaded.inode.attributes || inode.lock != loaded.inode.lock)
+    plan.write(loaded.key, encode_record(inode));
   co_return Status();
 }
 
 Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& from, const Slot& to,
                          RenameOptions options) {
+  const ChangeTarget &source = *plan.targets()[0], &target = *plan.targets()[1];
+  if (!is_directory(from) && !is_directory(to)) plan.allow_creators();
   plan.in_part(from.location);
   plan.in_part(to.location);
   plan.require_version(from.location.key(), from.version);
   if (options.exchange) {
     plan.require_version(to.location.key(), to.version);
-    CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, to, from.location, options));
-    co_return co_await plan_move(tx, plan, from, to.location, options);
+    CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
+    co_return co_await plan_move(tx, plan, to, from.location, source, options);
   }
   if (to.exists()) {
     const Precondition none;
@@ -154,7 +182,7 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
   } else {
     plan.name_free(to.location);
   }
-  CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, options));
+  CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
   plan.erase(from.location.key());
   co_return Status();
 }

@@ -225,7 +225,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   }
   Resolved resolved = walk.resolved();
   resolved.expires = expires;
-  if (right == Permission::write) resolved.above = walk.ids_from_root();
+  if (right != Permission::read) resolved.above = walk.ids_from_root();
   if (resolved.links && !resolved.links->permit(right, resolved.path)) co_return LinkRights::denied(whole);
   if (resolved.path.names != whole.names && !caller.may(right, resolved.path)) co_return denied(whole);
   if (walk.links > 0 && leads_into_upload(whole, resolved.path)) co_return denied(whole);
@@ -236,7 +236,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
 Task<Result<Resolved>> Namespace::resolve_name(Caller caller, std::string path, Duration timeout) {
   bool slash = path.size() > 1 && path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
-  CO_ASSIGN_OR_RETURN(Resolved resolved, co_await resolve(std::move(caller), std::move(path), Permission::write,
+  CO_ASSIGN_OR_RETURN(Resolved resolved, co_await resolve(std::move(caller), std::move(path), Permission::create,
                                                           FollowSymlinks::no, timeout));
   if (resolved.file) co_return Error(Code::invalid_argument, "a file handle has no name that could be changed");
   CO_RETURN_IF_ERROR(co_await check_reserved(resolved, timeout));
@@ -255,14 +255,14 @@ Task<Result<Resolved>> Namespace::resolve_file(Caller caller, std::string path, 
                                                Duration timeout) {
   Resolved at;
   if (FileHandles::begins(path)) {
-    CO_ASSIGN_OR_RETURN(at, co_await resolve(caller, path, Permission::write, FollowSymlinks::no, timeout));
+    CO_ASSIGN_OR_RETURN(at, co_await resolve(caller, path, Permission::create, FollowSymlinks::no, timeout));
     if (at.file) co_return at;
   }
   if (path.ends_with('/') || follow == FollowSymlinks::no) {
     CO_ASSIGN_OR_RETURN(at, co_await resolve_name(std::move(caller), std::move(path), timeout));
   } else {
     CO_ASSIGN_OR_RETURN(
-        at, co_await resolve(std::move(caller), std::move(path), Permission::write, FollowSymlinks::yes, timeout));
+        at, co_await resolve(std::move(caller), std::move(path), Permission::create, FollowSymlinks::yes, timeout));
     CO_RETURN_IF_ERROR(co_await check_reserved(at, timeout));
   }
   if (at.root() || at.wants_directory) co_return Code::is_directory;

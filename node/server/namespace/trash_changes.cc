@@ -6,6 +6,7 @@
 #include "node/model/access/link_rights.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/protection_rules.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -36,7 +37,8 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
   plan.require_version(trashed.key, trashed.version);
   plan.erase(trashed.key);
   TrashChanges changes(tx, plan);
-  auto inode = co_await changes.restore(record, entry, location, at.caller.rights);
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(location));
+  auto inode = co_await changes.restore(record, entry, location, at, inherited);
   if (tx.retries() > 0 || inode.is(Code::stale)) {
     CO_ASSIGN_OR_RETURN(dht::Version version, co_await tx.version_of(trashed.key));
     if (version == 0) co_return Error(Code::expired, "it is not in the trash any more");
@@ -143,8 +145,11 @@ Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
   co_return names.count > 0;
 }
 
-Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to) {
+Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+                                              const Inheritance& inherited) {
   ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
+  if (inherited.locking && !header.locking) header.locking.emplace();
+  if (!inherited.locking && header.locking && !header.locking->own) header.locking.reset();
   // Nodes rely on it that a removed directory never returns.
   entry.id = header.id = tree_.id_near(to, FileType::directory, tree_.env().random().id());
   header.parent = to.directory;
@@ -158,11 +163,12 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
 }
 
 Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entry, const EntryLocation& to,
-                                          const MoverRights& mover) {
+                                          const ChangeTarget& at, const Inheritance& inherited) {
+  const MoverRights& mover = at.caller.rights;
   if (entry.kind == EntryKind::directory) {
     const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
     CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(kept, tx_.left()));
-    CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, entry, to));
+    CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, entry, to, inherited));
     if (!quota) co_return directory;
     plan_.erase(kept);
     plan_.write(quota_key(directory.id), std::move(quota->value));
@@ -177,6 +183,7 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
   note_move(record.partition_key, last_name_of(record), inode.id, to);
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
+  CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx_, at, inherited, inode));
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
   if (entry.kind == EntryKind::inode) {
     entry = entry_with(inode);
@@ -229,6 +236,7 @@ Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, const ChangeTarget
   TreeTransaction tx(tree, timeout);
   while (!batch.empty()) {
     NamespacePlan plan(above);
+    plan.manages("empty the trash");
     TrashChanges changes(tx, plan);
     for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
     auto outcome = co_await tx.commit(plan, change);

@@ -41,6 +41,8 @@ Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, Operation
   inode.target = std::move(now->target);
   inode.device = now->device;
   inode.policy = now->policy;
+  inode.lock = now->lock;
+  inode.locking = now->locking;
   co_return inode;
 }
 
@@ -89,11 +91,18 @@ Tree::Tree(Env& env, dht::Records& records, TreeOptions options)
       options_(options),
       parts_(env, records, options.parts),
       trash_(env, records, options.trash),
+      lock_refusals_(env.metrics().counter("vortex_object_lock_refusals_total",
+                                           "Changes that were refused because of a retention or a legal hold")),
       group_(env.loop()) {}
 
 Task<void> Tree::stop() { co_await group_.stop(); }
 
 FileTime Tree::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
+
+Task<Result<ClusterTime>> Tree::cluster_time() const {
+  if (options_.cluster_time) co_return co_await options_.cluster_time();
+  co_return ClusterTime{wall_now(), wall_now()};
+}
 
 // Based on the time, so that versions of a name grow even if the file is removed and created again, with 12 random bits
 // to distinguish files that are created at the same time.

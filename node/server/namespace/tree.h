@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/metrics.h"
 #include "base/task_group.h"
 #include "dht/records.h"
 #include "node/model/schema/upload.h"
@@ -36,6 +37,8 @@ struct TreeOptions {
   // If set, changes observe its quotas. Must outlive the tree.
   QuotaGuard* quotas = nullptr;
   LeaseGuard* leases = nullptr;  // the same for write leases
+  // For object locks. If not set, the clock of this node decides.
+  std::function<Task<Result<ClusterTime>>()> cluster_time;
   TreeOptions() {}
 };
 
@@ -127,6 +130,8 @@ class Tree {
   // May begin to split the part in the background.
   void entry_made(const EntryLocation& location);
   FileTime wall_now() const;
+  Task<Result<ClusterTime>> cluster_time() const;
+  Counter& lock_refusals() { return lock_refusals_; }
   std::uint64_t first_version();
 
  private:
@@ -139,6 +144,7 @@ class Tree {
   TrashPolicies trash_;
   std::function<void(const dht::Key&)> on_release_;
   std::set<Id> maintained_;  // partition keys of parts that are being maintained
+  Counter& lock_refusals_;
   TaskGroup group_;
 };
 

@@ -184,7 +184,7 @@ Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
   CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(header->value));
   loaded.root.partition_key = id;
   CO_RETURN_IF_ERROR(DirectoryParts::read_markers(page.records, loaded.root));
-  if (loaded.root.header != 0 && !loaded.header.name.empty()) {
+  if (loaded.root.header != 0 && Inheritance::of(loaded.header).empty()) {
     const FoundDirectory place(id, loaded.header.parent, loaded.header.name);
     parts_.note_parent(id, place, loaded.root.header);
   }
@@ -270,26 +270,57 @@ Task<Result<Slot>> TreeTransaction::or_nameless(Result<Slot> found, Id directory
   co_return Slot{.location = location, .entry = entry_of(EntryKind::linked, *file, inode.value.type), .nameless = true};
 }
 
+// The part's header is read first, or at the same moment: if it is unchanged later, the directory was the same since.
+Task<Result<LoadedHeader>> TreeTransaction::load_with_part(const EntryLocation& location, dht::Version& part) {
+  PartState split;
+  if (location.part.depth > 0) {
+    CO_ASSIGN_OR_RETURN(split, co_await parts_.read_part(location.directory, location.part, left()));
+  }
+  CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load_header(location.directory));
+  const DirectoryHeader& header = loaded.header;
+  // Without a header the part was split, which the commit detects.
+  part = location.part.depth > 0 ? split.header : loaded.root.header;
+  if (split.header != 0 && Inheritance::of(header).empty())
+    parts_.note_parent(location.partition_key, FoundDirectory(header.id, header.parent, header.name), part);
+  co_return loaded;
+}
+
 Task<Status> TreeTransaction::require_parent(EntryLocation& location, const FoundDirectory& directory) {
   if (!directory.parent) co_return Status();
+  location.by_path = true;
   location.part_version = parts_.version_at(location.partition_key, directory);
   if (location.part_version != 0) co_return Status();
-  // The part's header is read first, or at the same moment: if it is unchanged later, the directory was here since.
-  PartState part;
-  if (location.part.depth > 0) {
-    CO_ASSIGN_OR_RETURN(part, co_await parts_.read_part(directory.id, location.part, left()));
-  }
-  auto loaded = co_await load_header(directory.id);
+  auto loaded = co_await load_with_part(location, location.part_version);
   if (loaded.is(Code::stale)) co_return removed(directory);
   if (!loaded.ok()) co_return loaded.error();
-  if (location.part.depth == 0) part = loaded->root;
-  const DirectoryHeader& header = loaded->header;
-  if (header.parent != *directory.parent || header.name != directory.name)
+  if (loaded->header.parent != *directory.parent || loaded->header.name != directory.name)
     co_return Error(Code::stale, "the directory was renamed meanwhile");
-  // Without a header the part was split, which the commit detects.
-  location.part_version = part.header;
-  if (location.part_version != 0) parts_.note_parent(location.partition_key, directory, location.part_version);
   co_return Status();
+}
+
+bool TreeTransaction::passes_nothing(EntryLocation& location) {
+  const dht::Version plain = parts_.known_version(location.partition_key);
+  if (location.part_version == 0) location.part_version = plain;
+  return plain != 0 && plain == location.part_version;
+}
+
+Task<Result<Inheritance>> TreeTransaction::inheritance(EntryLocation& location) {
+  if (passes_nothing(location)) co_return Inheritance();
+  dht::Version part = 0;
+  auto loaded = co_await load_with_part(location, part);
+  // The commit fails, unless it concerns a file that has outlived the directory.
+  if (loaded.is(Code::stale)) co_return Inheritance();
+  if (!loaded.ok()) co_return loaded.error();
+  if (location.part_version == 0) location.part_version = part;
+  Inheritance inherited = Inheritance::of(loaded->header);
+  // Locking directories are not moved, so these form no cycle.
+  for (Id above = loaded->header.parent; inherited.locking && !inherited.locking->own;) {
+    CO_ASSIGN_OR_RETURN(const auto header, co_await read_directory_header(records_, above, left()));
+    if (!header.exists() || !header.value.locking) break;
+    inherited.locking = header.value.locking;
+    if (std::exchange(above, header.value.parent) == kRootDirectory) break;
+  }
+  co_return inherited;
 }
 
 }  // namespace vnetfs::node

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/backoff.h"
+#include "node/model/schema/inheritance.h"
 #include "node/server/namespace/namespace_plan.h"
 #include "node/server/namespace/tree.h"
 
@@ -46,6 +47,10 @@ class TreeTransaction {
   bool seems_taken(const Id& directory, const std::string& name);
   // The location for a change of this name. If the entry is still in a part that is being split, it is moved first.
   Task<Result<EntryLocation>> location_to_change(const FoundDirectory& directory, std::string name);
+  // What the directory passes on to a new entry, with the default retention that applies. Makes the location require
+  // that this is still so. The first method returns true if it is known to be nothing.
+  bool passes_nothing(EntryLocation& location);
+  Task<Result<Inheritance>> inheritance(EntryLocation& location);
   // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
   Task<Status> await_lease(Id directory, std::optional<WriteLease> lease);
   // For a change of a file's names, which stay as they are while it has a write lease. Waits until that has ended, and
@@ -80,6 +85,8 @@ class TreeTransaction {
   // Sets the version of the part's header that proves that the directory is still where a path led. `stale` if it is
   // not.
   Task<Status> require_parent(EntryLocation& location, const FoundDirectory& directory);
+  // Loads the header of the directory, and sets `part` to the version that the header of the part had at that time.
+  Task<Result<LoadedHeader>> load_with_part(const EntryLocation& location, dht::Version& part);
   Task<Result<dht::Commit>> commit_batch(NamespacePlan& plan, CommitOutcome& outcome);
 
   Tree& tree_;

@@ -45,6 +45,7 @@ PolicyProgress as_told_to(const Caller& caller, const PolicyProgress& progress) 
 Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::no, timeout));
+  if (!caller.may(Permission::write, at.path)) co_return caller.denied("write", at.path);
   Tree& tree = names_.tree();
   CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(tree, at.directory.id, timeout));
   PolicyProgress progress;

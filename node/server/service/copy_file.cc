@@ -2,12 +2,43 @@
 #include "base/backoff.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/patches.h"
+#include "node/model/schema/posix_acl.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/service/file_service.h"
 #include "node/server/service/local_metadata_client.h"
 
 namespace vnetfs::node {
+
+namespace {
+
+// Whether the S3 gateway keeps the file as a noncurrent version.
+bool is_its_version(const Inode& file, const std::string& to) {
+  const std::string_view name = version_name_of(file);
+  return !name.empty() && to.ends_with("/" + std::string(name));
+}
+
+Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool version) {
+  Attributes attributes = source.attributes;
+  attributes.xattrs = xattrs_for_copy(source);
+  if (version) return attributes;
+  attributes.modified = attributes.accessed = 0;
+  if (caller.uid != 0) {
+    // A user's copy is a new file of that user.
+    attributes.born = 0;
+    std::erase_if(attributes.xattrs, [](const Xattr& xattr) { return is_acl_name(xattr.name); });
+  }
+  return attributes;
+}
+
+std::optional<ObjectLock> lock_of_version(const Inode& source) {
+  if (!source.lock) return std::nullopt;
+  return ObjectLock{
+      .retention = source.lock->retention, .legal_hold = source.lock->legal_hold, .original = source.etag};
+}
+
+}  // namespace
 
 // References a chunk of a file that is being copied. Renews the upload from time to time, so that the garbage collector
 // does not abort it.
@@ -84,13 +115,13 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (patches.log) patches.log->id = env_.random().next();
     source.content = patches.encode();
   }
-  Attributes attributes = source.inode.attributes;
-  attributes.modified = attributes.accessed = 0;
-  attributes.xattrs = xattrs_for_copy(source.inode);
-  caller.own(attributes);
+  const bool version = is_its_version(source.inode, to);
+  Attributes attributes = attributes_of_copy(caller, source.inode, version);
+  const std::optional<ObjectLock> lock = version ? lock_of_version(source.inode) : std::nullopt;
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));
     small.copied = source.copied;
+    small.lock = lock;
     auto stored = co_await names_.put(caller, to, std::move(small), attributes, change);
     // Files in the other directory are not kept inline, or its metadata do not have enough replicas (yet).
     const bool in_chunks = stored.is(Code::too_large) && options_.holders != nullptr;
@@ -106,8 +137,8 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
       content.etag = source.inode.etag;
       content.patches = std::move(source.content);
     }
-
     content.copied = std::move(source.copied);
+    content.lock = lock;
     copied = co_await commit_content(caller, std::move(to), std::move(content), std::move(attributes), change);
     if (copied.ok() || copied.is(Code::outcome_unknown)) co_return copied;
   } else {

@@ -180,13 +180,13 @@ Task<Result<std::optional<OpenedFile>>> FileService::Edit::read(Resolved at) {
 
 Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   Change now = change_;
+  now.in_place = true;
   at.restrict(now);
   const Precondition only_if = now.only_if;
   CO_ASSIGN_OR_RETURN(std::optional<OpenedFile> file, co_await read(std::move(at)));
   Attributes attributes;
   now.timeout = left();
-  now.only_if = Precondition();
-  now.only_if.lock_hold = only_if.lock_hold;
+  now.only_if = Precondition{.lock_hold = only_if.lock_hold};
   if (file) {
     const Inode& inode = file->inode;
     // A link was created since the path was resolved. A handle would lead to it again.

@@ -21,10 +21,11 @@ Id stored_by(const Caller& caller) {
   return sha256(as_bytes(caller.key));
 }
 
-// The label of a client's access key, for messages; its id if it has none.
+// The label of a client's access key, for messages; its user or its id if it has none.
 std::string key_name(const net::PeerInfo& client) {
   const auto* rights = dynamic_cast<const Rights*>(client.rights.get());
-  return rights && !rights->label().empty() ? rights->label() : client.credential;
+  if (rights && !rights->label().empty()) return rights->label();
+  return rights && !rights->identity().user.empty() ? rights->identity().user : client.credential;
 }
 }  // namespace
 
@@ -76,6 +77,8 @@ Caller FileService::caller_of(const net::RequestContext& context) const {
                 .key = context.peer->credential,
                 .rights = std::dynamic_pointer_cast<const Rights>(context.peer->rights)};
   if (!caller.rights) caller.rights = std::make_shared<Rights>(std::vector<AccessRule>());
+  caller.uid = caller.rights->identity().uid;
+  caller.gid = caller.rights->identity().gid;
   // A node can only be drained if enough others remain for all copies.
   if (!caller.rights->administer() && options_.replicas) caller.replicas_max = options_.replicas();
   return caller;

@@ -131,7 +131,7 @@ Task<Result<net::IdentifyFileResponse>> identify_file(Namespace* names, LeaderOf
                                                       net::IdentifyFileRequest request, Duration timeout) {
   auto at = co_await names->resolve(caller, request.path, Permission::read, FollowSymlinks::no, timeout);
   if (at.is(Code::permission_denied))
-    at = co_await names->resolve(caller, request.path, Permission::write, FollowSymlinks::no, timeout);
+    at = co_await names->resolve(caller, request.path, Permission::create, FollowSymlinks::no, timeout);
   if (!at.ok()) co_return at.error();
   if (at->file) co_return Error(Code::invalid_argument, "a file handle is not a name");
   net::IdentifyFileResponse response{.file = at->directory.id};

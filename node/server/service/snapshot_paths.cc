@@ -105,7 +105,7 @@ Task<Result<OpenedFile>> FileService::open_snapshot_path(Caller caller, std::str
 Task<Result<std::optional<Inode>>> FileService::make_snapshot(Caller caller, std::string path, const Change& change) {
   if (!may_be_snapshot(path)) co_return std::optional<Inode>();
   CO_ASSIGN_OR_RETURN(auto place,
-                      co_await options_.snapshots->find(caller, std::move(path), Permission::write, change.timeout));
+                      co_await options_.snapshots->find(caller, std::move(path), Permission::create, change.timeout));
   if (!place) co_return std::optional<Inode>();
   if (place->name.empty()) co_return Code::exists;
   if (place->rest != "/") co_return snapshots_are_read_only();
@@ -119,10 +119,12 @@ Task<Result<std::optional<Inode>>> FileService::make_snapshot(Caller caller, std
 
 Task<Result<bool>> FileService::remove_snapshot(Caller caller, std::string path, bool directory, Change change) {
   if (!may_be_snapshot(path)) co_return false;
-  CO_ASSIGN_OR_RETURN(auto place, co_await options_.snapshots->find(std::move(caller), std::move(path),
-                                                                    Permission::write, change.timeout));
+  CO_ASSIGN_OR_RETURN(auto place,
+                      co_await options_.snapshots->find(caller, std::move(path), Permission::create, change.timeout));
   if (!place) co_return false;
   if (!directory || place->name.empty() || place->rest != "/") co_return snapshots_are_read_only();
+  if (!caller.may(Permission::manage, place->directory.path))
+    co_return caller.cannot_manage("delete snapshots", place->directory.path);
   CO_RETURN_IF_ERROR(co_await options_.snapshots->remove(std::move(*place), std::move(change)));
   co_return true;
 }

@@ -46,7 +46,7 @@ Task<void> guess_keys(Env& env, Lookups* lookups) {
 
 // Each key is looked up for as long as it has a client.
 Task<void> leave_client_unused(Env& env, std::string id, Lookups* lookups) {
-  auto find = [lookups](std::string wanted) { return look_up(lookups, std::move(wanted)); };
+  auto find = [lookups, id](std::string) { return look_up(lookups, id); };
   node::SessionOptions nowhere;
   nowhere.addresses.emplace_back();
   KeyClients keys(env, find, nowhere);

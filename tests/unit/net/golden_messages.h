@@ -6,6 +6,7 @@ namespace vnetfs::net {
 
 // clang-format off
 inline constexpr const char* kGoldenMessages =
+#include "tests/unit/net/golden_messages/access.inc"
 #include "tests/unit/net/golden_messages/admin.inc"
 #include "tests/unit/net/golden_messages/basic.inc"
 #include "tests/unit/net/golden_messages/file_records.inc"

@@ -106,7 +106,8 @@ void expect_round_trip() {
   while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
   for (std::size_t size = 0; size < required.size(); ++size) {
     // So may the last extensions as a whole, which begin with their length.
-    const bool before_extensions = required[size] == bytes.size() - size - 1;
+    Decoder rest(ByteView(bytes).subspan(size));
+    const bool before_extensions = rest.finish_extensible().ok();
     if (!before_extensions) EXPECT(!Decodable(*message).decode(required.first(size)).ok());
   }
   bytes.push_back(1);

@@ -3,7 +3,7 @@
 #include "node/model/access/access_key.h"
 #include "node/model/access/access_registry.h"
 #include "node/model/access/chunk_tokens.h"
-#include "node/model/access/revoked_key_monitor.h"
+#include "node/model/access/key_monitor.h"
 #include "node/model/access/rights.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "tests/sim/world.h"
@@ -50,7 +50,7 @@ class ClientKeys final : public ConnectedKeys {
   std::set<std::string> all() const override { return here_; }
   std::set<std::string> unconfirmed() const override { return {}; }
   void confirm(const std::string&, std::shared_ptr<const net::AccessRights>) override {}
-  void close_revoked(const std::string& key) override { gone_.insert(key); }
+  void close(const std::string& key, const Error&) override { gone_.insert(key); }
 
  private:
   const std::set<std::string>& here_;
@@ -259,7 +259,7 @@ TEST_CASE("clients of a revoked key are disconnected within a minute, and no oth
     here.insert(AccessKeyText::id_of(revoked));
     KnownKeys known;
     ClientKeys clients(here, gone);
-    RevokedKeyMonitor watch(env, book, known, clients);
+    KeyMonitor watch(env, book, known, clients);
     watch.start();
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(60)));
     EXPECT(gone.empty());

@@ -42,7 +42,7 @@ struct BufferingKernel {
   }
   // Creates, writes and closes a file.
   Task<Result<MountedInode*>> put(MountedInode& directory, std::string name, std::string text) {
-    CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(directory, std::move(name), NewInode(), true));
+    CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(directory, std::move(name), NewInode()));
     CO_RETURN_IF_ERROR(co_await kernel.write(*file.descriptor, 0, std::move(text)));
     CO_RETURN_IF_ERROR(co_await mount.files().flush(*file.descriptor));
     co_return file.entry.inode;
@@ -171,7 +171,7 @@ Task<Status> lease_deep(Env&, BufferingKernel& one, FakeKernel& two) {
 
 Task<Status> sync_buffered(Env&, BufferingKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await one.make(one.mount.root(), "new", FileType::directory));
-  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await one.mount.create(*directory, "synced", NewInode(), true));
+  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await one.mount.create(*directory, "synced", NewInode()));
   CO_RETURN_IF_ERROR(co_await one.kernel.write(*file.descriptor, 0, "text"));
   CO_RETURN_IF_ERROR(co_await one.mount.files().sync(*file.descriptor));
   EXPECT((!directory->buffered && !file.entry.inode->buffered));
@@ -238,7 +238,7 @@ Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
 // The lease ends, and the mount is not told.
 Task<Status> store_after_revocation(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "free", "kept"));
-  CO_ASSIGN_OR_RETURN(Mount::Created taken, co_await one.mount.create(one.mount.root(), "taken", NewInode(), true));
+  CO_ASSIGN_OR_RETURN(Mount::Created taken, co_await one.mount.create(one.mount.root(), "taken", NewInode()));
   const WriteLease lease = one.mount.leases().held(one.mount.root().id).lease;
   net::ReturnWriteLeaseRequest end;
   end.session = lease.session;

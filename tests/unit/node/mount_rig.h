@@ -62,7 +62,7 @@ struct FakeKernel final : KernelCache {
     co_return std::move(opened.descriptor);
   }
   Task<Result<OpenFiles::Descriptor>> create(std::string name) {
-    CO_ASSIGN_OR_RETURN(Mount::Created created, co_await mount.create(mount.root(), std::move(name), NewInode(), true));
+    CO_ASSIGN_OR_RETURN(Mount::Created created, co_await mount.create(mount.root(), std::move(name), NewInode()));
     co_return std::move(created.descriptor);
   }
   Task<Status> write(OpenFiles::Use& use, std::uint64_t offset, std::string text, bool append = false) {

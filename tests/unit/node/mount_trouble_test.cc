@@ -68,7 +68,7 @@ Task<Status> outlive_directory(Env& env, MountedCluster cluster) {
   CO_ASSIGN_OR_RETURN(const std::unique_ptr<FakeKernel> home, co_await mount_home(env, cluster, root));
   Mount& mount = home->mount;
   CO_ASSIGN_OR_RETURN(MountedInode * directory, co_await make_mounted_directory(mount, "temporary"));
-  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(*directory, "file", NewInode(), true));
+  CO_ASSIGN_OR_RETURN(Mount::Created file, co_await mount.create(*directory, "file", NewInode()));
   CO_RETURN_IF_ERROR(co_await mount.remove(*directory, "file", RemoveWhat::file));
   CO_RETURN_IF_ERROR(co_await mount.remove(mount.root(), "temporary", RemoveWhat::directory));
   for (const std::size_t size : {10u, 200'000u, 20u}) {

@@ -1,7 +1,8 @@
 // Clients of a simulated cluster: slow uploads, outages, revoked keys, and requests that nodes refuse.
+#include "net/messages/access.h"
 #include "node/client/remote/copy_tree.h"
 #include "node/client/remote/store_with_retries.h"
-#include "node/model/access/revoked_key_monitor.h"
+#include "node/model/access/key_monitor.h"
 #include "tests/unit/node/mount_rig.h"
 
 namespace vnetfs::node {
@@ -43,7 +44,7 @@ Task<Status> revoke_connected_key(Env& env, MountedCluster cluster) {
   const net::RevokeKeyRequest revocation{made.id};
   CO_RETURN_IF_ERROR(co_await root.session.ask<net::RevokeKey>(revocation, kRemoteTimeout));
   // The requests keep its connections in use.
-  for (const Instant end = env.now() + kRevokedKeyCheckInterval + seconds(5); env.now() < end;) {
+  for (const Instant end = env.now() + kKeyCheckInterval + seconds(5); env.now() < end;) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(1)));
     found = co_await user.names.stat("/", true, kRemoteTimeout);
   }

@@ -77,14 +77,14 @@ void expect_golden(const std::string& name) {
   auto again = decode_record<T>(bytes);
   REQUIRE(again.ok());
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
-  // Extensions at the end may be missing.
-  const std::size_t of_lease = 3, of_inode = 2 + 3 * Id::kSize + of_lease + sizeof(Inode::holes);
-  if (name == "RetentionPolicy") bytes.pop_back();
-  if (name == "WriteLease") bytes.resize(bytes.size() - of_lease);
-  if (name == "Inode") bytes.resize(bytes.size() - of_inode);
-  if (name == "Entry") bytes.resize(bytes.size() - of_inode - 1);
-  if (name == "SnapshotRecord") bytes.resize(bytes.size() - 2);
-  for (std::size_t size = 0; size < bytes.size(); ++size) EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
+  // Only extensions at the end may be missing: those of the record, and before them those of its last field.
+  auto is_extensions = [](ByteView part) { return Decoder(part).finish_extensible().ok(); };
+  const std::size_t end_of_field = name == "Entry" || name == "SnapshotRecord" ? bytes.size() - 1 : bytes.size();
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    const ByteView missing = ByteView(bytes).subspan(size);
+    if (!is_extensions(missing) && !is_extensions(missing.first(end_of_field - size)))
+      EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
+  }
   bytes[0] = T::kFormat + 1;
   EXPECT(decode_record<T>(bytes).is(Code::unsupported_version));
 }
@@ -95,7 +95,8 @@ TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - 2 - sizeof(inode.holes)))), bytes);
+  const std::size_t extensions = 4 + sizeof(inode.holes);
+  EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - extensions))), bytes);
 }
 
 TEST_CASE("all file system records have their specified bytes") {

@@ -177,7 +177,8 @@ TEST_CASE("snapshots are read with the permissions of the present path") {
   EXPECT(rig.stat("/d/.snapshots/s/open/link/", reader).is(Code::invalid_path));
   EXPECT(rig.stat("/d/.snapshots/s/secret", writer).is(Code::permission_denied));
   EXPECT(rig.drop("/d/.snapshots/s", reader).is(Code::permission_denied));
-  EXPECT_EQ(*rig.drop("/d/.snapshots/s", writer), true);
+  EXPECT(rig.drop("/d/.snapshots/s", writer).is(Code::permission_denied));
+  EXPECT_EQ(*rig.drop("/d/.snapshots/s", rig.caller_with({"wm:/d"})), true);
 }
 
 TEST_CASE("a symbolic link gives no access to the snapshots of its target") {
@@ -217,7 +218,7 @@ TEST_CASE("a symbolic link gives no access to the snapshots of its target") {
   }
   EXPECT_EQ(rig.list("/private/.snapshots"), "nightly");
   // With the rights for the target, the link can be used.
-  const Caller both = rig.caller_with({"rw:/mine", "rw:/private"});
+  const Caller both = rig.caller_with({"rwm:/mine", "rwm:/private"});
   EXPECT_EQ(rig.list("/mine/link/.snapshots/nightly", both), "f");
   EXPECT_EQ(*rig.drop("/mine/link/.snapshots/nightly", both), true);
 }

@@ -268,7 +268,7 @@ Task<Status> respects_rights(sim::FullClient& root, RemoteTrash& trash, const si
   }
   const TrashFilter all;
   CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> secret, co_await trash.list(other, all));
-  CO_ASSIGN_OR_RETURN(AccessKeyText key, co_await sim::make_key(root, "rw:" + mine));
+  CO_ASSIGN_OR_RETURN(AccessKeyText key, co_await sim::make_key(root, "rwm:" + mine));
   sim::FullClient client(root.env, plan, key);
   RemoteTrash own(root.env, client.files, client.names, kTrashTestTimeout);
   EXPECT((co_await client.session.connect(seconds(30))).ok());

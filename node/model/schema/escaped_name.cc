@@ -1,11 +1,11 @@
-#include "node/gateway/objects/escaped_name.h"
+#include "node/model/schema/escaped_name.h"
 
 #include <algorithm>
 #include <array>
 
 #include "base/limits.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::node {
 
 namespace {
 
@@ -50,4 +50,4 @@ std::string escaped_path(std::string_view text) {
   return path.append(1, kSegmentBegins).append(rest);
 }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::node

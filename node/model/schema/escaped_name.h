@@ -1,11 +1,11 @@
-// Names for the ends of keys that cannot be paths. Their order is that of the keys. See README.md.
+// Names for the ends of keys that cannot be paths. Their order is that of the keys. See node/gateway/README.md.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <string_view>
 
-namespace vnetfs::gateway {
+namespace vnetfs::node {
 
 // Without slashes and NUL bytes. The order of texts, and that one begins with another, are kept.
 std::string escape_key(std::string_view text);
@@ -20,4 +20,4 @@ inline constexpr char kSegmentBegins = '=', kSegmentContinues = '+';
 // The relative path for the end of a key: one name, or several for a long one.
 std::string escaped_path(std::string_view text);
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::node

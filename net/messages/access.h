@@ -1,0 +1,131 @@
+// Access keys, users and groups. Rules are written as in "rw:/photos", and times are wall times.
+//
+// These need an administration key, except that a key with all rights of its user may manage that user's keys and
+// password, and list that user.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/keys.h"
+#include "net/messages/message_row.h"
+
+namespace vnetfs::net {
+
+// A name and a secret that stand for an access key over HTTP. Both are empty for most keys.
+struct Login {
+  std::string name, password;
+  VORTEX_FIELDS(name, password)
+};
+
+// Only the fields that are set are changed.
+struct KeyChange {
+  std::optional<std::vector<std::string>> rules;  // empty: all rights of its user
+  std::optional<std::string> label;
+  std::optional<std::uint64_t> life_s;  // from now on; 0: it does not expire
+  VORTEX_FIELDS(rules, label, life_s, kExtensions)
+};
+struct CreateKeyRequest {
+  std::vector<std::string> rules;
+  std::string label;
+  std::string user;  // empty: that of the caller, unless that is an administrator
+  std::uint64_t life_s = 0;
+  Login login;
+  VORTEX_FIELDS(rules, label, user, life_s, login)
+};
+struct CreateKeyResponse {
+  std::string key;
+  std::string id;
+  VORTEX_FIELDS(key, id)
+};
+struct ChangeKeyRequest {
+  std::string id;
+  KeyChange change;
+  VORTEX_FIELDS(id, change)
+};
+struct KeyReport {
+  std::string id;
+  std::string label;
+  std::vector<std::string> rules;
+  std::int64_t created_ns = 0;
+  std::string user;
+  std::int64_t expires_ns = 0;  // 0: never
+  VORTEX_FIELDS(id, label, rules, created_ns, user, expires_ns, kExtensions)
+};
+struct ListKeysRequest {
+  std::optional<std::string> only;  // the id or the name of a key
+  VORTEX_FIELDS(only)
+};
+struct ListKeysResponse {
+  std::vector<KeyReport> keys;
+  std::string s3_secret;  // of that key; the key itself is shown only when it is created
+  std::string s3_id;      // its name if it has one, or else its id
+  VORTEX_FIELDS(keys, s3_secret, kExtensions, s3_id)
+};
+struct RevokeKeyRequest {
+  std::string id;
+  VORTEX_FIELDS(id)
+};
+
+enum class AccountKind : std::uint8_t { user, group };
+constexpr AccountKind max_enum_value(AccountKind) { return AccountKind::group; }
+enum class AccountAction : std::uint8_t { create, set, remove };
+constexpr AccountAction max_enum_value(AccountAction) { return AccountAction::remove; }
+
+// Only the fields that are set are changed. A group has an id and rules.
+struct AccountChange {
+  std::optional<std::uint32_t> id;
+  std::optional<std::vector<std::string>> rules, groups;
+  std::optional<std::string> home;
+  std::optional<bool> disabled;
+  std::optional<WrappedKey> password;  // any key, wrapped with the password
+  bool removes_password = false;
+  VORTEX_FIELDS(id, rules, groups, home, disabled, password, removes_password, kExtensions)
+};
+struct ChangeAccountRequest {
+  AccountKind kind = AccountKind::user;
+  AccountAction action = AccountAction::set;
+  std::string name;
+  AccountChange change;
+  VORTEX_FIELDS(kind, action, name, change)
+};
+struct AccountReport {
+  std::string name;
+  std::uint32_t id = 0, gid = 0;
+  std::vector<std::string> rules;
+  std::vector<std::string> memberships;  // the groups of a user, or the users in a group
+  std::string home;
+  bool disabled = false, has_password = false;
+  std::int64_t created_ns = 0;
+  VORTEX_FIELDS(name, id, gid, rules, memberships, home, disabled, has_password, created_ns, kExtensions)
+};
+struct ListAccountsRequest {
+  AccountKind kind = AccountKind::user;
+  std::string from;  // the first name
+  std::uint32_t max = UINT32_MAX;
+  VORTEX_FIELDS(kind, from, max)
+};
+struct ListAccountsResponse {
+  std::vector<AccountReport> accounts;  // by name
+  std::string next;                     // empty at the end
+  VORTEX_FIELDS(accounts, next)
+};
+
+// Sent to all members after a change. They respond when their clients have the new rights.
+struct AnnounceAccessRequest : Empty {};
+
+// clang-format off
+#define VORTEX_ACCESS_MESSAGES(X) \
+  X(182, CreateKey,      CreateKeyRequest,      CreateKeyResponse,    kFrameBodyMax, 0, 0, frame, false, client, normal) \
+  X(183, ListKeys,       ListKeysRequest,       ListKeysResponse,     kFrameBodyMax, 0, 0, frame, true,  client, normal) \
+  X(184, RevokeKey,      RevokeKeyRequest,      Empty,                1 * kKiB,      0, 0, frame, true,  client, normal) \
+  X(188, ChangeKey,      ChangeKeyRequest,      Empty,                kFrameBodyMax, 0, 0, frame, true,  client, normal) \
+  X(189, ChangeAccount,  ChangeAccountRequest,  Empty,                kFrameBodyMax, 0, 0, frame, false, client, normal) \
+  X(190, ListAccounts,   ListAccountsRequest,   ListAccountsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
+  X(191, AnnounceAccess, AnnounceAccessRequest, Empty,                1 * kKiB,      0, 0, frame, true,  member, normal)
+// clang-format on
+VORTEX_ACCESS_MESSAGES(VORTEX_MESSAGE_TAG)
+
+}  // namespace vnetfs::net

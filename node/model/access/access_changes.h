@@ -1,0 +1,47 @@
+// What requests do to the records of access keys, users and groups, and who may make them.
+#pragma once
+
+#include "base/random.h"
+#include "node/model/access/access_records.h"
+
+namespace vnetfs::node {
+
+inline constexpr std::size_t kLabelMax = 128, kAccountNameMax = 64;
+inline constexpr std::size_t kAccountsMax = 4096, kGroupsOfUserMax = 16, kKeysOfUserMax = 32;
+inline constexpr Duration kKeyLifeMax = std::chrono::hours(24 * 365 * 100);
+
+Status check_account_name(std::string_view name);
+
+// All methods fail with `permission_denied` unless the caller may do this. After an error, the records are undefined.
+class AccessChanges {
+ public:
+  // The arguments must outlive it.
+  AccessChanges(AccessRecords& records, const Rights& caller, Random& random, std::int64_t now_ns)
+      : records_(records), caller_(caller), random_(random), now_ns_(now_ns) {}
+
+  Status create_key(const net::CreateKeyRequest& request, const net::Secret& secret);
+  Status change_key(const std::string& id, const net::KeyChange& change);
+  Status revoke_key(const std::string& id);
+  Status change_account(const net::ChangeAccountRequest& request);
+
+  // Whether the caller may see and manage the keys of this user; all others are for administrators.
+  static bool manages(const Rights& caller, const std::string& user);
+  // The error for a caller that manages no key at all.
+  static Status check_manages_any(const Rights& caller);
+
+ private:
+  Result<KeyRecord*> find_key(const std::string& id);
+  Status apply(const net::KeyChange& change, KeyRecord& key) const;
+  Status apply(const net::ChangeAccountRequest& request, AccountRecord& account);
+  Status set_id(net::AccountKind kind, std::optional<std::uint32_t> wanted, AccountRecord& account);
+  Status set_groups(const std::vector<std::string>& groups, AccountRecord& user) const;
+  void set_password(const std::string& user, const std::optional<WrappedKey>& password);
+  void remove_account(net::AccountKind kind, const std::string& name);
+
+  AccessRecords& records_;
+  const Rights& caller_;
+  Random& random_;
+  const std::int64_t now_ns_;
+};
+
+}  // namespace vnetfs::node

@@ -1,0 +1,128 @@
+#include "node/model/access/access_records.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "node/model/access/access_key.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::string_view kLoginRecords = "login:", kUserRecords = "user:", kGroupRecords = "group:";
+constexpr const char* kCounterRecord = "counter";
+
+struct CounterRecord {
+  std::uint8_t format = kAccessRecordFormat;
+  std::uint32_t ids_from = 0;
+  VORTEX_FIELDS(format, ids_from, kExtensions)
+};
+
+std::map<dht::Key, ByteVector> encoded_records(const AccessRecords& records) {
+  std::map<dht::Key, ByteVector> all;
+  for (const auto& key : records.keys)
+    for (dht::Write& write : writes_of_key(key.second)) all[write.key] = std::move(*write.value);
+  for (const auto& [name, user] : records.users)
+    all[AccessRecords::key_of_account(net::AccountKind::user, name)] = encode(user);
+  for (const auto& [name, group] : records.groups)
+    all[AccessRecords::key_of_account(net::AccountKind::group, name)] = encode(group);
+  return all;
+}
+
+}  // namespace
+
+bool is_credential_id(std::string_view name) {
+  constexpr std::size_t kCredentialIdSize = 32;
+  return name.size() == kCredentialIdSize && name.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
+
+dht::Key AccessRecords::key_of_id(const std::string& id) {
+  static const Id kPartitionKey = sha256(as_bytes(std::string_view("vortex access keys")));
+  return {kPartitionKey, to_vector(as_bytes(id))};
+}
+
+dht::Key AccessRecords::key_of_counter() { return key_of_id(kCounterRecord); }
+
+dht::Key AccessRecords::key_of_login(const std::string& name) { return key_of_id(std::string(kLoginRecords) + name); }
+
+dht::Key AccessRecords::key_of_account(net::AccountKind kind, const std::string& name) {
+  return key_of_id(std::string(kind == net::AccountKind::user ? kUserRecords : kGroupRecords) + name);
+}
+
+std::vector<dht::Write> writes_of_key(const KeyRecord& record) {
+  const std::string id = AccessKeyText::id_of(record.secret);
+  std::vector<dht::Write> writes;
+  writes.push_back({AccessRecords::key_of_id(id), encode(record)});
+  if (!record.login.name.empty())
+    writes.push_back({AccessRecords::key_of_login(record.login.name), to_vector(as_bytes(id))});
+  return writes;
+}
+
+// The partition key is also a valid chunk id, with records of other kinds.
+Status AccessRecords::add(const dht::Record& record) {
+  const std::string name(as_text(record.key.name));
+  if (is_credential_id(name)) {
+    ASSIGN_OR_RETURN(keys[name], decode_access_record<KeyRecord>(record.value));
+  } else if (name.starts_with(kUserRecords)) {
+    ASSIGN_OR_RETURN(users[name.substr(kUserRecords.size())], decode_access_record<AccountRecord>(record.value));
+  } else if (name.starts_with(kGroupRecords)) {
+    ASSIGN_OR_RETURN(groups[name.substr(kGroupRecords.size())], decode_access_record<AccountRecord>(record.value));
+  } else if (name == kCounterRecord) {
+    ASSIGN_OR_RETURN(const CounterRecord counter, decode_access_record<CounterRecord>(record.value));
+    ids_from = counter.ids_from;
+  }
+  return Status();
+}
+
+dht::Batch AccessRecords::changes_since(const AccessRecords& before) const {
+  dht::Batch batch;
+  batch.conditions.push_back({.key = key_of_counter(), .version = before.version});
+  batch.writes.push_back({key_of_counter(), encode(CounterRecord{.ids_from = ids_from})});
+  std::map<dht::Key, ByteVector> old = encoded_records(before);
+  for (auto& [key, value] : encoded_records(*this)) {
+    const auto same = old.extract(key);
+    if (!same || same.mapped() != value) batch.writes.push_back({key, std::move(value)});
+  }
+  for (const auto& gone : old) batch.writes.push_back({.key = gone.first});
+  return batch;
+}
+
+std::uint32_t AccessRecords::gid_of(const AccountRecord& user) const {
+  const auto first = user.groups.empty() ? groups.end() : groups.find(user.groups.front());
+  return first == groups.end() ? user.id : first->second.id;
+}
+
+net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns) const {
+  KeyIdentity identity;
+  identity.key = AccessKeyText::id_of(key.secret);
+  identity.user = key.user;
+  identity.rules = key.rules;
+  identity.expires_ns = key.expires_ns;
+  std::vector<AccessRule> rules = key.rules;
+  bool expired = key.expires_ns != 0 && key.expires_ns <= now_ns;
+  if (const auto found = users.find(key.user); found != users.end()) {
+    const AccountRecord& user = found->second;
+    identity.uid = user.id;
+    identity.gid = gid_of(user);
+    identity.home = user.home;
+    rules = user.rules;
+    constexpr auto kReadWrite =
+        static_cast<std::uint8_t>(Permission::read) | static_cast<std::uint8_t>(Permission::write);
+    if (!user.home.empty()) rules.insert(rules.begin(), AccessRule{user.home, kReadWrite});
+    for (const std::string& name : user.groups)
+      if (const auto group = groups.find(name); group != groups.end())
+        rules.insert(rules.end(), group->second.rules.begin(), group->second.rules.end());
+    if (!key.rules.empty()) rules = common_rules(key.rules, rules);
+    expired = expired || user.disabled;
+  } else if (!key.user.empty()) {
+    expired = true;
+  }
+  if (expired) rules.clear();
+  return {.secret = key.secret,
+          .expired = expired,
+          .rights = std::make_shared<const Rights>(std::move(rules), key.label, key.handle_secret, std::move(identity)),
+          .login = key.login,
+          .password = key.password};
+}
+
+}  // namespace vnetfs::node

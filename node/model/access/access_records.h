@@ -1,0 +1,90 @@
+// The records of access keys, users and groups. All have one partition key, so that a change of several is atomic.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "dht/records.h"
+#include "net/credentials.h"
+#include "node/model/access/rights.h"
+
+namespace vnetfs::node {
+
+inline constexpr std::uint8_t kAccessRecordFormat = 1;
+
+struct KeyRecord {
+  std::uint8_t format = kAccessRecordFormat;
+  net::Secret secret;
+  std::string label;
+  std::vector<AccessRule> rules;  // of a user's key: limit the user's rights, unless there are none
+  std::int64_t created_ns = 0;
+  Id handle_secret;
+  net::Login login;
+  std::optional<NodeId> holder;  // of a machine's key
+  std::string user;
+  std::int64_t expires_ns = 0;         // 0: never
+  std::optional<WrappedKey> password;  // only of the key with which its user signs in
+  VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login, holder, user, expires_ns,
+                password)
+};
+
+// A user or a group. Groups have only the fields up to `created_ns`.
+struct AccountRecord {
+  std::uint8_t format = kAccessRecordFormat;
+  std::uint32_t id = 0;
+  std::vector<AccessRule> rules;
+  std::int64_t created_ns = 0;
+  std::vector<std::string> groups;  // the first one owns the user's new files
+  std::string home;
+  bool disabled = false;
+  VORTEX_FIELDS(format, id, rules, created_ns, groups, home, disabled, kExtensions)
+};
+
+// The name of the login with which a user signs in. No other login can have it.
+inline constexpr std::string_view kSignInPrefix = "user:";
+inline std::string sign_in_name(std::string_view user) { return std::string(kSignInPrefix).append(user); }
+// As AccessKeyText::id_of() and JoinToken::id_of() make them.
+bool is_credential_id(std::string_view name);
+
+template <class T>
+Result<T> decode_access_record(ByteView bytes) {
+  T value{};
+  Decoder decoder(bytes);
+  decoder.get(value);
+  if (!decoder.finish_extensible().ok() || value.format != kAccessRecordFormat)
+    return Error(Code::damaged, "the record of an access key, a user, a group or a join token is damaged");
+  return value;
+}
+
+// Some or all of these records, decoded.
+struct AccessRecords {
+  using Accounts = std::map<std::string, AccountRecord>;
+  std::map<std::string, KeyRecord> keys;  // by id
+  Accounts users, groups;
+  std::uint32_t ids_from = 10'000;  // ids are not used twice, since files keep them
+  dht::Version version = 0;         // of the record with `ids_from`, which each change replaces
+
+  static dht::Key key_of_id(const std::string& id);
+  static dht::Key key_of_counter();
+  // Its value is the id of the key with this login.
+  static dht::Key key_of_login(const std::string& name);
+  static dht::Key key_of_account(net::AccountKind kind, const std::string& name);
+
+  // Ignores records of other kinds.
+  Status add(const dht::Record& record);
+  // The batch that turns `before` into these records, unless another one was committed since it was read.
+  dht::Batch changes_since(const AccessRecords& before) const;
+
+  Accounts& accounts(net::AccountKind kind) { return kind == net::AccountKind::user ? users : groups; }
+  std::uint32_t gid_of(const AccountRecord& user) const;
+  // With the rights that follow from its user and the user's groups. One that has expired, or whose user is disabled,
+  // has none.
+  net::AccessKey resolve(const KeyRecord& key, std::int64_t now_ns) const;
+};
+
+// The writes that store a key with its login.
+std::vector<dht::Write> writes_of_key(const KeyRecord& record);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,32 @@
+#include "node/model/schema/object_places.h"
+
+#include <algorithm>
+
+#include "node/model/schema/escaped_name.h"
+#include "node/model/schema/object_names.h"
+
+namespace vnetfs::node {
+
+std::string_view version_name_of(const Inode& file) {
+  const auto label = std::ranges::find(file.attributes.xattrs, kVersionAttribute, &Xattr::name);
+  if (label == file.attributes.xattrs.end()) return std::string_view();
+  const std::string_view text = as_text(label->value);
+  return text.substr(0, text.find(' '));
+}
+
+bool is_among_versions(const Path& path) { return std::ranges::count(path.names, kVersionsDirectory) > 0; }
+
+std::string versions_directory_of(const Path& object) {
+  std::string directory;
+  if (object.root()) return directory;
+  auto name = object.names.begin();
+  const auto last = object.names.end() - 1;
+  for (; name != last && *name != kVersionsDirectory && *name != kEscapedDirectory; ++name) directory += "/" + *name;
+  directory.append("/").append(kVersionsDirectory);
+  if (name == last) return directory + "/" + escaped_path(*last);
+  for (const auto end = *name++ == kVersionsDirectory ? last : object.names.end(); name != end; ++name)
+    directory += "/" + *name;
+  return directory;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,16 @@
+// The places that one object of S3 can have: its natural path, its escaped path, and its noncurrent versions.
+#pragma once
+
+#include "node/model/schema/inode.h"
+#include "node/model/schema/path.h"
+
+namespace vnetfs::node {
+
+// The name that the file has as a noncurrent version; empty if it has no label.
+std::string_view version_name_of(const Inode& file);
+// Whether the path is that of a directory with noncurrent versions, or of something in it.
+bool is_among_versions(const Path& path);
+// The directory with the noncurrent versions of the object that has this path in any of its places.
+std::string versions_directory_of(const Path& object);
+
+}  // namespace vnetfs::node

@@ -1,0 +1,127 @@
+#include "node/server/admin/access_service.h"
+
+#include "base/deadline.h"
+#include "net/channel.h"
+#include "net/typed_handlers.h"
+#include "node/server/admin/ask_members.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kAccountBytesAtOnce = 256 * kKiB;
+
+Rights rights_of_peer(const net::PeerInfo& peer) {
+  if (peer.role == net::Role::member) return Rights::everything();
+  const auto* rights = dynamic_cast<const Rights*>(peer.rights.get());
+  return rights != nullptr ? *rights : Rights(std::vector<AccessRule>());
+}
+
+net::AccountReport account_report(const AccessRecords& records, net::AccountKind kind, const std::string& name,
+                                  const AccountRecord& account) {
+  net::AccountReport report{name,           account.id,   records.gid_of(account), to_strings(account.rules),
+                            account.groups, account.home, account.disabled};
+  report.created_ns = account.created_ns;
+  if (kind == net::AccountKind::user) {
+    auto signs_in = [&name](const auto& key) { return key.second.password && key.second.user == name; };
+    report.has_password = std::ranges::any_of(records.keys, signs_in);
+    return report;
+  }
+  for (const auto& [user_name, user] : records.users)
+    if (std::ranges::count(user.groups, name) > 0) report.memberships.push_back(user_name);
+  return report;
+}
+
+}  // namespace
+
+Task<Status> AccessService::change(Rights caller, AccessRegistry::Change apply, Instant deadline) {
+  CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
+  CO_ASSIGN_OR_RETURN(const bool demoted, co_await registry_.change(caller, std::move(apply), deadline - env_.now()));
+  // A key that could administer the cluster could also let nodes join, which then knew the cluster secret.
+  Status requested;
+  if (demoted) requested = co_await decisions_.request_secret(deadline - env_.now());
+  const net::AnnounceAccessRequest announcement;
+  auto ignore = [](net::Empty) {};
+  co_await ask_members<net::AnnounceAccess>(env_, membership_, announcement, deadline, ignore);
+  (void)(co_await with_timeout<void>(env_, kMembersAnswerWithin, monitor_.check(caller.identity().key))).ok();
+  if (requested.ok()) co_return Status();
+  co_return std::move(requested).error().with_context(
+      "done, but the cluster secret was not replaced; run 'vortex secret replace'");
+}
+
+Task<Result<net::CreateKeyResponse>> AccessService::answer(Rights caller, net::CreateKeyRequest request,
+                                                           Instant deadline) {
+  CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
+  const AccessKeyText key{.cluster = membership_.cluster(), .secret = net::Secret::random(env_.random())};
+  AccessRegistry::Change create = [&](AccessChanges& changes) { return changes.create_key(request, key.secret); };
+  // No client is connected with it yet, so nothing is announced.
+  CO_RETURN_IF_ERROR(co_await registry_.change(std::move(caller), std::move(create), deadline - env_.now()));
+  co_return net::CreateKeyResponse{key.to_text(), key.id()};
+}
+
+Task<Result<net::ListKeysResponse>> AccessService::answer(Rights caller, net::ListKeysRequest request,
+                                                          Instant deadline) {
+  CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
+  CO_ASSIGN_OR_RETURN(const AccessRecords records, co_await registry_.read_all(deadline - env_.now()));
+  net::ListKeysResponse response;
+  for (const auto& [id, key] : records.keys) {
+    // The key behind a password is no secret that could be handed out.
+    if (key.password || !AccessChanges::manages(caller, key.user)) continue;
+    if (request.only && request.only != id && (key.login.name.empty() || request.only != key.login.name)) continue;
+    response.keys.push_back({id, key.label, to_strings(key.rules), key.created_ns, key.user, key.expires_ns});
+    // The secret of another key would outlive the caller's.
+    if (!request.only || (!caller.administer() && caller.identity().expires_ns != 0)) continue;
+    response.s3_secret = s3_secret_of(records.resolve(key, 0));
+    response.s3_id = key.login.name.empty() ? id : key.login.name;
+  }
+  if (request.only && response.keys.empty()) co_return Code::not_found;
+  co_return response;
+}
+
+Task<Status> AccessService::answer(Rights caller, net::ChangeKeyRequest request, Instant deadline) {
+  CO_ASSIGN_OR_RETURN(const std::string id, co_await registry_.id_for(request.id, deadline - env_.now()));
+  AccessRegistry::Change apply = [&](AccessChanges& changes) { return changes.change_key(id, request.change); };
+  co_return co_await change(std::move(caller), std::move(apply), deadline);
+}
+
+Task<Status> AccessService::answer(Rights caller, net::RevokeKeyRequest request, Instant deadline) {
+  CO_ASSIGN_OR_RETURN(const std::string id, co_await registry_.id_for(request.id, deadline - env_.now()));
+  AccessRegistry::Change apply = [&id](AccessChanges& changes) { return changes.revoke_key(id); };
+  co_return co_await change(std::move(caller), std::move(apply), deadline);
+}
+
+Task<Status> AccessService::answer(Rights caller, net::ChangeAccountRequest request, Instant deadline) {
+  AccessRegistry::Change apply = [&request](AccessChanges& changes) { return changes.change_account(request); };
+  co_return co_await change(std::move(caller), std::move(apply), deadline);
+}
+
+Task<Result<net::ListAccountsResponse>> AccessService::answer(Rights caller, net::ListAccountsRequest request,
+                                                              Instant deadline) {
+  CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
+  CO_ASSIGN_OR_RETURN(AccessRecords records, co_await registry_.read_all(deadline - env_.now()));
+  const AccessRecords::Accounts& accounts = records.accounts(request.kind);
+  net::ListAccountsResponse response;
+  std::size_t bytes = 0;
+  for (auto each = accounts.lower_bound(request.from); each != accounts.end() && response.next.empty(); ++each) {
+    const bool own = request.kind == net::AccountKind::user && each->first == caller.identity().user;
+    if (!own && !caller.administer()) continue;
+    if (bytes >= kAccountBytesAtOnce || response.accounts.size() >= request.max) {
+      response.next = each->first;
+    } else {
+      response.accounts.push_back(account_report(records, request.kind, each->first, each->second));
+      bytes += encode(response.accounts.back()).size();
+    }
+  }
+  co_return response;
+}
+
+void AccessService::serve(net::Dispatcher& dispatcher) {
+  dispatcher.on<net::CreateKey, net::ListKeys, net::ChangeKey, net::RevokeKey, net::ChangeAccount, net::ListAccounts>(
+      [this](net::RequestContext context, auto request) {
+        return answer(rights_of_peer(*context.peer), std::move(request), context.deadline);
+      });
+  dispatcher.on<net::AnnounceAccess>(
+      [this](net::RequestContext, net::AnnounceAccessRequest) { return monitor_.check(); });
+}
+
+}  // namespace vnetfs::node

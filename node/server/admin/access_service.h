@@ -1,0 +1,42 @@
+// Serves the requests about access keys, users and groups, and applies their changes to the clients of this node.
+#pragma once
+
+#include "dht/cluster/decision_store.h"
+#include "dht/cluster/membership.h"
+#include "net/messages/access.h"
+#include "node/model/access/server_keys.h"
+
+namespace vnetfs::node {
+
+class AccessService {
+ public:
+  // The arguments must outlive it.
+  AccessService(Env& env, dht::Membership& membership, dht::Records& records, AccessRegistryAdapter& keys)
+      : env_(env),
+        membership_(membership),
+        registry_(keys.access()),
+        decisions_(env, records),
+        connected_(membership.server(), keys),
+        monitor_(env, keys.access(), keys.known_keys(), connected_) {}
+  void serve(net::Dispatcher& dispatcher);
+  KeyMonitor& monitor() { return monitor_; }
+
+ private:
+  Task<Result<net::CreateKeyResponse>> answer(Rights caller, net::CreateKeyRequest request, Instant deadline);
+  Task<Result<net::ListKeysResponse>> answer(Rights caller, net::ListKeysRequest request, Instant deadline);
+  Task<Status> answer(Rights caller, net::ChangeKeyRequest request, Instant deadline);
+  Task<Status> answer(Rights caller, net::RevokeKeyRequest request, Instant deadline);
+  Task<Status> answer(Rights caller, net::ChangeAccountRequest request, Instant deadline);
+  Task<Result<net::ListAccountsResponse>> answer(Rights caller, net::ListAccountsRequest request, Instant deadline);
+  // Returns when the members that respond have applied the change.
+  Task<Status> change(Rights caller, AccessRegistry::Change apply, Instant deadline);
+
+  Env& env_;
+  dht::Membership& membership_;
+  AccessRegistry& registry_;
+  dht::DecisionStore decisions_;
+  ServerKeys connected_;
+  KeyMonitor monitor_;
+};
+
+}  // namespace vnetfs::node

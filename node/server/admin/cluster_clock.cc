@@ -1,0 +1,89 @@
+#include "node/server/admin/cluster_clock.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/join_or_cancel.h"
+#include "base/log.h"
+#include "net/call_until_accepted.h"
+#include "net/messages/admin.h"
+#include "net/typed_handlers.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr std::size_t kClocksMax = 7;
+constexpr Duration kClockAnswerWithin = seconds(1);
+constexpr Duration kAgreedTimeValid = seconds(10), kUncertainTimeValid = seconds(1);
+constexpr Duration kClockOffsetReported = std::chrono::minutes(1);
+
+Task<Result<net::ReadClockResponse>> read_own_clock(Env& env) {
+  co_return net::ReadClockResponse{env.clock().wall_now().time_since_epoch().count()};
+}
+
+}  // namespace
+
+ClusterClock::ClusterClock(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership)
+    : env_(env),
+      membership_(membership),
+      offset_(env.metrics().gauge(
+          "vortex_clock_offset_seconds",
+          "How far the clock of this node was ahead of most others when an object lock last needed the time")),
+      renewing_(env.loop(), 1) {
+  dispatcher.on<net::ReadClock>([&env](net::RequestContext, net::ReadClockRequest) { return read_own_clock(env); });
+}
+
+std::vector<dht::Member> ClusterClock::choose() const {
+  std::vector<dht::Member> members, chosen;
+  std::set<std::uint64_t> machines;
+  membership_.directory().for_each([&](const dht::Member& member) {
+    if (member.id == membership_.id()) machines.insert(member.domains().machine);
+    if (dht::is_member(member.state)) members.push_back(member);
+  });
+  std::ranges::stable_sort(members, {}, &dht::Member::health);
+  for (dht::Member& member : members)
+    if (chosen.size() + 1 < kClocksMax && machines.insert(member.domains().machine).second)
+      chosen.push_back(std::move(member));
+  return chosen;
+}
+
+Task<void> ClusterClock::ask(dht::Member member, std::vector<Duration>& origins) {
+  const net::ReadClockRequest request;
+  const net::Target target(member.id, member.address);
+  auto reply =
+      co_await net::call_until_accepted<net::ReadClock>(env_, membership_.peers(), target, request, kClockAnswerWithin);
+  if (reply.ok()) origins.push_back(origin_of(reply->response.wall_ns));
+}
+
+Task<Status> ClusterClock::renew() {
+  const Duration own = origin_of(env_.clock().wall_now().time_since_epoch().count());
+  const std::vector<dht::Member> others = choose();
+  std::vector<Duration> origins(1, own);
+  TaskGroup asking(env_.loop());
+  for (const dht::Member& member : others)
+    if (member.health != dht::Health::dead) asking.spawn(ask(member, origins));
+  co_await join_or_cancel(asking);
+  if (asking.cancelled()) co_return Code::cancelled;
+  std::ranges::sort(origins);
+  const std::size_t majority = (others.size() + 1) / 2 + 1, counted = std::min(majority, origins.size());
+  agreed_ = counted == majority;
+  earliest_ = origins[origins.size() - counted];
+  latest_ = origins[counted - 1];
+  valid_until_ = env_.now() + (agreed_ ? kAgreedTimeValid : kUncertainTimeValid);
+  const Duration offset = own - std::clamp(own, earliest_, latest_);
+  if (std::chrono::abs(offset) >= kClockOffsetReported && std::abs(offset_.value()) < to_seconds(kClockOffsetReported))
+    env_.log().warn("node", "the clock of this machine differs from most others; object locks follow theirs",
+                    Field("ahead", offset));
+  offset_.set(offset / seconds(1));
+  co_return Status();
+}
+
+Task<Result<ClusterTime>> ClusterClock::read() {
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await renewing_.acquire(1));
+  if (!valid_until_ || *valid_until_ <= env_.now()) CO_RETURN_IF_ERROR(co_await renew());
+  const Duration now = env_.now().time_since_epoch();
+  co_return ClusterTime{(earliest_ + now).count(), (latest_ + now).count(), agreed_};
+}
+
+}  // namespace vnetfs::node

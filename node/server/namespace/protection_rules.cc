@@ -1,0 +1,165 @@
+#include "node/server/namespace/protection_rules.h"
+
+#include <algorithm>
+
+#include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/object_places.h"
+#include "node/model/schema/session.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+bool is_draft_of_all(const ObjectLock& lock, const NamespacePlan& plan, const ClusterTime& now) {
+  auto writes_it = [&lock](const ChangeTarget* target) { return key_tag(target->caller.key) == lock.writer; };
+  return lock.is_draft(now) && std::ranges::all_of(plan.targets(), writes_it);
+}
+
+// Nothing if there is no such file.
+Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::string text) {
+  const Result<Path> path = Path::parse(text);
+  if (!path.ok()) co_return std::nullopt;
+  Result<Slot> slot = Slot{.entry = entry_of(EntryKind::directory, kRootDirectory, FileType::directory)};
+  for (const std::string& name : path->names) {
+    if (slot->entry.kind != EntryKind::directory) co_return std::nullopt;
+    const Id directory = slot->entry.id;
+    slot = co_await tx.find(directory, name);
+    if (slot.is(Code::not_found) || (slot.ok() && !slot->exists())) co_return std::nullopt;
+    if (!slot.ok()) co_return slot.error();
+  }
+  if (slot->entry.type != FileType::regular) co_return std::nullopt;
+  auto loaded = co_await tx.load_inode(std::move(*slot));
+  if (loaded.is(Code::stale)) co_return std::nullopt;
+  CO_RETURN_IF_ERROR(loaded);
+  co_return std::move(*loaded);
+}
+
+// Whether the file has a copy among its noncurrent versions whose lock is as strong. The plan then depends on that.
+Task<Result<bool>> require_kept_version(TreeTransaction& tx, NamespacePlan& plan, const Inode& file) {
+  const Path& path = plan.targets().front()->path;
+  const std::string name(version_name_of(file));
+  if (!check_name(name).ok() || file.links != 1 || is_among_versions(path)) co_return false;
+  CO_ASSIGN_OR_RETURN(const auto copy, co_await find_by_path(tx, versions_directory_of(path) + "/" + name));
+  if (!copy || copy->inode.id == file.id || !copy->inode.lock || version_name_of(copy->inode) != name) co_return false;
+  const ObjectLock& lock = *copy->inode.lock;
+  if ((copy->inode.etag != file.etag && lock.original != file.etag) || lock.legal_hold < file.lock->legal_hold ||
+      !lock.retention.covers(file.lock->retention))
+    co_return false;
+  plan.require_version(copy->key, copy->version);
+  co_return true;
+}
+
+// The parts of uploads are removed again, and a noncurrent version has the lock of the file that it was.
+bool takes_default(const Path& path) {
+  return !is_among_versions(path) && std::ranges::count(path.names, kUploadsDirectory) == 0;
+}
+
+RetentionTerm default_retention(const Inheritance& inherited, const ClusterTime& now) {
+  if (!inherited.locking || inherited.locking->mode == RetentionMode::none) return RetentionTerm();
+  return {inherited.locking->mode, now.latest + Duration(seconds(inherited.locking->period_s)).count()};
+}
+
+constexpr const char* kLockOutside = "lock files outside of a locking directory";
+
+}  // namespace
+
+Task<Result<bool>> check_locks(TreeTransaction& tx, NamespacePlan& plan) {
+  CO_ASSIGN_OR_RETURN(const ClusterTime now, co_await tx.tree().cluster_time());
+  bool drafts = true;
+  for (const NamespacePlan::LockedFile& locked : plan.locked_files()) {
+    const ObjectLock& lock = *locked.file.lock;
+    if (is_draft_of_all(lock, plan, now)) continue;
+    drafts = false;
+    if (locked.effect == Effect::harmless || !lock.in_force(now)) continue;
+    if (locked.effect == Effect::supersedes) {
+      CO_ASSIGN_OR_RETURN(const bool kept, co_await require_kept_version(tx, plan, locked.file));
+      if (kept) continue;
+    }
+    tx.tree().lock_refusals().add();
+    co_return file_is_locked(locked.name, lock);
+  }
+  co_return drafts;
+}
+
+Status check_rights(const NamespacePlan& plan, bool drafts) {
+  for (const ChangeTarget* target : plan.targets()) {
+    const Caller& caller = target->caller;
+    if (!caller.may(Permission::write, target->path)) {
+      if (!caller.may(Permission::create, target->path)) return caller.denied("write", target->path);
+      if (!plan.is_for_creators() || !drafts)
+        return Error(Code::permission_denied, "permission denied: key \"" + caller.name +
+                                                  "\" can only create files, and cannot change " +
+                                                  target->path.to_string());
+    }
+  }
+  return Status();
+}
+
+Status check_right_to_manage(const NamespacePlan& plan) {
+  if (plan.managed_action() == nullptr) return Status();
+  for (const ChangeTarget* target : plan.targets())
+    if (!target->caller.may(Permission::manage, target->path))
+      return target->caller.cannot_manage(plan.managed_action(), target->path);
+  return Status();
+}
+
+bool LockedAnew::may_get_lock() const {
+  return !change.lock.empty() || inherited.locking || (change.in_place && !at.caller.may(Permission::write, at.path));
+}
+
+Task<Result<std::optional<ObjectLock>>> new_lock(TreeTransaction& tx, NamespacePlan& plan, const LockedAnew& file) {
+  const LockChange& wanted = file.change.lock;
+  if (wanted.retention) CO_RETURN_IF_ERROR(validate(*wanted.retention));
+  if (!wanted.empty() && !file.inherited.locking) plan.manages(kLockOutside);
+  CO_ASSIGN_OR_RETURN(const ClusterTime now, co_await tx.tree().cluster_time());
+  ObjectLock lock;
+  if (takes_default(file.at.path)) lock.retention = default_retention(file.inherited, now);
+  lock.retention = wanted.retention.value_or(lock.retention);
+  lock.legal_hold = wanted.legal_hold.value_or(false);
+  const bool restricted = lock != ObjectLock() || !file.at.caller.may(Permission::write, file.at.path);
+  if (file.change.in_place && wanted.empty() && restricted) {
+    lock.draft_until = now.earliest + Duration(kDraftTime).count();
+    lock.writer = key_tag(file.at.caller.key);
+  }
+  if (lock == ObjectLock()) co_return std::nullopt;
+  co_return lock;
+}
+
+Task<Status> lock_on_arrival(TreeTransaction& tx, const ChangeTarget& at, const Inheritance& inherited, Inode& file) {
+  if (!inherited.locking || file.type != FileType::regular || !takes_default(at.path)) co_return Status();
+  CO_ASSIGN_OR_RETURN(const ClusterTime now, co_await tx.tree().cluster_time());
+  const RetentionTerm retention = default_retention(inherited, now);
+  if (retention.mode == RetentionMode::none) co_return Status();
+  if (!file.lock) file.lock.emplace();
+  if (!file.lock->retention.lasts(now) || file.lock->is_draft(now)) file.lock->retention = retention;
+  co_return Status();
+}
+
+Task<Status> change_lock(TreeTransaction& tx, NamespacePlan& plan, const LockChange& change, bool locking,
+                         Inode& file) {
+  if (file.type != FileType::regular) co_return Error(Code::invalid_argument, "only regular files can be locked");
+  if (!locking) plan.manages(kLockOutside);
+  ObjectLock lock = file.lock.value_or(ObjectLock());
+  if (change.retention) {
+    CO_RETURN_IF_ERROR(validate(*change.retention));
+    CO_ASSIGN_OR_RETURN(const ClusterTime now, co_await tx.tree().cluster_time());
+    // As in S3, making the mode stricter takes the same right as making it laxer.
+    const bool extends = change.retention->mode == lock.retention.mode && change.retention->covers(lock.retention);
+    if (lock.retention.lasts(now) && !extends) {
+      if (lock.retention.mode == RetentionMode::compliance || !change.bypass_governance) {
+        tx.tree().lock_refusals().add();
+        lock.legal_hold = false;
+        co_return file_is_locked(plan.targets().front()->name, lock);
+      }
+      plan.manages("bypass a retention in governance mode");
+    }
+    lock.retention = *change.retention;
+  }
+  if (lock.legal_hold && change.legal_hold == false) plan.manages("release a legal hold");
+  lock.legal_hold = change.legal_hold.value_or(lock.legal_hold);
+  lock.draft_until = 0;
+  file.lock = lock;
+  co_return Status();
+}
+
+}  // namespace vnetfs::node
