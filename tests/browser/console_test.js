@@ -164,7 +164,7 @@ const STEPS = {
     await button('New key').click();
     await page.getByLabel('Label').fill('guest');
     await page.getByLabel('Path').fill('/photos');
-    await page.getByRole('combobox').selectOption('r');
+    await page.getByLabel('Rights').selectOption('r');
     await inDialog('Create key').click();
     await inDialog('rclone').click();
     const [key, settings] = await page.locator('dialog code').allTextContents();
@@ -285,6 +285,34 @@ const STEPS = {
     await open('photos', 'photos');
     await button('large.bin').waitFor();
     assert.equal(await page.getByRole('button', {name: /Upload|New directory|Delete|Rename|Change/}).count(), 0);
+  },
+
+  async 'an administrator creates a user, who starts in her files and makes a key'() {
+    await button('Sign out').click();
+    await signIn(page, rootKey);
+    await open('Access', 'Access');
+    await button('New user').click();
+    await page.getByLabel('Name').fill('ada');
+    await page.getByLabel('Password').fill('correct horsé');
+    await page.getByLabel('Home').fill('/home/ada');
+    await confirm('Create user');
+    await button('Change ada').waitFor();
+    vortex('retention', 'set', '/home/ada', '--mode', 'governance', '--for', '1d');
+    run(['store', '-', '/home/ada/contract.txt'], 'signed');
+    await button('Sign out').click();
+    await page.evaluate(() => { location.hash = ''; });
+    await page.getByLabel('Password or secret key').fill('correct horsé');
+    await signIn(page, 'ada');
+    await button('contract.txt').click();
+    await shows('Retained until');
+    assert.doesNotMatch(await page.locator('#page').innerText(), /Overview/);
+    await open('Access', 'Access');
+    await button('New key').click();
+    await inDialog('Create key').click();
+    await shows('s3://home/ada/');
+    await confirm('Close');
+    await shows('all those of ada');
+    assert.doesNotMatch(await page.locator('#page').innerText(), /Join tokens|New user|root/);
   },
 
   async 'an expired session leads back to the form'() {

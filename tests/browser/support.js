@@ -40,7 +40,7 @@ async function withConsole(body) {
 }
 
 async function signIn(page, key) {
-  await page.getByLabel('Access key', {exact: true}).fill(key);
+  await page.getByLabel('User or access key').fill(key);
   await page.keyboard.press('Enter');
 }
 

@@ -107,19 +107,13 @@ Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& req
 
 // A derived S3 secret is no password: it must not give more than access to files.
 Task<Result<Viewer>> Authenticator::check_login(std::string_view credentials, std::string peer) {
-  const Error wrong(Code::unauthenticated, "the access key or the secret key is wrong");
   const ByteVector decoded = gateway::from_base64(credentials).value_or(ByteVector());
   std::string_view password = as_text(decoded);
-  Viewer viewer{.key_id = std::string(gateway::take_until(password, ':'))};
-  if (!node::check_login_name(viewer.key_id).ok() || password.empty()) co_return wrong;
-  auto found = co_await look_up(std::move(viewer), peer);
-  if (found.is(Code::unauthenticated)) co_return wrong;
-  if (!found.ok()) co_return found;
-  Status proven;
-  if (!equal_constant_time(as_bytes(password), as_bytes(found->key.login.password))) proven = wrong;
-  CO_RETURN_IF_ERROR(keys_.limit_attempts(found->key, peer, std::move(proven)));
-  found->key_id = node::AccessKeyText::id_of(found->key.secret);
-  co_return found;
+  const std::string name(gateway::take_until(password, ':'));
+  CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await keys_.log_in(name, std::string(password), peer,
+                                                                      gateway::KeyClients::DerivedSecrets::refuse));
+  Viewer viewer{.key_id = node::AccessKeyText::id_of(key.secret)};
+  co_return co_await look_up(std::move(viewer), std::move(peer));
 }
 
 Task<Result<Viewer>> Authenticator::look_up(Viewer viewer, std::string peer) {

@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "base/deadline.h"
+#include "node/gateway/http/digest.h"
 #include "tools/cli/output.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/trash_commands.h"
@@ -66,7 +67,22 @@ std::vector<Offered> offered_commands() {
           {"rebalance resume", Effect::cluster},
           {"rebalance rate", Effect::cluster},
           {"scrub start", Effect::cluster},
-          {"key create", Effect::cluster, {"--label"}},
+          {"key create", Effect::cluster, {"--label", "--user", "--expires"}},
+          {"key set", Effect::cluster, {"--label", "--expires", "--no-rules"}},
+          {"user list", Effect::none},
+          {"user show", Effect::none},
+          {"user create", Effect::cluster, {"--uid", "--groups", "--home"}},
+          {"user set",
+           Effect::cluster,
+           {"--uid", "--groups", "--home", "--no-rules", "--no-password", "--disable", "--enable"}},
+          {"user remove", Effect::cluster},
+          {"group list", Effect::none},
+          {"group create", Effect::cluster, {"--gid"}},
+          {"group set", Effect::cluster, {"--gid", "--no-rules"}},
+          {"group remove", Effect::cluster},
+          {"retention get", Effect::none},
+          {"retention set", Effect::files, {"--mode", "--for", "--bypass-governance"}},
+          {"retention hold", Effect::files},
           {"key revoke", Effect::cluster},
           {"token create", Effect::cluster, {"--uses", "--expires"}},
           {"token revoke", Effect::cluster}};
@@ -74,8 +90,8 @@ std::vector<Offered> offered_commands() {
 
 std::vector<cli::Command> declared_commands() {
   std::vector<cli::Command> all = {doctor_command(), where_command()};
-  for (auto family : {access_commands, cluster_commands, file_commands, nodes_commands, policy_commands,
-                      removal_commands, settings_commands, repair_commands})
+  for (auto family : {access_commands, account_commands, retention_commands, cluster_commands, file_commands,
+                      nodes_commands, policy_commands, removal_commands, settings_commands, repair_commands})
     std::ranges::move(family(), std::back_inserter(all));
   TrashCommandOptions trash{.listed_max = kTrashListedMax, .restored_max = kTrashRestoredMax};
   std::ranges::move(trash_commands_with(trash), std::back_inserter(all));
@@ -132,8 +148,11 @@ const ApiCommand* CommandApi::find(const std::string& name) const {
 }
 
 Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& request) {
-  const auto invocation = invocation_of(command, request.head.query);
+  auto invocation = invocation_of(command, request.head.query);
   if (!invocation.ok()) co_return error_reply(invocation.error());
+  // Not in the query, which proxies log.
+  if (const std::string_view password = request.head.header("x-vortex-password"); !password.empty())
+    invocation->set(kPasswordValue, std::string(as_text(gateway::from_base64(password).value_or(ByteVector()))));
   auto permit = co_await running_.acquire(request.client, 1);
   if (!permit.ok()) co_return error_reply(permit.error());
   std::ostringstream text;

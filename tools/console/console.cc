@@ -108,10 +108,14 @@ class Console final : public gateway::NodePages {
   }
 
   Reply answer_session(const HttpRequest& request, const Viewer& viewer) {
-    nlohmann::json rules = nlohmann::json::array();
-    for (const node::AccessRule& rule : viewer.rights->rules()) rules.push_back(node::to_string(rule));
-    Reply reply = json_reply(json_text(
-        {{"key", viewer.key_id}, {"label", viewer.rights->label()}, {"rules", rules}, {"node", node_.hex()}}));
+    const node::KeyIdentity& identity = viewer.rights->identity();
+    Reply reply = json_reply(json_text({{"key", viewer.key_id},
+                                        {"label", viewer.rights->label()},
+                                        {"rules", node::to_strings(viewer.rights->rules())},
+                                        {"user", identity.user},
+                                        {"home", identity.home},
+                                        {"manages_keys", identity.stands_for_user() || viewer.rights->administer()},
+                                        {"node", node_.hex()}}));
     if (request.method == "DELETE") reply.head.add("Set-Cookie", authenticator_.sign_out(request, viewer));
     if (request.method != "POST") return reply;
     if (!viewer.token.empty()) return error_reply(Error(Code::permission_denied, "a new session needs the access key"));

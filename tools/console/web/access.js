@@ -1,17 +1,21 @@
-// The view of access keys and join tokens, for administrators.
+// The view of access keys, users and join tokens. A user who is no administrator sees only that user's keys.
+import {accountsView, changePassword, loadAccounts, userNames} from './accounts.js';
 import {get, post} from './api.js';
 import {html, nothing} from './lib/lit-html.js';
+import {ruleChip, ruleFields, rulesIn, table} from './rules.js';
 import {showSettings} from './settings.js';
-import {parseRule, state, update} from './state.js';
+import {may, state, update} from './state.js';
 import {date, parseTime} from './text.js';
 import {LIFETIMES, complain, dialog, icon, select, snippet} from './widgets.js';
 
-const RIGHTS = [['rw', 'read and write'], ['r', 'read'], ['w', 'write']];
-let keys = null, tokens = null;
+const KEY_LIFETIMES = [['never', 'never'], ['24h', '1 day'], ['30d', '30 days'], ['365d', '1 year']];
+let keys = null, tokens = null, loadedFor = null;
 
 export async function loadAccess() {
+  if (loadedFor !== state.session) [keys, loadedFor] = [null, state.session];
   try {
-    [{keys}, {tokens}] = await Promise.all([get('key/list'), get('token/list')]);
+    const others = may('a') ? [get('token/list'), loadAccounts()] : [{}];
+    [{keys}, {tokens}] = await Promise.all([get('key/list'), ...others]);
     keys.sort((a, b) => a.created.localeCompare(b.created));
   } catch (error) {
     complain(error);
@@ -19,25 +23,24 @@ export async function loadAccess() {
   update();
 }
 
+// Those of a key without rules are its user's.
+const settingsOf = key => showSettings(key.rules.length ? key : {...key, rules: may('a') ? [] : state.session.rules});
+
 function createKey() {
-  let count = 1;
-  const rule = (_, index) => html`<div class="row">
-    <label>Path<input name="path" placeholder="/photos" pattern="\\/.*"
-      ?required=${index === 0} autocomplete="off"></label>
-    <label>Rights${select('rights', RIGHTS, 'rw')}</label></div>`;
+  const owners = may('a') ? userNames() : [];
+  const fields = ruleFields([], {required: may('a') && !owners.length,
+    admin: may('a') && 'May administer the cluster, and create keys with any rights'});
   dialog({
     title: 'New access key', action: 'Create key',
     body: redraw => html`<label>Label<input name="label" placeholder="backups of the laptop" autocomplete="off"></label>
-      ${Array.from({length: count}, rule)}
-      <div class="row"><button type="button" class="small" @click=${() => redraw(++count)}>
-        ${icon('plus')}Another path</button></div>
-      <label class="check"><input type="checkbox" name="admin">
-        May administer the cluster, and create keys with any rights</label>`,
+      <div class="row"><label>Expires${select('expires', KEY_LIFETIMES, 'never')}</label>
+        ${owners.length ? html`<label>User${select('user', [['', 'none'], ...owners.map(name => [name, name])], '')}</label>`
+          : nothing}</div>
+      ${owners.length || !may('a') ? html`<small>Without a path, the key of a user has all rights of that user.</small>` : nothing}
+      ${fields(redraw)}`,
     async submit(data) {
-      const rules = data.getAll('path')
-        .flatMap((path, index) => (path ? [`${data.getAll('rights')[index]}:${path}`] : []));
-      if (data.has('admin')) rules.push('a:/');
-      showSettings({...await post('key/create', {arg: rules, label: data.get('label')}), rules});
+      const rules = rulesIn(data), options = {label: data.get('label'), expires: data.get('expires'), user: data.get('user') ?? ''};
+      settingsOf({...await post('key/create', {arg: rules, ...options}), rules});
       loadAccess();
     },
   });
@@ -63,22 +66,19 @@ const revoke = (kind, id, name, consequence) => html`
   submit: () => post(`${kind}/revoke`, {arg: id}).then(loadAccess),
 })}>Revoke…</button>`;
 
-function ruleChip(text) {
-  const {rights, path} = parseRule(text);
-  const words = [...rights].map(right => ({r: 'read', w: 'write', a: 'administer'})[right]).join(', ');
-  return html`<span class="chip"><code>${path}</code> ${words}</span>`;
-}
-
-function keyRow({id, label, rules, created}) {
+function keyRow({id, label, rules, created, user, expires}) {
   const own = id === state.session.key, name = label || id;
-  const consequence = 'Its programs, mounts, sessions and shared links stop working within a minute.' +
+  const consequence = 'Its programs, mounts, sessions and shared links stop working.' +
     (own ? ' You are signed in with this key.' : '');
   return html`<tr><th scope="row">${label || 'no label'}
     ${own ? html`<span class="pill good">yours</span>` : nothing}<br>
       <small><code>${id}</code></small></th>
-    <td>${rules.map(ruleChip)}</td><td class="wide">${date(parseTime(created))}</td>
+    <td>${user ? html`<span class="chip">${rules.length ? 'at most' : 'all'} those of ${user}</span>` : nothing}
+      ${rules.map(ruleChip)}</td>
+    <td class="wide">${date(parseTime(created))}
+      ${expires ? html`<br><small>expires ${date(parseTime(expires))}</small>` : nothing}</td>
     <td class="buttons"><button class="small" aria-label="Settings for ${name}"
-        @click=${() => get('key/show', {arg: id}).then(showSettings, complain)}>Settings</button>
+        @click=${() => get('key/show', {arg: id}).then(settingsOf, complain)}>Settings</button>
       ${revoke('key', id, name, consequence)}</td></tr>`;
 }
 
@@ -88,19 +88,23 @@ const tokenRow = ({id, expires, spare, machine, uses_left: left, redeemed}) => h
   <td class="wide">${spare ? `never (spare of ${machine ?? 'a machine'})` : date(parseTime(expires))}</td>
   <td class="buttons">${revoke('token', id, `token ${id}`, 'Nodes that have joined with it stay members.')}</td></tr>`;
 
-const table = (titles, rows, row) => (!rows?.length
-  ? html`<p class="empty">${rows ? 'There are none.' : 'Loading…'}</p>` : html`
-  <table class="access"><thead><tr><th>${titles[0]}</th><th>${titles[1]}</th><th class="wide">${titles[2]}</th>
-    <th><span class="unseen">Actions</span></th></tr></thead><tbody>${rows.map(row)}</tbody></table>`);
+const tokensView = () => html`<section class="card" aria-label="Join tokens">
+    <header><div><h2>Join tokens</h2><small>Let new nodes join the cluster</small></div>
+      <button @click=${createToken}>${icon('plus')}New token</button></header>
+    ${table(['Token', 'Uses', 'Expires'], tokens, tokenRow)}
+  </section>`;
+
+const ownView = ({user, rules}) => html`<section class="card" aria-label="Your account">
+    <header><div><h2>${user}</h2><small>Your rights</small></div>
+      <button @click=${changePassword}>Change password…</button></header>
+    <p>${rules.map(ruleChip)}</p>
+  </section>`;
 
 export const accessView = () => html`<h1 tabindex="-1">Access</h1>
+  ${state.session.user ? ownView(state.session) : nothing}
   <section class="card" aria-label="Access keys">
     <header><div><h2>Access keys</h2><small>For S3 clients, mounts, programs and this console</small></div>
       <button class="primary" @click=${createKey}>${icon('plus')}New key</button></header>
     ${table(['Key', 'Rights', 'Created'], keys, keyRow)}
   </section>
-  <section class="card" aria-label="Join tokens">
-    <header><div><h2>Join tokens</h2><small>Let new nodes join the cluster</small></div>
-      <button @click=${createToken}>${icon('plus')}New token</button></header>
-    ${table(['Token', 'Uses', 'Expires'], tokens, tokenRow)}
-  </section>`;
+  ${may('a') ? [accountsView(loadAccess), tokensView()] : nothing}`;

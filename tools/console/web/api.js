@@ -19,6 +19,8 @@ export function url(name, parameters = {}) {
   return `api/${name}${pairs.length ? '?' : ''}${pairs.join('&')}`;
 }
 
+export const base64 = text => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
+
 function result(status, text) {
   let body = {};
   try {

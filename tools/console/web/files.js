@@ -103,7 +103,7 @@ function picked({target}) {
 function drag(event) {
   if (!event.dataTransfer.types.includes('Files')) return;
   event.preventDefault();
-  const into = listing, allowed = may('w', into.path);
+  const into = listing, allowed = may('c', into.path);
   if (event.type === 'drop' && allowed) droppedFiles(event.dataTransfer).then(files => store(into, files), complain);
   const over = allowed &&
     (event.type === 'dragover' || (event.type === 'dragleave' && event.currentTarget.contains(event.relatedTarget)));
@@ -157,7 +157,7 @@ function table() {
   const shown = sorted(entries.filter(entry => !isDeleted(entry.path)));
   const none = query ? `No name contains “${query}”.`
     : may('r', path) ? 'This directory is empty.' : 'Your key may not read this directory.';
-  const drop = may('w', path) && !query ? ' Drop files or directories here to upload them.' : '';
+  const drop = may('c', path) && !query ? ' Drop files or directories here to upload them.' : '';
   return html`${shown.length ? html`<table class="listing">
       <thead><tr>${column('Name', 'path')}${column('Size', 'size', 'number')}${column('Modified', 'mtime', 'wide')}
         <th class="tools"><span class="unseen">Actions</span></th></tr></thead>
@@ -176,7 +176,7 @@ export function filesView() {
       ${may('r', path) ? html`<form role="search" @submit=${search}>
         <input name="query" type="search" aria-label="Search by name" placeholder="Search by name" .value=${query}
                @input=${event => query && !event.target.value && openDirectory(path)}></form>` : nothing}
-      ${may('w', path) ? html`<button @click=${() => makeDirectory(listing)}>${icon('plus')}New directory</button>
+      ${may('c', path) ? html`<button @click=${() => makeDirectory(listing)}>${icon('plus')}New directory</button>
         <button class="wide" @click=${() => document.getElementById('tree-picker').click()}>
           ${icon('directory')}Upload a directory</button>
         <input id="tree-picker" type="file" webkitdirectory hidden @change=${picked}>

@@ -80,10 +80,15 @@ function placement({entry, where}) {
   return html`${ringView({description: text, chunks})}<p class="caption">${text}</p>`;
 }
 
+const lockChips = ({mode, until, legal_hold: held}) => [
+  until ? `${parseTime(until) > Date.now() ? 'Retained' : 'Was retained'} until ${date(parseTime(until))} (${mode})` : '',
+  held ? 'Legal hold' : ''].filter(Boolean).map(text => html`<span class="chip">${text}</span>`);
+
 export function fileView(selection, close) {
   const {entry, viewer: element, text, problem} = selection, {path} = entry;
   return html`<header><h2>${lastName(path)}</h2>${iconButton('close', 'Close the details', close)}</header>
     <small>${size(entry.size)} · ${date(entry.mtime * 1000)}</small>
+    ${entry.lock ? html`<p>${lockChips(entry.lock)}</p>` : nothing}
     ${element ? html`<div class="viewer">${element}</div>`
       : text ? html`<pre class="viewer" tabindex="0" aria-label="Preview">${text}</pre>` : nothing}
     <div class="row">
@@ -128,7 +133,7 @@ const changePolicy = (policy, changed) => dialog({
 
 export const directoryView = (policy, changed) => html`
   ${policy ? html`<header><h2>Policy for new files</h2>
-      ${may('w', policy.path)
+      ${may('w', policy.path) && may('m', policy.path)
         ? html`<button class="small" @click=${() => changePolicy(policy, changed)}>Change…</button>` : nothing}
     </header>
     ${facts([['Copies', policy.replicas], ['Durable before success', policy.min_replicas],

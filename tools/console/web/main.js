@@ -1,6 +1,6 @@
 // The frame of the page: signing in and out, and which view is shown.
 import {accessView, loadAccess} from './access.js';
-import {get, request, whenSignedOut} from './api.js';
+import {base64, get, request, whenSignedOut} from './api.js';
 import {finishDeletions} from './deletion.js';
 import {filesView, openDirectory} from './files.js';
 import {health} from './health.js';
@@ -8,18 +8,19 @@ import {html, nothing, render} from './lib/lit-html.js';
 import {follow} from './live.js';
 import {overviewView} from './overview.js';
 import {drawWith, focusOn, may, state, update} from './state.js';
-import {shortId} from './text.js';
+import {address, shortId} from './text.js';
 import {openTrash, trashView} from './trash.js';
 import {cancelUploads, uploadsView} from './uploads.js';
 import {LIFETIMES, closeDialog, complain, explain, iconButton, select, toasts} from './widgets.js';
 
 const VIEWS = [
-  {name: '', title: 'Overview', draw: overviewView},
+  {name: '', title: 'Overview', draw: overviewView, offered: () => !state.session.user || may('r')},
   {name: 'files', title: 'Files', draw: filesView, open: openDirectory},
   {name: 'trash', title: 'Trash', draw: trashView, open: openTrash},
-  {name: 'access', title: 'Access', draw: accessView, open: loadAccess, right: 'a'},
+  {name: 'access', title: 'Access', draw: accessView, open: loadAccess, offered: () => state.session.manages_keys},
 ];
-const offered = () => VIEWS.filter(one => !one.right || may(one.right));
+// Users come for their files, and need not know of nodes.
+const offered = () => VIEWS.filter(one => one.offered?.() ?? true);
 let view = VIEWS[0];
 
 function decode(text) {
@@ -33,7 +34,9 @@ function decode(text) {
 function route() {
   if (!state.session) return;
   const [name = '', ...path] = location.hash.split('/').slice(1).filter(Boolean).map(decode);
-  view = offered().find(one => one.name === name) ?? VIEWS[0];
+  view = offered().find(one => one.name === name) ?? offered()[0];
+  const {home} = state.session;
+  if (home && view.name !== name) return location.replace(address('files', home));
   view.open?.(`/${path.join('/')}`);
   update();
   focusOn('h1');
@@ -51,12 +54,13 @@ function begin(session, notice = '') {
 async function signIn(event) {
   event.preventDefault();
   const {key, secret, expires} = Object.fromEntries(new FormData(event.target));
-  const login = btoa(String.fromCharCode(...new TextEncoder().encode(`${key.trim()}:${secret}`)));
+  const login = base64(`${key.trim()}:${secret}`);
   const headers = {Authorization: secret ? `Login ${login}` : `Bearer ${key.replace(/[^\w-]/g, '')}`};
   await request('POST', 'session', {expires}, {headers}).then(begin, error => update({notice: explain(error)}));
 }
 
 async function readKeyFile({target}) {
+  target.form.elements.key.type = 'password';
   target.form.elements.key.value = await target.files[0].slice(0, 1000).text();
   target.value = target.form.elements.secret.value = '';
   target.form.requestSubmit();
@@ -72,14 +76,14 @@ function switchTheme() {
 const signInView = () => html`<main class="entrance"><form class="card" @submit=${signIn}>
   <img src="icon.svg" alt="" width="64" height="64">
   <h1>VortexNetFS</h1>
-  <p class="muted">Sign in with the root access key and its secret key, or with a key <code>vxkey1…</code> alone. The
-    first one is <code>root.key</code> in the data directory of the node that created the cluster.
+  <p class="muted">Sign in with your name and password, with the root access key and its secret key, or with a key
+    <code>vxkey1…</code> alone. The first one is <code>root.key</code> in the data directory of the node that created the cluster.
     If it is encrypted, <code>vortex-node unseal</code> prints it.</p>
-  <label>Access key
-    <input name="key" type="password" placeholder="vxkey1…" autocomplete="current-password"
-           required autofocus></label>
-  <label>Secret key
-    <input name="secret" type="password" placeholder="not needed with vxkey1…" autocomplete="off"></label>
+  <label>User or access key
+    <input name="key" autocomplete="username" autocapitalize="none" spellcheck="false" required autofocus
+           @input=${({target}) => { target.type = target.value.trim().startsWith('vxkey') ? 'password' : 'text'; }}></label>
+  <label>Password or secret key
+    <input name="secret" type="password" placeholder="not needed with vxkey1…" autocomplete="current-password"></label>
   <label>Stay signed in for${select('expires', LIFETIMES, '12h')}</label>
   ${state.notice ? html`<p class="problem" role="alert">${state.notice}</p>` : nothing}
   <button class="primary">Sign in</button>
@@ -89,15 +93,18 @@ const signInView = () => html`<main class="entrance"><form class="card" @submit=
     : html`<small>This connection is not encrypted: others in the network can read the key.</small>`}
 </form></main>`;
 
+const link = ({name}) => (['files', 'trash'].includes(name) && state.session.home && !may('r')
+  ? address(name, state.session.home) : `#/${name}`);
+
 function frame() {
   const {level, word} = health(), {session, overview} = state;
   return html`<header class="bar">
       <a class="brand" href="#/"><img src="icon.svg" alt="" width="26" height="26"><span>VortexNetFS</span></a>
       <nav aria-label="Views">${offered().map(one => html`
-        <a href="#/${one.name}" aria-current=${one === view ? 'page' : nothing}>${one.title}</a>`)}</nav>
+        <a href=${link(one)} aria-current=${one === view ? 'page' : nothing}>${one.title}</a>`)}</nav>
       <span class="pill ${level}" role="status">${word}</span>
       <small class="wide">${overview ? `cluster ${shortId(overview.status.cluster_id)} · ` : ''}
-        key ${session.label || shortId(session.key)}</small>
+        ${session.user || `key ${session.label || shortId(session.key)}`}</small>
       ${iconButton('theme', 'Switch between light and dark', switchTheme)}${iconButton('leave', 'Sign out', signOut)}
     </header>
     <main class="stack">${view.draw()}</main>

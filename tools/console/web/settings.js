@@ -7,7 +7,7 @@ import {choice, dialog, snippet} from './widgets.js';
 
 // By program. Only a key that was just created has `key`, which mounts and the library need.
 function settings({s3_access_key_id: id, s3_secret_access_key: secret, key, rules}) {
-  const path = rules.map(parseRule).find(rule => /[rw]/.test(rule.rights))?.path ?? '/';
+  const path = rules.map(parseRule).find(rule => /[rwc]/.test(rule.rights))?.path ?? '/';
   const place = path === '/' ? 'BUCKET' : path.slice(1), endpoint = location.origin;
   const variables = `export AWS_ACCESS_KEY_ID=${id}\nexport AWS_SECRET_ACCESS_KEY=${secret}\n`;
   const nodes = machines(state.overview?.nodes.filter(node => node.health === 'alive') ?? [])

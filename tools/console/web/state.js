@@ -37,9 +37,11 @@ export const parseRule = rule => ({rights: rule.slice(0, rule.indexOf(':')), pat
 
 export const inSnapshot = path => path.split('/').includes('.snapshots');
 
-// Only decides what is offered: the nodes check every request. `right` is r, w or a.
+// Only decides what is offered: the nodes check every request. `right` is r, w, c, m or a.
 export function may(right, path = '/') {
-  if (right === 'w' && inSnapshot(path)) return false;
+  if ('wc'.includes(right) && inSnapshot(path)) return false;
+  const implied = {c: 'w', m: 'a'}[right] ?? right;
   const covers = prefix => prefix === '/' || path === prefix || path.startsWith(`${prefix}/`);
-  return state.session.rules.map(parseRule).some(rule => rule.rights.includes(right) && covers(rule.path));
+  return state.session.rules.map(parseRule)
+    .some(rule => [right, implied].some(letter => rule.rights.includes(letter)) && covers(rule.path));
 }

@@ -104,6 +104,6 @@ function table({rows, listed, total, problem}) {
 }
 
 export const trashView = () => html`<header class="toolbar">${breadcrumbs('Trash', trash.path)}
-    ${trash.total && may('r', trash.path) && may('w', trash.path)
+    ${trash.total && ['r', 'w', 'm'].every(right => may(right, trash.path))
       ? html`<button @click=${() => empty(trash)}>${icon('trash')}Empty…</button>` : nothing}</header>
   <section class="card entries" aria-label="Deleted entries">${table(trash)}</section>`;
