@@ -156,7 +156,8 @@ Task<Status> Node::Parts::open() {
     return member && dht::is_member(member->state);
   });
   clock = std::make_unique<ClusterClock>(env, dispatcher, *membership);
-  TreeOptions tree{.cluster_time = [this] { return clock->read(); }};
+  TreeOptions tree;
+  tree.cluster_time = [this] { return clock->read(); };
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.parts_if_busy = [this](const Id& partition_key) { return metadata->parts_if_busy(partition_key); };
   tree.committed = [this](const Id& partition_key, dht::Version version) { metadata->note(partition_key, version); };
@@ -186,9 +187,8 @@ Task<Status> Node::Parts::open() {
   MaintenanceScanOptions& maintenance = manager_options.maintenance;
   maintenance.reclaim_grace = grace;
   maintenance.upload_silence = std::clamp<Duration>(grace, kUnfinishedMin, maintenance.upload_silence);
-  InventoryOptions& inventory = manager_options.inventory;
-  inventory.orphan_grace = std::max(grace, kUnfinishedMin);
-  inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, inventory.period);
+  manager_options.inventory.orphan_grace = std::max(grace, kUnfinishedMin);
+  manager_options.inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, manager_options.inventory.period);
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, manager_options);
   retention = std::make_unique<Retention>(env, dispatcher, *metadata, *files, *managers);

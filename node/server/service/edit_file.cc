@@ -186,7 +186,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   CO_ASSIGN_OR_RETURN(std::optional<OpenedFile> file, co_await read(std::move(at)));
   Attributes attributes;
   now.timeout = left();
-  now.only_if = Precondition{.lock_hold = only_if.lock_hold};
+  now.only_if = Precondition();
+  now.only_if.lock_hold = only_if.lock_hold;
   if (file) {
     const Inode& inode = file->inode;
     // A link was created since the path was resolved. A handle would lead to it again.
@@ -235,9 +236,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
     for (const auto& other : others_) other->result.emplace(stored.error());
   }
   // The file was changed, or its directory was renamed.
-  const bool again = stored.is(Code::precondition_failed) || stored.is(Code::not_found) || stored.is(Code::exists) ||
-                     stored.is(Code::stale);
-  if (again) co_return std::nullopt;
+  for (const Code again : {Code::precondition_failed, Code::not_found, Code::exists, Code::stale})
+    if (stored.is(again)) co_return std::nullopt;
   if (!stored.ok()) co_return stored.error();
   kill_point(env_, kill_points::kCommitted);
   if (content->upload) service_.follow(*content->upload);
