@@ -68,7 +68,7 @@ Result<std::string> plain_path(const std::string& text) {
 Reply ask_for_credentials() {
   Reply reply(401);
   reply.head.add("WWW-Authenticate", "Basic realm=\"VortexNetFS\", charset=\"UTF-8\"");
-  reply.body = "an access key is required: its id as user name, and its S3 secret as password\n";
+  reply.body = "sign in with the name and password of an enabled user, or with the id and S3 secret of an access key\n";
   return reply;
 }
 

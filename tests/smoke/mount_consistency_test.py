@@ -189,6 +189,10 @@ def times(here, there, rounds):
             stored = os.stat(f"{side}/{size}")
             expect(stored.st_mtime_ns == written.st_mtime_ns, f"another time of modification for {size} bytes")
             expect(stored.st_ctime_ns == written.st_ctime_ns, f"another time of change for {size} bytes")
+    os.link(here + "/100", here + "/link")
+    linked = os.stat(there + "/100").st_ctime_ns
+    os.rename(here + "/100", here + "/renamed")
+    expect(all(os.stat(side + "/renamed").st_ctime_ns > linked for side in (here, there)), "a rename changes no time")
 
 
 def lock_file(here, there, rounds):

@@ -7,6 +7,7 @@ usage: object_lock_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
 import errno
 import os
+import subprocess
 import sys
 import time
 
@@ -68,7 +69,7 @@ def right_to_manage(cluster, root):
                   ("rm", version), ("store", "-", version), ("ln", version, "/backups/link"), ("mv", version, "/backups/out"),
                   ("xattr", "remove", version, "user.s3.version"), ("mv", "/backups/.vortex-versions", "/backups/plain"),
                   ("rm", "-r", "/backups/.vortex-versions"), ("retention", "set", "/backups", "--mode", "compliance", "--for", "9000d"),
-                  ("retention", "hold", "on", "/backups/a")):
+                  ("retention", "hold", "on", "/backups/a"), ("xattr", "set", version, "user.s3.content-encoding", "gzip")):
         client.refused(*words, because=MANAGE)
     rules = b"<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter/><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"
     for method, path, query, body in (("PUT", "/backups", {"versioning": ""}, versioning("Suspended")), ("PUT", "/backups", {"lifecycle": ""}, rules),
@@ -76,6 +77,9 @@ def right_to_manage(cluster, root):
         expect(client.s3.ask(method, path, query, body=body).status == 403, f"{method} {path} {query}")
     expect(client.dav("DELETE", version) == 403 and client.s3.ask("DELETE", "/backups/a").status == 204, "only a marker")
     expect([client.s3.ask("GET", "/backups/a", {"versionId": each}).body for each in (first, second)] == [b"first", b"second"], "versions")
+    root.run("mkdir", "-p", "/backups/old", "/backups/.vortex-uploads", "/own")
+    client.refused("mv", "/backups/old", "/backups/.vortex-uploads/old", because=MANAGE)
+    Holder(cluster, "rw:/backups", "rwm:/own").refused("mv", "/backups/old", "/own/old", because=MANAGE)
     manager = Holder(cluster, "rwm:/backups")
     for words in (("snapshot", "delete", "/backups", "monday"), ("trash", "empty", "/backups"), ("policy", "set", "/backups", "trash=0")):
         manager.run(*words)
@@ -145,6 +149,7 @@ def governance_and_holds(cluster, root):
     root.run("mkdir", "/cases")
     root.run("retention", "set", "/cases", "--mode", "governance", "--for", "30d")
     client = Holder(cluster, "rw:/cases")
+    client.refused("rm", "-r", "/cases", because=MANAGE)
     client.run("store", "-", "/cases/file", stdin=b"evidence")
     client.run("retention", "set", "/cases/file", "--mode", "governance", "--for", "60d")
     client.run("retention", "hold", "on", "/cases/file")
@@ -159,6 +164,51 @@ def governance_and_holds(cluster, root):
     expect(client.json("retention", "get", "/cases/file")["locked"], "a file from the trash gets the default")
 
 
+def forged_versions(client, directory, name, label):
+    """A locked file is not superseded because of a copy that its writer can still change."""
+    path, place = f"{directory}/{name}", f".vortex-versions/={name}/{label}"
+    client.run("mkdir", "-p", f"{directory}/.vortex-keys", f"{directory}/.vortex-versions/={name}")
+    client.refused("mv", path, f"{directory}/.vortex-keys/={name}", because=LOCKED)
+    if not can_mount():
+        return
+    with client.mount(directory) as top:
+        write(top + "/draft", read(f"{top}/{name}"))
+        for attribute in os.listxattr(f"{top}/{name}"):
+            os.setxattr(top + "/draft", attribute, os.getxattr(f"{top}/{name}", attribute))
+        os.utime(top + "/draft", ns=(0, os.stat(f"{top}/{name}").st_mtime_ns))
+        os.link(top + "/draft", f"{top}/{place}")
+        client.refused("store", "-", path, because=LOCKED)
+        client.refused("rm", path, because=LOCKED)
+        os.removexattr(top + "/draft", "user.s3.version")
+        for leftover in ("draft", place):
+            os.unlink(f"{top}/{leftover}")
+
+
+def honest_copies(cluster, root):
+    """They work although each file is protected as soon as it exists."""
+    root.run("mkdir", "-p", "/work/source/inner", "/work/locking")
+    root.run("retention", "set", "/work/locking", "--mode", "compliance", "--for", "1d")
+    root.run("store", "-", "/work/source/inner/file", stdin=LARGE)
+    root.run("ln", "/work/source/inner/file", "/work/source/link")
+    for client, target in ((Holder(cluster, "rw:/work"), "/work/locking"), (Holder(cluster, "rc:/work"), "/work")):
+        client.run("cp", "-r", "/work/source", target + "/tree")
+        copies = ["/tree/link", "/tree/inner/file", "/dav-file", "/dav-tree/link"]
+        for source, name in (("/work/source/link", "/dav-file"), ("/work/source", "/dav-tree")):
+            expect(client.dav("COPY", source, Destination=target + name) == 201, f"COPY to {target}{name}")
+        expect(client.dav("COPY", "/work/source/link", Destination=target + "/dav-file") == 403, "COPY replaces a file")
+        lock = b"<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>"
+        expect(client.dav("LOCK", target + "/office", lock) == 201, "LOCK of a new file")
+        client.run("store", "-", target + "/office", stdin=LARGE)
+        if can_mount():
+            with client.mount("/work") as top:
+                there = top + target.removeprefix("/work")
+                subprocess.run(["cp", "-p", top + "/source/link", there + "/part"], check=True)
+                os.rename(there + "/part", there + "/mounted")
+            copies.append("/mounted")
+        expect(all(root.run("cat", target + name) == LARGE for name in copies), f"the copies in {target}")
+        expect(b".vortex-copy" not in root.run("ls", target), "a temporary file stays")
+
+
 def locked_bucket(cluster, root):
     expect(root.s3.ask("PUT", "/vault", headers={"x-amz-bucket-object-lock-enabled": "true"}).status == 200, "a bucket with object lock")
     expect(root.s3.ask("PUT", "/vault", {"versioning": ""}, body=versioning("Suspended")).code() == "InvalidBucketState", "stays versioned")
@@ -167,8 +217,8 @@ def locked_bucket(cluster, root):
     lock = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": until_time}
     stores = [client.s3.ask("PUT", "/vault/dir/key", headers=lock, body=LARGE), client.upload_in_parts("/vault/dir/key", b"parts", lock)]
     versions = [{"versionId": stored.headers["x-amz-version-id"]} for stored in stores]
-    # The object has to make room for a directory.
-    expect(client.s3.ask("PUT", "/vault/dir/key/below", body=b"").status == 200, "a key below a locked one")
+    expect(client.s3.ask("PUT", "/vault/dir/key/below", body=b"").status == 403, "a locked object makes no room for a directory")
+    forged_versions(client, "/vault/dir", "key", versions[1]["versionId"])
     marker = {"versionId": client.s3.ask("DELETE", "/vault/dir/key").headers["x-amz-version-id"]}
     for version, content in zip(versions, (LARGE, b"parts")):
         expect(client.s3.ask("DELETE", "/vault/dir/key", version, BYPASS).status == 403, "bypassing needs the right to manage")
@@ -203,7 +253,7 @@ def expiry(root, client):
 def main(programs):
     with Cluster(programs, 3, flags=("--http-lifecycle-day", "1s")) as cluster:
         root = Holder(cluster, "rwa:/")
-        for part in (right_to_manage, right_to_create, locked_directory, governance_and_holds, locked_bucket):
+        for part in (right_to_manage, right_to_create, locked_directory, governance_and_holds, honest_copies, locked_bucket):
             part(cluster, root)
         counts = [line for line in cluster.run("metrics").decode().splitlines() if line.startswith("vortex_object_lock_refusals_total")]
         expect(counts, "the metrics count refusals")

@@ -231,7 +231,7 @@ Task<Status> FileRestorer::replace(const FileToRestore& file) {
 Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
   const node::Inode& inode = file.entry.inode;
   if (!file.same_as.empty()) {
-    CO_RETURN_IF_ERROR(co_await to_.names.link(file.same_as, std::move(path), to_.timeout));
+    CO_RETURN_IF_ERROR(co_await to_.names.link_or_copy(file.same_as, std::move(path), to_.timeout));
   } else if (inode.type == node::FileType::regular) {
     CO_RETURN_IF_ERROR(co_await store(file.entry, std::move(path)));
   } else if (inode.type == node::FileType::symlink) {

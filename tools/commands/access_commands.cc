@@ -203,24 +203,24 @@ std::vector<cli::Command> access_commands() {
   all.push_back(cli::declare("Access", "token list", "", "list join tokens", remote::with_cluster(token_list)));
   all.push_back(
       cli::declare("Access", "token revoke", "ID", "revoke a join token", remote::with_cluster(token_revoke)));
-  all.push_back(
-      cli::declare("Access", "key create", "[RULE...]", "create an access key", remote::with_cluster(key_create),
-                   {{"--label", "TEXT", "name of the key in lists and error messages"},
-                    {"--user", "NAME", "user whose rights it has, limited by the rules if there are any"},
-                    {"--expires", "TIME", "time until it expires (default: never)"},
-                    {"--s3-id", "ID", "access key id that an S3 application has already"},
-                    {"--s3-secret-file", "FILE", "file with the secret for that id; - for standard input"}},
-                   "A rule is RIGHTS:PATH, and applies to the path and everything below it. The rights are:\n"
-                   "\n"
-                   "r   read\n"
-                   "w   write: create, change and remove files\n"
-                   "c   create files, but neither change nor remove any\n"
-                   "m   manage, together with w: change policies, delete snapshots and versions, empty the trash\n"
-                   "a   administer the cluster; only with the path /, and includes m\n"
-                   "\n"
-                   "'vortex key create r:/ rw:/photos' creates a key that reads all files and writes to /photos. A key "
-                   "that has all\n"
-                   "rights of its user can create, list and revoke the keys of that user."));
+  all.push_back(cli::declare(
+      "Access", "key create", "[RULE...]", "create an access key", remote::with_cluster(key_create),
+      {{"--label", "TEXT", "name of the key in lists and error messages"},
+       {"--user", "NAME", "user whose rights it has, limited by the rules if there are any"},
+       {"--expires", "TIME", "time until it expires (default: never)"},
+       {"--s3-id", "ID", "access key id that an S3 application has already"},
+       {"--s3-secret-file", "FILE", "file with the secret for that id; - for standard input"}},
+      "A rule is RIGHTS:PATH, and applies to the path and everything below it. The rights are:\n"
+      "\n"
+      "r   read\n"
+      "w   write: create, change and remove files\n"
+      "c   create files, but neither change nor remove any (in a mount: ten minutes after the last write)\n"
+      "m   manage, together with w: change policies, delete snapshots and versions, empty the trash\n"
+      "a   administer the cluster; only with the path /, and includes m\n"
+      "\n"
+      "'vortex key create r:/ rw:/photos' creates a key that reads all files and writes to /photos. A key "
+      "that has all\n"
+      "rights of its user can create, list and revoke the keys of that user."));
   all.push_back(cli::declare("Access", "key set", "ID [RULE...]", "change the rules, label or expiry of an access key",
                              remote::with_cluster(key_set),
                              {{"--label", "TEXT", "new label"},

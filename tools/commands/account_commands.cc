@@ -129,14 +129,21 @@ Result<std::optional<WrappedKey>> wrapped_password(Random& random, const cli::In
 }
 
 // One that exists stays as it is.
-Task<Status> make_home(remote::Remote& at, net::AccountReport user) {
+Task<Status> make_home(remote::Remote& at, net::AccountReport user, cli::Output& out) {
   const std::string parent = user.home.substr(0, std::max<std::size_t>(user.home.rfind('/'), 1));
   const node::FileTime now = at.env.clock().wall_now().time_since_epoch().count();
   const node::Attributes usual{.mode = 0755}, own{.mode = 0700, .uid = user.id, .gid = user.gid, .born = now};
   auto made = co_await at.names.make_directory(parent, true, usual, at.timeout);
   if (made.ok()) made = co_await at.names.make_directory(user.home, false, own, at.timeout);
-  if (made.ok() || made.is(Code::exists)) co_return Status();
-  co_return at.failed(remote::Attempt::create, user.home, made.error());
+  if (made.is(Code::exists)) made = co_await at.names.stat(user.home, true, at.timeout);
+  if (!made.ok()) co_return at.failed(remote::Attempt::create, user.home, made.error());
+  if (made->type != node::FileType::directory) {
+    out.warn("the home " + remote::printable(user.home) + " is no directory");
+  } else if (made->attributes.uid != user.id) {
+    out.warn("the home belongs to the user id " + std::to_string(made->attributes.uid) +
+             "; 'vortex chown' changes that");
+  }
+  co_return Status();
 }
 
 Task<Status> account_change(AccountKind kind, AccountAction action, remote::Remote& at,
@@ -151,7 +158,7 @@ Task<Status> account_change(AccountKind kind, AccountAction action, remote::Remo
   // Other changes may have ended the caller's own access.
   if (action != AccountAction::create && !request.change.home) co_return Status();
   CO_ASSIGN_OR_RETURN(const net::AccountReport account, co_await find_account(at, kind, request.name));
-  if (!account.home.empty()) CO_RETURN_IF_ERROR(co_await make_home(at, account));
+  if (!account.home.empty()) CO_RETURN_IF_ERROR(co_await make_home(at, account, out));
   show_account(kind, account, out);
   co_return Status();
 }

@@ -140,7 +140,7 @@ Result<node::DirectoryLock> requested_retention(const cli::Invocation& invocatio
   if (!period) return wanted;
   const Result<Duration> time = parse_duration(*period);
   if (time.ok()) wanted.period_s = static_cast<std::uint64_t>(*time / seconds(1));
-  if (!validate(wanted).ok()) return cli::invalid_value("--for", *period, "a time from 1s to 36500d");
+  if (!validate(wanted).ok()) return cli::invalid_value("--for", *period, "a time in s, m, h or d, from 1s to 36500d");
   return wanted;
 }
 
@@ -197,12 +197,13 @@ std::vector<cli::Command> retention_commands() {
       {{"--mode", "MODE", "governance, compliance, or none"},
        {"--for", "TIME", "how long, such as 30d"},
        recursive,
-       {"--bypass-governance", "", "shorten or remove a retention in governance mode; needs the right m"}},
+       {"--bypass-governance", "", "shorten, remove or replace a retention in governance mode; needs the right m"}},
       "A retained file cannot be changed, renamed or removed, through any interface. In compliance mode, no key can\n"
       "shorten the time, not even that of an administrator: try it with governance, or with a short time.\n"
       "\n"
       "For a directory, this sets the retention of each new file in and below it. From then on, neither it nor its\n"
-      "subdirectories can be renamed."));
+      "subdirectories can be renamed. The key that writes a file in a mount can change it until it has not been\n"
+      "written for ten minutes."));
   all.push_back(cli::declare(
       "Disaster", "retention hold", "on|off PATH", "set or release a legal hold", remote::with_files(retention_hold),
       {recursive}, "A legal hold protects a file like a retention, until a key with the right m releases it."));

@@ -1,5 +1,6 @@
 // The operations of FUSE that open files. The handle of an open file is its OpenFiles::Use.
 #include <algorithm>
+#include <fstream>
 
 #include "node/client/mount/mount_acls.h"
 #include "node/client/mount/snapshot_inodes.h"
@@ -44,6 +45,12 @@ Task<void> open(FuseServer& server, fuse_req_t request, MountedInode& inode, fus
   if (fuse_reply_open(request, &info) == 0) (void)opened->release();  // deleted when the file is released
 }
 
+// Whether Linux refuses O_CREAT for the files of others in directories such as /tmp.
+bool protects_regular_files() {
+  std::ifstream setting("/proc/sys/fs/protected_regular");
+  return setting.get() != '0';
+}
+
 // Whether the mode alone shows that the program may open the file so.
 Task<bool> surely_may_open(FuseServer& server, fuse_req_t request, const Mount::Entry& entry, int flags) {
   const node::FileStatus& file = entry.status;
@@ -56,10 +63,9 @@ Task<bool> surely_may_open(FuseServer& server, fuse_req_t request, const Mount::
   const int access = flags & O_ACCMODE;
   const unsigned wanted = (access != O_WRONLY ? 4u : 0u) | (access != O_RDONLY || (flags & O_TRUNC) != 0 ? 2u : 0u);
   if (owns) co_return (file.mode >> 6 & wanted) == wanted;
-  // Linux may protect the files of others in directories such as /tmp.
   if (entry.inode->names == nullptr) co_return false;
   const auto directory = co_await server.files().status(*entry.inode->names->directory);
-  if (!directory.ok() || (directory->mode & S_ISVTX) != 0) co_return false;
+  if (!directory.ok() || ((directory->mode & S_ISVTX) != 0 && protects_regular_files())) co_return false;
   const auto acl = co_await node::read_acl(server.files(), *entry.inode, std::string(node::kAccessAcl));
   if (!acl.ok() || *acl) co_return false;
   co_return (file.mode >> (is_in_group(request, forced.gid.value_or(file.gid)) ? 3 : 0) & wanted) == wanted;

@@ -94,7 +94,7 @@ Status fetch_link(Random& random, const node::Inode& inode, const std::string& h
 }
 
 Task<Status> store_hard_link(Remote& to, std::string existing, std::string path, bool if_absent) {
-  auto linked = co_await to.names.link(existing, path, to.timeout);
+  auto linked = co_await to.names.link_or_copy(existing, path, to.timeout);
   if (linked.ok()) co_return Status();
   if (if_absent || !linked.is(Code::exists)) co_return to.failed(Attempt::link, path, linked.error());
   auto file = co_await to.names.stat(existing, false, to.timeout);

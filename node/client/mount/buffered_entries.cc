@@ -4,6 +4,7 @@
 #include "base/decrease.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/schema/keys.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 
@@ -176,6 +177,8 @@ const CoveredFile* BufferedEntries::closed_file(MountedInode& directory, const s
   const CoveredFile* file = leases_.covered(directory, name);
   // Only the kernel knows whether a special file is open.
   if (file == nullptr || is_special(file->inode.type)) return nullptr;
+  // The key may lack the right to remove a version of an object, which would fail the whole batch.
+  if (version_name_of(file->inode) == name) return nullptr;
   const MountedInode* known = table_.find(file->inode.id);
   return known != nullptr && known->file ? nullptr : file;
 }

@@ -491,7 +491,10 @@ Task<Result<std::uint64_t>> OpenFiles::copy(FileUse& from, std::uint64_t from_of
   const Instant asked = env_.now();
   Result<Inode> copied = Code::internal;
   if (whole) {
-    copied = co_await client_.names().copy(source.path, std::move(target), client_.timeout());
+    Change change = client_.names().change(client_.timeout());
+    change.in_place = true;
+    op::Copy how{.to = std::move(target)};
+    copied = co_await client_.names().copy(source.path, std::move(how), std::move(change));
   } else {
     StoreOptions options;
     options.record_timeout = options.change.timeout = client_.timeout();

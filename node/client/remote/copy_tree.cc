@@ -24,6 +24,16 @@ std::vector<std::string> acls_to_remove(const Attributes& target, const Attribut
   return names;
 }
 
+// A new copy has them already. It may be locked by now.
+bool has_attributes_of(const Attributes& target, const Attributes& source) {
+  auto has = [&target](const Xattr& xattr) {
+    return describes_content(xattr) || std::ranges::count(target.xattrs, xattr) > 0;
+  };
+  return target.mode == source.mode && target.uid == source.uid && target.gid == source.gid &&
+         target.modified == source.modified && target.accessed == source.accessed &&
+         std::ranges::all_of(source.xattrs, has) && acls_to_remove(target, source).empty();
+}
+
 std::string child_path(const std::string& directory, const std::string& name) {
   return directory + (directory.ends_with('/') ? "" : "/") + name;
 }
@@ -46,6 +56,7 @@ class TreeCopy {
     std::string path;
     Attributes attributes;
     std::vector<std::string> xattrs_gone;
+    bool fresh = false;
   };
   // `fresh`: the directory of the target was created by this copy.
   Task<Status> copy(std::string from, std::string to, Inode inode, bool fresh);
@@ -104,7 +115,10 @@ Task<Status> TreeCopy::move_into_place(std::string staged, std::string to) {
 }
 
 Task<Result<Inode>> TreeCopy::make(std::string from, std::string to, const Inode& inode) {
-  if (inode.type == FileType::regular) co_return co_await names_.copy(from, to, options_.timeout);
+  if (inode.type == FileType::regular) {
+    op::Copy how{.to = std::move(to), .archive = options_.archive};
+    co_return co_await names_.copy(std::move(from), std::move(how), names_.change(options_.timeout));
+  }
   if (inode.type == FileType::symlink)
     co_return co_await names_.make_symlink(inode.target, to, inode.attributes, options_.timeout);
   if (!options_.archive) co_return Error(Code::invalid_argument, from + " is a special file, which cannot be copied");
@@ -119,7 +133,7 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, 
   auto made = co_await make(from, *staged, inode);
   if (!made.ok()) co_return failed(from + " to " + to, made.error());
   CO_RETURN_IF_ERROR(co_await move_into_place(*staged, to));
-  if (!regular || !options_.archive) co_return Status();
+  if (!regular || !options_.archive || has_attributes_of(made->attributes, inode.attributes)) co_return Status();
   // They were copied together with the content, which may be a newer one.
   std::erase_if(inode.attributes.xattrs, describes_content);
   std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
@@ -150,7 +164,7 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
   }
   if (!options_.archive) co_return Status();
   std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
-  directories_.push_back(Directory{child_path(to, "."), std::move(inode.attributes), std::move(gone)});
+  directories_.push_back(Directory{child_path(to, "."), std::move(inode.attributes), std::move(gone), fresh});
   co_return Status();
 }
 
@@ -168,13 +182,16 @@ Task<Status> TreeCopy::finish() {
   const std::vector<HardLinks<Id>::Link> links = links_.take();
   for (const HardLinks<Id>::Link& link : links) {
     CO_ASSIGN_OR_RETURN(const std::string staged, co_await staging_path(link.path, false));
-    auto linked = co_await names_.link(link.existing, staged, options_.timeout);
+    auto linked = co_await names_.link_or_copy(link.existing, staged, options_.timeout);
     if (!linked.ok()) co_return failed(link.existing + " to " + link.path, linked.error());
     CO_RETURN_IF_ERROR(co_await move_into_place(staged, link.path));
   }
-  for (Directory& directory : directories_)
-    CO_RETURN_IF_ERROR(co_await set_attributes(std::move(directory.path), std::move(directory.attributes),
-                                               std::move(directory.xattrs_gone)));
+  for (Directory& directory : directories_) {
+    const Status set = co_await set_attributes(std::move(directory.path), std::move(directory.attributes),
+                                               std::move(directory.xattrs_gone));
+    // A key that may only create leaves directories as it has created them.
+    if (!directory.fresh || !set.is(Code::permission_denied)) CO_RETURN_IF_ERROR(set);
+  }
   co_return Status();
 }
 

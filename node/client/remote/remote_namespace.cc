@@ -70,10 +70,27 @@ Task<Result<Inode>> RemoteNamespace::link(std::string path, std::string to, Dura
 }
 
 Task<Result<Inode>> RemoteNamespace::copy(std::string path, std::string to, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Inode from, co_await stat(path, true, timeout));
-  if (from.manifest) timeout += time_to_refer(*from.manifest);
-  FileOperation operation = op::Copy{std::move(to)};
-  co_return co_await files_.apply_for_inode(std::move(path), std::move(operation), change(timeout));
+  return copy(std::move(path), op::Copy{std::move(to)}, change(timeout));
+}
+
+Task<Result<Inode>> RemoteNamespace::copy(std::string path, op::Copy how, Change options) {
+  CO_ASSIGN_OR_RETURN(Inode from, co_await stat(path, true, options.timeout));
+  if (from.manifest) options.timeout += time_to_refer(*from.manifest);
+  FileOperation operation = std::move(how);
+  co_return co_await files_.apply_for_inode(std::move(path), std::move(operation), std::move(options));
+}
+
+Task<Result<Inode>> RemoteNamespace::link_or_copy(std::string path, std::string to, Duration timeout) {
+  auto linked = co_await link(path, to, timeout);
+  if (!linked.is(Code::permission_denied)) co_return linked;
+  const auto file = co_await stat(path, false, timeout);
+  if (!file.ok() || file->type != FileType::regular) co_return linked;
+  op::Copy how{.to = std::move(to), .archive = true};
+  Change options = change(timeout);
+  options.only_if.absent = true;
+  auto copied = co_await copy(std::move(path), std::move(how), std::move(options));
+  if (copied.is(Code::permission_denied)) co_return linked;
+  co_return copied;
 }
 
 Task<Status> RemoteNamespace::rename(std::string path, std::string to, bool no_replace, Duration timeout) {

@@ -8,6 +8,7 @@
 #include "node/gateway/objects/object_file.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
 
@@ -121,7 +122,7 @@ Task<Status> NoncurrentVersions::copy_attributes(const ObjectFile& file, const O
   auto now = co_await client_.names.stat(file.path, false, client_.timeout);
   if (!now.ok() && !is_absent(now.error())) co_return now.error();
   if (!now.ok() || now->version != file.inode.version) co_return Code::precondition_failed;
-  if (!same_content) co_return Code::exists;
+  if (!same_content || !node::have_same_description(file.inode, copy.inode)) co_return Code::exists;
   node::AttributeChange change;
   change.lock = lock;
   change.modified = wanted.modified;

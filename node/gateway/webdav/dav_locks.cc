@@ -114,6 +114,7 @@ Task<Status> create_locked(node::ClientParts& client, std::string path, DavLock 
   attributes.xattrs.push_back(text_attribute(kLocksAttribute, locks_text(std::vector<DavLock>(1, lock))));
   node::Change change = client.names.change(client.timeout);
   change.only_if.absent = true;
+  change.in_place = true;
   CO_RETURN_IF_ERROR(co_await client.files.store_small(std::move(path), ByteVector(), std::move(attributes), change));
   co_return Status();
 }

@@ -234,22 +234,6 @@ Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std
   co_return Reply(201);
 }
 
-// Without `deep`, a directory is copied without its contents.
-Task<Status> copy_resource(node::ClientParts& client, ObjectFile from, std::string to, bool deep) {
-  if (!deep && is_collection(from.inode)) {
-    CO_RETURN_IF_ERROR(co_await client.names.make_directory(to, false, from.inode.attributes, client.timeout));
-    co_return Status();
-  }
-  node::CopyTreeOptions options{.timeout = client.timeout};
-  options.at_once = 1;  // the limits of the gateway count requests
-  options.archive = false;
-  auto copied = co_await node::copy_tree(client.env, client.names, from.path, from.inode, to, options);
-  if (copied.ok()) co_return Status();
-  if (node::is_copy_into_itself(copied.error()))
-    co_return Error(Code::permission_denied, "one path contains the other");
-  co_return copied.error();
-}
-
 Task<Status> remove_any(node::ClientParts& client, std::string path, const node::Inode& inode) {
   if (!is_collection(inode)) co_return co_await client.names.remove(path, node::RemoveWhat::file, client.timeout);
   CO_RETURN_IF_ERROR(co_await client.names.remove_tree(path, client.timeout));
@@ -295,12 +279,45 @@ Task<Result<bool>> move_to(node::ClientParts& client, std::string from, std::str
   co_return true;
 }
 
-// Copies to a temporary name beside the destination first, so that a failure leaves the destination as it was.
+// `exists` if the name is taken. Without `deep`, a directory is copied without its contents. A `temporary` file can be
+// renamed although it gets an object lock.
+Task<Status> copy_to_new_name(node::ClientParts& client, ObjectFile from, std::string to, bool deep, bool temporary) {
+  if (!is_collection(from.inode)) {
+    node::Change change = client.names.change(client.timeout);
+    change.only_if.absent = true;
+    change.in_place = temporary;
+    node::op::Copy how{.to = std::move(to)};
+    CO_RETURN_IF_ERROR(co_await client.names.copy(from.path, std::move(how), std::move(change)));
+    co_return Status();
+  }
+  CO_RETURN_IF_ERROR(co_await client.names.make_directory(to, false, from.inode.attributes, client.timeout));
+  if (!deep) co_return Status();
+  node::CopyTreeOptions options{.timeout = client.timeout};
+  options.at_once = 1;  // the limits of the gateway count requests
+  options.archive = false;
+  auto copied = co_await node::copy_tree(client.env, client.names, from.path, from.inode, to, options);
+  if (copied.ok()) co_return Status();
+  (void)(co_await client.names.remove_tree(to, client.timeout)).ok();
+  if (node::is_copy_into_itself(copied.error()))
+    co_return Error(Code::permission_denied, "one path contains the other");
+  co_return copied.error();
+}
+
+// A destination that exists is replaced by a complete copy, so that a failure leaves it as it was.
 Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::string to, bool deep, bool overwrite) {
+  const auto there = co_await client.names.stat(to, false, client.timeout);
+  if (there.is(Code::not_found)) {
+    const Status made = co_await copy_to_new_name(client, from, to, deep, false);
+    if (made.ok()) co_return false;
+    if (!made.is(Code::exists)) co_return made.error();
+  }
+  if (there.ok() && !overwrite) co_return Code::exists;
+  if (there.ok() && there->locking && is_collection(from.inode))
+    co_return Error(Code::permission_denied, "a directory with object lock cannot be replaced");
   const std::string id = to_hex(ByteView(client.env.random().id().bytes).first(8));
   const std::string copy = to.substr(0, to.rfind('/') + 1) + ".vortex-copy-" + id;
   Result<bool> moved = false;
-  Status copied = co_await copy_resource(client, std::move(from), copy, deep);
+  Status copied = co_await copy_to_new_name(client, std::move(from), copy, deep, true);
   if (copied.ok()) {
     moved = co_await move_to(client, copy, std::move(to), overwrite);
   } else {

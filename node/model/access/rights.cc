@@ -95,7 +95,7 @@ bool Rights::reveal(std::string_view from, std::string_view to) const {
 
 Result<AccessRule> parse_access_rule(std::string_view text) {
   std::size_t colon = text.find(':');
-  if (colon == std::string_view::npos) return wrong_rule(text, "expected PERMISSIONS:PATH, for example rw:/photos");
+  if (colon == std::string_view::npos) return wrong_rule(text, "expected RIGHTS:PATH, for example rw:/photos");
   AccessRule rule;
   for (char letter : text.substr(0, colon)) {
     auto known = std::ranges::find(kLetters, letter, [](const auto& each) { return each.first; });

@@ -47,7 +47,8 @@ struct Store {
 // Copies a file by reference, without copying its data.
 struct Copy {
   std::string to;
-  VORTEX_FIELDS(to, kExtensions)
+  bool archive = false;  // a new file also gets the owner and the times
+  VORTEX_FIELDS(to, kExtensions, archive)
 };
 // In `.snapshots`, takes a snapshot, unless it is a part of a batch.
 struct MakeDirectory {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/object_names.h"
 
@@ -12,6 +13,23 @@ std::string_view version_name_of(const Inode& file) {
   if (label == file.attributes.xattrs.end()) return std::string_view();
   const std::string_view text = as_text(label->value);
   return text.substr(0, text.find(' '));
+}
+
+bool is_labelled_as_version(const Inode& file) {
+  constexpr std::size_t kDigits = 32;
+  const auto label = std::ranges::find(file.attributes.xattrs, kVersionAttribute, &Xattr::name);
+  if (label == file.attributes.xattrs.end() || label->value.size() < kDigits) return false;
+  const std::string_view text = as_text(label->value), ending = text.substr(kDigits);
+  return text.find_first_not_of("0123456789abcdef") >= kDigits && (ending.empty() || ending == "-null");
+}
+
+bool have_same_description(const Inode& file, const Inode& copy) {
+  auto description = [](const Inode& inode) {
+    std::vector<Xattr> xattrs = xattrs_for_copy(inode);
+    std::erase_if(xattrs, [](const Xattr& each) { return !describes_content(each) && each.name != kVersionAttribute; });
+    return xattrs;
+  };
+  return description(file) == description(copy);
 }
 
 bool is_among_versions(const Path& path) { return std::ranges::count(path.names, kVersionsDirectory) > 0; }

@@ -5,6 +5,7 @@
 #include "node/model/protocol/access_time.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/protection_rules.h"
@@ -68,20 +69,21 @@ bool has_same_xattr(const Attributes& before, const Attributes& after, std::stri
                                     : std::ranges::count(after.xattrs, *one) > 0;
 }
 
-// A lock also keeps the time of a file, and what identifies or describes its content.
-Effect effect_of(const Inode& file, const Attributes& after) {
-  const Attributes& before = file.attributes;
-  const bool labelled = std::ranges::count(before.xattrs, kVersionAttribute, &Xattr::name) > 0;
+// A version keeps what identifies or describes its content, but a copy may still get its metadata. A lock also keeps
+// the time of the file.
+Effect effect_of(const Inode& file, const Inode& changed) {
+  const Attributes &before = file.attributes, &after = changed.attributes;
+  const bool labelled = !version_name_of(file).empty();
+  if (!has_same_xattr(before, after, kVersionAttribute) && (labelled || !is_labelled_as_version(changed)))
+    return Effect::destroys;
   auto kept = [&](const Xattr& xattr) {
     return !describes_content(xattr) || has_same_xattr(before, after, xattr.name);
   };
-  if (labelled && !has_same_xattr(before, after, kVersionAttribute)) return Effect::destroys;
-  // The gateway completes the attributes of a noncurrent version, for a client that need not have the right to manage.
-  if (!file.lock) return Effect::harmless;
-  return before.modified == after.modified && std::ranges::all_of(before.xattrs, kept) &&
-                 std::ranges::all_of(after.xattrs, kept)
-             ? Effect::harmless
-             : Effect::destroys;
+  auto may_be_added = [&](const Xattr& xattr) {
+    return kept(xattr) || (!file.lock && xattr.name.starts_with("user.s3.x-amz-meta-"));
+  };
+  const bool described = std::ranges::all_of(before.xattrs, kept) && std::ranges::all_of(after.xattrs, may_be_added);
+  return described && (!file.lock || before.modified == after.modified) ? Effect::harmless : Effect::destroys;
 }
 
 Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header, NamespacePlan& plan, FileTime now) {
@@ -171,7 +173,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   // A client with a write lease would acknowledge changes that cannot be stored.
   const bool takes_lease = change.lease && change.lease->step == LeaseStep::take;
   plan.allow_creators();
-  plan.alters(at.name, loaded->inode, takes_lease ? Effect::destroys : effect_of(loaded->inode, inode.attributes));
+  plan.alters(at.name, loaded->inode, takes_lease ? Effect::destroys : effect_of(loaded->inode, inode));
   if (!attributes.lock.empty()) {
     CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
     CO_RETURN_IF_ERROR(co_await change_lock(tx, plan, attributes.lock, inherited.locking.has_value(), inode));

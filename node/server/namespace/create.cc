@@ -130,7 +130,7 @@ Status check_replaceable(const Slot& slot, const Change& change) {
 Task<Status> plan_lock(TreeTransaction& tx, NamespacePlan& plan, const LockedAnew& file, const NewContent& content,
                        Inode& inode) {
   inode.lock = content.lock;
-  if (!content.lock || !is_among_versions(file.at.path)) {
+  if (!content.lock || file.at.path.to_string() != content.place_of_version) {
     CO_ASSIGN_OR_RETURN(inode.lock, co_await new_lock(tx, plan, file));
   }
   co_return Status();

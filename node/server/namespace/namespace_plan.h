@@ -15,7 +15,8 @@ namespace vnetfs::node {
 // What a change does to a file that exists.
 enum class Effect : std::uint8_t {
   harmless,    // an object lock permits it
-  supersedes,  // a lock permits it if the file stays as a noncurrent version
+  relocates,   // it moves a version between the places of its object; a lock permits it in a bucket with versions
+  supersedes,  // the same if the file stays as a noncurrent version
   destroys,    // it changes the content or the name
 };
 

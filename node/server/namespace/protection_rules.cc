@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/session.h"
 
@@ -34,19 +35,40 @@ Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::
   co_return std::move(*loaded);
 }
 
+// Elsewhere, no client would look for a file among the noncurrent versions.
+Task<Result<bool>> is_in_bucket_with_versions(TreeTransaction& tx, const Path& path) {
+  if (path.names.size() < 2) co_return false;
+  CO_ASSIGN_OR_RETURN(const Slot bucket, co_await tx.find(kRootDirectory, path.names.front()));
+  if (!bucket.exists() || bucket.entry.kind != EntryKind::directory) co_return false;
+  CO_ASSIGN_OR_RETURN(const auto header, co_await read_directory_header(tx.records(), bucket.entry.id, tx.left()));
+  co_return std::ranges::count(header.value.attributes.xattrs, kVersioningAttribute, &Xattr::name) > 0;
+}
+
+// Whether the copy preserves the file for as long as its lock would. Its writer could still change a draft, and other
+// names are no versions.
+bool preserves(const Inode& copy, const Inode& file) {
+  if (copy.id == file.id || !copy.lock || copy.lock->draft_until != 0 || copy.links != 1) return false;
+  const bool same_content = copy.etag == file.etag || copy.lock->original == file.etag;
+  return same_content && have_same_description(file, copy) && copy.attributes.modified == file.attributes.modified &&
+         copy.lock->legal_hold >= file.lock->legal_hold && copy.lock->retention.covers(file.lock->retention);
+}
+
 // Whether the file has a copy among its noncurrent versions whose lock is as strong. The plan then depends on that.
 Task<Result<bool>> require_kept_version(TreeTransaction& tx, NamespacePlan& plan, const Inode& file) {
   const Path& path = plan.targets().front()->path;
   const std::string name(version_name_of(file));
-  if (!check_name(name).ok() || file.links != 1 || is_among_versions(path)) co_return false;
+  if (file.links != 1 || is_among_versions(path)) co_return false;
   CO_ASSIGN_OR_RETURN(const auto copy, co_await find_by_path(tx, versions_directory_of(path) + "/" + name));
-  if (!copy || copy->inode.id == file.id || !copy->inode.lock || version_name_of(copy->inode) != name) co_return false;
-  const ObjectLock& lock = *copy->inode.lock;
-  if ((copy->inode.etag != file.etag && lock.original != file.etag) || lock.legal_hold < file.lock->legal_hold ||
-      !lock.retention.covers(file.lock->retention))
-    co_return false;
+  if (!copy || !preserves(copy->inode, file)) co_return false;
   plan.require_version(copy->key, copy->version);
   co_return true;
+}
+
+Task<Result<bool>> stays_as_version(TreeTransaction& tx, NamespacePlan& plan, const NamespacePlan::LockedFile& locked) {
+  if (locked.effect == Effect::destroys || !is_labelled_as_version(locked.file)) co_return false;
+  CO_ASSIGN_OR_RETURN(const bool listed, co_await is_in_bucket_with_versions(tx, plan.targets().front()->path));
+  if (!listed || locked.effect == Effect::relocates) co_return listed;
+  co_return co_await require_kept_version(tx, plan, locked.file);
 }
 
 // The parts of uploads are removed again, and a noncurrent version has the lock of the file that it was.
@@ -71,10 +93,8 @@ Task<Result<bool>> check_locks(TreeTransaction& tx, NamespacePlan& plan) {
     if (is_draft_of_all(lock, plan, now)) continue;
     drafts = false;
     if (locked.effect == Effect::harmless || !lock.in_force(now)) continue;
-    if (locked.effect == Effect::supersedes) {
-      CO_ASSIGN_OR_RETURN(const bool kept, co_await require_kept_version(tx, plan, locked.file));
-      if (kept) continue;
-    }
+    CO_ASSIGN_OR_RETURN(const bool stays, co_await stays_as_version(tx, plan, locked));
+    if (stays) continue;
     tx.tree().lock_refusals().add();
     co_return file_is_locked(locked.name, lock);
   }

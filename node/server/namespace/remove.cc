@@ -51,6 +51,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   if (slot.entry.kind == EntryKind::directory) {
     CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(slot.entry.id));
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
+    if (loaded.header.locking && loaded.header.locking->own) plan.manages("remove a default retention");
     plan.remove_directory(slot.entry.id, parts);
     co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }

@@ -3,6 +3,7 @@
 
 #include "dht/partition/limits.h"
 #include "node/model/access/link_rights.h"
+#include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/path.h"
@@ -106,13 +107,17 @@ Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, Re
 
 // The directory gets a new place in its header, and its parts get new versions.
 Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id directory, EntryLocation to,
-                                 const MoverRights& mover, bool to_locking) {
+                                 const ChangeTarget& target, const MoverRights& mover, bool to_locking) {
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(directory));
   if (loaded.header.locking || to_locking)
     co_return Error(Code::permission_denied,
                     "permission denied: no directory can be moved into, out of or within a directory with object lock");
-  auto among_versions = [](const ChangeTarget* target) { return is_among_versions(target->path); };
+  auto among_versions = [](const ChangeTarget* each) { return is_among_versions(each->path); };
   if (std::ranges::any_of(plan.targets(), among_versions)) plan.manages("move versions of objects");
+  // Its snapshots and versions could be deleted there, by the caller or together with an abandoned upload.
+  if (target.caller.may(Permission::manage, target.path) ||
+      std::ranges::count(target.path.names, kUploadsDirectory) > 0)
+    plan.manages("move a directory to where it is not protected");
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
   loaded.header.parent = to.directory;
   loaded.header.name = to.name;
@@ -125,13 +130,15 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id di
   co_return Status();
 }
 
-// A locked object of S3 may move between its places.
+// A locked object of S3 may become noncurrent, or current again.
 Effect effect_of_move(const NamespacePlan& plan, const Inode& file, const ChangeTarget& to) {
   if (!file.lock) return Effect::destroys;
   const bool same_object =
       versions_directory_of(plan.targets()[0]->path) == versions_directory_of(plan.targets()[1]->path);
-  const bool stays_listed = !is_among_versions(to.path) || version_name_of(file) == to.name;
-  return same_object && stays_listed ? Effect::harmless : Effect::destroys;
+  const ChangeTarget& from = *plan.targets()[plan.targets()[0] == &to ? 1 : 0];
+  const bool stays_listed =
+      is_among_versions(to.path) ? version_name_of(file) == to.name : is_among_versions(from.path);
+  return same_object && stays_listed ? Effect::relocates : Effect::destroys;
 }
 
 Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, EntryLocation to,
@@ -140,26 +147,25 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
   plan.in_part(to);
   if (from.entry.kind != EntryKind::inode) plan.write(to.key(), encode_record(from.entry));
   if (is_directory(from))
-    co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), options.mover,
+    co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), target, options.mover,
                                            inherited.locking.has_value());
   CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(from));
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   TrashChanges(tx, plan).note_move(from.location.partition_key, from.location.name, from.entry.id, to);
   Inode inode = loaded.inode;
   plan.alters(from.location.name, inode, effect_of_move(plan, inode, target));
-  if (version_name_of(inode) == from.location.name) plan.manages("move versions of objects");
+  const bool was_version = version_name_of(inode) == from.location.name;
+  if (was_version) plan.manages("move versions of objects");
   adjust_to_new_name(inode, options);
   // A version that becomes current again has had its retention.
-  if (!is_among_versions(plan.targets()[0]->path) && !is_among_versions(plan.targets()[1]->path))
-    CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
+  if (!was_version) CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
+  inode.attributes.changed = tx.now();
   if (from.entry.kind == EntryKind::inode) {
-    inode.attributes.changed = tx.now();
     plan.write(to.key(), encode_record(entry_with(inode)));
     co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
   }
   plan.require_version(loaded.key, loaded.version);
-  if (inode.attributes != loaded.inode.attributes || inode.lock != loaded.inode.lock)
-    plan.write(loaded.key, encode_record(inode));
+  plan.write(loaded.key, encode_record(inode));
   co_return Status();
 }
 

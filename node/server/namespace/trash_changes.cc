@@ -150,6 +150,7 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
   ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
   if (inherited.locking && !header.locking) header.locking.emplace();
   if (!inherited.locking && header.locking && !header.locking->own) header.locking.reset();
+  if (header.locking && header.locking->own) plan_.manages("restore a default retention");
   // Nodes rely on it that a removed directory never returns.
   entry.id = header.id = tree_.id_near(to, FileType::directory, tree_.env().random().id());
   header.parent = to.directory;

@@ -48,7 +48,9 @@ class ChangeExecutor {
   Task<Status> operator()(EditRequest& request) {
     return take(service_.edit(caller_, path_, std::move(request), options_));
   }
-  Task<Status> operator()(op::Copy& copy) { return take(service_.copy(caller_, path_, copy.to, options_)); }
+  Task<Status> operator()(op::Copy& copy) {
+    return take(service_.copy(caller_, path_, copy.to, options_, copy.archive));
+  }
   Task<Status> operator()(op::Link& link) { return take(names_.link(caller_, path_, link.to, options_)); }
   Task<Status> operator()(op::MakeSymlink& link) {
     return take(names_.symlink(caller_, link.target, path_, link.attributes, options_));

@@ -19,10 +19,10 @@ bool is_its_version(const Inode& file, const std::string& to) {
   return !name.empty() && to.ends_with("/" + std::string(name));
 }
 
-Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool version) {
+Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool archive) {
   Attributes attributes = source.attributes;
   attributes.xattrs = xattrs_for_copy(source);
-  if (version) return attributes;
+  if (archive) return attributes;
   attributes.modified = attributes.accessed = 0;
   if (caller.uid != 0) {
     // A user's copy is a new file of that user.
@@ -73,6 +73,8 @@ Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& ca
   if (source.inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
   // It has been given a content record since.
   if (!small.ok() && source.inode.uses_content_record()) co_return Code::stale;
+  if (source.inode.lock && !place.snapshot)
+    source.place_of_version = versions_directory_of(at.path) + "/" + std::string(version_name_of(source.inode));
   if (!place.snapshot)
     source.copied = CopiedFile{at.directory.id, std::move(at.name), source.inode.id, source.inode.version};
   co_return source;
@@ -100,8 +102,8 @@ Task<Result<chunker::Manifest>> FileService::upload_copied(const OpenedUpload& u
   co_return manifest;
 }
 
-Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path, std::string to,
-                                          const Change& change) {
+Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path, std::string to, const Change& change,
+                                          bool archive) {
   if (change.is_retry) {
     // A completed copy is not repeated: it may take long, and the source may have been removed.
     CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, to, FollowSymlinks::yes, change.timeout));
@@ -115,13 +117,12 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (patches.log) patches.log->id = env_.random().next();
     source.content = patches.encode();
   }
-  const bool version = is_its_version(source.inode, to);
-  Attributes attributes = attributes_of_copy(caller, source.inode, version);
-  const std::optional<ObjectLock> lock = version ? lock_of_version(source.inode) : std::nullopt;
+  Attributes attributes = attributes_of_copy(caller, source.inode, archive || is_its_version(source.inode, to));
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));
     small.copied = source.copied;
-    small.lock = lock;
+    small.lock = lock_of_version(source.inode);
+    small.place_of_version = source.place_of_version;
     auto stored = co_await names_.put(caller, to, std::move(small), attributes, change);
     // Files in the other directory are not kept inline, or its metadata do not have enough replicas (yet).
     const bool in_chunks = stored.is(Code::too_large) && options_.holders != nullptr;
@@ -138,7 +139,8 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
       content.patches = std::move(source.content);
     }
     content.copied = std::move(source.copied);
-    content.lock = lock;
+    content.lock = lock_of_version(source.inode);
+    content.place_of_version = std::move(source.place_of_version);
     copied = co_await commit_content(caller, std::move(to), std::move(content), std::move(attributes), change);
     if (copied.ok() || copied.is(Code::outcome_unknown)) co_return copied;
   } else {
@@ -148,10 +150,10 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
   co_return copied;
 }
 
-Task<Result<Inode>> FileService::copy(Caller caller, std::string path, std::string to, Change change) {
+Task<Result<Inode>> FileService::copy(Caller caller, std::string path, std::string to, Change change, bool archive) {
   Backoff backoff(env_, env_.now() + change.timeout, milliseconds(1), milliseconds(1));
   while (true) {
-    auto copied = co_await try_copy(caller, path, to, change);
+    auto copied = co_await try_copy(caller, path, to, change, archive);
     if (!copied.is(Code::stale)) co_return copied;
     // The source has changed since it was read, or a directory was renamed.
     CO_RETURN_IF_ERROR(co_await backoff.pause());

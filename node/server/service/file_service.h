@@ -81,7 +81,7 @@ class FileService {
   Task<Result<net::LocateFileResponse>> locate(Caller caller, std::string path, Duration timeout);
   // Copies a file by reference, without transferring its data. The target gets the content that the source has at that
   // moment.
-  Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change);
+  Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change, bool archive = false);
   // See op::ApplyPolicy. Requires write permission.
   Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout);
   // Set by the service that grants write leases.
@@ -120,11 +120,13 @@ class FileService {
                                      Change change);
   struct CopySource {
     std::optional<CopiedFile> copied;  // not in a snapshot, where it cannot change
+    std::string place_of_version;
     Inode inode;
     ByteVector content;  // of a small file, or the patches of a file in chunks
   };
   Task<Result<CopySource>> read_to_copy(const Caller& caller, std::string path, Duration timeout);
-  Task<Result<Inode>> try_copy(const Caller& caller, std::string path, std::string to, const Change& change);
+  Task<Result<Inode>> try_copy(const Caller& caller, std::string path, std::string to, const Change& change,
+                               bool archive);
   Task<Result<chunker::Manifest>> upload_copied(const OpenedUpload& upload, CopySource& source, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // that were changed with this access key.
