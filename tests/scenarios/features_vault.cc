@@ -77,6 +77,24 @@ Task<Status> Vault::shorten(std::string path) {
   co_return violation("the retention of " + path + " was shortened");
 }
 
+// A draft with a second name poses as the noncurrent version of the file, and is removed once that is gone.
+Task<Status> Vault::forge_version(Record victim, std::string draft) {
+  FullClient& client = admin_.client();
+  CO_ASSIGN_OR_RETURN(const node::Inode file, co_await client.names.stat(victim.path, false, kActorTimeout));
+  const std::string versions = node::versions_directory_of(*node::Path::parse(victim.path));
+  const std::string place = versions + "/" + std::string(node::version_name_of(file));
+  node::Change change = client.names.change(kActorTimeout);
+  change.in_place = true;
+  const ByteVector content = to_vector(as_bytes(victim.content));
+  CO_RETURN_IF_ERROR(co_await client.files.store_small(draft, content, file.attributes, change));
+  const node::Attributes usual;
+  CO_RETURN_IF_ERROR(co_await client.names.make_directory(versions, true, usual, kActorTimeout));
+  CO_RETURN_IF_ERROR(co_await admin_.link(draft, place));
+  const Status removed = co_await admin_.remove(victim.path);
+  CO_RETURN_IF_ERROR(co_await admin_.remove(place));
+  co_return removed;
+}
+
 // Also deletes the marker that hides it, so that it becomes current again.
 Task<Status> Vault::delete_version(Actor& actor, Record victim) {
   if (victim.place != victim.path)
@@ -89,7 +107,7 @@ Task<Status> Vault::attack(Actor& actor, Record victim) {
   const bool s3 = dynamic_cast<S3Actor*>(&actor) != nullptr;
   const std::string path = s3 ? victim.path : victim.place;
   const std::string other = kVaultBucket + "/other-" + std::to_string(next_number_++);
-  const std::uint64_t choice = dice_.below(8);
+  const std::uint64_t choice = dice_.below(9);
   if (choice == 0 && actor.offers(Operation::remove)) co_return co_await actor.remove(path);
   if (choice == 1 && s3) co_return co_await delete_version(actor, std::move(victim));
   if (choice == 1 && actor.offers(Operation::rename)) co_return co_await actor.rename(parent_of(path), other);
@@ -104,6 +122,7 @@ Task<Status> Vault::attack(Actor& actor, Record victim) {
     co_return co_await actor.rename(other, path);
   }
   if (choice == 6 && !victim.writer) co_return co_await shorten(victim.place);
+  if (choice == 7 && !victim.writer) co_return co_await forge_version(std::move(victim), other);
   co_return co_await write(actor, path, "ransom");
 }
 

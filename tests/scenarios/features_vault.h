@@ -35,6 +35,7 @@ class Vault {
   Task<Status> attack(Actor& actor, Record victim);
   Task<Status> delete_version(Actor& actor, Record victim);
   Task<Status> shorten(std::string path);
+  Task<Status> forge_version(Record victim, std::string draft);
   // `not_found` if it is nowhere.
   Task<Status> locate(Record& record);
   Task<Status> verify(Record& record, bool must_answer);

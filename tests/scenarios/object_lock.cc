@@ -32,7 +32,10 @@ class Attackers {
 
   Task<Status> run(LockStages& stages) {
     CO_RETURN_IF_ERROR(co_await start());
-    for (stages.created = true; stages.attacking; ++stages.steps) CO_RETURN_IF_ERROR(co_await vault_.step());
+    for (stages.created = true; stages.attacking; ++stages.steps) {
+      CO_RETURN_IF_ERROR(co_await vault_.step());
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, milliseconds(300)));
+    }
     CO_RETURN_IF_ERROR(co_await outlive_short_retention());
     vault_.end_drafts();
     for (unsigned left = 30; left > 0; --left) CO_RETURN_IF_ERROR(co_await vault_.step());
@@ -154,7 +157,8 @@ void object_lock(Run& run) {
   for (std::size_t number = 1; number <= plan.nodes; ++number) faults.machines.push_back(world.machine(number).name());
   faults.disk_full = faults.wall_jump = 0;
   run.inject_faults(faults);
-  if (!make_steps(60)) return;
+  world.run_for(seconds(90));
+  if (!make_steps(10)) return;
   run.stop_faults();
   wrong.jump_wall_clock(-error);
   stages.attacking = false;
