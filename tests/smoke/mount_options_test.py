@@ -360,6 +360,21 @@ def by_handle(top, handle):
         os.close(file)
 
 
+def scattered_reads(cluster, one):
+    """A database that reads pages of a compressed file gets their blocks, and neither whole chunks nor what follows."""
+    def sent():
+        metrics = b"".join(cluster.run("metrics", node=node) for node in (1, 2, 3)).decode()
+        return sum(map(float, re.findall(r"^vortex_client_sent_bytes_total (\S+)", metrics, re.MULTILINE)))
+
+    table = b"".join(os.urandom(16) + bytes(16) for _ in range(1 << 18))
+    cluster.run("store", "-", "/table", stdin=table)
+    before = sent()
+    with open(one + "/table", "rb", buffering=0) as file:
+        for page in (100, 180, 30, 250, 400, 330, 600, 700, 650, 800):
+            expect(os.pread(file.fileno(), 8192, page * 8192) == table[page * 8192:][:8192], f"page {page}")
+    expect(200_000 < sent() - before < 1_500_000, f"ten pages took {sent() - before} bytes")
+
+
 def file_handles(cluster):
     flags = "--handles", cluster.file("handles")
     with mounted(cluster, "exported", *flags) as top:
@@ -402,7 +417,7 @@ def main():
                                      (allocation, cluster, one), (copied_ranges, cluster, one, two),
                                      (unnamed, one, two), (overlay, cluster, one, two), (own_pages, one), (other_owner, cluster, one),
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
-                                     (of_tenant, cluster), (file_handles, cluster)):
+                                     (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:

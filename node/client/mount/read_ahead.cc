@@ -60,7 +60,9 @@ ReadAhead::SegmentPtr ReadAhead::segment_at(std::uint64_t offset, std::uint64_t 
 }
 
 void ReadAhead::note_read(std::uint64_t offset, std::uint64_t end) {
-  const bool in_order = offset <= next_ + kReorderWindow && next_ <= offset + kReorderWindow;
+  // The reads of a database are often near each other by chance, so only an exact continuation begins a sequence.
+  const std::uint64_t jump_max = window_ > 0 ? kReorderWindow : 0;
+  const bool in_order = offset <= next_ + jump_max && next_ <= offset + jump_max;
   if (!in_order) {
     window_ = 0;
     next_ = end;

@@ -20,15 +20,17 @@ constexpr unsigned kRenewalsMax = 20;
 constexpr Duration kRenewalPause = milliseconds(200);
 // How often the holders are asked again if one was busy, and no other one could provide the chunk.
 constexpr unsigned kBusyReadsMax = 4;
-// So many ranges of a compressed chunk are read as blocks, before all of it is fetched and kept.
-constexpr unsigned kBlockReadsMax = 3;
+// So many ranges of a compressed chunk are read as blocks, before all of it is fetched and kept. Together they
+// cost about as much as that.
+constexpr unsigned kBlockReadsMax = 32;
 
 bool large_enough_to_code(const chunker::Extent& extent) { return extent.stored_size >= kCodedBytesMin; }
 
 // A read from the beginning of a chunk probably goes on to its end.
 bool suits_blocks(const chunker::Extent& extent, std::uint64_t from, std::uint64_t count) {
   const bool small_part = count > 0 && count <= 4 * chunker::kBlockSize && extent.chunk_offset + from > 0;
-  return extent.compressed && small_part && extent.stored_size > 2 * std::max(count, chunker::kBlockSize);
+  const std::uint64_t size_min = std::max<std::uint64_t>(extent.stored_size, extent.chunk_offset + extent.length);
+  return extent.compressed && small_part && size_min > 2 * std::max(count, chunker::kBlockSize);
 }
 
 // The content of a whole chunk that has been verified.
@@ -181,13 +183,15 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
   }
   if (!plain_.contains(extent.chunk)) plain_.put(extent.chunk, std::make_shared<Plain>(env_.loop()));
   const std::shared_ptr<Plain> entry = plain_[extent.chunk];
-  if (suits_blocks(extent, from, count) && !entry->bytes && entry->block_reads++ < kBlockReadsMax) {
+  if (suits_blocks(extent, from, count) && entry->block_reads < kBlockReadsMax) {
+    ++entry->block_reads;
     auto part = co_await read_blocks(extent, file_offset + from, extent.chunk_offset + from, count);
     if (part.ok()) co_return Buffers(1, *part);
     // The copies may have different forms.
     if (!part.is(Code::damaged) && !part.is(Code::unsupported) && !part.is(Code::invalid_argument))
       co_return part.error();
   }
+  entry->block_reads = kBlockReadsMax;
   CO_ASSIGN_OR_RETURN(Buffer plain, co_await read_plain(entry, extent, file_offset + from, count));
   if (plain.size() < extent.length || plain.size() - extent.length < extent.chunk_offset)
     co_return Error(Code::damaged, "the chunk is shorter than its extent");
@@ -198,7 +202,8 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
 
 Task<Result<Buffer>> ChunkReader::read_blocks(chunker::Extent extent, std::uint64_t file_offset, std::uint64_t from,
                                               std::uint64_t count) {
-  const StoredRange beginning{extent.chunk, 0, chunker::BlockIndex::kBytesMax, false};
+  const std::uint64_t index_max = std::min<std::uint64_t>(chunker::BlockIndex::kBytesMax, extent.stored_size);
+  const StoredRange beginning{extent.chunk, 0, index_max, false};
   WantedBytes wanted{.range = beginning, .large = large_enough_to_code(extent), .file_offset = file_offset};
   CO_ASSIGN_OR_RETURN(const StoredBytes first, co_await get(wanted));
   CO_ASSIGN_OR_RETURN(const auto index, chunker::BlockIndex::of_stored(concatenate(first.buffers)));
