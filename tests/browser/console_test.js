@@ -164,7 +164,7 @@ const STEPS = {
     await button('New key').click();
     await page.getByLabel('Label').fill('guest');
     await page.getByLabel('Path').fill('/photos');
-    await page.getByLabel('Rights').selectOption('r');
+    await page.getByRole('combobox', {name: 'Rights'}).selectOption('r');
     await inDialog('Create key').click();
     await inDialog('rclone').click();
     const [key, settings] = await page.locator('dialog code').allTextContents();
@@ -321,7 +321,7 @@ const STEPS = {
     await page.request.post(`${origin}/_/api/session?expires=1s`, {headers});
     await until('the session expires',
       async () => (await page.request.get(`${origin}/_/api/session`)).status() === 401);
-    await page.evaluate(() => { location.hash = '#/files/photos/old'; });
+    await page.evaluate(() => { location.hash = '#/files/home/ada'; });
     await shows('Your session has ended.');
   },
 };
