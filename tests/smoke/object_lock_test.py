@@ -93,6 +93,8 @@ def right_to_create(cluster, root):
     os.makedirs(cluster.file("tree/inner"))
     write(cluster.file("tree/inner/file"), b"file")
     client.run("store", "-r", cluster.file("tree"), "/drop/tree")
+    os.chmod(cluster.file("tree/inner/file"), 0o400)
+    client.refused("sync", cluster.file("tree"), "/drop/tree")
     for holder in (client, Holder(cluster, "c:/drop")):
         expect([holder.s3.ask("PUT", f"/drop/{holder.id}/object", body=b"x").status for _ in range(2)] == [200, 403], "only the first PUT")
         expect([holder.upload_in_parts(f"/drop/{holder.id}/parts", b"x").status for _ in range(2)] == [200, 403], "and upload in parts")

@@ -283,7 +283,7 @@ class StoreWalk {
   Task<Status> remove(std::string path, FileType type);
   // Attributes are set at the end, since each new entry changes the time.
   Task<Status> finish_directories();
-  Task<Status> set_attributes(std::string path, node::Attributes attributes);
+  Task<Status> set_attributes(std::string path, node::Attributes attributes, bool directory);
   // Gives a stored file or directory, which has `present`, the extended attributes of the local one.
   Task<Status> update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present);
 
@@ -328,7 +328,7 @@ Task<Status> StoreWalk::after_directories(Task<Status> task) {
   co_return co_await std::move(task);
 }
 
-Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attributes) {
+Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attributes, bool directory) {
   node::AttributeChange change;
   change.mode = attributes.mode;
   change.uid = attributes.uid;
@@ -338,7 +338,7 @@ Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attrib
   change.xattrs = std::move(attributes.xattrs);
   const auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
   // A key that may only create leaves directories as it has created them.
-  if (set.ok() || set.is(Code::permission_denied)) co_return Status();
+  if (set.ok() || (directory && set.is(Code::permission_denied))) co_return Status();
   co_return to_.failed(Attempt::change, path, set.error());
 }
 
@@ -364,7 +364,7 @@ Task<Status> StoreWalk::finish_directories() {
   ParallelTransfers finishing(to_.env);
   for (; !directories_.empty(); directories_.pop_back()) {
     TreeDirectory& last = directories_.back();
-    co_await finishing.start(set_attributes(std::move(last.path), std::move(last.attributes)));
+    co_await finishing.start(set_attributes(std::move(last.path), std::move(last.attributes), true));
   }
   co_return co_await finishing.join();
 }
@@ -455,7 +455,7 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
   if (known && unchanged(*known, about, link)) {
     ++done_.skipped;
     const bool same = S_ISLNK(about.st_mode) || same_owner_and_mode(known->attributes, attributes_of(about));
-    if (!same && !parameters_.preview) CO_RETURN_IF_ERROR(co_await set_attributes(path, attributes_of(about)));
+    if (!same && !parameters_.preview) CO_RETURN_IF_ERROR(co_await set_attributes(path, attributes_of(about), false));
     co_return true;
   }
   if (parameters_.preview) {
