@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "node/model/access/access_key.h"
+#include "node/model/access/tenant_names.h"
 
 namespace vnetfs::node {
 
@@ -105,6 +106,8 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
     identity.uid = user.id;
     identity.gid = gid_of(user);
     identity.home = user.home;
+    identity.tenant = tenant_of_account(key.user);
+    identity.groups = user.groups;
     rules = user.rules;
     constexpr auto kReadWrite =
         static_cast<std::uint8_t>(Permission::read) | static_cast<std::uint8_t>(Permission::write);

@@ -35,8 +35,10 @@ struct AccessRule {
 
 // What the records of an access key and of its user say, besides the rights that follow from them.
 struct KeyIdentity {
-  std::string key;                 // its id
-  std::string user;                // empty: the key belongs to no user
+  std::string key;     // its id
+  std::string user;    // empty: the key belongs to no user
+  std::string tenant;  // of the user; empty: none
+  std::vector<std::string> groups;
   std::uint32_t uid = 0, gid = 0;  // the owner of new files
   std::string home;
   std::vector<AccessRule> rules;  // of the key itself. A user's key without any has all rights of the user
