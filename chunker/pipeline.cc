@@ -23,6 +23,7 @@ std::size_t buffer_size_for(const CutPolicy& cut) {
 Pipeline::Pipeline(Loop& loop, Pool& pool, const Policy& policy, const Options& options)
     : loop_(loop),
       policy_(policy),
+      salt_(options.salt),
       buffer_size_(buffer_size_for(policy.cut)),
       cutter_(policy.cut),
       chunk_begin_(options.file_offset),
@@ -89,7 +90,7 @@ void Pipeline::abandon() {
 }
 
 Task<Status> Pipeline::emit() {
-  PackOptions options{.compression = policy_.compression, .file_offset = chunk_begin_};
+  PackOptions options{.compression = policy_.compression, .file_offset = chunk_begin_, .salt = salt_};
   chunk_begin_ += buffer_->size();
   const std::size_t weight = packing_memory(*buffer_, policy_.compression);
   auto work = [buffer = std::move(*buffer_), options]() mutable {

@@ -30,6 +30,7 @@ class Pipeline {
   struct Options {
     std::uint64_t file_offset = 0;        // of the first byte, for appending to a file
     std::size_t window = kWindowDefault;  // maximum memory of chunks in progress, waiting or in use
+    std::uint64_t salt = 0;
     Options() {}
   };
   // The policy must be valid.
@@ -62,6 +63,7 @@ class Pipeline {
 
   Loop& loop_;
   const Policy policy_;
+  const std::uint64_t salt_;
   const std::size_t buffer_size_;  // of a new chunk; the rare chunk that is larger moves to a buffer of maximum size
   Cutter cutter_;
   std::uint64_t chunk_begin_;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "chunker/blocks.h"
+#include "chunker/salt.h"
 
 namespace vnetfs::chunker {
 namespace {
@@ -16,7 +17,7 @@ Result<Buffer> decompressed(const ChunkHeader& header, ByteView packed) {
 }
 
 Status check_name(const ChunkId& id, ByteView bytes) {
-  if (sha256(bytes) == id) return {};
+  if (is_id_of(id, sha256(bytes))) return {};
   return Error(Code::damaged, "chunk " + id.short_hex() + " does not match its id");
 }
 

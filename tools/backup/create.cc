@@ -14,6 +14,7 @@
 #include "base/pending_result.h"
 #include "base/semaphore.h"
 #include "base/token_bucket.h"
+#include "chunker/salt.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/client/transfer/cached_nodes.h"
 #include "node/client/transfer/file_extents.h"
@@ -48,12 +49,12 @@ class ObjectWriter {
   }
 
   // `key` must be that of `content`, which must outlive the call.
-  Task<Status> add(ObjectKey key, ByteView content) {
+  Task<Status> add(ObjectKey key, ByteView content, std::uint64_t id_salt = 0) {
     const Id name = repository_.name_of(key), salt = env_.random().id();
     if (!status_.ok() || !pending_.insert(name).second) co_return status_;
     auto stage = [&]() -> Result<std::uint64_t> {
       if (repository_.has(name)) return std::uint64_t(0);
-      return repository_.stage(name, key.kind, content, salt);
+      return repository_.stage(name, key.kind, content, salt, id_salt);
     };
     auto size = co_await env_.pool().run(stage);
     if (!size.ok() && status_.ok()) status_ = size.error();
@@ -304,8 +305,8 @@ Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExten
     CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(extent, placed.offset, 0, extent.length));
     auto hash = [&bytes] { return sha256(bytes); };
     const Id id = co_await from_.env.pool().run(hash);
-    if (id == extent.chunk) {
-      CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
+    if (chunker::is_id_of(extent.chunk, id)) {
+      CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes, chunker::salt_of(extent.chunk, id)));
       co_return co_await count_read(bytes.size());
     }
   }
@@ -313,8 +314,9 @@ Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExten
   // Holders do not hash all that they are sent. An object with a wrong name would also be taken for the right chunk.
   auto hash_whole = [&whole] { return sha256(whole); };
   const Id found = co_await from_.env.pool().run(hash_whole);
-  if (found != extent.chunk) co_return Error(Code::damaged, "one of its chunks does not match its id");
-  CO_RETURN_IF_ERROR(co_await objects_.add(key, whole));
+  if (!chunker::is_id_of(extent.chunk, found))
+    co_return Error(Code::damaged, "one of its chunks does not match its id");
+  CO_RETURN_IF_ERROR(co_await objects_.add(key, whole, chunker::salt_of(extent.chunk, found)));
   co_return co_await count_read(whole.size());
 }
 

@@ -6,6 +6,7 @@
 #include "base/checked_file.h"
 #include "base/hash.h"
 #include "chunker/compress.h"
+#include "chunker/salt.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
@@ -29,7 +30,7 @@ struct ObjectHead {
 
 Error invalid(const char* what) { return Error(Code::damaged, what); }
 
-void append_packed(ObjectKind kind, ByteView content, ByteVector& out) {
+void append_packed(ObjectKind kind, ByteView content, std::uint64_t id_salt, ByteVector& out) {
   ByteVector packed;
   const bool pays = content.size() <= kChunkSizeMax && chunker::packed_max(content.size()) > 0;
   if (pays && chunker::may_shrink(content)) {
@@ -37,7 +38,9 @@ void append_packed(ObjectKind kind, ByteView content, ByteVector& out) {
     packed.resize(chunker::compress(chunker::Compression::lz4, content, packed));
   }
   Encoder encoder(out);
-  encoder.put(ObjectHead{kind, !packed.empty(), static_cast<std::uint32_t>(content.size())});
+  encoder.put(ObjectHead{id_salt != 0 ? ObjectKind::salted_chunk : kind, !packed.empty(),
+                         static_cast<std::uint32_t>(content.size())});
+  if (id_salt != 0) encoder.put(id_salt);
   encoder.put_raw(packed.empty() ? content : ByteView(packed));
 }
 
@@ -45,12 +48,17 @@ Result<Object> unpacked(ByteView body) {
   Decoder decoder(body);
   ObjectHead head;
   decoder.get(head);
+  std::uint64_t id_salt = 0;
+  if (head.kind == ObjectKind::salted_chunk) {
+    decoder.get(id_salt);
+    head.kind = ObjectKind::chunk;
+  }
   const bool large = head.kind == ObjectKind::summary && !head.compressed;
   if (!decoder.ok() || head.size == 0 || head.size > (large ? kSummaryBytesMax : kObjectBytesMax))
     return invalid("invalid header");
   const ByteView rest = decoder.take(decoder.left());
   if (!head.compressed && rest.size() != head.size) return invalid("wrong size");
-  Object object{head.kind, head.compressed ? ByteVector(head.size) : to_vector(rest)};
+  Object object{head.kind, head.compressed ? ByteVector(head.size) : to_vector(rest), id_salt};
   if (head.compressed) RETURN_IF_ERROR(chunker::decompress(rest, object.content));
   return object;
 }
@@ -114,11 +122,12 @@ Id ObjectCodec::name_of(const ObjectKey& key) const {
   return name;
 }
 
-ByteVector ObjectCodec::encode(const Id& name, ObjectKind kind, ByteView content, const Id& salt) const {
+ByteVector ObjectCodec::encode(const Id& name, ObjectKind kind, ByteView content, const Id& salt,
+                               std::uint64_t id_salt) const {
   ByteVector body;
   body.reserve(content.size() + kFileOverheadMax);
   if (key_) Encoder(body).put(salt);
-  append_packed(kind, content, body);
+  append_packed(kind, content, id_salt, body);
   if (key_) {
     body.resize(body.size() + kTagSize);
     const MutableBytes text = MutableBytes(body).subspan(Id::kSize, body.size() - Id::kSize - kTagSize);
@@ -143,8 +152,10 @@ Result<Object> ObjectCodec::decode(const Id& name, ByteView file) const {
   if (object.kind == ObjectKind::summary) {
     ASSIGN_OR_RETURN(const Summary summary, decode_summary(object.content));
     if (summary_name(summary.number) == name) return object;
-  } else if (name_of(key_of_content(object.kind, object.content)) == name) {
-    return object;
+  } else {
+    ObjectKey key = key_of_content(object.kind, object.content);
+    key.hash = chunker::salted(key.hash, object.id_salt);
+    if (name_of(key) == name) return object;
   }
   return invalid("its content does not match its name");
 }

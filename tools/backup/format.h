@@ -14,13 +14,14 @@
 namespace vnetfs::backup {
 
 enum class ObjectKind : std::uint8_t {
-  chunk = 0,       // the plain content of a chunk
-  small_file = 1,  // the content of a file that is stored inline
-  page = 2,        // a list of entries
-  extents = 3,     // a list of extents
-  summary = 4,     // of a backup; named by its number instead of its content
+  chunk = 0,         // the plain content of a chunk
+  small_file = 1,    // the content of a file that is stored inline
+  page = 2,          // a list of entries
+  extents = 3,       // a list of extents
+  summary = 4,       // of a backup; named by its number instead of its content
+  salted_chunk = 5,  // only in the header of a file: a chunk whose id has a salt, which follows the header
 };
-constexpr ObjectKind max_enum_value(ObjectKind) { return ObjectKind::summary; }
+constexpr ObjectKind max_enum_value(ObjectKind) { return ObjectKind::salted_chunk; }
 
 inline constexpr std::size_t kObjectBytesMax = kChunkSizeMax;
 // Enough for the pages of 250 million files.
@@ -40,6 +41,7 @@ ObjectKey key_of_small_file(const chunker::Etag& etag);
 struct Object {
   ObjectKind kind = ObjectKind::chunk;
   ByteVector content;
+  std::uint64_t id_salt = 0;  // see chunker/salt.h
 };
 
 // The file `format`.
@@ -58,7 +60,7 @@ class ObjectCodec {
 
   Id name_of(const ObjectKey& key) const;
   // `salt` must be random. An encrypted file can only be decoded under the same name.
-  ByteVector encode(const Id& name, ObjectKind kind, ByteView content, const Id& salt) const;
+  ByteVector encode(const Id& name, ObjectKind kind, ByteView content, const Id& salt, std::uint64_t id_salt = 0) const;
   // Verifies that the file is the object with this name. `damaged`, `unsupported_version`.
   Result<Object> decode(const Id& name, ByteView file) const;
 

@@ -240,9 +240,10 @@ Result<std::uint64_t> Repository::remove(const Id& name) const {
   return static_cast<std::uint64_t>(about.st_size);
 }
 
-Result<std::uint64_t> Repository::stage(const Id& name, ObjectKind kind, ByteView content, const Id& salt) const {
+Result<std::uint64_t> Repository::stage(const Id& name, ObjectKind kind, ByteView content, const Id& salt,
+                                        std::uint64_t id_salt) const {
   if (content.size() > kObjectBytesMax) return Error(Code::too_large, "a file has too many extents for a backup");
-  const ByteVector file = codec_.encode(name, kind, content, salt);
+  const ByteVector file = codec_.encode(name, kind, content, salt, id_salt);
   RETURN_IF_ERROR(write_local(staged_path(name), file));
   return file.size();
 }

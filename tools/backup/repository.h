@@ -40,7 +40,8 @@ class Repository {
   Result<std::uint64_t> remove(const Id& name) const;
 
   // Writes an object, which exists only after publish(). Returns the size of its file. `salt` must be random.
-  Result<std::uint64_t> stage(const Id& name, ObjectKind kind, ByteView content, const Id& salt) const;
+  Result<std::uint64_t> stage(const Id& name, ObjectKind kind, ByteView content, const Id& salt,
+                              std::uint64_t id_salt = 0) const;
   // Gives staged objects their names when their content is durable.
   Status publish(const std::vector<Id>& names) const;
   // Publishes what an interrupted command has staged completely, and removes the rest.

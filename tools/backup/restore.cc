@@ -528,6 +528,7 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   // Before its files are stored.
   node::AttributeChange change;
   change.policy = inode.policy.value_or(node::FilePolicy());
+  if (made->policy) change.policy->salt = made->policy->salt;
   if (change.policy == made->policy.value_or(node::FilePolicy())) co_return Status();
   auto set = co_await to_.names.set(directory.path, false, std::move(change), to_.timeout);
   co_return note_refusal(set, directory.path, "policy", restored_.problems);

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
+#include "chunker/salt.h"
 #include "chunker/unpack.h"
 #include "tools/salvage/found_shards.h"
 #include "wal/device/binding.h"
@@ -64,7 +65,7 @@ Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain) 
   if (stored.size() <= chunker::kHeaderSize) return Buffer();
   if (plain) {
     const Buffer content = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
-    return sha256(content) == chunk ? content : Buffer();
+    return chunker::is_id_of(chunk, sha256(content)) ? content : Buffer();
   }
   auto header = chunker::decode_header(stored);
   if (!header.ok()) return Buffer();

@@ -148,9 +148,11 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
   if (!made.ok()) co_return failed(from + " to " + to, made.error());
   if (!top_) top_ = made->id;
   if (!in_snapshot_ && (inode.id == *top_ || inode.id == made->id)) co_return failed(from + " to " + to, into_itself());
-  if (options_.archive && fresh && inode.policy && inode.policy != made->policy) {
+  std::optional<FilePolicy> policy = inode.policy;
+  if (policy) policy->salt = made->policy.value_or(FilePolicy()).salt;
+  if (options_.archive && fresh && policy && policy != made->policy) {
     AttributeChange change;
-    change.policy = inode.policy;
+    change.policy = policy;
     auto set = co_await names_.set(to, false, std::move(change), options_.timeout);
     if (!set.ok()) co_return failed(to, set.error());
   }

@@ -202,6 +202,7 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
   while (true) {
     chunker::Pipeline::Options settings;
     settings.file_offset = offset;
+    settings.salt = upload_.policy.salt;
     settings.window = options_.pipeline_bytes;
     chunker::Pipeline pipeline(env_.loop(), env_.pool(), upload_.policy.chunks, settings);
     TaskGroup producer(env_.loop());

@@ -29,13 +29,14 @@ struct FilePolicy {
   std::uint8_t replicas = 3;      // the number of copies that the managers maintain
   std::uint8_t replicas_min = 2;  // durable copies before a store is acknowledged
   std::uint32_t inline_max = kInlineMax;
+  std::uint64_t salt = 0;  // for the ids of new chunks; a secret of each tenant. Setting 0 keeps the present one
 
   // Of chunks that are not coded, or not yet: they survive as many failures as the code.
   std::uint8_t copies() const { return std::max(replicas, static_cast<std::uint8_t>(chunks.code.parity + 1)); }
   Protection protection() const { return {copies(), chunks.code}; }
 
   bool operator==(const FilePolicy&) const = default;
-  VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max, kExtensions)
+  VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max, kExtensions, salt)
 };
 
 // Fails with `bad_config`, naming the setting and its valid values.

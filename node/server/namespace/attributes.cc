@@ -94,6 +94,7 @@ Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header
   header.version = next_version(header.version, now);
   RETURN_IF_ERROR(apply(change, header.attributes, now));
   if (change.policy) header.policy = change.policy;
+  if (before.policy && header.policy->salt == 0) header.policy->salt = before.policy->salt;
   // A subdirectory of one that becomes locking keeps its own default.
   if (change.locking && (change.locking->own || !header.locking)) header.locking = change.locking;
   if (header.policy != before.policy || header.locking != before.locking) plan.manages("change a policy");
