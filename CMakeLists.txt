@@ -40,7 +40,7 @@ vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohm
               EXCEPT gateway
               UNITS "api mount remote transfer" "namespace quotas references metadata scan"
                     "service sessions leases throttle access protocol schema"
-                    "node admin disks inventory maintenance recovery removal replication trash")
+                    "node admin disks inventory maintenance recovery removal replication tenants trash")
 foreach(module wal dht node)
   vortex_compile_O1_inline(vortex_${module})
 endforeach()

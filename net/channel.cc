@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "net/request_scheduler.h"
 
 namespace vnetfs::net {
 
@@ -20,8 +21,8 @@ Channel::Channel(NetworkContext& context, AuthenticatedConnection authenticated)
     : context_(context),
       env_(context.env),
       peer_(std::move(authenticated.peer)),
-      party_(context.load.enter(peer_.role != Role::member, peer_.credential,
-                                peer_.rights && peer_.rights->administrator())),
+      party_(
+          context.load.enter(peer_.role != Role::member, peer_.share(), peer_.rights && peer_.rights->administrator())),
       connection_(std::move(authenticated.connection)),
       parser_(*this, version_of(peer_)),
       writer_(context, *connection_, version_of(peer_), unread_, resume_reading_),
@@ -91,7 +92,11 @@ Task<void> Channel::write_loop() {
 }
 
 void Channel::answer(const MethodInfo& method, std::uint64_t request, Encodable response, Buffer payload) {
-  if (open() && request != kNoticeId) writer_.send_response(method, request, response, std::move(payload));
+  if (!open() || request == kNoticeId) return;
+  const std::uint64_t before = writer_.bytes_sent();
+  writer_.send_response(method, request, response, std::move(payload));
+  if (context_.scheduler && peer_.role == Role::client)
+    context_.scheduler->responded(peer_, method, writer_.bytes_sent() - before);
 }
 
 void Channel::answer(const MethodInfo& method, std::uint64_t request, const Error& error) {

@@ -10,6 +10,7 @@
 #include "net/messages/basic.h"
 #include "net/messages/recovery.h"
 #include "net/messages/status.h"
+#include "net/request_scheduler.h"
 
 namespace vnetfs::net {
 
@@ -22,6 +23,11 @@ constexpr Duration kClientTimeSlice = milliseconds(2);
 // require an administration key.
 constexpr std::array kDiagnosticMethods = {Echo::kInfo.number, ListMembers::kInfo.number, ReportStatus::kInfo.number,
                                            ReportRecovery::kInfo.number, RecoverPartitions::kInfo.number};
+
+Task<void> respond_if_refused(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Status> scheduled) {
+  const Status ran = co_await std::move(scheduled);
+  if (!ran.ok() && channel.finish(id)) channel.answer(method, id, ran.error());
+}
 }  // namespace
 
 Task<void> Channel::read_loop() {
@@ -195,7 +201,10 @@ void Channel::refuse(const FrameHeader& header) {
 
 void Channel::spawn(std::uint64_t request, const MethodInfo& method, Instant deadline, Task<void> task) {
   timer_.set(deadline);
-  requests_.spawn(request, method, deadline, std::move(task));
+  RequestScheduler* scheduler = peer_.role == Role::client ? context_.scheduler : nullptr;
+  if (!scheduler || !scheduler->concerns(peer_)) return requests_.spawn(request, method, deadline, std::move(task));
+  Task<Status> scheduled = scheduler->run(peer_, method, requests_.admitted_bytes(), std::move(task));
+  requests_.spawn(request, method, deadline, respond_if_refused(*this, method, request, std::move(scheduled)));
 }
 
 Status Channel::handle_answer(Frame& frame) {

@@ -57,6 +57,7 @@ Status FrameWriter::send(Priority priority, FrameHeader header, Encodable body, 
   const std::size_t before = queue_.bytes();
   RETURN_IF_ERROR(queue_.add(priority, header, body, body_max, std::move(payload), frame_max));
   unread_.add(queue_.bytes() - before);
+  bytes_sent_ += queue_.bytes() - before;
   wake();
   return Status();
 }

@@ -24,6 +24,8 @@ class FrameWriter {
                                   Buffer payload);
   // Sends an error instead if the response exceeds a limit.
   void send_response(const MethodInfo& method, std::uint64_t id, Encodable response, Buffer payload);
+  // Of all responses so far, including those that are still queued.
+  std::uint64_t bytes_sent() const { return bytes_sent_; }
   void send_error(const MethodInfo& method, std::uint64_t id, const Error& error);
   // A frame without a body.
   void send_control(Kind kind, std::uint64_t id, Priority priority = Priority::control);
@@ -69,6 +71,7 @@ class FrameWriter {
   WaitPoint wake_{context_.env.loop()};
   bool writing_ = false, finished_ = false, corked_ = false;
   Instant deadline_;
+  std::uint64_t bytes_sent_ = 0;
 };
 
 }  // namespace vnetfs::net

@@ -16,7 +16,14 @@ struct AccessRights {
   virtual ~AccessRights() = default;
   // Administrators are served even if other clients use up their share of the node's limits.
   virtual bool administrator() const { return false; }
+  // Empty if the key belongs to none.
+  virtual std::string_view tenant() const { return {}; }
 };
+
+// The name under which an access key gets its share of a limit. All keys of a tenant have one share together.
+inline std::string share_of(const AccessRights* rights, const std::string& key) {
+  return rights && !rights->tenant().empty() ? std::string(rights->tenant()).append("/") : key;
+}
 
 // The purpose of a connection, chosen by the side that connects.
 enum class Purpose : std::uint8_t { control, bulk };
@@ -45,6 +52,8 @@ struct PeerInfo {
 
   PeerInfo() = default;
 
+  std::string_view tenant() const { return rights ? rights->tenant() : std::string_view(); }
+  std::string share() const { return share_of(rights.get(), credential); }
   bool may_call(const MethodInfo& method) const {
     return net::may_call(role, method.caller, rights && rights->administrator());
   }

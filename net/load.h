@@ -21,7 +21,7 @@ class Load {
     std::size_t bytes = 0;         // received for these requests
     std::size_t answer_bytes = 0;  // queued, not yet written
   };
-  // All connections with the same access key or join token, or those of all members.
+  // All connections with the same tenant, access key or join token, or those of all members.
   struct Party {
     bool guest = false;
     bool administrator = false;
@@ -29,7 +29,7 @@ class Load {
     Usage used;
   };
 
-  // For each connection, before and after its use. `key`: the id of a guest's credential.
+  // For each connection, before and after its use. `key`: see share_of().
   Party& enter(bool guest, const std::string& key, bool administrator);
   void leave(Party& party);
 

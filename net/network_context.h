@@ -15,6 +15,7 @@
 namespace vnetfs::net {
 
 class Dispatcher;
+class RequestScheduler;
 struct PeerInfo;
 
 struct NetMetrics {
@@ -49,6 +50,7 @@ class NetworkContext {
   // The longest delay between two attempts to connect to the same node.
   Duration backoff_max = kBackoffMax;
   Load load;
+  RequestScheduler* scheduler = nullptr;  // for the requests of clients
   MemberHosts member_hosts;
   NetMetrics metrics;
 

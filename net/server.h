@@ -17,6 +17,8 @@ class Server {
  public:
   Server(NetworkContext& context, Handshaker& handshaker);
 
+  // It must outlive all connections.
+  void schedule_with(RequestScheduler& scheduler) { context_.scheduler = &scheduler; }
   // Starts accepting.
   Status listen(const Address& at);
   bool listening() const { return listener_ != nullptr; }

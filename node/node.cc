@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "dht/cluster/bootstrap.h"
 #include "net/basic_service.h"
+#include "node/join_setting.h"
 #include "node/managers/maintenance/managers.h"
 #include "node/managers/recovery/recovery.h"
 #include "node/managers/trash/retention.h"
@@ -30,6 +31,7 @@
 #include "node/server/service/files_stack.h"
 #include "node/server/service/handlers.h"
 #include "node/server/sessions/mount_reports.h"
+#include "node/server/tenants/tenant_scheduler.h"
 #include "wal/device/binding.h"
 
 namespace vnetfs::node {
@@ -72,7 +74,6 @@ struct Node::Parts {
   Task<Status> create_root_key();
   Task<Status> provide_recovery_key();
   void maintain_machine_keys();
-  Task<Result<net::JoinToken>> token();
   std::uint64_t capacity() const;
   Task<Status> open_directory();
   Task<Status> open_device();
@@ -87,6 +88,7 @@ struct Node::Parts {
   // Whether this node is far from refusing new files. The other nodes are assumed to be as full.
   bool has_space() const;
   void serve_status();
+  void serve_accounts();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   std::string credential_path(const std::string& name) const { return path(name) + (cipher ? kSealedSuffix : ""); }
   Task<Status> write_credential(std::string name, std::string text);
@@ -126,6 +128,7 @@ struct Node::Parts {
   std::unique_ptr<Administration> administration;
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<AccessService> accounts;
+  std::unique_ptr<TenantScheduler> tenants;
   std::unique_ptr<ClusterClock> clock;
   TaskGroup providing{env.loop()};
 };
@@ -200,10 +203,7 @@ Task<Status> Node::Parts::open() {
   administration = std::make_unique<Administration>(env, *membership, *metadata, registry->access());
   administration->serve(dispatcher);
   serve_status();
-  decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
-  membership->use(*registry, *decisions);
-  accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry);
-  accounts->serve(dispatcher);
+  serve_accounts();
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
@@ -325,7 +325,7 @@ void Node::Parts::watch_disks() {
 Task<Status> Node::Parts::begin() {
   if (membership->has_cluster()) {
     // If a join token is given, it must be for the cluster of the data directory.
-    auto meant = co_await token();
+    auto meant = co_await read_join_token(env, options);
     bool elsewhere = !options.join.empty() && meant.ok() && meant->cluster != membership->cluster();
     if (elsewhere)
       co_return Error(Code::wrong_cluster, options.data + " belongs to another cluster than the join token");
@@ -339,7 +339,7 @@ Task<Status> Node::Parts::begin() {
     if (membership->has_cluster()) metadata->start();
     if (!membership->has_cluster()) CO_RETURN_IF_ERROR(co_await create());
   } else {
-    CO_ASSIGN_OR_RETURN(net::JoinToken join_token, co_await token());
+    CO_ASSIGN_OR_RETURN(net::JoinToken join_token, co_await read_join_token(env, options));
     CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinTimeout));
     metadata->start();
   }
@@ -450,30 +450,6 @@ std::uint64_t Node::Parts::capacity() const {
   return given ? options.capacity : size;
 }
 
-// The token given by --join, directly or as the name of a file.
-Task<Result<net::JoinToken>> Node::Parts::token() {
-  if (options.join.empty() && options.create_in_file)
-    co_return Error(Code::bad_config,
-                    options.data +
-                        " does not belong to a cluster. If it did before, mount its disk, or replace \"create\" "
-                        "in the configuration file with \"join\". To create a new cluster, start the node once "
-                        "with --create on the command line");
-  if (options.join.empty())
-    co_return Error(Code::bad_config,
-                    options.data +
-                        " does not belong to a cluster. If it did before, mount its disk, or join again with --join "
-                        "FILE. Use --create or --standalone only for a new cluster");
-  if (options.join.starts_with("vxjoin")) co_return net::JoinToken::parse(options.join);
-  auto text = co_await read_file(env.disk(), options.join, kTokenFileMax);
-  // A mistyped token must not appear in logs.
-  const std::string name = options.join.find('/') == std::string::npos ? "" : " " + options.join;
-  if (!text.ok())
-    co_return Error(Code::bad_config, "setting \"join\": cannot read the token file" + name + ": " +
-                                          code_info(text.error().code()).text +
-                                          ". 'vortex token create --command' on a member prints how to join");
-  co_return net::JoinToken::parse(as_text(*text));
-}
-
 Task<Status> Node::Parts::write_credential(std::string name, std::string text) {
   ByteVector bytes = to_vector(as_bytes(text));
   if (cipher) bytes = add_frame(kCredentialFrame, bytes, cipher.get());
@@ -490,6 +466,14 @@ Task<Result<std::string>> Node::Parts::read_credential(std::string name) {
 Task<Result<bool>> Node::Parts::is_there(std::string name) {
   CO_ASSIGN_OR_RETURN(std::vector<DirectoryEntry> entries, co_await env.disk().list(options.data));
   co_return std::ranges::any_of(entries, [&name](const DirectoryEntry& entry) { return entry.name == name; });
+}
+
+void Node::Parts::serve_accounts() {
+  decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
+  membership->use(*registry, *decisions);
+  accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry);
+  accounts->serve(dispatcher);
+  tenants = std::make_unique<TenantScheduler>(env, dispatcher, *membership, metadata->records());
 }
 
 void Node::Parts::serve_status() {
@@ -513,6 +497,7 @@ Task<void> Node::Parts::stop() {
   if (membership) membership->when_taking_part(nullptr);
   co_await providing.stop();
   if (accounts) co_await accounts->monitor().stop();
+  if (tenants) co_await tenants->stop();
   co_await extension.stop();
   if (history) co_await history->stop();
   if (mount_reports) co_await mount_reports->stop();
@@ -582,7 +567,10 @@ Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::s
   for (Listed& listed : listing.entries) found.push_back(std::move(listed.name));
   co_return found;
 }
-Task<Result<net::EncodedChunk>> Node::encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
+Task<Result<net::EncodedChunk>> Node::encode_chunk(const std::string& key, net::EncodeChunkRequest request,
+                                                   Buffer stored, Duration timeout) {
+  if (const auto client = parts_->membership->server().client_with(key))
+    parts_->tenants->count(*client, stored.size(), 0);
   parts_->files->chunk_service().throttle().clients().received.add(stored.size());
   return parts_->files->holders().own.encode(std::move(request), std::move(stored), timeout);
 }
@@ -593,7 +581,9 @@ Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::
   if (!client) co_return Code::unreachable;
   ChunkService& service = parts_->files->chunk_service();
   const net::RequestContext context(nullptr, &*client, service.env().now() + timeout, 0, Buffer());
-  co_return co_await with_deadline(service.env(), context.deadline, service.read(context, std::move(request)));
+  auto read = co_await with_deadline(service.env(), context.deadline, service.read(context, std::move(request)));
+  if (read.ok()) parts_->tenants->count(*client, 0, read->payload.size());
+  co_return read;
 }
 const std::string& Node::waits_for() const { return parts_->membership->start_check().reason(); }
 

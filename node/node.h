@@ -62,7 +62,8 @@ class Node {
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.
   Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
-  Task<Result<net::EncodedChunk>> encode_chunk(net::EncodeChunkRequest request, Buffer stored, Duration timeout);
+  Task<Result<net::EncodedChunk>> encode_chunk(const std::string& key, net::EncodeChunkRequest request, Buffer stored,
+                                               Duration timeout);
   // Serves the request as if a client had sent it with this access key. `unreachable` if no such client is connected.
   Task<Result<net::Reply<net::ReadChunk>>> read_chunk(std::string key, net::ReadChunkRequest request, Duration timeout);
   // Whether the cluster admits only nodes that encrypt their disks.

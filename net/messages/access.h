@@ -1,7 +1,7 @@
-// Access keys, users and groups. Rules are written as in "rw:/photos", and times are wall times.
+// Access keys, users, groups and tenants. Rules are written as in "rw:/photos", and times are wall times.
 //
 // These need an administration key, except that a key with all rights of its user may manage that user's keys and
-// password, and list that user.
+// password, and list that user. The administrators of a tenant manage its users, groups and keys.
 #pragma once
 
 #include <cstdint>
@@ -69,12 +69,15 @@ struct RevokeKeyRequest {
   VORTEX_FIELDS(id)
 };
 
-enum class AccountKind : std::uint8_t { user, group };
-constexpr AccountKind max_enum_value(AccountKind) { return AccountKind::group; }
+enum class AccountKind : std::uint8_t { user, group, tenant };
+constexpr AccountKind max_enum_value(AccountKind) { return AccountKind::tenant; }
+constexpr const char* name_of(AccountKind kind) {
+  return kind == AccountKind::user ? "user" : kind == AccountKind::group ? "group" : "tenant";
+}
 enum class AccountAction : std::uint8_t { create, set, remove };
 constexpr AccountAction max_enum_value(AccountAction) { return AccountAction::remove; }
 
-// Only the fields that are set are changed. A group has an id and rules.
+// Only the fields that are set are changed. A group has an id and rules; a tenant has rates, and can be disabled.
 struct AccountChange {
   std::optional<std::uint32_t> id;
   std::optional<std::vector<std::string>> rules, groups;
@@ -82,7 +85,8 @@ struct AccountChange {
   std::optional<bool> disabled;
   std::optional<WrappedKey> password;  // any key, wrapped with the password
   bool removes_password = false;
-  VORTEX_FIELDS(id, rules, groups, home, disabled, password, removes_password, kExtensions)
+  std::optional<std::uint64_t> requests_per_s, bytes_per_s;  // 0: no limit
+  VORTEX_FIELDS(id, rules, groups, home, disabled, password, removes_password, kExtensions, requests_per_s, bytes_per_s)
 };
 struct ChangeAccountRequest {
   AccountKind kind = AccountKind::user;
@@ -95,11 +99,13 @@ struct AccountReport {
   std::string name;
   std::uint32_t id = 0, gid = 0;
   std::vector<std::string> rules;
-  std::vector<std::string> memberships;  // the groups of a user, or the users in a group
+  std::vector<std::string> memberships;  // the groups of a user, or the users in a group or tenant
   std::string home;
   bool disabled = false, has_password = false;
   std::int64_t created_ns = 0;
-  VORTEX_FIELDS(name, id, gid, rules, memberships, home, disabled, has_password, created_ns, kExtensions)
+  std::uint64_t requests_per_s = 0, bytes_per_s = 0;
+  VORTEX_FIELDS(name, id, gid, rules, memberships, home, disabled, has_password, created_ns, kExtensions,
+                requests_per_s, bytes_per_s)
 };
 struct ListAccountsRequest {
   AccountKind kind = AccountKind::user;

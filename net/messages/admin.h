@@ -17,7 +17,8 @@ struct ListMembersResponse {
   ClusterSettings settings;
   std::vector<Member> members;
   std::vector<NodeId> lost;  // dead for so long that their data is replicated elsewhere
-  VORTEX_FIELDS(cluster, settings, members, lost)
+  bool paced = false;        // the caller has a limited bandwidth, and should send AwaitBandwidth
+  VORTEX_FIELDS(cluster, settings, members, lost, kExtensions, paced)
 };
 
 struct CreateTokenRequest {

@@ -22,6 +22,7 @@
 #include "net/messages/removal.h"
 #include "net/messages/repair.h"
 #include "net/messages/status.h"
+#include "net/messages/tenants.h"
 
 #define VORTEX_MESSAGES(X)         \
   VORTEX_BASIC_MESSAGES(X)         \
@@ -41,6 +42,7 @@
   VORTEX_REMOVAL_MESSAGES(X)       \
   VORTEX_RECOVERY_MESSAGES(X)      \
   VORTEX_QUOTAS_MESSAGES(X)        \
+  VORTEX_TENANTS_MESSAGES(X)       \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
   VORTEX_CHANGE_MESSAGES(X)        \

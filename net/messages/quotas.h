@@ -21,7 +21,8 @@ struct QuotaReport {
   VORTEX_FIELDS(path, bytes_max, files_max, counted, bytes, files)
 };
 
-// For administrators. Changes the limits that are given; a quota without limits is removed.
+// For administrators, also those of a tenant within its tree. Changes the limits that are given; a quota without limits
+// is removed.
 struct SetQuotaRequest {
   std::string path;
   std::optional<std::uint64_t> bytes_max, files_max;
@@ -97,7 +98,7 @@ struct AnnounceQuotasRequest : Empty {};
 
 // clang-format off
 #define VORTEX_QUOTAS_MESSAGES(X) \
-  X(230, SetQuota,       SetQuotaRequest,       SetQuotaResponse,       64 * kKiB,     0, 0, frame, true, admin, normal) \
+  X(230, SetQuota,       SetQuotaRequest,       SetQuotaResponse,       64 * kKiB,     0, 0, frame, true, client, normal) \
   X(231, GetQuotas,      GetQuotasRequest,      GetQuotasResponse,      kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(232, ListQuotas,     ListQuotasRequest,     ListQuotasResponse,     kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(233, CountUsage,     CountUsageRequest,     CountUsageResponse,     kFrameBodyMax, 0, 0, frame, true, member, normal) \

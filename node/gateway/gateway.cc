@@ -58,8 +58,8 @@ Task<void> Gateway::stop() {
 
 node::OwnNode Gateway::own_node(const std::string& key) {
   node::OwnNode own{.id = node_id_};
-  own.encode = [this](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
-    return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(request, stored, timeout); });
+  own.encode = [this, key](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
+    return ask_node<net::EncodedChunk>([=, this] { return node_.encode_chunk(key, request, stored, timeout); });
   };
   own.read = [this, key](net::ReadChunkRequest request, Duration timeout) {
     return ask_node<net::Reply<net::ReadChunk>>([=, this] { return node_.read_chunk(key, request, timeout); });

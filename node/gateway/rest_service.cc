@@ -272,7 +272,7 @@ Task<Reply> RestService::answer(HttpConnection& http) {
   auto caller = co_await authenticate(http);
   if (caller.is(Code::permission_denied)) co_return ask_for_credentials();
   if (!caller.ok()) co_return explain(caller.error(), s3::kInvalidAccessKeyId);
-  http.set_authenticated(caller->id, is_administrator(caller->key));
+  http.set_authenticated(net::share_of(caller->key.rights.get(), caller->id), is_administrator(caller->key));
   CO_ASSIGN_OR_EXPLAIN(auto client, co_await keys_.client(caller->id, caller->key.secret), s3::kInvalidAccessKeyId);
   node::ClientParts& parts = client->parts;
   http.set_user(caller->id);

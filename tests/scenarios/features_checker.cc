@@ -143,7 +143,7 @@ Task<Result<FoundTree>> Checker::read_tree() {
     CO_ASSIGN_OR_RETURN(const auto listing, co_await admin_.client().names.list(directory, "", 100, kActorTimeout));
     for (const auto& entry : listing.entries) {
       const std::string path = (directory == "/" ? "/" : directory + "/") + entry.name;
-      if (path == kVaultBucket) continue;
+      if (path == kVaultBucket || path == "/tenants") continue;
       if (entry.name.starts_with(".vortex-")) {
         has_leftovers_ = has_leftovers_ || entry.name != ".vortex-versions";
       } else if (entry.inode.type == node::FileType::directory) {

@@ -26,7 +26,8 @@ Workload::Workload(Env& env, Run& run, const ClusterPlan& plan, const KeyTexts& 
       dice_(run.world().dice("steps")),
       admin_(env, plan, Key::admin, keys.at(Key::admin)),
       gateway_(env, session_options(plan, keys.at(Key::admin)), records, admin_.client()),
-      checker_(env, run, admin_) {
+      checker_(env, run, admin_),
+      tenants_(run, plan, admin_) {
   actors_.push_back(&admin_);
   for (Key key : {Key::tenant, Key::payroll}) actors_.push_back(&limited_.emplace_back(env, plan, key, keys.at(key)));
   mounts_.emplace_back(env, plan, Key::admin, keys.at(Key::admin), "/");
@@ -71,6 +72,7 @@ Task<Status> Workload::create_tree() {
   }
   CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));
   CO_RETURN_IF_ERROR(co_await s3_.front().enable_versions(kVersionedBucket));
+  CO_RETURN_IF_ERROR(co_await tenants_.create());
   CO_RETURN_IF_ERROR(co_await vault_.create(s3_.front()));
   co_return co_await s3_.front().publish(kVersionedBucket);
 }
@@ -79,26 +81,22 @@ Task<void> Workload::stop() {
   programs_.clear();
   for (MountActor& actor : mounts_) co_await actor.mount().stop();
   co_await gateway_.stop();
+  co_await tenants_.stop();
   for (LibraryActor& actor : limited_) co_await actor.client().session.stop();
   co_await admin_.client().session.stop();
 }
 
 Task<Status> Workload::step() {
   using Step = Task<Status> (Workload::*)();
-  static const std::vector<std::pair<Step, std::uint64_t>> weights = {{&Workload::read, 24},
-                                                                      {&Workload::store, 24},
-                                                                      {&Workload::copy, 10},
-                                                                      {&Workload::make_symlink, 6},
-                                                                      {&Workload::link, 6},
-                                                                      {&Workload::rename, 10},
-                                                                      {&Workload::remove, 20},
-                                                                      {&Workload::restore, 16},
-                                                                      {&Workload::read_version, 3},
-                                                                      {&Workload::take_snapshot, 1},
-                                                                      {&Workload::use_open_file, 60},
-                                                                      {&Workload::audit, 3},
-                                                                      {&Workload::rename_directory, 4},
-                                                                      {&Workload::use_vault, 14}};
+  static const std::vector<std::pair<Step, std::uint64_t>> weights = {
+      {&Workload::read, 24},          {&Workload::store, 24},
+      {&Workload::copy, 10},          {&Workload::make_symlink, 6},
+      {&Workload::link, 6},           {&Workload::rename, 10},
+      {&Workload::remove, 20},        {&Workload::restore, 16},
+      {&Workload::read_version, 3},   {&Workload::take_snapshot, 1},
+      {&Workload::use_open_file, 60}, {&Workload::audit, 3},
+      {&Workload::use_tenants, 10},   {&Workload::rename_directory, 4},
+      {&Workload::use_vault, 14}};
   std::vector<Step> steps;
   for (const auto& [each, weight] : weights) steps.insert(steps.end(), weight, each);
   return (this->*pick_from(dice_, steps))();
@@ -295,6 +293,7 @@ Task<Status> Workload::read_everything() {
     if (parent_of(name.first) != "/") CO_RETURN_IF_ERROR(co_await checker_.read(s3_.front(), name.first));
   for (const NoncurrentVersion& version : model().versions)
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
+  CO_RETURN_IF_ERROR(co_await tenants_.verify_all());
   co_return co_await vault_.verify_all();
 }
 

@@ -6,6 +6,7 @@
 
 #include "tests/scenarios/features_http.h"
 #include "tests/scenarios/features_open_file.h"
+#include "tests/scenarios/features_tenants.h"
 #include "tests/scenarios/features_vault.h"
 
 namespace vnetfs::sim::features {
@@ -40,6 +41,7 @@ class Workload {
   Task<Status> take_snapshot();
   Task<Status> use_open_file();
   Task<Status> use_vault() { return vault_.step(); }
+  Task<Status> use_tenants() { return tenants_.step(); }
   Task<Status> audit() { return checker_.audit(); }
 
   // Performs the change, and reads the path with another actor.
@@ -76,6 +78,7 @@ class Workload {
   std::vector<Actor*> actors_;
   Checker checker_;
   Vault vault_{env_, run_, admin_, actors_};
+  Tenants tenants_;
   std::vector<FileProgram> programs_;
   std::vector<std::pair<std::string, std::string>> snapshots_;  // directory and name, the oldest first
   std::uint64_t next_number_ = 0;

@@ -1,4 +1,5 @@
-// Commands that manage users and groups.
+#include "tools/commands/account_commands.h"
+
 #include <nlohmann/json.hpp>
 
 #include "net/messages/access.h"
@@ -18,7 +19,7 @@ namespace {
 using net::AccountAction;
 using net::AccountKind;
 
-std::string account_noun(AccountKind kind) { return kind == AccountKind::user ? "user" : "group"; }
+std::string account_noun(AccountKind kind) { return net::name_of(kind); }
 
 std::string words_or_dash(const std::vector<std::string>& words) {
   return words.empty() ? "-" : cli::joined(words, " ", remote::printable);
@@ -51,20 +52,6 @@ std::string accounts_table(AccountKind kind, const std::vector<net::AccountRepor
   return (kind == AccountKind::user ? users : groups).to_text();
 }
 
-Error explain_account(AccountKind kind, Error error, cli::Output& out) {
-  if (error.is(Code::not_found)) out.hint("'vortex user list' and 'vortex group list' show the names");
-  if (error.is(Code::exists)) out.hint("'vortex " + account_noun(kind) + " list' shows the names and ids");
-  return error;
-}
-
-Task<Result<net::AccountReport>> find_account(remote::Remote& at, AccountKind kind, std::string name) {
-  const net::ListAccountsRequest request{.kind = kind, .from = name, .max = 1};
-  CO_ASSIGN_OR_RETURN(auto listed, co_await at.session.ask<net::ListAccounts>(request, at.timeout));
-  if (listed.accounts.empty() || listed.accounts.front().name != name)
-    co_return Error(Code::not_found, "there is no " + account_noun(kind) + " " + remote::printable(name));
-  co_return std::move(listed.accounts.front());
-}
-
 void show_account(AccountKind kind, const net::AccountReport& account, cli::Output& out) {
   out.text(accounts_table(kind, std::vector<net::AccountReport>(1, account)));
   const nlohmann::json fields = account_json(kind, account);
@@ -79,40 +66,12 @@ Task<Status> account_show(AccountKind kind, remote::Remote& at, const cli::Invoc
 }
 
 Task<Status> account_list(AccountKind kind, remote::Remote& at, const cli::Invocation&, cli::Output& out) {
-  std::vector<net::AccountReport> all;
-  net::ListAccountsRequest request{.kind = kind};
-  do {
-    CO_ASSIGN_OR_RETURN(auto listed, co_await at.session.ask<net::ListAccounts>(request, at.timeout));
-    std::ranges::move(listed.accounts, std::back_inserter(all));
-    request.from = std::move(listed.next);
-  } while (!request.from.empty());
+  CO_ASSIGN_OR_RETURN(const auto all, co_await list_accounts(at, kind));
   nlohmann::json accounts = nlohmann::json::array();
   for (const net::AccountReport& account : all) accounts.push_back(account_json(kind, account));
   out.text(accounts_table(kind, all));
   out.put(account_noun(kind) + "s", accounts);
   co_return Status();
-}
-
-Result<net::AccountChange> account_change_in(const cli::Invocation& invocation) {
-  net::AccountChange change;
-  for (const char* flag : {"--uid", "--gid"}) {
-    const auto text = invocation.text(flag);
-    if (text) change.id = cli::number_in<std::uint32_t>(*text);
-    if (text && !change.id) return cli::invalid_value(flag, *text, "a number");
-  }
-  if (invocation.arguments.size() > 1 || invocation.has("--no-rules"))
-    change.rules.emplace(invocation.arguments.begin() + 1, invocation.arguments.end());
-  for (const std::string& list : invocation.texts("--groups")) {
-    if (!change.groups) change.groups.emplace();
-    std::istringstream names(list);
-    for (std::string name; std::getline(names, name, ',');) change.groups->push_back(name);
-  }
-  change.home = invocation.text("--home");
-  if (invocation.has("--disable") && invocation.has("--enable"))
-    return Error(Code::invalid_argument, "--disable and --enable exclude each other");
-  if (invocation.has("--disable") || invocation.has("--enable")) change.disabled = invocation.has("--disable");
-  change.removes_password = invocation.has("--no-password");
-  return change;
 }
 
 // The password itself is not sent.
@@ -169,6 +128,54 @@ cli::Command::Run changing(AccountKind kind, AccountAction action) {
 
 }  // namespace
 
+Error explain_account(AccountKind kind, Error error, cli::Output& out) {
+  if (error.is(Code::not_found))
+    out.hint("'vortex user list', 'vortex group list' and 'vortex tenant list' show the names");
+  if (error.is(Code::exists)) out.hint("'vortex " + account_noun(kind) + " list' shows the names and ids");
+  return error;
+}
+
+Task<Result<net::AccountReport>> find_account(remote::Remote& at, AccountKind kind, std::string name) {
+  const net::ListAccountsRequest request{.kind = kind, .from = name, .max = 1};
+  CO_ASSIGN_OR_RETURN(auto listed, co_await at.session.ask<net::ListAccounts>(request, at.timeout));
+  if (listed.accounts.empty() || listed.accounts.front().name != name)
+    co_return Error(Code::not_found, "there is no " + account_noun(kind) + " " + remote::printable(name));
+  co_return std::move(listed.accounts.front());
+}
+
+Result<net::AccountChange> account_change_in(const cli::Invocation& invocation) {
+  net::AccountChange change;
+  for (const char* flag : {"--uid", "--gid"}) {
+    const auto text = invocation.text(flag);
+    if (text) change.id = cli::number_in<std::uint32_t>(*text);
+    if (text && !change.id) return cli::invalid_value(flag, *text, "a number");
+  }
+  if (invocation.arguments.size() > 1 || invocation.has("--no-rules"))
+    change.rules.emplace(invocation.arguments.begin() + 1, invocation.arguments.end());
+  for (const std::string& list : invocation.texts("--groups")) {
+    if (!change.groups) change.groups.emplace();
+    std::istringstream names(list);
+    for (std::string name; std::getline(names, name, ',');) change.groups->push_back(name);
+  }
+  change.home = invocation.text("--home");
+  if (invocation.has("--disable") && invocation.has("--enable"))
+    return Error(Code::invalid_argument, "--disable and --enable exclude each other");
+  if (invocation.has("--disable") || invocation.has("--enable")) change.disabled = invocation.has("--disable");
+  change.removes_password = invocation.has("--no-password");
+  return change;
+}
+
+Task<Result<std::vector<net::AccountReport>>> list_accounts(remote::Remote& at, AccountKind kind) {
+  std::vector<net::AccountReport> all;
+  net::ListAccountsRequest request{.kind = kind};
+  do {
+    CO_ASSIGN_OR_RETURN(auto listed, co_await at.session.ask<net::ListAccounts>(request, at.timeout));
+    std::ranges::move(listed.accounts, std::back_inserter(all));
+    request.from = std::move(listed.next);
+  } while (!request.from.empty());
+  co_return all;
+}
+
 std::vector<cli::Command> account_commands() {
   const cli::Flag no_rules{"--no-rules", "", "remove its rules"};
   const cli::Flag gid{"--gid", "N", "numeric id in mounts (default: the next free one from 10000)"};
@@ -211,6 +218,7 @@ std::vector<cli::Command> account_commands() {
                                remote::with_cluster(std::bind_front(account_show, kind))));
   }
   std::ranges::stable_partition(all, [](const cli::Command& command) { return command.name.starts_with("user"); });
+  std::ranges::move(tenant_commands(), std::back_inserter(all));
   return all;
 }
 

@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/deadline.h"
 #include "base/task_group.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/account_commands.h"
 #include "tools/commands/doctor.h"
 #include "tools/commands/json_list.h"
 #include "tools/commands/shared_commands.h"
@@ -42,6 +44,11 @@ nlohmann::json finding_json(const Finding& finding) {
 Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   std::vector<Finding> findings = co_await examine(from, state);
+  if (state.without_leader == 0) {
+    const auto tenants = co_await with_timeout(from.env, from.timeout / 4, diagnose_tenants(from));
+    if (tenants.ok()) findings.insert(findings.end(), tenants->begin(), tenants->end());
+    std::ranges::stable_sort(findings, std::greater(), &Finding::severity);
+  }
   for (const Finding& finding : findings) {
     out.text(word_of(finding.severity) + ": " + finding.problem + "\n");
     if (!finding.fix.empty()) out.text("  fix: " + finding.fix + "\n");

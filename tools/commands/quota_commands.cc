@@ -45,16 +45,6 @@ Task<Result<QuotaReports>> read_quotas(Remote& from, std::string path) {
   co_return quotas;
 }
 
-Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocation, const std::string& flag) {
-  const std::optional<std::string> text = invocation.text(flag);
-  if (!text) return std::optional<std::uint64_t>();
-  if (*text == "none") return std::optional<std::uint64_t>(kUnlimited);
-  if (flag == "--files") return invocation.whole_number(flag);
-  auto size = parse_size(*text);
-  if (size.ok()) return std::optional<std::uint64_t>(*size);
-  return cli::invalid_value(flag, *text, "a size such as 500GiB, or none");
-}
-
 Error not_changed(Remote& at, const std::string& path, const Error& error) {
   // No lesser key would do, whichever right the message names.
   if (error.is(Code::permission_denied)) return at.with_hint(error, remote::administration_hint(error.code()));
@@ -109,6 +99,16 @@ Task<Status> quota_remove(Remote& at, const cli::Invocation& invocation, cli::Ou
 
 }  // namespace
 
+Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocation, const std::string& flag) {
+  const std::optional<std::string> text = invocation.text(flag);
+  if (!text) return std::optional<std::uint64_t>();
+  if (*text == "none") return std::optional<std::uint64_t>(kUnlimited);
+  if (flag == "--files" || flag == "--requests") return invocation.whole_number(flag);
+  auto size = parse_size(*text);
+  if (size.ok()) return std::optional<std::uint64_t>(*size);
+  return cli::invalid_value(flag, *text, "a size such as 500GiB, or none");
+}
+
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await read_quotas(from, std::move(path)));
   print_quotas(quotas, out);
@@ -132,14 +132,15 @@ std::vector<cli::Command> quota_commands() {
       "on several nodes count once, and snapshots do not count. A limit that is not given stays as it is. Quotas of\n"
       "directories above apply as well. The quota follows the directory when it is renamed, and is removed with it.\n"
       "\n"
-      "This needs an administration key (rwa:/)."));
+      "This needs an administration key (rwa:/), or that of a tenant below its root."));
   all.push_back(cli::declare("Administration", "quota get", "PATH",
                              "show the quotas that apply to a path, and their usage", remote::with_files(quota_get), {},
                              "The usage of a directory is shown if the access key may read it."));
   all.push_back(cli::declare("Administration", "quota list", "", "list all quotas, and their usage",
                              remote::with_files(quota_list)));
   all.push_back(cli::declare("Administration", "quota remove", "PATH", "remove the quota of a directory",
-                             remote::with_files(quota_remove), {}, "This needs an administration key (rwa:/)."));
+                             remote::with_files(quota_remove), {},
+                             "This needs an administration key (rwa:/), or that of a tenant below its root."));
   return all;
 }
 

@@ -87,7 +87,7 @@ class Console final : public gateway::NodePages {
   Task<Reply> answer_api(HttpConnection& http, std::string name) {
     const auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
     if (!viewer.ok()) co_return error_reply(viewer.error());
-    http.set_authenticated(viewer->key_id, viewer->rights->administrator());
+    http.set_authenticated(net::share_of(viewer->rights.get(), viewer->key_id), viewer->rights->administrator());
     http.set_user(viewer->key_id);
     if (name == "session") co_return answer_session(http.request(), *viewer);
     const std::string route = http.request().method + " " + name;

@@ -20,6 +20,7 @@ struct ClientParts {
   Env& env;
   const Duration timeout;      // for one request
   bool administrator = false;  // set by programs that limit what each of their clients may use
+  std::string tenant;          // the same
   Session session;
   RemoteMetadataClient files;
   RemoteHolders holders;

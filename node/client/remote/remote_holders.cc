@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "net/messages/tenants.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
@@ -33,6 +34,16 @@ Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Metho
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
     options.timeout = deadline - env_.now();
   }
+}
+
+// After an error, the holders enforce the limit.
+Task<Status> RemoteHolders::await_bandwidth(std::size_t bytes) {
+  if (!paced()) co_return Status();
+  const net::AwaitBandwidthRequest request{static_cast<std::uint32_t>(bytes)};
+  const net::Target member = *view_.pacer();
+  auto reply = co_await peers_.call<net::AwaitBandwidth>(member, request, net::CallOptions(net::kCallTimeoutMax));
+  if (reply.is(Code::cancelled)) co_return reply.error();
+  co_return Status();
 }
 
 Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,

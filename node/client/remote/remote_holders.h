@@ -26,6 +26,8 @@ class ClusterView {
   virtual std::string name(const NodeId& node) { return node.short_hex(); }
   // Of a client with an access key.
   virtual TokenCache* tokens() { return nullptr; }
+  // The member to ask before a transfer, if the bandwidth of this client is limited.
+  virtual const net::Target* pacer() { return nullptr; }
   // The node considers the token for this chunk expired.
   virtual void refused_token(const ChunkId&, const net::Target&) {}
 };
@@ -41,6 +43,8 @@ class RemoteHolders final : public ChunkHolders {
   std::string name(const NodeId& node) override { return view_.name(node); }
   bool takes_data(const NodeId& node) override;
   bool has_zones() override { return view_.ring().zones() > 1; }
+  bool paced() override { return view_.pacer() != nullptr; }
+  Task<Status> await_bandwidth(std::size_t bytes) override;
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout) override;

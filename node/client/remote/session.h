@@ -70,6 +70,7 @@ class Session final : public NodeSelector, public ClusterView {
   net::FailureDomains domains(const NodeId& node) override;
   std::string name(const NodeId& node) override;
   TokenCache* tokens() override { return &tokens_; }
+  const net::Target* pacer() override { return members_.paced ? &gateway_ : nullptr; }
   void refused_token(const ChunkId& chunk, const net::Target& node) override;
   std::optional<net::Target> take_refuser(const ChunkId& chunk) override;
 

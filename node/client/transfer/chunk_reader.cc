@@ -230,6 +230,7 @@ Task<Result<Buffer>> ChunkReader::read_plain(std::shared_ptr<Plain> entry, chunk
 
 Task<Result<Buffer>> ChunkReader::fetch_plain(chunker::Extent extent, std::uint64_t file_offset) {
   WantedBytes all{.range = {.chunk = extent.chunk}, .large = large_enough_to_code(extent), .file_offset = file_offset};
+  all.stored_size = extent.stored_size;
   CO_ASSIGN_OR_RETURN(const StoredBytes held, co_await get(std::move(all)));
   auto work = [&extent, &held] { return unpack_whole(extent.chunk, held); };
   co_return co_await env_.pool().run(std::move(work));

@@ -105,6 +105,7 @@ bool ChunkSender::is_elsewhere(const PendingChunk& pending, const NodeId& node, 
 }
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
+  if (holders_.paced()) CO_RETURN_IF_ERROR(co_await holders_.await_bandwidth(pending.stored.size()));
   CO_ASSIGN_OR_RETURN(pending.staged, co_await stripes_.stage(pending.chunk, pending.stored));
   pending.coded = !pending.staged.empty();
   if (pending.coded) co_return Status();

@@ -166,6 +166,8 @@ Task<Status> ChunkSources::run(Race& race) {
 }
 
 Task<Result<StoredBytes>> ChunkSources::read(WantedBytes wanted) {
+  const std::size_t bytes = wanted.range.whole ? wanted.stored_size : wanted.range.length;
+  if (holders_.paced() && bytes > 0) CO_RETURN_IF_ERROR(co_await holders_.await_bandwidth(bytes));
   const Instant deadline = env_.now() + options_.reconnect_timeout;
   std::optional<std::vector<Holder>> named;  // by the record that was read last
   std::optional<Error> damage;               // a holder reports it once, and then removes its copy

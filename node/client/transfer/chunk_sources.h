@@ -14,6 +14,7 @@ struct WantedBytes {
   // If set, a member reads a range of the file, which is in this chunk, and `range.chunk` is the id of `layout`.
   std::optional<ChunkId> part_of;
   ByteView layout;
+  std::uint32_t stored_size = 0;  // if the range is whole; 0: unknown
 };
 
 class ChunkSources {

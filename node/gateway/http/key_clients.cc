@@ -98,8 +98,12 @@ Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string pa
   }
   Result<net::AccessKey> user = Code::not_found;
   if (node::check_account_name(name).ok()) user = co_await log_in_user(name, password, peer);
-  if (user.ok()) verified_.put(credentials, node::AccessKeyText::id_of(user->secret));
-  if (user.ok()) co_return user;
+  if (user.ok()) {
+    const std::string id = node::AccessKeyText::id_of(user->secret);
+    verified_.put(credentials, id);
+    known_[id] = Known{.key = *user, .found = env_.now()};
+    co_return user;
+  }
   if (key.ok()) co_return limit_attempts(*key, peer, wrong).error();
   if (user.is(Code::not_found) || user.is(Code::unauthenticated)) co_return wrong;
   co_return user;
@@ -136,11 +140,14 @@ Task<Result<net::AccessKey>> KeyClients::look_up(std::string id) {
   co_return key;
 }
 
-Status KeyClients::make_space() {
-  if (clients_.size() < kClientsMax) return Status();
+Status KeyClients::make_space(const std::string& tenant) {
+  auto of_tenant = [&tenant](const auto& each) { return !tenant.empty() && each.second->parts.tenant == tenant; };
+  // A tenant that has its share replaces one of its own clients.
+  const bool has_share = std::cmp_greater_equal(std::ranges::count_if(clients_, of_tenant), kClientsMax / 2);
+  if (clients_.size() < kClientsMax && !has_share) return Status();
   auto oldest = clients_.end();
   for (auto each = clients_.begin(); each != clients_.end(); ++each) {
-    const bool idle = each->second.use_count() == 1;
+    const bool idle = each->second.use_count() == 1 && (!has_share || of_tenant(*each));
     if (idle && (oldest == clients_.end() || each->second->used < oldest->second->used)) oldest = each;
   }
   if (oldest == clients_.end()) return Error(Code::busy, "too many access keys are in use");
@@ -153,15 +160,31 @@ Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await 
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret) {
   const Known* known = known_.find(id);
+  std::string tenant(known && known->key.rights ? known->key.rights->tenant() : "");
+  if (turns_.concerns(tenant)) return connect_in_turn(std::move(id), secret, std::move(tenant));
+  return connect(std::move(id), secret, std::move(tenant));
+}
+
+Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect_in_turn(std::string id, net::Secret secret,
+                                                                     std::string tenant) {
+  CO_ASSIGN_OR_RETURN(net::FairQueue::Turn turn, co_await turns_.enter(tenant));
+  CO_ASSIGN_OR_RETURN(auto connected, co_await connect(std::move(id), secret, std::move(tenant)));
+  auto both = std::make_shared<std::pair<std::shared_ptr<KeyClient>, net::FairQueue::Turn>>(connected, std::move(turn));
+  co_return std::shared_ptr<KeyClient>(std::move(both), connected.get());
+}
+
+Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net::Secret secret, std::string tenant) {
+  const Known* known = known_.find(id);
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.
   if (!node::is_credential_id(id)) id = node::AccessKeyText::id_of(secret);
   if (clients_.find(id) == clients_.end()) {
-    Status free_space = make_space();
+    Status free_space = make_space(tenant);
     if (!free_space.ok() && !administrator) co_return free_space.error();
     node::SessionOptions options = common_;
     options.key.secret = secret;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
+    clients_[id]->parts.tenant = tenant;
     if (own_node_) clients_[id]->parts.holders.own = own_node_(id);
   }
   std::shared_ptr<KeyClient> client = clients_[id];

@@ -13,6 +13,7 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/credentials.h"
+#include "net/fair_queue.h"
 #include "node/client/remote/client_parts.h"
 
 namespace vnetfs::gateway {
@@ -54,6 +55,7 @@ class KeyClients {
   enum class DerivedSecrets { accept, refuse };
   Task<Result<net::AccessKey>> log_in(std::string name, std::string password, std::string peer, DerivedSecrets derived);
   // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
+  // Requests of tenants wait for their turn here, and keep it with the client.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
 
  private:
@@ -69,7 +71,9 @@ class KeyClients {
   };
   Task<Result<net::AccessKey>> look_up(std::string id);
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer);
-  Status make_space();
+  Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
+  Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
+  Status make_space(const std::string& tenant);
   Task<void> disconnect(std::shared_ptr<KeyClient> client);
 
   Env& env_;
@@ -87,6 +91,7 @@ class KeyClients {
   LruCache<Id, std::string> verified_;
   Semaphore verifying_;
   std::map<std::string, std::shared_ptr<KeyClient>> clients_;  // by the id of the key
+  net::FairQueue turns_{env_};
   TaskGroup disconnecting_;
 };
 

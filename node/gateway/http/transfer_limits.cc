@@ -13,6 +13,10 @@ constexpr std::size_t kUploadMemory = 1 * kGiB, kLargeDownloadsMax = 64, kTextMe
 constexpr std::size_t kCompressionsMax = 64;
 constexpr Duration kAcquireTimeout = seconds(10);
 
+ShareHolder share_holder(const node::ClientParts& client) {
+  return {client.tenant, client.tenant.empty() ? &client : nullptr};
+}
+
 }  // namespace
 
 TransferLimits::TransferLimits(Loop& loop)
@@ -22,7 +26,7 @@ TransferLimits::TransferLimits(Loop& loop)
       texts(loop, kTextMemory) {}
 
 KeyPermit::KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units)
-    : limit_(&limit), client_(&client), units_(units) {
+    : limit_(&limit), client_(share_holder(client)), units_(units) {
   limit.used_ += units_;
   limit.keys_[client_].used += units_;
 }
@@ -30,7 +34,7 @@ KeyPermit::KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::s
 KeyPermit& KeyPermit::operator=(KeyPermit&& other) noexcept {
   release();
   limit_ = std::exchange(other.limit_, nullptr);
-  client_ = other.client_;
+  client_ = std::move(other.client_);
   units_ = other.units_;
   return *this;
 }
@@ -42,14 +46,14 @@ void KeyPermit::release() {
   std::exchange(limit_, nullptr)->note_change(client_);
 }
 
-void SharedLimit::note_change(const node::ClientParts* client) {
+void SharedLimit::note_change(const ShareHolder& client) {
   const OfKey& key = keys_[client];
   if (key.used == 0 && key.waiting.empty()) keys_.erase(client);
   changed_.notify_all();
 }
 
 Task<Result<KeyPermit>> SharedLimit::acquire(node::ClientParts& client, std::size_t units) {
-  const OfKey& key = keys_[&client];
+  const OfKey& key = keys_[share_holder(client)];
   if (key.waiting.empty() && fits_share(limit_, used_, key.used, units, client.administrator))
     co_return KeyPermit(*this, client, units);
   auto permit = co_await with_timeout(client.env, kAcquireTimeout, wait_for_units(client, units));
@@ -58,7 +62,7 @@ Task<Result<KeyPermit>> SharedLimit::acquire(node::ClientParts& client, std::siz
 }
 
 Task<Result<KeyPermit>> SharedLimit::wait_for_units(node::ClientParts& client, std::size_t units) {
-  OfKey& key = keys_[&client];
+  OfKey& key = keys_[share_holder(client)];
   const auto turn = key.waiting.insert(key.waiting.end(), units);
   bool woken = true;
   while (woken && (turn != key.waiting.begin() || !fits_share(limit_, used_, key.used, units, client.administrator)))
@@ -66,7 +70,7 @@ Task<Result<KeyPermit>> SharedLimit::wait_for_units(node::ClientParts& client, s
   KeyPermit permit;
   if (woken) permit = KeyPermit(*this, client, units);
   key.waiting.erase(turn);
-  note_change(&client);
+  note_change(share_holder(client));
   if (!woken) co_return Code::cancelled;
   co_return permit;
 }

@@ -3,6 +3,7 @@
 
 #include <list>
 #include <map>
+#include <string>
 #include <utility>
 
 #include "base/env.h"
@@ -23,6 +24,8 @@ constexpr bool fits_share(std::size_t limit, std::size_t all, std::size_t of_key
 }
 
 class SharedLimit;
+// A tenant, or the client of a key without one.
+using ShareHolder = std::pair<std::string, const node::ClientParts*>;
 
 // Units of a SharedLimit. Released on destruction.
 class KeyPermit {
@@ -40,7 +43,7 @@ class KeyPermit {
   KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units);
 
   SharedLimit* limit_ = nullptr;
-  const node::ClientParts* client_ = nullptr;
+  ShareHolder client_;
   std::size_t units_ = 0;
 };
 
@@ -63,10 +66,10 @@ class SharedLimit {
   };
   Task<Result<KeyPermit>> wait_for_units(node::ClientParts& client, std::size_t units);
   // After a key has released units, or has stopped waiting.
-  void note_change(const node::ClientParts* client);
+  void note_change(const ShareHolder& client);
 
   std::size_t limit_, used_ = 0;
-  std::map<const node::ClientParts*, OfKey> keys_;  // those that use or wait for units
+  std::map<ShareHolder, OfKey> keys_;  // those that use or wait for units
   Event changed_;
 };
 

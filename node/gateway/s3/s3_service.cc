@@ -172,7 +172,7 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   Status valid = verify(request, *signature, derived.signing, now_s);
   valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
-  http.set_authenticated(signature->key, is_administrator(key));
+  http.set_authenticated(net::share_of(key.rights.get(), signature->key), is_administrator(key));
   http.add_request_headers(headers_in_query(request));
   const Operation operation = operation_for(request, object_in(request, domain_));
   Handler handler = [&derived, &signature, operation](S3Request& verified) {
@@ -194,7 +194,7 @@ Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
   Status valid = verify_v2(request, *signature, node::s3_secret_of(key), bucket_of_host(request, domain_), now_s);
   valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
-  http.set_authenticated(signature->key, is_administrator(key));
+  http.set_authenticated(net::share_of(key.rights.get(), signature->key), is_administrator(key));
   Handler handler = operation_for(request, object_in(request, domain_));
   co_return co_await perform(http, Caller(signature->key, std::move(key)), limits_, std::move(handler));
 }
@@ -217,7 +217,7 @@ Task<Reply> S3Service::answer_form(HttpConnection& http) {
   if (valid.is(Code::busy)) co_return refuse(s3::kSlowDown, valid.error());
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
   if (!valid.ok()) co_return refuse(s3::kInvalidArgument, valid.error());
-  http.set_authenticated(id, is_administrator(key));
+  http.set_authenticated(net::share_of(key.rights.get(), id), is_administrator(key));
   Handler handler = [&form](S3Request& request) { return form.store(request); };
   co_return co_await perform(http, Caller(id, std::move(key)), limits_, std::move(handler));
 }

@@ -68,7 +68,7 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
                                                       net::RequestContext context, net::PolicyPosition at) {
   const Caller caller = files.caller_of(context);
   if (at.name.size() > kNameMax) co_return Error(Code::invalid_argument, "not a position in the list of policies");
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.key, kPolicyListingBytes));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.share(), kPolicyListingBytes));
   Env& env = files.env();
   Tree& tree = files.names().tree();
   const std::size_t bins = tree.trash().bins().size();

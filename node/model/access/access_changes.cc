@@ -14,19 +14,45 @@ constexpr std::size_t kRulesBytesMax = 32 * kKiB;
 
 Error wrong_access(std::string why) { return Error(Code::invalid_argument, std::move(why)); }
 
-const char* kind_name(net::AccountKind kind) { return kind == net::AccountKind::user ? "user" : "group"; }
-
 Error no_such_account(net::AccountKind kind, const std::string& name) {
-  return Error(Code::not_found, std::string("there is no ") + kind_name(kind) + " " + name);
+  return Error(Code::not_found, std::string("there is no ") + name_of(kind) + " " + name);
 }
 
 Error for_administrators() {
   return Error(Code::permission_denied, "permission denied: this requires an administration key");
 }
 
-Result<std::vector<AccessRule>> rules_in(const std::vector<std::string>& texts) {
+Error not_managed_by(const Rights& caller, std::string_view account) {
+  const std::string own(caller.tenant());
+  if (own.empty() || !caller.administer(own) || tenant_of_account(account) == own) return for_administrators();
+  return Error(Code::permission_denied,
+               "permission denied: this key manages only users and groups whose names begin with " + own + "/");
+}
+
+Status check_within_tenant(const AccessRule& rule, std::string_view account) {
+  const std::string_view tenant = tenant_of_account(account);
+  if (tenant.empty() || tenant_of_path(rule.prefix) == tenant) return Status();
+  return wrong_access(rule.prefix + " is outside " + tenant_root(tenant) + ", the tree of the tenant");
+}
+
+Status set_rates(const net::AccountChange& change, AccountRecord& tenant) {
+  auto valid = [](std::uint64_t rate, std::uint64_t min) {
+    return rate == 0 || (rate >= min && rate <= kTenantRateMax);
+  };
+  tenant.requests_per_s = change.requests_per_s.value_or(tenant.requests_per_s);
+  tenant.bytes_per_s = change.bytes_per_s.value_or(tenant.bytes_per_s);
+  if (!valid(tenant.requests_per_s, kTenantRequestsMin))
+    return wrong_access("the limit for requests must be from 10 to 2^40 per second");
+  if (!valid(tenant.bytes_per_s, kTenantBandwidthMin))
+    return wrong_access("the bandwidth must be from 1MiB to 1TiB per second");
+  return Status();
+}
+
+Result<std::vector<AccessRule>> rules_in(const std::vector<std::string>& texts, std::string_view account) {
   if (encode(texts).size() > kRulesBytesMax) return wrong_access("the rules can have at most 32 KiB together");
-  return parse_access_rules(texts);
+  ASSIGN_OR_RETURN(std::vector<AccessRule> rules, parse_access_rules(texts));
+  for (const AccessRule& rule : rules) RETURN_IF_ERROR(check_within_tenant(rule, account));
+  return rules;
 }
 
 Status check_imported(const net::Login& login) {
@@ -48,7 +74,18 @@ Status check_cost(const KeyOrigin& origin) {
 
 }  // namespace
 
+Status check_tenant_name(std::string_view name) {
+  const bool plain = name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
+  if (plain && !name.empty() && name.size() <= kTenantNameMax && name.front() != '-') return Status();
+  return wrong_access("the name of a tenant has 1 to " + std::to_string(kTenantNameMax) +
+                      " lowercase letters, digits and -, and begins with a letter or digit");
+}
+
 Status check_account_name(std::string_view name) {
+  if (const std::string_view tenant = tenant_of_account(name); !tenant.empty()) {
+    RETURN_IF_ERROR(check_tenant_name(tenant));
+    name.remove_prefix(tenant.size() + 1);
+  }
   auto plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'); };
   auto allowed = [plain](char c) { return plain(c) || std::string_view("._-@").find(c) != std::string_view::npos; };
   const bool fits = !name.empty() && name.size() <= kAccountNameMax && !is_credential_id(name);
@@ -58,11 +95,14 @@ Status check_account_name(std::string_view name) {
 }
 
 bool AccessChanges::manages(const Rights& caller, const std::string& user) {
-  return caller.administer() || (caller.identity().stands_for_user() && caller.identity().user == user);
+  return administers(caller, user) || (caller.identity().stands_for_user() && caller.identity().user == user);
 }
 
 Status AccessChanges::check_manages_any(const Rights& caller) {
-  return manages(caller, caller.identity().user) ? Status() : for_administrators();
+  auto administration = [](const AccessRule& rule) { return rule.grants(Permission::admin); };
+  return caller.identity().stands_for_user() || std::ranges::any_of(caller.rules(), administration)
+             ? Status()
+             : for_administrators();
 }
 
 // Only administrators learn which other keys exist.
@@ -75,7 +115,7 @@ Result<KeyRecord*> AccessChanges::find_key(const std::string& id) {
 
 Status AccessChanges::apply(const net::KeyChange& change, KeyRecord& key) const {
   if (change.rules) {
-    ASSIGN_OR_RETURN(key.rules, rules_in(*change.rules));
+    ASSIGN_OR_RETURN(key.rules, rules_in(*change.rules, key.user));
   }
   if (key.rules.empty() && key.user.empty()) return wrong_access("an access key needs at least one rule, or a user");
   key.label = change.label.value_or(key.label);
@@ -90,10 +130,10 @@ Status AccessChanges::apply(const net::KeyChange& change, KeyRecord& key) const 
 Status AccessChanges::create_key(const net::CreateKeyRequest& request, const net::Secret& secret) {
   KeyRecord key{.secret = secret, .created_ns = now_ns_, .handle_secret = random_.id(), .user = request.user};
   if (key.user.empty() && !caller_.administer()) key.user = caller_.identity().user;
-  if (!manages(caller_, key.user)) return for_administrators();
+  if (!manages(caller_, key.user)) return not_managed_by(caller_, key.user);
   RETURN_IF_ERROR(apply(net::KeyChange{request.rules, request.label, request.life_s}, key));
   // A key must not outlive itself through another one.
-  const std::int64_t limit = caller_.administer() ? 0 : caller_.identity().expires_ns;
+  const std::int64_t limit = administers(caller_, key.user) ? 0 : caller_.identity().expires_ns;
   if (limit != 0 && (key.expires_ns == 0 || key.expires_ns > limit)) key.expires_ns = limit;
   if (!key.user.empty()) {
     RETURN_IF_ERROR(check_account_name(key.user));
@@ -103,6 +143,7 @@ Status AccessChanges::create_key(const net::CreateKeyRequest& request, const net
       return Error(Code::too_large, "a user can have at most " + std::to_string(kKeysOfUserMax) + " keys; revoke one");
   }
   if (!request.login.name.empty() || !request.login.password.empty()) {
+    // All tenants share these names.
     if (!caller_.administer()) return for_administrators();
     RETURN_IF_ERROR(check_imported(request.login));
     key.login = request.login;
@@ -110,16 +151,17 @@ Status AccessChanges::create_key(const net::CreateKeyRequest& request, const net
     if (std::ranges::any_of(records_.keys, same))
       return Error(Code::exists, "another key has the S3 access key id " + key.login.name);
   }
-  records_.keys[AccessKeyText::id_of(secret)] = std::move(key);
-  return Status();
+  records_.keys[AccessKeyText::id_of(secret)] = key;
+  return check_size_of(tenant_of_account(key.user));
 }
 
 // An administrator may have limited the key on purpose, so its user can only revoke it.
 Status AccessChanges::change_key(const std::string& id, const net::KeyChange& change) {
-  if (!caller_.administer()) return for_administrators();
   ASSIGN_OR_RETURN(KeyRecord * key, find_key(id));
+  if (!administers(caller_, key->user)) return for_administrators();
   if (key->holder) return wrong_access("the key of a machine cannot be changed");
-  return apply(change, *key);
+  RETURN_IF_ERROR(apply(change, *key));
+  return check_size_of(tenant_of_account(key->user));
 }
 
 Status AccessChanges::revoke_key(const std::string& id) {
@@ -128,28 +170,53 @@ Status AccessChanges::revoke_key(const std::string& id) {
   return Status();
 }
 
-Status AccessChanges::set_id(net::AccountKind kind, std::optional<std::uint32_t> wanted, AccountRecord& account) {
-  auto taken = [&account](const AccessRecords::Accounts& others, std::uint32_t id) {
-    return std::ranges::any_of(others,
-                               [&](const auto& other) { return other.second.id == id && &other.second != &account; });
+Status AccessChanges::check_size_of(std::string_view tenant) const {
+  if (tenant.empty()) return Status();
+  std::size_t count = 0, bytes = 0;
+  auto add = [&](std::string_view account, const auto& record) {
+    if (tenant_of_account(account) != tenant) return;
+    ++count;
+    bytes += encode(record).size();
+  };
+  for (const auto& key : records_.keys) add(key.second.user, key.second);
+  for (const auto& [name, user] : records_.users) add(name, user);
+  for (const auto& [name, group] : records_.groups) add(name, group);
+  if (count <= kTenantRecordsMax && bytes <= kTenantBytesMax) return Status();
+  return Error(Code::too_large, "a tenant can have at most " + std::to_string(kTenantRecordsMax) +
+                                    " users, groups, passwords and keys together, in 512 KiB");
+}
+
+// Each tenant has ids of its own.
+Status AccessChanges::set_id(const net::ChangeAccountRequest& request, AccountRecord& account) {
+  const net::AccountKind kind = request.kind;
+  const std::optional<std::uint32_t> wanted = request.change.id;
+  const std::string tenant(tenant_of_account(request.name));
+  if (!tenant.empty() && !records_.tenants.contains(tenant)) return no_such_account(net::AccountKind::tenant, tenant);
+  std::uint32_t& next = tenant.empty() ? records_.ids_from : records_.tenants[tenant].id;
+  auto taken = [&](const AccessRecords::Accounts& others, std::uint32_t id) {
+    return std::ranges::any_of(others, [&](const auto& other) {
+      return other.second.id == id && &other.second != &account && tenant_of_account(other.first) == tenant;
+    });
   };
   if (!wanted && account.id != 0) return Status();
   if (wanted == 0u || wanted == UINT32_MAX) return wrong_access("an id must be from 1 to 4294967294");
   if (wanted && taken(records_.accounts(kind), *wanted))
-    return Error(Code::exists, std::string("another ") + kind_name(kind) + " has the id " + std::to_string(*wanted));
+    return Error(Code::exists, std::string("another ") + name_of(kind) + " has the id " + std::to_string(*wanted));
   // A user without groups has its id as that of its group, too.
-  while (!wanted && (taken(records_.users, records_.ids_from) || taken(records_.groups, records_.ids_from)))
-    ++records_.ids_from;
-  account.id = wanted ? *wanted : records_.ids_from++;
+  while (!wanted && (taken(records_.users, next) || taken(records_.groups, next))) ++next;
+  account.id = wanted ? *wanted : next++;
   return Status();
 }
 
-Status AccessChanges::set_groups(const std::vector<std::string>& groups, AccountRecord& user) const {
+Status AccessChanges::set_groups(const net::ChangeAccountRequest& request, AccountRecord& user) const {
+  const std::vector<std::string>& groups = *request.change.groups;
   if (groups.size() > kGroupsOfUserMax)
     return wrong_access("a user can be in at most " + std::to_string(kGroupsOfUserMax) + " groups");
   user.groups.clear();
   for (const std::string& group : groups) {
     RETURN_IF_ERROR(check_account_name(group));
+    if (tenant_of_account(group) != tenant_of_account(request.name))
+      return wrong_access("the group " + group + " and the user " + request.name + " do not belong to the same tenant");
     if (!records_.groups.contains(group)) return no_such_account(net::AccountKind::group, group);
     if (std::ranges::count(user.groups, group) == 0) user.groups.push_back(group);
   }
@@ -170,19 +237,28 @@ void AccessChanges::set_password(const std::string& user, const std::optional<Wr
 
 Status AccessChanges::apply(const net::ChangeAccountRequest& request, AccountRecord& account) {
   const net::AccountChange& change = request.change;
-  RETURN_IF_ERROR(set_id(request.kind, change.id, account));
+  account.disabled = request.kind != net::AccountKind::group && change.disabled.value_or(account.disabled);
+  if (request.kind == net::AccountKind::tenant) {
+    if (request.action == net::AccountAction::create) {
+      const AccessRule everything{tenant_root(request.name), kPermissionsAll};
+      records_.groups[request.name + "/admins"] = {.id = kFirstAccountId, .rules = {everything}, .created_ns = now_ns_};
+      account.id = kFirstAccountId + 1;
+    }
+    return set_rates(change, account);
+  }
+  RETURN_IF_ERROR(set_id(request, account));
   if (change.rules) {
-    ASSIGN_OR_RETURN(account.rules, rules_in(*change.rules));
+    ASSIGN_OR_RETURN(account.rules, rules_in(*change.rules, request.name));
   }
   if (request.kind == net::AccountKind::group) return Status();
-  if (change.groups) RETURN_IF_ERROR(set_groups(*change.groups, account));
+  if (change.groups) RETURN_IF_ERROR(set_groups(request, account));
   if (change.home) account.home.clear();
   if (change.home && !change.home->empty()) {
     ASSIGN_OR_RETURN(const AccessRule rule, parse_access_rule("rw:" + *change.home));
     if (rule.prefix == "/") return wrong_access("the home of a user cannot be the root directory");
+    RETURN_IF_ERROR(check_within_tenant(rule, request.name));
     account.home = rule.prefix;
   }
-  account.disabled = change.disabled.value_or(account.disabled);
   if (change.password) RETURN_IF_ERROR(check_cost(change.password->origin));
   if (change.password || change.removes_password) set_password(request.name, change.password);
   return Status();
@@ -190,6 +266,13 @@ Status AccessChanges::apply(const net::ChangeAccountRequest& request, AccountRec
 
 void AccessChanges::remove_account(net::AccountKind kind, const std::string& name) {
   records_.accounts(kind).erase(name);
+  if (kind == net::AccountKind::tenant) {
+    auto belongs = [&name](const auto& account) { return tenant_of_account(account.first) == name; };
+    std::erase_if(records_.users, belongs);
+    std::erase_if(records_.groups, belongs);
+    std::erase_if(records_.keys, [&name](const auto& key) { return tenant_of_account(key.second.user) == name; });
+    return;
+  }
   if (kind == net::AccountKind::user) {
     std::erase_if(records_.keys, [&name](const auto& key) { return key.second.user == name; });
     return;
@@ -203,21 +286,28 @@ Status AccessChanges::change_account(const net::ChangeAccountRequest& request) {
                              !change.id && !change.rules && !change.groups && !change.home && !change.disabled;
   // With a password, a key would outlive its expiry.
   const bool own = only_password && manages(caller_, request.name) && caller_.identity().expires_ns == 0;
-  if (!own && !caller_.administer()) return for_administrators();
-  RETURN_IF_ERROR(check_account_name(request.name));
+  const bool is_tenant = request.kind == net::AccountKind::tenant;
+  if (is_tenant && !caller_.administer()) return for_administrators();
+  if (!own && !administers(caller_, request.name)) return not_managed_by(caller_, request.name);
+  RETURN_IF_ERROR(is_tenant ? check_tenant_name(request.name) : check_account_name(request.name));
+  const std::string_view tenant = tenant_of_account(request.name);
   AccessRecords::Accounts& accounts = records_.accounts(request.kind);
   if (request.action == net::AccountAction::create) {
-    if (accounts.size() >= kAccountsMax)
+    auto beside = [tenant](const auto& other) { return tenant_of_account(other.first) == tenant; };
+    if (std::cmp_greater_equal(std::ranges::count_if(accounts, beside), kAccountsMax))
       return Error(Code::too_large,
-                   "there can be at most " + std::to_string(kAccountsMax) + " " + kind_name(request.kind) + "s");
+                   "there can be at most " + std::to_string(kAccountsMax) + " " + name_of(request.kind) + "s");
     if (!accounts.emplace(request.name, AccountRecord{.created_ns = now_ns_}).second)
-      return Error(Code::exists, std::string("the ") + kind_name(request.kind) + " " + request.name + " exists");
+      return Error(Code::exists, std::string("the ") + name_of(request.kind) + " " + request.name + " exists");
   }
   const auto found = accounts.find(request.name);
   if (found == accounts.end()) return no_such_account(request.kind, request.name);
-  if (request.action != net::AccountAction::remove) return apply(request, found->second);
-  remove_account(request.kind, request.name);
-  return Status();
+  if (request.action == net::AccountAction::remove) {
+    remove_account(request.kind, request.name);
+    return Status();
+  }
+  RETURN_IF_ERROR(apply(request, found->second));
+  return check_size_of(tenant);
 }
 
 }  // namespace vnetfs::node

@@ -10,7 +10,15 @@ inline constexpr std::size_t kLabelMax = 128, kAccountNameMax = 64;
 inline constexpr std::size_t kAccountsMax = 4096, kGroupsOfUserMax = 16, kKeysOfUserMax = 32;
 inline constexpr Duration kKeyLifeMax = std::chrono::hours(24 * 365 * 100);
 
+inline constexpr std::size_t kTenantNameMax = 32;
+// The encoded users, groups and keys of a tenant. Each node reads all of them after every change.
+inline constexpr std::size_t kTenantRecordsMax = 1024, kTenantBytesMax = 512 * kKiB;
+// Below these, single requests would time out.
+inline constexpr std::uint64_t kTenantRequestsMin = 10, kTenantBandwidthMin = 1 * kMiB, kTenantRateMax = 1024 * kGiB;
+
+// Of a user or a group: "ada", or "acme/ada".
 Status check_account_name(std::string_view name);
+Status check_tenant_name(std::string_view name);
 
 // All methods fail with `permission_denied` unless the caller may do this. After an error, the records are undefined.
 class AccessChanges {
@@ -24,6 +32,10 @@ class AccessChanges {
   Status revoke_key(const std::string& id);
   Status change_account(const net::ChangeAccountRequest& request);
 
+  // Whether the caller is an administrator of the cluster, or of the tenant of this user or group.
+  static bool administers(const Rights& caller, std::string_view account) {
+    return caller.administer(tenant_of_account(account));
+  }
   // Whether the caller may see and manage the keys of this user; all others are for administrators.
   static bool manages(const Rights& caller, const std::string& user);
   // The error for a caller that manages no key at all.
@@ -33,8 +45,9 @@ class AccessChanges {
   Result<KeyRecord*> find_key(const std::string& id);
   Status apply(const net::KeyChange& change, KeyRecord& key) const;
   Status apply(const net::ChangeAccountRequest& request, AccountRecord& account);
-  Status set_id(net::AccountKind kind, std::optional<std::uint32_t> wanted, AccountRecord& account);
-  Status set_groups(const std::vector<std::string>& groups, AccountRecord& user) const;
+  Status check_size_of(std::string_view tenant) const;
+  Status set_id(const net::ChangeAccountRequest& request, AccountRecord& account);
+  Status set_groups(const net::ChangeAccountRequest& request, AccountRecord& user) const;
   void set_password(const std::string& user, const std::optional<WrappedKey>& password);
   void remove_account(net::AccountKind kind, const std::string& name);
 

@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 namespace {
 
-constexpr std::string_view kLoginRecords = "login:", kUserRecords = "user:", kGroupRecords = "group:";
+constexpr std::string_view kLoginRecords = "login:";
 constexpr const char* kCounterRecord = "counter";
 
 struct CounterRecord {
@@ -27,6 +27,8 @@ std::map<dht::Key, ByteVector> encoded_records(const AccessRecords& records) {
     all[AccessRecords::key_of_account(net::AccountKind::user, name)] = encode(user);
   for (const auto& [name, group] : records.groups)
     all[AccessRecords::key_of_account(net::AccountKind::group, name)] = encode(group);
+  for (const auto& [name, tenant] : records.tenants)
+    all[AccessRecords::key_of_account(net::AccountKind::tenant, name)] = encode(tenant);
   return all;
 }
 
@@ -47,7 +49,7 @@ dht::Key AccessRecords::key_of_counter() { return key_of_id(kCounterRecord); }
 dht::Key AccessRecords::key_of_login(const std::string& name) { return key_of_id(std::string(kLoginRecords) + name); }
 
 dht::Key AccessRecords::key_of_account(net::AccountKind kind, const std::string& name) {
-  return key_of_id(std::string(kind == net::AccountKind::user ? kUserRecords : kGroupRecords) + name);
+  return key_of_id(std::string(name_of(kind)) + ":" + name);
 }
 
 std::vector<dht::Write> writes_of_key(const KeyRecord& record) {
@@ -64,13 +66,14 @@ Status AccessRecords::add(const dht::Record& record) {
   const std::string name(as_text(record.key.name));
   if (is_credential_id(name)) {
     ASSIGN_OR_RETURN(keys[name], decode_access_record<KeyRecord>(record.value));
-  } else if (name.starts_with(kUserRecords)) {
-    ASSIGN_OR_RETURN(users[name.substr(kUserRecords.size())], decode_access_record<AccountRecord>(record.value));
-  } else if (name.starts_with(kGroupRecords)) {
-    ASSIGN_OR_RETURN(groups[name.substr(kGroupRecords.size())], decode_access_record<AccountRecord>(record.value));
   } else if (name == kCounterRecord) {
     ASSIGN_OR_RETURN(const CounterRecord counter, decode_access_record<CounterRecord>(record.value));
     ids_from = counter.ids_from;
+  }
+  for (const auto kind : {net::AccountKind::user, net::AccountKind::group, net::AccountKind::tenant}) {
+    const std::string prefix = std::string(name_of(kind)) + ":";
+    if (!name.starts_with(prefix)) continue;
+    ASSIGN_OR_RETURN(accounts(kind)[name.substr(prefix.size())], decode_access_record<AccountRecord>(record.value));
   }
   return Status();
 }
@@ -118,6 +121,15 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
     if (!key.rules.empty()) rules = common_rules(key.rules, rules);
     expired = expired || user.disabled;
   } else if (!key.user.empty()) {
+    expired = true;
+  }
+  if (const auto tenant = tenants.find(identity.tenant); tenant != tenants.end()) {
+    identity.tenant_created_ns = tenant->second.created_ns;
+    identity.requests_per_s = tenant->second.requests_per_s;
+    identity.bytes_per_s = tenant->second.bytes_per_s;
+    std::erase_if(rules, [&tenant](const AccessRule& rule) { return tenant_of_path(rule.prefix) != tenant->first; });
+    expired = expired || tenant->second.disabled;
+  } else if (!identity.tenant.empty()) {
     expired = true;
   }
   if (expired) rules.clear();

@@ -30,16 +30,19 @@ struct KeyRecord {
                 password)
 };
 
-// A user or a group. Groups have only the fields up to `created_ns`.
+inline constexpr std::uint32_t kFirstAccountId = 10'000;
+
+// A user, a group or a tenant. Groups have only the fields up to `created_ns`.
 struct AccountRecord {
   std::uint8_t format = kAccessRecordFormat;
-  std::uint32_t id = 0;
+  std::uint32_t id = 0;  // of a tenant: the next one for its users and groups
   std::vector<AccessRule> rules;
   std::int64_t created_ns = 0;
   std::vector<std::string> groups;  // the first one owns the user's new files
   std::string home;
   bool disabled = false;
-  VORTEX_FIELDS(format, id, rules, created_ns, groups, home, disabled, kExtensions)
+  std::uint64_t requests_per_s = 0, bytes_per_s = 0;  // of a tenant; 0: no limit
+  VORTEX_FIELDS(format, id, rules, created_ns, groups, home, disabled, kExtensions, requests_per_s, bytes_per_s)
 };
 
 // The name of the login with which a user signs in. No other login can have it.
@@ -62,9 +65,9 @@ Result<T> decode_access_record(ByteView bytes) {
 struct AccessRecords {
   using Accounts = std::map<std::string, AccountRecord>;
   std::map<std::string, KeyRecord> keys;  // by id
-  Accounts users, groups;
-  std::uint32_t ids_from = 10'000;  // ids are not used twice, since files keep them
-  dht::Version version = 0;         // of the record with `ids_from`, which each change replaces
+  Accounts users, groups, tenants;
+  std::uint32_t ids_from = kFirstAccountId;  // ids are not used twice, since files keep them
+  dht::Version version = 0;                  // of the record with `ids_from`, which each change replaces
 
   static dht::Key key_of_id(const std::string& id);
   static dht::Key key_of_counter();
@@ -77,10 +80,12 @@ struct AccessRecords {
   // The batch that turns `before` into these records, unless another one was committed since it was read.
   dht::Batch changes_since(const AccessRecords& before) const;
 
-  Accounts& accounts(net::AccountKind kind) { return kind == net::AccountKind::user ? users : groups; }
+  Accounts& accounts(net::AccountKind kind) {
+    return kind == net::AccountKind::user ? users : kind == net::AccountKind::group ? groups : tenants;
+  }
   std::uint32_t gid_of(const AccountRecord& user) const;
-  // With the rights that follow from its user and the user's groups. One that has expired, or whose user is disabled,
-  // has none.
+  // With the rights that follow from its user and the user's groups. One that has expired, or whose user or tenant is
+  // disabled, has none.
   net::AccessKey resolve(const KeyRecord& key, std::int64_t now_ns) const;
 };
 

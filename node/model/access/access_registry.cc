@@ -40,6 +40,7 @@ JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {
 std::set<std::string> administrators(const AccessRecords& records, std::int64_t now_ns, bool lasting) {
   std::set<std::string> ids;
   for (const auto& [id, key] : records.keys) {
+    if (!tenant_of_account(key.user).empty()) continue;
     if (lasting && (key.expires_ns != 0 || key.password)) continue;
     if (records.resolve(key, now_ns).rights->administrator()) ids.insert(id);
   }
@@ -75,7 +76,8 @@ Status check_limits(const dht::TokenLimits& limits) {
 }  // namespace
 
 bool AccessRegistry::keeps(const Id& partition_key) {
-  return partition_key == keys_partition_key() || partition_key == join_token_key("").partition_key;
+  return partition_key == keys_partition_key() || partition_key == traffic_partition_key() ||
+         partition_key == join_token_key("").partition_key;
 }
 
 std::int64_t AccessRegistry::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
@@ -173,7 +175,7 @@ Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration 
                       "no other key can administer the cluster; create one first: vortex key create rwa:/");
     dht::Batch batch = after.changes_since(before);
     if (batch.writes.size() >= dht::kBatchItemsMax)
-      co_return Error(Code::too_large, "the group has too many users; remove some of them from it first");
+      co_return Error(Code::too_large, "it has too many users; remove some of them first");
     CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));
     if (commit.done)
       co_return !std::ranges::includes(administrators(after, now, false), administrators(before, now, false));
@@ -207,6 +209,9 @@ Task<Result<net::AccessKey>> AccessRegistry::read_key(std::string id, const Read
   if (!key.user.empty())
     CO_RETURN_IF_ERROR(
         co_await read_into(found, AccessRecords::key_of_account(net::AccountKind::user, key.user), read));
+  if (const std::string tenant(tenant_of_account(key.user)); !tenant.empty())
+    CO_RETURN_IF_ERROR(
+        co_await read_into(found, AccessRecords::key_of_account(net::AccountKind::tenant, tenant), read));
   for (const auto& user : found.users)
     for (const std::string& group : user.second.groups)
       CO_RETURN_IF_ERROR(
@@ -220,6 +225,11 @@ std::vector<dht::Write> AccessRegistry::restoring(const net::AccessKey& key) con
   return writes_of_key({kAccessRecordFormat, key.secret, rights.label(), identity.rules, wall_now(),
                         rights.handle_secret(), key.login, std::nullopt, identity.user, identity.expires_ns,
                         key.password});
+}
+
+Id AccessRegistry::traffic_partition_key() {
+  static const Id kPartitionKey = sha256(as_bytes(std::string_view("vortex tenant traffic")));
+  return kPartitionKey;
 }
 
 Id AccessRegistry::keys_partition_key() { return AccessRecords::key_of_counter().partition_key; }

@@ -67,6 +67,8 @@ class AccessRegistry {
   std::vector<dht::Write> restoring(const net::AccessKey& key) const;
   // The partition key of all access keys.
   static Id keys_partition_key();
+  // The same for the traffic of tenants.
+  static Id traffic_partition_key();
 
   // `exists` when there is a token with this secret.
   Task<Result<JoinTokenInfo>> add_token(net::Secret secret, dht::TokenLimits limits, Duration timeout);
@@ -83,7 +85,7 @@ class AccessRegistry {
   // time is over.
   Task<Status> redeem(std::string id, NodeId joiner, Duration timeout);
 
-  // True for partition keys of access keys and join tokens, whose records must not be shown to anyone.
+  // True for partition keys of access keys, join tokens and traffic, whose records must not be shown to anyone.
   static bool keeps(const Id& partition_key);
 
   std::int64_t wall_now() const;

@@ -13,7 +13,7 @@ void KeyMonitor::apply(const std::string& id, const Result<net::AccessKey>& key)
     known_.forget(id);
     connected_.close(id, Error(Code::unauthenticated, "the access key was revoked"));
   } else if (key.ok() && key->expired) {
-    connected_.close(id, Error(Code::expired, "the access key has expired, or its user is disabled"));
+    connected_.close(id, Error(Code::expired, "the access key has expired, or its user or tenant is disabled"));
   } else if (key.ok()) {
     connected_.confirm(id, key->rights);
   }

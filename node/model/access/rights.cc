@@ -111,8 +111,10 @@ Result<AccessRule> parse_access_rule(std::string_view text) {
   auto path = Path::parse(rule.prefix);
   if (!path.ok()) return wrong_rule(text, std::string(path.error().message()));
   rule.prefix = path->to_string();
-  if (has(rule, Permission::admin) && rule.prefix != "/")
-    return wrong_rule(text, "permission 'a' applies to the whole cluster and needs the path /");
+  if (has(rule, Permission::admin) && rule.prefix != tenant_root(tenant_of_path(rule.prefix)))
+    return wrong_rule(
+        text,
+        "permission 'a' applies to the whole cluster and needs the path /, or to a tenant and needs /tenants/NAME");
   return rule;
 }
 

@@ -10,13 +10,14 @@
 #include "base/id.h"
 #include "base/result.h"
 #include "net/handshaker.h"
+#include "node/model/access/tenant_names.h"
 
 namespace vnetfs::node {
 
 enum class Permission : std::uint8_t {
   read = 1,
   write = 2,    // implies `create`, but not `read`
-  admin = 4,    // manage nodes, users, keys and tokens; only valid for "/", and implies `manage`
+  admin = 4,    // manage nodes, users, keys and tokens; for "/" or the tree of a tenant. Implies `manage`
   create = 8,   // add files and directories, and change nothing that exists
   manage = 16,  // change or delete what protects files: policies, snapshots, versions, the trash and object locks
 };
@@ -43,6 +44,9 @@ struct KeyIdentity {
   std::string home;
   std::vector<AccessRule> rules;  // of the key itself. A user's key without any has all rights of the user
   std::int64_t expires_ns = 0;    // wall time; 0: never
+  // Of the tenant. A rate of 0 is no limit.
+  std::int64_t tenant_created_ns = 0;
+  std::uint64_t requests_per_s = 0, bytes_per_s = 0;
 
   KeyIdentity() {}
   // Such a key may manage the keys and the password of its user.
@@ -66,7 +70,9 @@ class Rights final : public net::AccessRights {
   // True when moving or linking `from` to `to` would make something readable that is not readable now.
   bool reveal(std::string_view from, std::string_view to) const;
   bool administer() const { return allow(Permission::admin, "/"); }
+  bool administer(std::string_view tenant) const { return allow(Permission::admin, tenant_root(tenant)); }
   bool administrator() const override { return administer(); }
+  std::string_view tenant() const override { return identity_.tenant; }
   const std::vector<AccessRule>& rules() const { return rules_; }
   const std::string& label() const { return label_; }  // of the access key; may be empty
   // Signs the file handles of the access key. Only members know it.

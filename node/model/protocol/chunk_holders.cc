@@ -2,6 +2,8 @@
 
 namespace vnetfs::node {
 
+Task<Status> ChunkHolders::await_bandwidth(std::size_t) { co_return Status(); }
+
 Task<Result<HeldBytes>> ChunkHolders::get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
                                                 std::uint64_t length, Duration timeout) {
   return get(node, value_id(chunk, shard), offset, length, timeout);

@@ -50,6 +50,10 @@ class ChunkHolders {
   virtual std::string name(const NodeId& node) { return node.short_hex(); }
   // Whether there are several.
   virtual bool has_zones() { return false; }
+  // If the caller has a limited bandwidth, it waits for that before each transfer, so that holders do not seem slow.
+  // Fails only with `cancelled`.
+  virtual Task<Status> await_bandwidth(std::size_t bytes);
+  virtual bool paced() { return false; }
 
   // Receipts for staged copies. touch() fails with `not_found` when the node does not have the bytes; they must be put
   // then.

@@ -22,13 +22,17 @@ net::AccountReport account_report(const AccessRecords& records, net::AccountKind
   net::AccountReport report{name,           account.id,   records.gid_of(account), to_strings(account.rules),
                             account.groups, account.home, account.disabled};
   report.created_ns = account.created_ns;
+  report.requests_per_s = account.requests_per_s;
+  report.bytes_per_s = account.bytes_per_s;
   if (kind == net::AccountKind::user) {
     auto signs_in = [&name](const auto& key) { return key.second.password && key.second.user == name; };
     report.has_password = std::ranges::any_of(records.keys, signs_in);
     return report;
   }
   for (const auto& [user_name, user] : records.users)
-    if (std::ranges::count(user.groups, name) > 0) report.memberships.push_back(user_name);
+    if (kind == net::AccountKind::tenant ? tenant_of_account(user_name) == name
+                                         : std::ranges::count(user.groups, name) > 0)
+      report.memberships.push_back(user_name);
   return report;
 }
 
@@ -70,7 +74,7 @@ Task<Result<net::ListKeysResponse>> AccessService::answer(Rights caller, net::Li
     if (request.only && request.only != id && (key.login.name.empty() || request.only != key.login.name)) continue;
     response.keys.push_back({id, key.label, to_strings(key.rules), key.created_ns, key.user, key.expires_ns});
     // The secret of another key would outlive the caller's.
-    if (!request.only || (!caller.administer() && caller.identity().expires_ns != 0)) continue;
+    if (!request.only || (!AccessChanges::administers(caller, key.user) && caller.identity().expires_ns != 0)) continue;
     response.s3_secret = s3_secret_of(records.resolve(key, 0));
     response.s3_id = key.login.name.empty() ? id : key.login.name;
   }
@@ -104,7 +108,8 @@ Task<Result<net::ListAccountsResponse>> AccessService::answer(Rights caller, net
   std::size_t bytes = 0;
   for (auto each = accounts.lower_bound(request.from); each != accounts.end() && response.next.empty(); ++each) {
     const bool own = request.kind == net::AccountKind::user && each->first == caller.identity().user;
-    if (!own && !caller.administer()) continue;
+    const bool is_tenant = request.kind == net::AccountKind::tenant;
+    if (!own && !caller.administer(is_tenant ? each->first : tenant_of_account(each->first))) continue;
     if (bytes >= kAccountBytesAtOnce || response.accounts.size() >= request.max) {
       response.next = each->first;
     } else {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "net/typed_handlers.h"
+#include "node/model/access/rights.h"
 
 namespace vnetfs::node {
 
@@ -101,7 +102,12 @@ void NodeReporter::report_old_disks(net::StatusReport& response) const {
 
 void NodeReporter::serve(net::Dispatcher& dispatcher, StatusService& status) {
   dispatcher.on<net::ListMembers>(
-      [this](net::RequestContext&, net::ListMembersRequest&) -> Result<net::ListMembersResponse> { return members(); });
+      [this](net::RequestContext& context, net::ListMembersRequest&) -> Result<net::ListMembersResponse> {
+        net::ListMembersResponse response = members();
+        const auto* rights = dynamic_cast<const Rights*>(context.peer->rights.get());
+        response.paced = rights && rights->identity().bytes_per_s != 0;
+        return response;
+      });
   status.provide(net::status::kNodes, [this](auto& all) { all.nodes.push_back(report()); });
   status.provide(net::status::kPartitions, std::bind_front(&NodeReporter::report_partitions, this));
   status.provide(net::status::kOldDisks, std::bind_front(&NodeReporter::report_old_disks, this));

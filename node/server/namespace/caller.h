@@ -26,6 +26,8 @@ struct Caller {
   // A member acting on its own behalf, with all permissions.
   static Caller root();
   bool may(Permission permission, const Path& path) const;
+  std::string share() const { return net::share_of(rights.get(), key); }
+  bool belongs_to_tenant() const { return rights && !rights->tenant().empty(); }
   bool has_same_rights_everywhere() const;
   // `permission_denied` when moving or linking `from` to `to` would let the caller read what it cannot read now: write
   // permission does not imply read permission.

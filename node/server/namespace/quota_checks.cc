@@ -34,6 +34,8 @@ Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved&
   QuotaGuard* quotas = tree.quotas();
   Path above = at.path;
   above.names.pop_back();
+  if (caller.belongs_to_tenant() && above.to_string() == kTenantsDirectory)
+    co_return caller.denied("remove or move", at.path);
   if (quotas == nullptr || caller.may(Permission::write, above)) co_return Status();
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();

@@ -9,6 +9,9 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kQuotasListed = 64, kSnapshotsListed = 256, kRecallsAtOnce = 64;
+constexpr std::size_t kQuotasOfTenantMax = 500;
+// Eight trees are measured at once, and two of them for one access key or tenant.
+constexpr std::size_t kMeasureBytes = ResponseMemory::kKeyBytesMax / 2;
 
 // Has the holder of a write lease store its changes. If it does not respond, what is stored will do.
 Task<Status> await_stored(Tree& tree, net::LeasedRecordKey leased, Instant until) {
@@ -21,12 +24,34 @@ Task<Status> await_stored(Tree& tree, net::LeasedRecordKey leased, Instant until
 
 }  // namespace
 
+// The administrators of a tenant set the quotas below its root.
+Task<Status> QuotaService::check_may_set(const Caller& caller, const Namespace::Base& directory, Instant deadline) {
+  if (caller.rights->administer()) co_return Status();
+  Path above = directory.path;
+  if (!above.root()) above.names.pop_back();
+  if (!caller.may(Permission::admin, above))
+    co_return Error(Code::permission_denied, "permission denied: an administration key is required");
+  const std::map<Id, TreeUsage> all = quotas_.table().limits();
+  if (all.size() < kQuotasOfTenantMax || all.contains(directory.id)) co_return Status();
+  std::size_t own = 0;
+  for (const auto& quota : all) {
+    const auto path = co_await quotas_.ancestry().path_of(quota.first, left(deadline));
+    if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
+    if (path.ok() && caller.may(Permission::admin, *path) && ++own == kQuotasOfTenantMax)
+      co_return Error(Code::too_large, "a tenant can have at most " + std::to_string(own) + " quotas");
+  }
+  co_return Status();
+}
+
 Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext context, net::SetQuotaRequest request) {
+  Caller caller = files_.caller_of(context);
+  if (caller.rights->administer()) caller = Caller::root();
   CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
-                      co_await files_.names().find_directory(Caller::root(), std::move(request.path), Permission::write,
+                      co_await files_.names().find_directory(caller, std::move(request.path), Permission::write,
                                                              time_left(env_, context)));
   QuotaTable& table = quotas_.table();
   CO_RETURN_IF_ERROR(co_await table.refresh(time_left(env_, context)));
+  CO_RETURN_IF_ERROR(co_await check_may_set(caller, directory, context.deadline));
   if (store_buffered) co_await store_buffered(context.deadline);
   CO_ASSIGN_OR_RETURN(
       const QuotaTable::Changed changed,
@@ -151,7 +176,7 @@ Task<Result<net::MeasureTreeResponse>> QuotaService::answer(net::RequestContext 
                                                             net::MeasureTreeRequest request) {
   const Instant deadline = env_.now() + time_left(env_, context);
   const Caller caller = files_.caller_of(context);
-  CO_ASSIGN_OR_RETURN(const Permit turn, co_await measures_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const auto turn, co_await measures_.reserve(caller.share(), kMeasureBytes));
   CO_ASSIGN_OR_RETURN(const CountedUsage counted, co_await measure(caller, std::move(request.path), deadline));
   if (counted.unreadable > 0) co_return Error(Code::damaged, "records cannot be read; run 'vortex doctor --deep'");
   const std::uint64_t files = counted.usage.files - std::min(counted.usage.files, counted.directories);

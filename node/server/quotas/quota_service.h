@@ -7,6 +7,7 @@
 #include "net/dispatcher.h"
 #include "node/server/quotas/quotas.h"
 #include "node/server/service/file_service.h"
+#include "node/server/service/response_memory.h"
 
 namespace vnetfs::node {
 
@@ -14,25 +15,20 @@ class QuotaService {
  public:
   // The arguments must outlive it.
   QuotaService(Quotas& quotas, FileService& files, dht::Membership& membership)
-      : env_(files.env()),
-        quotas_(quotas),
-        files_(files),
-        membership_(membership),
-        measures_(env_.loop(), kMeasuresAtOnce) {}
+      : env_(files.env()), quotas_(quotas), files_(files), membership_(membership), measures_(env_.loop()) {}
 
   void serve(net::Dispatcher& dispatcher);
   // Awaited before a quota is set: has clients store the files that they have closed. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;
 
  private:
-  static constexpr std::size_t kMeasuresAtOnce = 4;
-
   Task<Result<net::MeasureTreeResponse>> answer(net::RequestContext context, net::MeasureTreeRequest request);
   Task<Result<net::SetQuotaResponse>> answer(net::RequestContext context, net::SetQuotaRequest request);
   Task<Result<net::GetQuotasResponse>> answer(net::RequestContext context, net::GetQuotasRequest request);
   Task<Result<net::ListQuotasResponse>> answer(net::RequestContext context, net::ListQuotasRequest request);
   Task<Result<net::CountUsageResponse>> answer(net::RequestContext context, net::CountUsageRequest request);
   Task<Status> answer(net::RequestContext context, net::AnnounceQuotasRequest request);
+  Task<Status> check_may_set(const Caller& caller, const Namespace::Base& directory, Instant deadline);
   // Nothing when the quota or its directory was removed.
   Task<Result<std::optional<net::QuotaReport>>> report(const Caller& caller, Id directory, bool recent,
                                                        Instant deadline);
@@ -44,7 +40,7 @@ class QuotaService {
   Quotas& quotas_;
   FileService& files_;
   dht::Membership& membership_;
-  Semaphore measures_;
+  ResponseMemory measures_;
 };
 
 }  // namespace vnetfs::node

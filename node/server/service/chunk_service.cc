@@ -147,7 +147,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   const bool has_header = request.offset == 0 && request.length >= chunker::kHeaderSize;
   if (ChunkGrant::withhold_data(token) || (grant.plain_size != 0 && !has_header)) co_return only_part_readable();
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, bytes_max));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(context.peer->share(), bytes_max));
   CO_ASSIGN_OR_RETURN(Chunk chunk, co_await read_value(store, request));
   kill_point(service.env(), kill_points::kChunkRead);
   if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.form, chunk.bytes));

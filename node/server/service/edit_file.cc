@@ -64,7 +64,7 @@ FileService::Edit::Edit(FileService& service, Caller caller, std::string path, E
       request_(std::move(request)),
       change_(std::move(change)),
       deadline_(env_.now() + change_.timeout),
-      memory_(service.edit_memory_, caller_.key, caller_.rights && caller_.rights->administrator()) {
+      memory_(service.edit_memory_, caller_.share(), caller_.rights && caller_.rights->administrator()) {
   const bool little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
   const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any() && !change_.lease;
   // A repeated request may have been executed already.

@@ -72,7 +72,7 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
   FileRange range{.offset = request.offset, .length = request.length};
   CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout->manifest, range));
   const std::size_t unpacked = placed.extent.compressed ? kChunkStoredMax : range.length;
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(key, unpacked + range.length));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(context.peer->share(), unpacked + range.length));
   CO_ASSIGN_OR_RETURN(Buffer bytes,
                       co_await reader.read(placed.extent, placed.offset, range.offset - placed.offset, range.length));
   if (layout->is_patched(range.offset, range.length)) {

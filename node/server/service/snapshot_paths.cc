@@ -125,6 +125,9 @@ Task<Result<bool>> FileService::remove_snapshot(Caller caller, std::string path,
   if (!directory || place->name.empty() || place->rest != "/") co_return snapshots_are_read_only();
   if (!caller.may(Permission::manage, place->directory.path))
     co_return caller.cannot_manage("delete snapshots", place->directory.path);
+  if (caller.belongs_to_tenant())
+    co_return Error(Code::permission_denied,
+                    "permission denied: only the cluster's administrators delete the snapshots of a tenant");
   CO_RETURN_IF_ERROR(co_await options_.snapshots->remove(std::move(*place), std::move(change)));
   co_return true;
 }

@@ -25,6 +25,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/removal.inc"
 #include "tests/unit/net/golden_messages/repair.inc"
 #include "tests/unit/net/golden_messages/status.inc"
+#include "tests/unit/net/golden_messages/tenants.inc"
     ;
 // clang-format on
 

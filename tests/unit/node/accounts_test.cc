@@ -126,5 +126,25 @@ TEST_CASE("new entries inherit the group and the default access control list of 
   EXPECT((Inheritance::of(below, std::nullopt) == inherited));
 }
 
+TEST_CASE("a tenant cannot use up the accounts of the cluster, and takes all of its own with it") {
+  with_accounts([](AccountBook& book) {
+    using net::AccountAction, net::AccountKind;
+    REQUIRE(book.as(book.root).change_account({AccountKind::tenant, AccountAction::create, "acme"}).ok());
+    net::AccountChange change;
+    change.groups = Texts{"acme/admins"};
+    REQUIRE(book.as(book.root).change_account({AccountKind::user, AccountAction::create, "acme/boss", change}).ok());
+    const Rights boss = book.rights(book.key(book.root, {.user = "acme/boss"}).value());
+    EXPECT((boss.administer("acme") && !boss.administer() && !boss.administer("acme2")));
+    change.rules = Texts(64, "r:/tenants/acme/" + std::string(250, 'x'));
+    Status made;
+    for (int i = 0; i < 40 && made.ok(); ++i)
+      made =
+          book.as(boss).change_account({AccountKind::user, AccountAction::create, "acme/" + std::to_string(i), change});
+    EXPECT(made.is(Code::too_large));
+    REQUIRE(book.as(book.root).change_account({AccountKind::tenant, AccountAction::remove, "acme"}).ok());
+    EXPECT((book.records.users.size() == 1 && book.records.groups.size() == 1 && book.records.keys.empty()));
+  });
+}
+
 }  // namespace
 }  // namespace vnetfs::node

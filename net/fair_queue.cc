@@ -1,0 +1,147 @@
+#include "net/fair_queue.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/semaphore.h"
+#include "net/wait_queue.h"
+
+namespace vnetfs::net {
+
+namespace {
+
+// Finds the multiple of its share that a party can run without queueing inside the server. As in TCP BBR, a short probe
+// with the share alone measures the time of a request, and later rounds are compared with that.
+class SpareCapacity {
+ public:
+  double factor() const { return probing_ ? 1 : factor_; }
+  void note_waiting() { wanted_more_ = true; }
+
+  // `next`: the number of the next request. Earlier ones have run beside those of the previous round.
+  void add(std::uint64_t number, Duration time, std::size_t window, std::uint64_t next, Instant now) {
+    if (number < round_from_) return;
+    total_ += time;
+    if (++samples_ < std::max(kRoundSamples, window)) return;
+    const double mean = to_seconds(total_ + Duration(1)) / static_cast<double>(samples_);
+    if (probing_) {
+      unloaded_ = mean;
+      probe_at_ = now + std::max<Duration>(kProbeEvery, kProbeRatio * total_ / static_cast<int>(window));
+    } else {
+      const double growth_max = wanted_more_ && window < FairQueue::kWindowMax ? kSlowdownMax : 1;
+      factor_ = std::max(1.0, factor_ * std::clamp(kSlowdownMax * unloaded_ / mean, 0.5, growth_max));
+    }
+    probing_ = now >= probe_at_;
+    round_from_ = next;
+    samples_ = 0;
+    total_ = Duration(0);
+    wanted_more_ = false;
+  }
+
+ private:
+  static constexpr std::size_t kRoundSamples = 32;
+  static constexpr double kSlowdownMax = 1.15;
+  static constexpr Duration kProbeEvery = milliseconds(500);
+  static constexpr int kProbeRatio = 10;  // of the time between probes to that of a probe, at least
+
+  double factor_ = 1, unloaded_ = 0;
+  bool probing_ = true, wanted_more_ = false;
+  Instant probe_at_;
+  std::uint64_t round_from_ = 0;
+  std::size_t samples_ = 0;
+  Duration total_{0};
+};
+
+}  // namespace
+
+class FairQueue::Party {
+ public:
+  explicit Party(Env& env) : env_(env), line_(env.loop(), 1), first_(env), active_at_(env.now()) {}
+
+  bool active() const { return env_.now() - active_at_ < kActiveFor; }
+  double demand() const { return demand_; }
+  // kWindowMax: there is no competition.
+  void set_share(double share) {
+    share_ = std::clamp<double>(share, kWindowMin, kWindowMax);
+    if (share_ == kWindowMax) spare_ = SpareCapacity();
+  }
+
+  // Returns whether the request may begin at once.
+  bool arrive() {
+    const bool free = has_space() && line_.used() == 0;
+    demand_ += (static_cast<double>(running_.size() + line_.used() + line_.waiting() + 1) - demand_) / 16;
+    return free;
+  }
+
+  Task<Result<std::uint64_t>> begin_later() {
+    CO_ASSIGN_OR_RETURN(const Permit first, co_await line_.acquire(1));
+    while (!has_space()) {
+      spare_.note_waiting();
+      const Status woken = co_await first_.wait(running_.begin()->second + kCountedMax);
+      if (woken.is(Code::cancelled)) co_return woken.error();
+    }
+    co_return begin();
+  }
+
+  std::uint64_t begin() {
+    running_[next_] = active_at_ = env_.now();
+    return next_++;
+  }
+
+  void end(std::uint64_t number) {
+    const auto request = running_.extract(number);
+    if (!request) return;
+    const Instant now = env_.now();
+    if (share_ < kWindowMax) spare_.add(number, std::min(now - request.mapped(), kCountedMax), window(), next_, now);
+    first_.notify_one();
+  }
+
+ private:
+  std::size_t window() const { return std::min(static_cast<std::size_t>(share_ * spare_.factor()), kWindowMax); }
+
+  bool has_space() {
+    while (!running_.empty() && env_.now() >= running_.begin()->second + kCountedMax) end(running_.begin()->first);
+    return running_.size() < window();
+  }
+
+  Env& env_;
+  Semaphore line_;                            // held by the first request that waits
+  WaitQueue first_;                           // for that one
+  std::map<std::uint64_t, Instant> running_;  // the requests that count, and when they began
+  std::uint64_t next_ = 0;
+  Instant active_at_;
+  double demand_ = 1;  // the moving average of its requests that run or wait
+  double share_ = kWindowMax;
+  SpareCapacity spare_;
+};
+
+FairQueue::Turn::~Turn() {
+  if (party_) party_->end(number_);
+}
+
+void FairQueue::compare_parties() {
+  compare_at_ = env_.now() + milliseconds(5);
+  std::erase_if(parties_, [](const auto& each) { return !each.second->active() && each.second.use_count() == 1; });
+  std::array<const Party*, 2> modest{};
+  for (const auto& each : parties_) {
+    const Party* party = each.second.get();
+    for (const Party*& place : modest)
+      if (party && party->active() && (!place || party->demand() < place->demand())) std::swap(place, party);
+  }
+  for (const auto& each : parties_) {
+    const Party* other = modest[each.second.get() == modest[0] ? 1 : 0];
+    each.second->set_share(other ? other->demand() / 2 : kWindowMax);
+  }
+}
+
+Task<Result<FairQueue::Turn>> FairQueue::enter(std::string tenant) {
+  std::shared_ptr<Party>& known = parties_[tenant];
+  if (!known) known = std::make_shared<Party>(env_);
+  const std::shared_ptr<Party> party = known;
+  if (!tenant.empty()) tenants_active_until_ = env_.now() + kActiveFor;
+  if (env_.now() >= compare_at_) compare_parties();
+  if (party->arrive() || tenant.empty()) co_return Turn(party, party->begin());
+  CO_ASSIGN_OR_RETURN(const std::uint64_t number, co_await party->begin_later());
+  co_return Turn(party, number);
+}
+
+}  // namespace vnetfs::net

@@ -1,0 +1,148 @@
+#!/usr/bin/env python3
+"""Tenants: their administrators, what they cannot learn or destroy, their limits and their usage.
+
+usage: tenants_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import os
+import sys
+import time
+
+from cluster import Cluster, CommandFailed, until
+from mounts import expect, read, write
+from people import Holder, basic, can_mount
+
+USAGE, NOT_FOUND, NO_SPACE = 2, 3, 10
+ACME, RIVAL = "/tenants/acme", "/tenants/rival"
+SECRET = os.urandom(300_000) + bytes(300_000)
+
+
+def new_tenant(cluster, name, *options):
+    cluster.run("tenant", "create", name, *options)
+    cluster.run("user", "create", name + "/boss", "--groups", name + "/admins")
+    return Holder(cluster, "--user", name + "/boss")
+
+
+def administration(cluster, boss):
+    boss.run("group", "create", "acme/staff", f"rw:{ACME}/team")
+    ada = boss.json("user", "create", "acme/ada", "--groups", "acme/staff", "--home", ACME + "/home/ada")
+    expect(ada["uid"] == 10003, f"ids do not depend on other tenants: {ada}")
+    boss.run("user", "set", "acme/ada", "--password-file", "-", stdin=b"correct horse")
+    boss.run("quota", "set", ACME + "/home/ada", "--bytes", "10")
+    for body, status in (b"fits", 201), (b"exceeds her quota", 507):
+        got = basic(boss.address, "acme/ada", "correct horse", "PUT", ACME + "/home/ada/note", body)
+        expect(got[0] == status, f"Ada stores {body}: {got}")
+    Holder(cluster, "--user", "acme/ada").refused("user", "create", "acme/eve")
+    for words in (("user", "create", "eve"), ("tenant", "set", "acme", "--requests", "none"), ("tenant", "create", "more"),
+                  ("quota", "remove", ACME), ("token", "create"), ("mv", ACME, ACME + "2")):
+        boss.refused(*words)
+    for words in (("key", "create", "r:/"), ("group", "set", "acme/staff", "r:" + RIVAL), ("user", "set", "acme/ada", "--home", "/x"),
+                  ("user", "set", "acme/ada", "--groups", "rival/admins")):
+        boss.refused(*words, status=USAGE)
+
+
+def outcome(holder, words):
+    try:
+        return holder.run(*words, stdin=b"ransom").decode()
+    except CommandFailed as failure:
+        return str(failure)
+
+
+def isolation(cluster, boss, rival):
+    rival.run("store", "-", RIVAL + "/plan", stdin=SECRET)
+    boss.run("ln", "-s", "..", ACME + "/up")
+    for line in ("ls /tenants/X", "cat /tenants/X/plan", f"cat {ACME}/up/X/plan", "du /tenants/X", "mkdir -p /tenants/X", "rm -r /tenants/X",
+                 "store - /tenants/X/plan", f"cp /tenants/X/plan {ACME}/", "quota get /tenants/X", "quota set /tenants/X --files 1",
+                 "trash list /tenants/X", "snapshot list /tenants/X", "policy get /tenants/X", "tenant show X", "user show X/boss",
+                 "user create X/boss", "key create --user X/boss", "user set acme/ada --groups X/admins"):
+        real, invented = (outcome(boss, line.replace("X", name).split()).replace(name, "X") for name in ("rival", "ghost"))
+        expect(real == invented and "ended with" in real, f"'{line}' tells whether the tenant exists:\n{real}\n{invented}")
+    for line in ("ls /tenants", "ls -R /", "tenant list", "user list", "group list", "key list", "quota list", "status", "events",
+                 "metrics", "mounts", "doctor", "trash list"):
+        expect("rival" not in outcome(boss, line.split()), f"'{line}' names another tenant")
+    boss.refused("key", "revoke", rival.id, status=NOT_FOUND)
+    for method in "GET", "PROPFIND", "DELETE", "MKCOL":
+        answers = {boss.dav(method, f"/tenants/{name}/plan", Depth="infinity" if method == "DELETE" else "0") for name in ("rival", "ghost")}
+        expect(answers == {403}, f"{method}: {answers}")
+    expect(rival.run("cat", RIVAL + "/plan") == SECRET, "the other tenant's file is as it was")
+
+
+def private_chunks(cluster, boss):
+    """Shared chunks would tell a tenant, by their number of copies, that another one has the same content."""
+    def chunk(path):
+        return cluster.json("where", path)["extents"][0]["chunk"]
+
+    boss.run("policy", "set", ACME, "compression=none")
+    boss.run("mkdir", "-p", ACME + "/a/b")
+    boss.run("store", "-", ACME + "/a/b/guess", stdin=SECRET)
+    cluster.run("store", "-", ACME + "/a/again", stdin=SECRET)
+    expect(chunk(ACME + "/a/b/guess") == chunk(ACME + "/a/again") != chunk(RIVAL + "/plan"), "chunks are shared within a tenant only")
+    if can_mount():
+        with boss.mount(ACME) as top:
+            write(top + "/a/mounted", SECRET)
+            expect(read(top + "/a/again") == SECRET, "a tenant's mount reads its files")
+        expect(chunk(ACME + "/a/mounted") == chunk(ACME + "/a/again"), "mounts use the salt")
+    cluster.run("backup", "create", RIVAL, cluster.file("backup"))
+    cluster.run("backup", "verify", cluster.file("backup"))
+    cluster.run("restore", cluster.file("backup"), ACME + "/restored")
+    expect(boss.run("cat", ACME + "/restored/plan") == SECRET, "salted chunks are backed up")
+    expect(chunk(ACME + "/restored/plan") == chunk(ACME + "/a/again"), "a restored file has the salt of its new place")
+
+
+def ransomware(cluster, boss):
+    boss.run("retention", "set", ACME + "/a/again", "--mode", "compliance", "--for", "1d")
+    cluster.run("snapshot", "create", ACME, "before")
+    boss.run("rm", "-r", ACME + "/a/b")
+    boss.refused("rm", ACME + "/a/again")
+    boss.refused("snapshot", "delete", ACME, "before")
+    boss.refused("rm", "-r", ACME)
+    boss.run("trash", "empty", ACME, "--yes")
+    for path in "/a/again", "/.snapshots/before/a/b/guess":
+        expect(boss.run("cat", ACME + path) == SECRET, f"{path} survives the tenant's administrator")
+
+
+def limits(cluster, boss):
+    boss.refused("store", "-", ACME + "/huge", stdin=b"x" * (21 << 20), status=NO_SPACE)
+    cluster.run("tenant", "set", "acme", "--bandwidth", "1MiB")
+    boss.run("policy", "set", ACME, "chunk=256KiB")
+    content, before, began = os.urandom(2 << 20), boss.json("tenant", "show", "acme"), time.monotonic()
+    boss.run("store", "-", ACME + "/slow", stdin=content)
+    expect(boss.run("cat", ACME + "/slow") == content, "a limited tenant stores and fetches")
+    expect(time.monotonic() - began > 1.5, "4 MiB take their time at 1 MiB/s")
+    after = boss.json("tenant", "show", "acme")
+    expect(after["bytes"] - before["bytes"] == len(content) and after["bytes_per_s"] == 1 << 20 and after["users"] == 2, f"{after}")
+    until("the traffic is reported", lambda: boss.json("tenant", "show", "acme")["bytes_out"] - before["bytes_out"] >= len(content))
+    for node in "123":
+        cluster.run("dev", "stop", node)
+        cluster.run("dev", "start", node)
+    cluster.wait_healthy()
+    expect(boss.json("tenant", "show", "acme")["bytes_in"] >= after["bytes_in"], "the traffic outlasts restarts")
+
+
+def ending(cluster, rival):
+    cluster.run("tenant", "set", "rival", "--disable", "--files", "1")
+    until("doctor names a full tenant", lambda: b"tenant rival has used" in cluster.run("doctor"))
+    rival.refused("ls", RIVAL, because="disabled")
+    cluster.run("tenant", "set", "rival", "--enable")
+    rival.run("ls", RIVAL)
+    cluster.run("tenant", "remove", "rival")
+    again = cluster.json("tenant", "create", "rival")
+    expect((again["users"], again["requests"], again["bytes"]) == (0, 0, len(SECRET)), f"only its files stay: {again}")
+    rival.refused("ls", RIVAL)
+    cluster.check_deeply()
+
+
+def main(programs):
+    with Cluster(programs, 3) as cluster:
+        rival, boss = new_tenant(cluster, "rival", "--files", "100"), new_tenant(cluster, "acme", "--quota", "20MiB")
+        administration(cluster, boss)
+        isolation(cluster, boss, rival)
+        private_chunks(cluster, boss)
+        ransomware(cluster, boss)
+        limits(cluster, boss)
+        ending(cluster, rival)
+    print("tenants are separate, and keep to their limits")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

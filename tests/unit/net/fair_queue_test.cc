@@ -1,0 +1,66 @@
+#include "net/fair_queue.h"
+
+#include "base/bounded_tasks.h"
+#include "base/semaphore.h"
+#include "tests/sim/world.h"
+#include "tests/unit/test.h"
+
+namespace vnetfs::net {
+namespace {
+
+struct QueuedLoad {
+  std::string tenant;
+  std::size_t clients = 0;
+  Duration takes = milliseconds(10);
+  std::uint64_t done = 0;
+};
+
+Task<Status> send_through(Env& env, FairQueue& queue, Semaphore& workers, QueuedLoad& load, Instant until) {
+  while (env.now() < until) {
+    CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue.enter(load.tenant));
+    CO_ASSIGN_OR_RETURN(const Permit worker, co_await workers.acquire(1));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, load.takes));
+    ++load.done;
+  }
+  co_return Status();
+}
+
+// For ten seconds, in which each worker serves 1,000 usual requests.
+std::vector<QueuedLoad> served_by(std::size_t workers, std::vector<QueuedLoad> loads) {
+  auto run = [](Env& env, std::size_t count, std::vector<QueuedLoad>* all) -> Task<Status> {
+    FairQueue queue(env);
+    Semaphore server(env.loop(), count);
+    BoundedTasks tasks(env.loop(), 1000);
+    const Instant until = env.now() + seconds(10);
+    for (QueuedLoad& load : *all)
+      for (std::size_t i = 0; i < load.clients; ++i)
+        co_await tasks.start(send_through(env, queue, server, load, until));
+    co_return co_await tasks.join();
+  };
+  sim::World world(1);
+  REQUIRE(world.run(world.add_machine(), run, workers, &loads).ok());
+  return loads;
+}
+
+TEST_CASE("a tenant that floods a server leaves half of it to another, and to clients of no tenant") {
+  for (const char* other : {"modest", ""}) {
+    const auto loads = served_by(4, {{"greedy", 200}, {other, 8}});
+    EXPECT(loads[1].done > 2000);
+    EXPECT(loads[0].done > 1000);
+  }
+}
+
+TEST_CASE("a tenant uses the capacity that others leave") {
+  EXPECT(served_by(32, {{"greedy", 200}})[0].done > 31'000);
+  const auto loads = served_by(32, {{"greedy", 200}, {"modest", 1}});
+  EXPECT(loads[0].done > 20'000);
+  EXPECT(loads[1].done > 500);
+}
+
+TEST_CASE("requests that wait for long do not block their tenant") {
+  const auto loads = served_by(32, {{"other", 1}, {"one", 8, seconds(10)}, {"one", 1}});
+  EXPECT(loads[2].done > 900);
+}
+
+}  // namespace
+}  // namespace vnetfs::net
