@@ -18,7 +18,7 @@ MODEST, GREEDY, SECONDS = 16, 320, 3
 
 def start(holder, path, workload, clients, seconds):
     cluster = holder.cluster
-    words = ["--path", path]
+    words = ["--path", path] + ["--count", "10000"] * (workload == "fetch-small")
     if workload.startswith("s3-"):
         words = ["--bucket", "bench", *(f"--endpoint=http://{node['http']}" for node in cluster.json("dev", "status")["nodes"])]
     environment = dict(cluster.environment, AWS_ACCESS_KEY_ID=holder.credentials[0], AWS_SECRET_ACCESS_KEY=holder.credentials[1])
@@ -29,9 +29,9 @@ def start(holder, path, workload, clients, seconds):
 def measure(modest, workload, greedy=None, path=None):
     """Returns the requests per second of the modest tenant, and their 99th percentile."""
     if greedy:
-        files = modest.cluster.json("du", path)["files"]
+        files = modest.cluster.json("du", path)["totals"][0]["files"]
         flood = start(greedy, path, "s3-put" if workload.startswith("s3-") else "store-small", GREEDY, 600)
-        until("the flood begins", lambda: modest.cluster.json("du", path)["files"] > files + 500)
+        until("the flood begins", lambda: modest.cluster.json("du", path)["totals"][0]["files"] > files + 500)
     run = json.loads(start(modest, "/tenants/modest", workload, MODEST, SECONDS).communicate()[0])["runs"][0]
     if greedy:
         assert flood.poll() is None, "the flood has ended too early"
