@@ -554,6 +554,9 @@ Result<std::string> Node::with_current_addresses(const std::string& token) const
 Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
   return parts_->registry->find_by_id_or_name(std::move(id));
 }
+Task<Result<std::shared_ptr<const BucketPolicies>>> Node::bucket_policies() {
+  return parts_->registry->access().policies(kLookupTimeout);
+}
 bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);

@@ -20,6 +20,7 @@ struct Reply;
 
 namespace vnetfs::node {
 
+class BucketPolicies;
 struct Inode;
 
 class Node {
@@ -57,6 +58,7 @@ class Node {
   // For programs that serve clients in their own way. `not_found` if the key does not exist or was revoked.
   // `id` may be the name of its login.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
+  Task<Result<std::shared_ptr<const BucketPolicies>>> bucket_policies();
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.

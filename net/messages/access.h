@@ -119,6 +119,20 @@ struct ListAccountsResponse {
   VORTEX_FIELDS(accounts, next)
 };
 
+struct PublicAccessBlock {
+  bool block_acls = false, ignore_acls = false, block_policy = false, restrict_buckets = false;
+  VORTEX_FIELDS(block_acls, ignore_acls, block_policy, restrict_buckets, kExtensions)
+};
+// Needs the right m for the bucket. Only the fields that are set are changed.
+struct ChangeBucketAccessRequest {
+  std::string bucket;                      // its path
+  Id directory;                            // what was set for another one is dropped
+  std::optional<std::string> policy, acl;  // empty: none
+  std::optional<PublicAccessBlock> block;
+  bool removes_block = false;
+  VORTEX_FIELDS(bucket, directory, policy, acl, block, removes_block)
+};
+
 // Sent to all members after a change. They respond when their clients have the new rights.
 struct AnnounceAccessRequest : Empty {};
 
@@ -130,7 +144,8 @@ struct AnnounceAccessRequest : Empty {};
   X(188, ChangeKey,      ChangeKeyRequest,      Empty,                kFrameBodyMax, 0, 0, frame, true,  client, normal) \
   X(189, ChangeAccount,  ChangeAccountRequest,  Empty,                kFrameBodyMax, 0, 0, frame, false, client, normal) \
   X(190, ListAccounts,   ListAccountsRequest,   ListAccountsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
-  X(191, AnnounceAccess, AnnounceAccessRequest, Empty,                1 * kKiB,      0, 0, frame, true,  member, normal)
+  X(191, AnnounceAccess, AnnounceAccessRequest, Empty,                1 * kKiB,      0, 0, frame, true,  member, normal) \
+  X(211, ChangeBucketAccess, ChangeBucketAccessRequest, Empty,        128 * kKiB,    0, 0, frame, true,  client, normal)
 // clang-format on
 VORTEX_ACCESS_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -81,16 +81,16 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   };
   KeyClients keys(env, find, std::move(cluster), std::bind_front(&Gateway::own_node, this));
   auto is_encrypted = [this] { return ask_node<bool>([this] { return requires_encryption(node_); }); };
-  BucketCache buckets(env, find_file, is_encrypted);
-  auto list_root = [this](std::string after) {
-    return ask_node<std::vector<std::string>>(
-        [this, after = std::move(after)] { return node_.list_names("/", after); });
+  auto policies = [this] { return ask_node<node::SharedPolicies>([this] { return node_.bucket_policies(); }); };
+  BucketCache buckets(env, find_file, policies, is_encrypted);
+  auto list_names = [this](std::string path, std::string after) {
+    return ask_node<std::vector<std::string>>([=, this] { return node_.list_names(path, after); });
   };
-  LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_root, options_.lifecycle_day);
+  LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_names, options_.lifecycle_day);
   TaskGroup background(env.loop());
   background.spawn(lifecycle.run());
   background.spawn(keys.disconnect_unused(options_.gateways));
-  HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain);
+  HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
   if (options_.pages) service.add_pages(options_.pages, env, keys);
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };

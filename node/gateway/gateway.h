@@ -24,6 +24,7 @@ struct GatewayOptions {
   Address listen;
   std::string certificate, key;                     // PEM files; empty: without TLS
   std::string domain;                               // its subdomains are buckets; may be empty
+  std::string website_domain;                       // its subdomains are their websites; may be empty
   Duration lifecycle_day = std::chrono::hours(24);  // shorter in tests
   // Where this node accepts clients: the gateway is one, with the access keys of its own clients.
   Address node;

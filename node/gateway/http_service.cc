@@ -36,17 +36,23 @@ Task<void> redirect_to_console(HttpConnection& http) {
 }  // namespace
 
 HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find,
-                         std::string domain)
+                         std::string domain, std::string website_domain)
     : metrics_text_([&metrics] { return prometheus_text(metrics); }),
       buckets_(buckets),
       domain_(std::move(domain)),
+      website_domain_(std::move(website_domain)),
       limits_(env.loop()),
-      s3_(env, keys, limits_, buckets, domain_),
+      s3_(env, metrics, keys, limits_, buckets, domain_),
       rest_(keys, limits_, std::move(find)) {}
 
 Task<void> HttpService::serve(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const bool in_host = !bucket_of_host(request, domain_).empty();
+  // First: the origin of a website has neither the console nor a way to sign in.
+  if (auto website = website_in(request, website_domain_, in_host)) {
+    http.set_interface("s3");
+    co_return co_await s3_.serve_website(http, std::move(*website));
+  }
   const auto page = node_page_of(request);
   if (!in_host && page) co_return co_await serve_node_page(http, *page);
   if (!in_host && pages_ && request.path == "/_" && (request.method == "GET" || request.method == "HEAD"))
@@ -60,7 +66,8 @@ Task<void> HttpService::serve(HttpConnection& http) {
   const auto question = cors_question(request);
   HttpFields permission;
   if (question && !name.bucket.empty()) {
-    const auto settings = co_await buckets_.find(name.bucket);
+    const std::string bucket = co_await s3_.claimed_bucket(http);
+    const auto settings = co_await buckets_.find(bucket);
     if (settings.ok()) permission = cors_answer((*settings)->cors, *question);
   }
   // A browser also asks before it uses a presigned URL.

@@ -12,7 +12,8 @@ namespace vnetfs::gateway {
 class HttpService {
  public:
   // The arguments must outlive it. `metrics`: of the node. `domain`: its subdomains are buckets; may be empty.
-  HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find, std::string domain);
+  HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, FindFile find, std::string domain,
+              std::string website_domain = std::string());
   Task<void> serve(HttpConnection& http);
   // They get all requests below /_/ but those for health and metrics.
   void add_pages(const MakePages& make, Env& env, KeyClients& keys) { pages_ = make(env, keys, limits_, rest_); }
@@ -28,7 +29,7 @@ class HttpService {
 
   std::function<std::string()> metrics_text_;
   BucketCache& buckets_;
-  const std::string domain_;
+  const std::string domain_, website_domain_;
   TransferLimits limits_;
   S3Service s3_;
   RestService rest_;

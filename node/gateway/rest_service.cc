@@ -25,13 +25,6 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::pair<std::string_view, std::string_view> kTypes[] = {
-    {".css", "text/css"},          {".csv", "text/csv"},      {".gif", "image/gif"},  {".htm", "text/html"},
-    {".html", "text/html"},        {".jpeg", "image/jpeg"},   {".jpg", "image/jpeg"}, {".js", "text/javascript"},
-    {".json", "application/json"}, {".md", "text/markdown"},  {".mp4", "video/mp4"},  {".pdf", "application/pdf"},
-    {".png", "image/png"},         {".svg", "image/svg+xml"}, {".txt", "text/plain"}, {".webp", "image/webp"},
-};
-
 struct Credentials {
   std::string id;
   std::string password;               // the secret for S3, or the password of a user
@@ -70,15 +63,6 @@ Reply ask_for_credentials() {
   reply.head.add("WWW-Authenticate", "Basic realm=\"VortexNetFS\", charset=\"UTF-8\"");
   reply.body = "sign in with the name and password of an enabled user, or with the id and S3 secret of an access key\n";
   return reply;
-}
-
-// Files that were not stored with a type get one by their name.
-void guess_type(const std::string& path, HttpResponse& response) {
-  for (HttpField& field : response.headers) {
-    if (field.name != "Content-Type") continue;
-    for (const auto& [ending, type] : kTypes)
-      if (path.ends_with(ending)) field.value = std::string(type);
-  }
 }
 
 bool has_conditions(const HttpRequest& request) {

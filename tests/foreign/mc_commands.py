@@ -96,6 +96,13 @@ class McCommands(TreeCommands):
         expect(b"<Key>object</Key>" in download(f"{self.url}/{self.bucket}"), "a public listing")
         self.run("anonymous", "set", "private", self.top)
         self.expect_output("private", "anonymous", "get", self.top)
+        modes = {"download": (200, 401), "upload": (401, 200), "public": (200, 200), "private": (401, 401)}
+        for mode in modes:
+            self.ask("PUT", mode + "/object", body=SMALL)
+            self.run("anonymous", "set", mode, f"{self.top}/{mode}")
+        for mode, wanted in modes.items():
+            found = tuple(self.s3.send(method, f"/{self.bucket}/{mode}/object", {}, {}, b"").status for method in ("GET", "PUT"))
+            expect(found == wanted, f"reading and writing below a prefix with the mode {mode}: {found}")
 
     def check_versions(self, _):
         self.run("version", "enable", self.top)

@@ -48,9 +48,12 @@ foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest form_parser form_policy http_message lifecycle_rules lock_settings object_checksum
-        encrypted_layout object_metadata object_parts object_path public_policy uri version_label xml)
+        encrypted_layout object_metadata object_parts object_path uri version_label website_rules xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(s3_fuzz PRIVATE ${source})
+endforeach()
+foreach(name policy_document policy_statement)
+  target_sources(s3_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/node/model/access/${name}.cc)
 endforeach()
 target_link_libraries(s3_fuzz PRIVATE PkgConfig::PUGIXML nlohmann_json::nlohmann_json)
 foreach(name tools/s3_client/response node/gateway/http/http_message node/gateway/http/uri)

@@ -12,7 +12,8 @@
 #include "node/gateway/s3/form_policy.h"
 #include "node/gateway/s3/lifecycle_rules.h"
 #include "node/gateway/s3/lock_settings.h"
-#include "node/gateway/s3/public_policy.h"
+#include "node/gateway/s3/website_rules.h"
+#include "node/model/access/policy_document.h"
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/path.h"
 
@@ -52,6 +53,24 @@ std::optional<std::string> read_form(ByteView input, std::size_t piece) {
   return content;
 }
 
+// What the nodes take as certain for a directory holds for each request below it.
+void check_policy(const std::string& text) {
+  const auto policy = node::parse_bucket_policy(text, "/a");
+  if (!policy.ok()) return;
+  node::KeyIdentity ada;
+  ada.user = "ada";
+  for (const node::PolicyStatement& statement : *policy) {
+    CHECK(!statement.is_public() || !statement.denies);
+    node::PolicyQuestion question{&ada, node::action_named("GetObject"), "a", "ada/", true};
+    const node::Applies below = statement.applies(question);
+    question.key = "ada/x.txt";
+    question.open = false;
+    question.request = [](const std::string&) { return std::vector<std::string>{"10.0.0.1", "7"}; };
+    const node::Applies exact = statement.applies(question);
+    CHECK(exact != node::Applies::maybe && (below == node::Applies::maybe || below == exact));
+  }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -62,7 +81,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto boundary = form_boundary(text)) CHECK(!boundary->empty());
   const HttpFields fields = {{"bucket", "b"}, {"key", "k"}};
   (void)check_form_policy(text, fields, 0).ok();
-  CHECK(!read_public_policy(text, "a").ok() || !read_public_policy(text, "b").ok());
+  check_policy(text);
+  if (const auto rules = read_website_rules(text); rules.ok()) CHECK(!website_xml(*rules).empty());
   if (const auto rules = read_lifecycle_rules(text); rules.ok()) {
     CHECK(read_lifecycle_rules(lifecycle_xml(*rules)).ok());
     node::Inode file;

@@ -182,9 +182,13 @@ bool ZonedCluster::read_keys() {
   for (const std::string& id : ids) {
     auto key = world_.run(machine, [&node, &id](Env&) { return node.find_access_key(id); });
     if (!run_.expect(key.ok(), FailureKind::liveness, "a node does not find an access key")) return false;
-    key_records_[id] = std::move(*key);
+    key_records_.keys[id] = std::move(*key);
   }
-  return true;
+  const auto policies = world_.run(machine, [&node](Env&) { return node.bucket_policies(); });
+  if (policies.ok()) key_records_.policies = *policies;
+  // Until the gateway has read them.
+  world_.run_for(seconds(1));
+  return run_.expect(policies.ok(), FailureKind::liveness, "a node cannot read the bucket policies");
 }
 
 bool ZonedCluster::administer(const std::string& what, AdminWork work) {

@@ -3,7 +3,6 @@
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/digest.h"
 #include "node/gateway/http/uri.h"
-#include "node/gateway/s3/public_policy.h"
 #include "node/gateway/s3/signature.h"
 #include "node/model/access/access_key.h"
 
@@ -36,7 +35,7 @@ SimulatedGateway::SimulatedGateway(Env& env, node::SessionOptions options, const
     : keys_(keys),
       find_file_([&admin](std::string path) { return admin.names.stat(std::move(path), false, kActorTimeout); }),
       clients_(env, std::bind_front(&SimulatedGateway::find_key, this), std::move(options)),
-      buckets_(env, find_file_),
+      buckets_(env, find_file_, std::bind_front(&SimulatedGateway::policies, this)),
       service_(env, env.metrics(), clients_, buckets_, find_file_, std::string()),
       server_(env, env.metrics(), std::bind_front(&gateway::HttpService::serve, &service_)) {}
 
@@ -51,8 +50,8 @@ Task<void> SimulatedGateway::stop() {
 }
 
 Task<Result<net::AccessKey>> SimulatedGateway::find_key(std::string id) {
-  if (!keys_.contains(id)) co_return Code::not_found;
-  co_return keys_.at(id);
+  if (!keys_.keys.contains(id)) co_return Code::not_found;
+  co_return keys_.keys.at(id);
 }
 
 HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway)
@@ -177,8 +176,9 @@ Task<Status> S3Actor::enable_versions(std::string bucket) {
 }
 
 Task<Status> S3Actor::publish(std::string bucket) {
-  return without_value(send(request_for("PUT", bucket + "?policy"),
-                            gateway::public_policy(bucket.substr(1), gateway::PublicAccess::objects)));
+  return without_value(
+      send(request_for("PUT", bucket + "?policy"),
+           R"({"Statement":{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"*"}})"));
 }
 
 MultipartActor::MultipartActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)

@@ -12,7 +12,10 @@ namespace vnetfs::sim::features {
 
 using KeyTexts = std::map<Key, node::AccessKeyText>;
 // What the nodes know about the access keys, by their ids.
-using KeyRecords = std::map<std::string, net::AccessKey>;
+struct KeyRecords {
+  std::map<std::string, net::AccessKey> keys;
+  node::SharedPolicies policies;
+};
 
 // Serves HTTP as a node does, but on the machine of the clients, where no fault ends a request halfway.
 class SimulatedGateway {
@@ -24,6 +27,7 @@ class SimulatedGateway {
 
  private:
   Task<Result<net::AccessKey>> find_key(std::string id);
+  Task<Result<node::SharedPolicies>> policies() { co_return keys_.policies; }
 
   const KeyRecords& keys_;
   const gateway::FindFile find_file_;

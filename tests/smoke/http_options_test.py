@@ -208,7 +208,7 @@ def versioned_objects(cluster, s3):
 
 def public_objects(cluster, s3):
     public = {"x-amz-acl": "public-read"}
-    expect_refusal(with_key(cluster, s3, "rw:/").ask("PUT", "/open", headers=public), "AccessDenied", "only administrators publish")
+    expect_refusal(with_key(cluster, s3, "rw:/").ask("PUT", "/open", headers=public), "AccessDenied", "publishing takes the right m")
     put(s3, "/open", **public)
     put(s3, "/open/o")
     for acl, status, grants in (("public-read", 200, ["READ", "FULL_CONTROL"]), ("private", 401, ["FULL_CONTROL"])):

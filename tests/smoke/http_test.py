@@ -243,12 +243,9 @@ def tags_and_cors(s3, other):
 
 
 def no_other_grants(s3):
-    """Clients that want to give others more than the right to read everything are told that this is not possible."""
-    policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/a/*"}]}
-    public = {"x-amz-acl": "public-read-write"}
-    expect_refusal(s3.ask("PUT", "/photos", {"policy": ""}, body=json.dumps(policy).encode()), "NotImplemented", "a policy")
-    expect_refusal(s3.ask("PUT", "/photos", {"acl": ""}, headers=public), "NotImplemented", "an access control list")
-    expect_refusal(s3.ask("PUT", "/open", headers=public), "NotImplemented", "a bucket with such a list")
+    """Access control lists have no grants, and clients are told so."""
+    expect_refusal(s3.ask("PUT", "/photos", {"acl": ""}, headers={"x-amz-grant-read": "id=ada"}), "NotImplemented", "a grant")
+    expect_refusal(s3.ask("PUT", "/open", headers={"x-amz-acl": "log-delivery-write"}), "NotImplemented", "a bucket for logs")
     expect_status(s3.ask("PUT", "/photos", {"acl": ""}, headers={"x-amz-acl": "private"}), 200, "the default list")
     expect(s3.send("GET", "/photos/o", {}, {}, None).status == 401, "an object without credentials")
 

@@ -209,7 +209,7 @@ def lifecycle(cluster, s3):
     expect_status(owner.ask("DELETE", "/aging", {"lifecycle": ""}), 204, "remove the rules")
 
 
-def form(s3, fields, content, conditions, secret=None):
+def form(s3, fields, content, conditions, secret=None, bucket="site"):
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     signed = {"x-amz-algorithm": "AWS4-HMAC-SHA256", "x-amz-date": now, "x-amz-credential": f"{s3.key}/{now[:8]}/us-east-1/s3/aws4_request"}
     policy = base64.b64encode(json.dumps({"expiration": "2200-01-01T00:00:00Z", "conditions": [signed, *conditions]}).encode())
@@ -217,7 +217,7 @@ def form(s3, fields, content, conditions, secret=None):
     fields = {**fields, **signed, "policy": policy.decode(), "x-amz-signature": signature}
     body = "".join(f'--limit\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n' for name, value in fields.items()).encode()
     body += b'--limit\r\nContent-Disposition: form-data; name="file"; filename="moon.jpg"\r\n\r\n' + content + b"\r\n--limit--\r\n"
-    return s3.send("POST", "/site", {}, {"Content-Type": "multipart/form-data; boundary=limit"}, body)
+    return s3.send("POST", "/" + bucket, {}, {"Content-Type": "multipart/form-data; boundary=limit"}, body)
 
 
 def forms_and_parts(s3):
@@ -411,11 +411,10 @@ def public_buckets(cluster, s3, other):
     put(s3, "/site/page", b"new")
     put(s3, "/site/marked", b"marked", **{"x-amz-acl": "public-read"})
     expect(status("/site/marked") == 401, "an object of a private bucket is private")
-    cluster.run("xattr", "set", "/private", "user.s3.public-policy", with_key(cluster, s3, "r:/private").key)
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"}
     policy = json.dumps({"Statement": [statement]}).encode()
     writer = with_key(cluster, s3, "rw:/site")
-    expect_refusal(writer.ask("PUT", "/site", {"policy": ""}, body=policy), "AccessDenied", "only administrators publish")
+    expect_refusal(writer.ask("PUT", "/site", {"policy": ""}, body=policy), "AccessDenied", "publishing takes the right m")
     expect_status(s3.ask("PUT", "/site", {"policy": ""}, body=policy), 204, "publish the objects")
     expect(other.send("GET", "/site/page", {}, {}, None).body == b"new", "everyone can fetch them")
     refused = [status("/site/link"), status("/site"), status("/site/page", versionId=old), status("/site/page", tagging=""),

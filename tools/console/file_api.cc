@@ -11,6 +11,7 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/signature.h"
 #include "node/model/access/access_key.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"
@@ -155,10 +156,13 @@ Task<Reply> share_file(ApiRequest& request) {
   auto file = co_await request.client.names.stat(path, true, kApiTimeout);
   if (!file.ok()) co_return file_error(request, Attempt::read, path, file.error());
   if (file->type != node::FileType::regular) co_return error_reply(not_a_file(path));
-  if (path.rfind('/') == 0 || path.starts_with("/_/"))
+  const std::string_view bucket = node::bucket_of_path(path), tenant = node::tenant_of_path(path);
+  if (bucket.empty() || bucket == path || path.starts_with("/_/"))
     co_return error_reply(Error(Code::invalid_argument, "cannot share " + path + ": it is in no bucket of S3"));
   const std::int64_t now_ns = request.client.env.clock().wall_now().time_since_epoch().count();
-  const nlohmann::json shared = {{"link", presign(request, path, now_ns, *life)},
+  std::string object = path.substr(bucket.rfind('/'));
+  if (!tenant.empty() || bucket.find(':') != bucket.npos) object.insert(1, std::string(tenant) + ":");
+  const nlohmann::json shared = {{"link", presign(request, object, now_ns, *life)},
                                  {"expires", node::time_text(now_ns + life->count())}};
   co_return json_reply(json_text(shared));
 }

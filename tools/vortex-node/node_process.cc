@@ -192,6 +192,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
                                   .certificate = settings.http_certificate,
                                   .key = settings.http_key,
                                   .domain = settings.http_domain,
+                                  .website_domain = settings.http_website_domain,
                                   .lifecycle_day = settings.http_lifecycle_day,
                                   .node = local_address(settings.node.listen)};
   if (options.node.port == 0) options.node.port = node.address().port;

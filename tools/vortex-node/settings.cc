@@ -59,6 +59,8 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
   settings.path("http-key", into.http_key, "FILE", "PEM file with the private key for --http-cert");
   settings.text("http-domain", into.http_domain,
                 "serve each S3 bucket at BUCKET.NAME as well, where NAME is this domain; DNS must have *.NAME");
+  settings.text("http-website-domain", into.http_website_domain,
+                "serve the websites of public buckets at BUCKET.NAME, where NAME is this domain; DNS must have *.NAME");
   settings.path("http-access-log", into.http_access_log, "FILE", "log HTTP requests to this file; reopened on SIGHUP");
   settings.duration("http-lifecycle-day", into.http_lifecycle_day, seconds(1), std::chrono::hours(24),
                     "for tests only: shorten the days of S3 lifecycle rules, so that objects are deleted early");

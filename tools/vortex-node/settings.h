@@ -21,7 +21,8 @@ struct NodeSettings {
   std::string given_json;          // the command line as a configuration file
   Address http;                    // where S3 and REST are served; empty: nowhere
   std::string http_certificate, http_key;
-  std::string http_domain;      // its subdomains are buckets
+  std::string http_domain;  // its subdomains are buckets
+  std::string http_website_domain;
   std::string http_access_log;  // empty: none
   Duration http_lifecycle_day = std::chrono::hours(24);
   KeySources key_sources;

@@ -32,6 +32,12 @@ constexpr std::size_t kHelpers = 2;
 bool has_address(const std::vector<net::Target>& targets, const Address& address) {
   return std::ranges::any_of(targets, [&address](const net::Target& target) { return target.address == address; });
 }
+net::PresentedCredential credential_in(const SessionOptions& options) {
+  net::PresentedCredential presented = options.key.present();
+  if (!options.credential.empty()) presented.credential = options.credential;
+  return presented;
+}
+
 }  // namespace
 
 // Requests for the list of members, of which the first response counts.
@@ -48,7 +54,7 @@ Session::Session(Env& env, SessionOptions options)
     : env_(env),
       options_(std::move(options)),
       handshaker_(env.random(), net::LocalEndpoint{.transport = options_.transport}, credentials_,
-                  options_.key.present()),
+                  credential_in(options_)),
       net_context_(env, dispatcher_),
       peers_(net_context_, handshaker_),
       refresh_early_(env),

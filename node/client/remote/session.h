@@ -22,6 +22,7 @@ namespace vnetfs::node {
 struct SessionOptions {
   std::vector<Address> addresses;  // of any members; at least one
   AccessKeyText key;
+  std::string credential;  // in place of the id of the key; usually empty
   net::Transport transport = net::Transport::tls;
   // How often the list of members is refreshed.
   Duration refresh = seconds(5);

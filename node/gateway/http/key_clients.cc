@@ -4,6 +4,7 @@
 #include "base/pool.h"
 #include "node/model/access/access_changes.h"
 #include "node/model/access/access_key.h"
+#include "node/model/access/bucket_policies.h"
 
 namespace vnetfs::gateway {
 
@@ -160,7 +161,10 @@ Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await 
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret) {
   const Known* known = known_.find(id);
-  std::string tenant(known && known->key.rights ? known->key.rights->tenant() : "");
+  return client(std::move(id), secret, std::string(known && known->key.rights ? known->key.rights->tenant() : ""));
+}
+
+Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net::Secret secret, std::string tenant) {
   if (turns_.concerns(tenant)) return connect_in_turn(std::move(id), secret, std::move(tenant));
   return connect(std::move(id), secret, std::move(tenant));
 }
@@ -177,12 +181,13 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   const Known* known = known_.find(id);
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.
-  if (!node::is_credential_id(id)) id = node::AccessKeyText::id_of(secret);
+  if (!node::is_credential_id(node::GatewayCredential::key_of(id))) id = node::AccessKeyText::id_of(secret);
   if (clients_.find(id) == clients_.end()) {
     Status free_space = make_space(tenant);
     if (!free_space.ok() && !administrator) co_return free_space.error();
     node::SessionOptions options = common_;
     options.key.secret = secret;
+    options.credential = id;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
     clients_[id]->parts.tenant = tenant;
     if (own_node_) clients_[id]->parts.holders.own = own_node_(id);
@@ -211,7 +216,7 @@ Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
     for (const auto& each : clients_) ids.push_back(each.first);
     for (const std::string& id : ids) {
       if (unused_for(id) == Duration(0)) continue;
-      auto key = co_await find_(id);
+      auto key = co_await find_(node::GatewayCredential::key_of(id));
       if (key.is(Code::cancelled)) co_return;
       const bool revoked = key.is(Code::not_found) || (key.ok() && key->expired);
       if (revoked) known_.erase(id);

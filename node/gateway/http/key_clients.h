@@ -57,6 +57,8 @@ class KeyClients {
   // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
   // Requests of tenants wait for their turn here, and keep it with the client.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
+  // Also for a credential that find() has not returned.
+  Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret, std::string tenant);
 
  private:
   struct Known {

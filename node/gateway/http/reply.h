@@ -44,8 +44,7 @@ inline constexpr S3Error kMalformedPolicy{"MalformedPolicy", 400, "The policy is
 inline constexpr S3Error kMalformedXml{"MalformedXML", 400, "The XML in the body is malformed"};
 inline constexpr S3Error kMetadataTooLarge{"MetadataTooLarge", 400, "The metadata have more than 8 KiB"};
 inline constexpr S3Error kMethodNotAllowed{"MethodNotAllowed", 405, "The method is not allowed here"};
-inline constexpr S3Error kNoAcls{"NotImplemented", 501,
-                                 "The only access control lists are \"private\" and \"public-read\"; use access keys"};
+inline constexpr S3Error kNoAcls{"NotImplemented", 501, "Access control lists cannot have grants; use a bucket policy"};
 inline constexpr S3Error kNoParent{"Conflict", 409, "The directory above does not exist"};
 inline constexpr S3Error kNoSuchBucket{"NoSuchBucket", 404, "The bucket does not exist"};
 inline constexpr S3Error kNoSuchKey{"NoSuchKey", 404, "The object does not exist"};

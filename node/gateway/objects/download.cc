@@ -242,7 +242,9 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   const std::uint64_t size = object_size(file.inode);
   const bool compressible = options.plain_http && is_compressible(response, size);
   if (compressible) response.add("Vary", "Accept-Encoding");
-  const unsigned failed = failed_condition(request, file.inode, std::string());
+  // Conditions and ranges are not meant for the page that explains an error.
+  const bool requested = response.status == 200;
+  const unsigned failed = requested ? failed_condition(request, file.inode, std::string()) : 0;
   if (failed == 412) co_return refuse(s3::kPreconditionFailed);
   if (failed != 0) {
     Reply reply(failed);
@@ -252,7 +254,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
     co_return reply;
   }
   std::optional<std::vector<ByteRange>> ranges;
-  if (range_is_wanted(request, file.inode))
+  if (requested && range_is_wanted(request, file.inode))
     ranges = read_ranges(request.header("range"), size, options.plain_http ? kRangesMax : 1);
   if (ranges && ranges->empty()) {
     Reply reply = refuse(s3::kInvalidRange);

@@ -5,6 +5,7 @@
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/link_rights.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/posix_acl.h"
@@ -13,7 +14,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-std::string bucket_in(const std::string& path) { return path.substr(0, path.find('/', 1)); }
+std::string bucket_in(const std::string& path) { return std::string(node::bucket_of_path(path)); }
 
 // The result tells whether the directory of the name is empty now, unless that is the bucket.
 Task<Result<node::ChangeResult>> remove_name(node::ClientParts& client, std::string path, node::RemoveWhat what,

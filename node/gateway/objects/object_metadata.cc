@@ -8,6 +8,7 @@
 #include "node/gateway/http/dates.h"
 #include "node/gateway/http/digest.h"
 #include "node/gateway/http/uri.h"
+#include "node/model/access/s3_actions.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
 
@@ -18,8 +19,21 @@ namespace {
 constexpr std::string_view kPrefix = "user.s3.";
 constexpr std::string_view kUserMetadata = "x-amz-meta-";
 constexpr std::size_t kMetadataMax = 8 * kKiB;
-constexpr std::array<std::string_view, 6> kStoredHeaders = {
-    "cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"};
+constexpr std::array<std::string_view, 7> kStoredHeaders = {"cache-control",
+                                                            "content-disposition",
+                                                            "content-encoding",
+                                                            "content-language",
+                                                            "content-type",
+                                                            "expires",
+                                                            "x-amz-website-redirect-location"};
+
+constexpr std::pair<std::string_view, std::string_view> kTypes[] = {
+    {".css", "text/css"},          {".csv", "text/csv"},          {".gif", "image/gif"},  {".htm", "text/html"},
+    {".html", "text/html"},        {".jpeg", "image/jpeg"},       {".jpg", "image/jpeg"}, {".js", "text/javascript"},
+    {".json", "application/json"}, {".md", "text/markdown"},      {".mp4", "video/mp4"},  {".pdf", "application/pdf"},
+    {".png", "image/png"},         {".svg", "image/svg+xml"},     {".txt", "text/plain"}, {".webp", "image/webp"},
+    {".mjs", "text/javascript"},   {".wasm", "application/wasm"},
+};
 
 // What an attribute says about the present content of the file; empty if nothing.
 std::string_view label_in(const node::Inode& file, std::string_view name) {
@@ -85,7 +99,8 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
     ASSIGN_OR_RETURN(const HttpFields tags, tags_in_header(tagging));
     set_attribute(attributes, text_attribute(kTagsAttribute, tags_text(tags)));
   }
-  if (request.header("x-amz-acl") == kPublicRead) set_attribute(attributes, text_attribute(kAclAttribute, kPublicRead));
+  if (const std::string_view acl = request.header("x-amz-acl"); node::is_public_acl(acl))
+    set_attribute(attributes, text_attribute(kAclAttribute, acl));
   return attributes;
 }
 
@@ -212,6 +227,14 @@ HttpFields tags_of(const std::vector<node::Xattr>& attributes) {
   // Others can set any attribute.
   if (!parse_query(text_in(attributes, kTagsAttribute), tags).ok()) tags.clear();
   return tags;
+}
+
+void guess_type(const std::string& path, HttpResponse& response) {
+  for (HttpField& field : response.headers) {
+    if (field.name != "Content-Type") continue;
+    for (const auto& [ending, type] : kTypes)
+      if (path.ends_with(ending)) field.value = std::string(type);
+  }
 }
 
 }  // namespace vnetfs::gateway

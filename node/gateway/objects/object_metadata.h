@@ -20,7 +20,7 @@ bool is_stored_header(std::string_view name);
 // too many, and `invalid_argument` if its tags are malformed.
 Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);
 // Of an object that everyone may read if its bucket permits that: "public-read".
-inline constexpr std::string_view kAclAttribute = "user.s3.acl", kPublicRead = "public-read";
+inline constexpr std::string_view kAclAttribute = "user.s3.acl";
 // An attribute with a text, and the text of one; empty if there is no such attribute.
 node::Xattr text_attribute(std::string_view name, std::string_view text);
 std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string_view name);
@@ -73,5 +73,8 @@ Result<HttpFields> tags_in_header(std::string_view header);
 std::string tags_text(HttpFields tags);
 // Empty if there are none.
 HttpFields tags_of(const std::vector<node::Xattr>& attributes);
+
+// Files that were not stored with a type get one by their name.
+void guess_type(const std::string& path, HttpResponse& response);
 
 }  // namespace vnetfs::gateway

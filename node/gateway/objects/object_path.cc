@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/path.h"
@@ -52,8 +53,19 @@ std::string snapshots_prefix(std::string_view key) {
 }
 
 Result<std::string> path_of_bucket(const std::string& bucket) {
-  RETURN_IF_ERROR(node::check_name(bucket));
+  RETURN_IF_ERROR(node::check_name(bucket.substr(bucket.rfind('/') + 1)));
+  if (!node::is_bucket_path("/" + bucket))
+    return Error(Code::invalid_path, "the directory of the tenants is no bucket");
   return "/" + bucket;
+}
+
+std::string bucket_named(std::string_view name, std::string_view tenant) {
+  if (const std::size_t colon = name.find(':'); colon != std::string_view::npos) {
+    tenant = name.substr(0, colon);
+    name.remove_prefix(colon + 1);
+  }
+  if (!node::check_name(name).ok() || (!tenant.empty() && !node::check_name(tenant).ok())) return std::string();
+  return tenant.empty() ? std::string(name) : node::tenant_root(tenant).substr(1).append("/").append(name);
 }
 
 std::string KeyPaths::other_name(const std::string& path) const {

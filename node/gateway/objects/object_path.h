@@ -1,4 +1,5 @@
-// Paths of buckets and objects: an object is a file, and a bucket is a directory in the root.
+// Paths of buckets and objects: an object is a file, and a bucket is a directory in the root or in that of a
+// tenant. Arguments named `bucket` are its path without the first slash.
 #pragma once
 
 #include <string>
@@ -44,6 +45,8 @@ std::string natural_directories(std::string_view key);
 std::vector<std::string> natural_prefixes(std::string_view key);
 // The beginning of a key up to ".snapshots/", if that follows its natural directories; otherwise empty.
 std::string snapshots_prefix(std::string_view key);
+// The bucket that a key of `tenant` means with "NAME" or "TENANT:NAME". If there can be none, path_of_bucket() fails.
+std::string bucket_named(std::string_view name, std::string_view tenant);
 // Whether S3 allows to create a bucket with this name.
 bool is_bucket_name(std::string_view name);
 // The path without its last component.

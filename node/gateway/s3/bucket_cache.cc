@@ -27,9 +27,10 @@ void read_settings(node::Inode directory, BucketSettings& into) {
 
 }  // namespace
 
-BucketCache::BucketCache(Env& env, FindFile find, IsEncrypted is_encrypted)
+BucketCache::BucketCache(Env& env, FindFile find, ReadPolicies policies, IsEncrypted is_encrypted)
     : env_(env),
       find_(std::move(find)),
+      policies_(std::move(policies)),
       is_encrypted_(std::move(is_encrypted)),
       lookups_(env.loop(), kSettingLookupsAtOnce) {}
 
@@ -45,6 +46,8 @@ Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   auto directory = co_await find_(*path + "/");
   if (!directory.ok() && !is_absent(directory.error())) co_return directory.error();
   if (directory.ok()) read_settings(std::move(*directory), *settings);
+  CO_ASSIGN_OR_RETURN(settings->policies, co_await policies_());
+  settings->access = settings->policies->find(*path);
   if (is_encrypted_) {
     CO_ASSIGN_OR_RETURN(settings->cluster_encrypted, co_await is_encrypted_());
   }

@@ -12,6 +12,7 @@
 #include "node/gateway/objects/version_label.h"
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/lifecycle_rules.h"
+#include "node/model/access/bucket_policies.h"
 
 namespace vnetfs::gateway {
 
@@ -21,15 +22,23 @@ struct BucketSettings {
   Versioning versioning = Versioning::off;
   std::vector<CorsRule> cors;
   std::vector<LifecycleRule> lifecycle;
-  bool cluster_encrypted = false;  // it admits only nodes that encrypt their disks
+  node::SharedPolicies policies;               // null if there can be no such bucket
+  const node::BucketAccess* access = nullptr;  // among them; null if nothing is set
+  bool cluster_encrypted = false;              // it admits only nodes that encrypt their disks
+
+  // What was made public does not extend to another directory that has got the name.
+  node::PublicGrants public_grants() const {
+    return node::PublicGrants(access && access->record.directory == directory.id);
+  }
 };
 
 class BucketCache {
  public:
   using Settings = std::shared_ptr<const BucketSettings>;
+  using ReadPolicies = std::function<Task<Result<node::SharedPolicies>>()>;
   // Without it, the cluster counts as not encrypted.
   using IsEncrypted = std::function<Task<Result<bool>>()>;
-  BucketCache(Env& env, FindFile find, IsEncrypted is_encrypted = nullptr);
+  BucketCache(Env& env, FindFile find, ReadPolicies policies, IsEncrypted is_encrypted = nullptr);
 
   Task<Result<Settings>> find(std::string bucket);
   Task<Result<Versioning>> versioning(std::string bucket);
@@ -46,6 +55,7 @@ class BucketCache {
 
   Env& env_;
   const FindFile find_;
+  const ReadPolicies policies_;
   const IsEncrypted is_encrypted_;
   Semaphore lookups_;
   static constexpr std::size_t kSettingsKnownMax = 1024;

@@ -10,7 +10,9 @@
 #include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_target.h"
+#include "node/gateway/s3/authorization.h"
 #include "node/gateway/s3/lifecycle_rules.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/path.h"
 
@@ -229,7 +231,7 @@ struct LifecycleManager::Visit {
   Instant recorded;
 };
 
-LifecycleManager::LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListRoot list,
+LifecycleManager::LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListNames list,
                                    Duration day)
     : env_(env),
       metrics_(metrics),
@@ -288,7 +290,8 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   const std::string genuine = join_lifecycle(id, key->secret, directory.id, text.xml);
   if (!equal_constant_time(as_bytes(genuine), as_bytes(lifecycle_in(directory))))
     co_return Error(Code::unauthenticated, "they were not set over S3 for this bucket; set them again");
-  CO_ASSIGN_OR_RETURN(visit.client, co_await keys_.client(id, key->secret));
+  // As with AWS, the policy of the bucket does not apply to its lifecycle rules.
+  CO_ASSIGN_OR_RETURN(visit.client, co_await client_for(keys_, id, *key, visit.settings->access != nullptr, 0));
   CO_RETURN_IF_ERROR(co_await record_pass(visit, directory));
   // The wait begins now: the time of change of a busy bucket never gets old.
   if (!due) co_return Status();
@@ -301,13 +304,17 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   co_return passed;
 }
 
-Task<Status> LifecycleManager::visit_all() {
+Task<Status> LifecycleManager::visit_all(std::string directory) {
   for (std::string after;;) {
-    CO_ASSIGN_OR_RETURN(const std::vector<std::string> names, co_await list_(after));
+    CO_ASSIGN_OR_RETURN(const std::vector<std::string> names, co_await list_(directory, after));
     if (names.empty()) co_return Status();
     after = names.back();
-    for (const std::string& bucket : names) {
-      Status visited = co_await visit(bucket);
+    for (const std::string& name : names) {
+      const std::string path = directory + name, bucket = path.substr(1);
+      const bool of_tenants = !node::is_bucket_path(path);
+      Task<Status> step = of_tenants ? visit_all(path + "/") : visit(bucket);
+      Status visited = co_await std::move(step);
+      if (of_tenants && visited.is(Code::not_directory)) continue;
       if (visited.is(Code::cancelled)) co_return visited;
       // Another gateway was first, or the rules have changed.
       if (visited.ok() || visited.is(Code::precondition_failed)) continue;
@@ -325,7 +332,7 @@ Task<void> LifecycleManager::run() {
     // Gateways that were started together do not look at the same time.
     const auto spread = static_cast<std::uint64_t>((2 * period_ / kLooksInPeriod).count());
     status = co_await sleep_for(env_, Duration(static_cast<std::int64_t>(env_.random().next() % spread)));
-    if (status.ok()) status = co_await visit_all();
+    if (status.ok()) status = co_await visit_all("/");
   }
 }
 

@@ -13,16 +13,17 @@ namespace vnetfs::gateway {
 
 class LifecycleManager {
  public:
-  // The next names in the root directory; none at its end.
-  using ListRoot = std::function<Task<Result<std::vector<std::string>>>(std::string after)>;
+  // The next names in a directory; none at its end.
+  using ListNames = std::function<Task<Result<std::vector<std::string>>>(std::string directory, std::string after)>;
   // The arguments must outlive it. `day`: the length of one, which is shorter in tests.
-  LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListRoot list, Duration day);
+  LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListNames list, Duration day);
   // Until it is cancelled.
   Task<void> run();
 
  private:
   struct Visit;
-  Task<Status> visit_all();
+  // `directory` ends with a slash.
+  Task<Status> visit_all(std::string directory);
   Task<Status> visit(std::string bucket);
   Task<Status> record_pass(Visit& visit, const node::Inode& directory);
   Task<Result<Versioning>> confirm(Visit& visit);
@@ -32,7 +33,7 @@ class LifecycleManager {
   Metrics& metrics_;
   KeyClients& keys_;
   BucketCache& buckets_;
-  const ListRoot list_;
+  const ListNames list_;
   const Duration day_, period_;
   Counter& failures_;
 };

@@ -13,9 +13,10 @@
 #include "node/gateway/objects/noncurrent_versions.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
-#include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_access.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {
@@ -31,32 +32,34 @@ struct Bucket {
 };
 
 // The buckets that a key can use without reading the root.
-std::set<std::string> granted_buckets(const node::Rights* rights) {
-  std::set<std::string> names;
-  if (!rights) return names;
-  for (const node::AccessRule& rule : rights->rules()) {
-    const std::string name = rule.prefix.substr(1, rule.prefix.find('/', 1) - 1);
-    if (!name.empty()) names.insert(name);
-  }
-  return names;
+std::set<std::string> granted_buckets(const node::Rights& rights) {
+  std::set<std::string> paths;
+  for (const node::AccessRule& rule : rights.rules()) paths.emplace(node::bucket_of_path(rule.prefix));
+  paths.erase(std::string());
+  return paths;
 }
 
 Task<Result<std::vector<Bucket>>> find_buckets(S3Request& request) {
   std::vector<Bucket> buckets;
-  auto add = [&buckets](std::string name, const node::Inode& inode) {
-    if (inode.type == node::FileType::directory) buckets.push_back({std::move(name), inode.attributes.born});
+  auto add = [&](const std::string& path, const node::Inode& inode) {
+    if (inode.type != node::FileType::directory || !node::is_bucket_path(path)) return;
+    std::string name = path.substr(path.rfind('/') + 1);
+    if ("/" + bucket_named(name, request.tenant) != path) name.insert(0, std::string(node::tenant_of_path(path)) + ":");
+    buckets.push_back({std::move(name), inode.attributes.born});
   };
-  node::DirectoryCursor cursor(request.client.names, "/", request.client.timeout);
+  std::string root = node::tenant_root(request.tenant);
+  if (!root.ends_with('/')) root += '/';
+  node::DirectoryCursor cursor(request.client.names, root, request.client.timeout);
   while (cursor.more()) {
     auto page = co_await cursor.next();
     if (page.is(Code::permission_denied)) break;
     if (!page.ok()) co_return page.error();
-    for (const auto& named : *page) add(named.name, named.inode);
+    for (const auto& named : *page) add(root + named.name, named.inode);
   }
   if (!cursor.more()) co_return buckets;
-  for (const std::string& name : granted_buckets(request.rights())) {
-    auto inode = co_await request.client.names.stat("/" + name, true, request.client.timeout);
-    if (inode.ok()) add(name, *inode);
+  for (const std::string& path : granted_buckets(*request.rights())) {
+    auto inode = co_await request.client.names.stat(path, true, request.client.timeout);
+    if (inode.ok()) add(path, *inode);
   }
   co_return buckets;
 }
@@ -80,13 +83,8 @@ Task<Status> check_empty(S3Request& request, std::string path) {
 // Nothing of a removed bucket applies to the next one with its name.
 Task<void> forget_bucket(S3Request& request) {
   const node::Inode& directory = request.settings->directory;
+  if (request.settings->access) co_return co_await forget_access(request);
   if (directory.attributes.xattrs.empty() && !directory.locking) co_return;
-  node::Inode gone{.id = directory.id};
-  // A key that stays because the client may not revoke it cannot be used for another bucket.
-  static constexpr std::array kKinds = {Publication::acl, Publication::policy, Publication::listing};
-  for (const Publication kind : kKinds)
-    if (!published_key(directory, kind).empty())
-      (void)(co_await withdraw(request.client, request.bucket, gone, kind)).ok();
   (void)(co_await request.buckets.wait_for_all_nodes()).ok();
 }
 
@@ -105,7 +103,8 @@ Task<Reply> list_buckets(S3Request& request) {
   const bool more = max > 0 && max < buckets.size();
   if (more) buckets.resize(max);
   XmlWriter xml("ListAllMyBucketsResult");
-  xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close().open("Buckets");
+  const std::string_view user = request.rights()->identity().user, owner = user.empty() ? kDefaultOwner : user;
+  xml.open("Owner").add("ID", owner).add("DisplayName", owner).close().open("Buckets");
   for (const Bucket& bucket : buckets)
     xml.open("Bucket").add("Name", bucket.name).add("CreationDate", iso_date(bucket.created)).close();
   xml.close();
@@ -115,29 +114,29 @@ Task<Reply> list_buckets(S3Request& request) {
 }
 
 Task<Reply> create_bucket(S3Request& request) {
-  if (!is_bucket_name(request.bucket)) co_return refuse(s3::kInvalidBucketName);
+  if (!is_bucket_name(request.bucket.substr(request.bucket.rfind('/') + 1))) co_return refuse(s3::kInvalidBucketName);
   node::Attributes attributes{.mode = 0755};
-  const std::string_view acl = request.head.header("x-amz-acl");
-  if (!acl.empty() && acl != "private" && acl != kPublicRead) co_return refuse(s3::kNoAcls);
-  if (acl == kPublicRead && !request.access.rights->administrator())
-    co_return refuse(s3::kAccessDenied, "only an administrator can make a bucket public");
+  std::string acl;
+  CO_RETURN_IF_REFUSED(read_acl(request.head, acl));
+  if (!acl.empty())
+    CO_EXPLAIN_IF_ERROR(node::check_manages_bucket(*request.rights(), "/" + request.bucket), s3::kNoSuchBucket);
   const bool locking = lower_case(request.head.header("x-amz-bucket-object-lock-enabled")) == "true";
   if (locking && !(request.rights() && request.rights()->allow(node::Permission::manage, "/" + request.bucket)))
     co_return refuse(s3::kAccessDenied, "object lock requires the right m (manage) for the bucket");
   auto made = co_await request.client.names.make_directory("/" + request.bucket, false, std::move(attributes),
                                                            request.client.timeout);
+  if (made.ok() && request.settings->access) co_await forget_access(request);
   // As in us-east-1 of AWS, the request can be repeated. But it must not seem to make a bucket public or private.
   if (made.is(Code::exists)) {
     made = co_await request.client.names.stat("/" + request.bucket, true, request.client.timeout);
-    const bool same = made.ok() && made->type == node::FileType::directory &&
-                      published_key(*made, Publication::acl).empty() == (acl != kPublicRead);
+    const bool same = made.ok() && made->type == node::FileType::directory && acl_of_bucket(request) == acl;
     if (!same) co_return refuse(kBucketAlreadyExists);
   }
   if (!made.ok()) co_return explain(made.error(), s3::kNoSuchBucket);
   if (locking) CO_EXPLAIN_IF_ERROR(co_await enable_object_lock(request), s3::kNoSuchBucket);
   Reply reply;
-  if (acl == kPublicRead) reply = co_await set_bucket_acl(request, std::move(*made), std::string(acl));
-  reply.head.add("Location", "/" + request.bucket);
+  if (!acl.empty()) reply = co_await set_bucket_acl(request, made->id, acl);
+  reply.head.add("Location", "/" + request.bucket_name);
   co_return reply;
 }
 

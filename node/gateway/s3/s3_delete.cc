@@ -9,6 +9,7 @@
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/s3/s3_locks.h"
+#include "node/gateway/s3/s3_operations.h"
 #include "node/gateway/s3/s3_request.h"
 
 namespace vnetfs::gateway {
@@ -33,6 +34,8 @@ Result<ObjectConditions> conditions_of(const DeleteRequest& object) {
 // Succeeds if there is no such object.
 Task<Result<Deletion>> delete_one(S3Request& request, const DeleteRequest& object) {
   CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(object));
+  for (const Act& act : acts_to_delete(request.head, request.bucket, object.key, object.version))
+    if (!request.authorization.permits(act)) co_return Error(Code::permission_denied, s3::kAccessDenied.message);
   auto paths = paths_of(request.bucket, object.key);
   if (!paths.ok()) co_return Deletion();  // such a key cannot exist
   CO_RETURN_IF_ERROR(co_await check_outside_snapshots(request, object.key));

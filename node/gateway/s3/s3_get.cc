@@ -83,8 +83,7 @@ Task<Reply> find_without_file(S3Request& request, const NamedObject& name, const
   co_return reply;
 }
 
-Task<Reply> open_requested(S3Request& request, node::OpenedFile& into) {
-  const NamedObject name = requested_object(request);
+Task<Reply> open_file_of(S3Request& request, const NamedObject& name, node::OpenedFile& into) {
   const auto paths = paths_of(name.bucket, name.key);
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
   for (ConflictLoop loop(request.client.env);;) {
@@ -184,9 +183,9 @@ Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into) 
     if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
     file = std::move(place->file);
   }
-  if (!file) co_return co_await find_without_file(request, name, *paths, into);
-  into = std::move(*file);
-  co_return Reply();
+  if (file) into = std::move(*file);
+  if (!file) CO_RETURN_IF_REFUSED(co_await find_without_file(request, name, *paths, into));
+  co_return request.authorization.check_object(name.bucket, name.key, into.inode);
 }
 
 Task<Status> check_outside_snapshots(S3Request& request, std::string key) {
@@ -214,11 +213,14 @@ void describe_stored(const S3Request& request, const ObjectTarget& target, const
   if (!file.attributes.xattrs.empty()) describe_expiry(request, file, response);
 }
 
+Task<Reply> open_named(S3Request& request, NamedObject name, node::OpenedFile& into) {
+  CO_RETURN_IF_REFUSED(co_await open_file_of(request, name, into));
+  co_return request.authorization.check_object(name.bucket, name.key, into.inode);
+}
+
 Task<Reply> get_object(S3Request& request) {
   node::OpenedFile file;
-  CO_RETURN_IF_REFUSED(co_await open_requested(request, file));
-  if (request.only_public_objects && text_in(file.inode.attributes.xattrs, kAclAttribute) != kPublicRead)
-    co_return refuse(s3::kAccessDenied);
+  CO_RETURN_IF_REFUSED(co_await open_named(request, requested_object(request), file));
   HttpResponse response;
   describe(file.inode, response);
   describe_version(request, file.inode, response);

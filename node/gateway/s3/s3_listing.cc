@@ -259,7 +259,7 @@ Task<Result<FoundKeys>> find_keys_or_snapshots(S3Request& request, std::string b
   co_return found;
 }
 
-void write_key(XmlWriter& xml, const ListQuery& query, const ListedKey& found) {
+void write_key(XmlWriter& xml, const S3Request& request, const ListQuery& query, const ListedKey& found) {
   const node::Inode& inode = *found.inode;
   const bool marker = query.versions && is_delete_marker(inode);
   xml.open(marker ? "DeleteMarker" : query.versions ? "Version" : "Contents").add("Key", written(query, found.key));
@@ -269,13 +269,13 @@ void write_key(XmlWriter& xml, const ListQuery& query, const ListedKey& found) {
     xml.add("ETag", "\"" + etag_of(inode) + "\"").add("StorageClass", "STANDARD");
     xml.add("Size", std::to_string(inode.type == node::FileType::directory ? 0 : object_size(inode)));
   }
-  if (query.owner) xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close();
+  if (query.owner) add_owner(xml.open("Owner"), request, inode.attributes.uid).close();
   xml.close();
 }
 
-std::string list_xml(const std::string& bucket, const ListQuery& query, const FoundKeys& found) {
+std::string list_xml(const S3Request& request, const ListQuery& query, const FoundKeys& found) {
   XmlWriter xml(query.versions ? "ListVersionsResult" : "ListBucketResult");
-  xml.add("Name", bucket).add("Prefix", written_prefix(query));
+  xml.add("Name", request.bucket_name).add("Prefix", written_prefix(query));
   xml.add("MaxKeys", std::to_string(query.max)).add("IsTruncated", found.truncated ? "true" : "false");
   if (!query.delimiter.empty()) xml.add("Delimiter", written(query, query.delimiter));
   if (query.encoded) xml.add("EncodingType", "url");
@@ -292,7 +292,7 @@ std::string list_xml(const std::string& bucket, const ListQuery& query, const Fo
     xml.add("Marker", written(query, query.after));
     if (found.truncated && !query.delimiter.empty()) xml.add("NextMarker", written(query, found.last));
   }
-  for (const ListedKey& key : found.keys) write_key(xml, query, key);
+  for (const ListedKey& key : found.keys) write_key(xml, request, query, key);
   for (const WalkedKey& key : found.prefixes) xml.open("CommonPrefixes").add("Prefix", written(query, key.key)).close();
   return xml.finish();
 }
@@ -310,7 +310,7 @@ Task<Reply> list_objects(S3Request& request) {
     const bool missing = bucket.ok() ? bucket->type != node::FileType::directory : bucket.is(Code::not_found);
     if (missing) co_return refuse(s3::kNoSuchBucket);
   }
-  co_return xml_reply(list_xml(request.bucket, *query, found));
+  co_return xml_reply(list_xml(request, *query, found));
 }
 
 }  // namespace vnetfs::gateway

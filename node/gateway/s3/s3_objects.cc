@@ -214,7 +214,7 @@ Task<Reply> put_object(S3Request& request) {
   co_return reply;
 }
 
-Result<NamedObject> copied_object(const HttpRequest& request) {
+Result<NamedObject> copied_object(const HttpRequest& request, std::string_view tenant) {
   std::string_view text = request.header("x-amz-copy-source");
   constexpr std::string_view kVersion = "?versionId=";
   NamedObject source;
@@ -226,13 +226,13 @@ Result<NamedObject> copied_object(const HttpRequest& request) {
   if (decoded && decoded->starts_with('/')) decoded->erase(0, 1);
   const std::size_t slash = decoded ? decoded->find('/') : std::string::npos;
   if (slash == std::string::npos) return Error(Code::invalid_argument, "x-amz-copy-source must be BUCKET/KEY");
-  source.bucket = decoded->substr(0, slash);
+  source.bucket = bucket_named(decoded->substr(0, slash), tenant);
   source.key = decoded->substr(slash + 1);
   return source;
 }
 
 Task<Reply> copy_object(S3Request& request) {
-  CO_ASSIGN_OR_EXPLAIN(const auto source, copied_object(request.head), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(const auto source, copied_object(request.head, request.tenant), s3::kNoSuchKey);
   CO_ASSIGN_OR_EXPLAIN(const auto to, paths_of_new(request), s3::kNoSuchKey);
   for (ConflictLoop loop(request.client.env, ConflictLoop::kBrief);;) {
     CO_EXPLAIN_IF_ERROR(co_await loop.next(kSourceChanges), s3::kNoSuchKey);

@@ -11,9 +11,11 @@
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
 #include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/xml.h"
 #include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_target.h"
 #include "node/gateway/objects/sync_metadata.h"
+#include "node/gateway/s3/authorization.h"
 #include "node/gateway/s3/bucket_cache.h"
 #include "node/model/access/rights.h"
 
@@ -35,9 +37,11 @@ struct S3Request {
   BucketCache::Settings settings;
   std::string signer;  // id of the access key
   net::AccessKey access;
-  bool anonymous = false;            // the key is that of a public bucket
-  bool only_public_objects = false;  // it may fetch only the objects that are marked so
-  std::string bucket, key;           // may be empty
+  const Authorization& authorization;
+  bool anonymous = false;   // the key is that of a public bucket
+  std::string tenant;       // in which the client names buckets
+  std::string bucket_name;  // as the client has written it
+  std::string bucket, key;  // may be empty
   ChunkSignatures signatures;
   RequestedEncryption encryption;
   node::LockChange lock;  // for the object that is stored
@@ -57,9 +61,9 @@ Task<Reply> delete_objects(S3Request& request);
 // Settings of buckets and objects, such as ?versioning and ?tagging. Those that cannot be changed have their default
 // value.
 bool names_setting(const HttpRequest& request);
+// As policies name it; empty if there is none.
+std::string action_on_setting(const HttpRequest& request, bool object);
 Task<Reply> get_setting(S3Request& request);
-// Makes the bucket public or private, as this access control list says.
-Task<Reply> set_bucket_acl(S3Request& request, node::Inode directory, std::string acl);
 Task<Reply> put_setting(S3Request& request);
 Task<Reply> delete_setting(S3Request& request);
 // Operations on objects.
@@ -85,11 +89,19 @@ struct NamedObject {
 };
 NamedObject requested_object(const S3Request& request);
 // The object that x-amz-copy-source names. Fails with `invalid_argument`.
-Result<NamedObject> copied_object(const HttpRequest& request);
+Result<NamedObject> copied_object(const HttpRequest& request, std::string_view tenant);
 // Finds its file, or the directory for a key that ends with a slash. Without one, the reply says why.
 Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into);
+// The same, and opens it.
+Task<Reply> open_named(S3Request& request, NamedObject name, node::OpenedFile& into);
 // Fails with `unsupported` if the key leads into a snapshot that exists. Other keys with ".snapshots/" are objects.
 Task<Status> check_outside_snapshots(S3Request& request, std::string key);
+
+// Writes the ID and DisplayName of the user who owns a file, as far as the client may know them.
+XmlWriter& add_owner(XmlWriter& xml, const S3Request& request, std::uint32_t uid);
+// For files of no user.
+inline constexpr std::string_view kDefaultOwner = "vortex";
+std::string owner_of(const S3Request& request, std::uint32_t uid);
 
 // Adds the id of the version, and when it expires.
 void describe_version(const S3Request& request, const node::Inode& file, HttpResponse& response);

@@ -4,20 +4,25 @@
 #include <map>
 
 #include "base/lru_cache.h"
+#include "base/metrics.h"
 #include "node/gateway/http/key_clients.h"
-#include "node/gateway/s3/publication.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/virtual_host.h"
+#include "node/gateway/s3/website.h"
 
 namespace vnetfs::gateway {
 
 class S3Service {
  public:
   // The arguments must outlive it. `domain`: its subdomains are buckets; may be empty.
-  S3Service(Env& env, KeyClients& keys, TransferLimits& limits, BucketCache& buckets, std::string domain);
+  S3Service(Env& env, Metrics& metrics, KeyClients& keys, TransferLimits& limits, BucketCache& buckets,
+            std::string domain);
   Task<void> serve(HttpConnection& http);
   // Serves a request without credentials if a public bucket permits it. Otherwise returns false, and sends nothing.
   Task<bool> serve_if_public(HttpConnection& http);
+  Task<void> serve_website(HttpConnection& http, WebsiteAddress address);
+  // The bucket of the request for the key that it names. The signature is not verified: a preflight has no valid one.
+  Task<std::string> claimed_bucket(HttpConnection& http);
   // Whether the request uploads an object with a form, which contains its signature.
   bool is_form(const HttpRequest& request) const;
 
@@ -30,21 +35,18 @@ class S3Service {
     Id signing;  // the key for this scope
   };
   DerivedKey derive(const std::string& id, const net::AccessKey& key, const std::string& scope);
-  // Who makes a request.
-  struct Caller {
-    std::string id;
-    net::AccessKey key;
-
-    Caller(std::string of_key, net::AccessKey found) : id(std::move(of_key)), key(std::move(found)) {}
-  };
+  // A request, and who has proven to make it.
+  struct Call;
   using Handler = std::function<Task<Reply>(S3Request&)>;
   Task<Reply> answer_signed(HttpConnection& http);
   Task<Reply> answer_signed_v2(HttpConnection& http);
   Task<Reply> answer_form(HttpConnection& http);
   Task<Reply> answer_anonymous(HttpConnection& http);
-  // `permission_denied` if the bucket has no such publication.
-  Task<Result<Caller>> find_publisher(HttpConnection& http, std::string bucket, Publication kind);
-  Task<Reply> perform(HttpConnection& http, Caller caller, TransferLimits& limits, Handler handler);
+  Call call_in(HttpConnection& http) const;
+  // Runs the call if rules or policies permit it.
+  Task<Reply> perform(Call call);
+  Task<Reply> run(Call& call, const Authorization& authorization, TransferLimits& limits);
+  Task<Reply> run_anonymously(Call& call, const Authorization& authorization);
   Task<void> send(HttpConnection& http, Reply reply);
 
   Env& env_;
@@ -53,6 +55,7 @@ class S3Service {
   BucketCache& buckets_;
   const std::string domain_;
   SyncMetadata sync_metadata_;
+  Counter& denials_;
   // Clients without credentials cannot use up what the others need.
   TransferLimits anonymous_limits_;
   Semaphore anonymous_requests_;

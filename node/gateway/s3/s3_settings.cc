@@ -6,11 +6,11 @@
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/cors.h"
-#include "node/gateway/s3/public_policy.h"
-#include "node/gateway/s3/publication.h"
+#include "node/gateway/s3/s3_access.h"
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
+#include "node/gateway/s3/website_rules.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {
@@ -19,18 +19,14 @@ namespace {
 
 constexpr std::size_t kSettingMax = 64 * kKiB;
 // Of an attribute. There must be room for others.
-constexpr std::size_t kCorsTextMax = 20 * kKiB, kLifecycleTextMax = 16 * kKiB;
-constexpr std::string_view kEveryone = "http://acs.amazonaws.com/groups/global/AllUsers";
-
-constexpr std::array<std::string_view, 6> kOtherAcls = {"authenticated-read",        "aws-exec-read",
-                                                        "bucket-owner-full-control", "bucket-owner-read",
-                                                        "log-delivery-write",        "public-read-write"};
+constexpr std::size_t kCorsTextMax = 20 * kKiB, kLifecycleTextMax = 16 * kKiB, kWebsiteTextMax = 12 * kKiB;
 
 // A parameter that selects a setting, and the error for a bucket without it. Settings without an error are answered
 // otherwise, or not at all. Without this table, a request to change a setting of an object, for example, would replace
 // the object.
 struct SettingName {
   std::string_view parameter;
+  std::string_view of_bucket, of_object;  // in the names of its actions
   S3Error absent{nullptr, 0, nullptr};
 };
 
@@ -38,33 +34,33 @@ constexpr S3Error absent(const char* code) { return S3Error{code, 404, "The buck
 
 constexpr std::array<SettingName, 28> kSettings = {
     {{"accelerate"},
-     {"acl"},
+     {"acl", "BucketAcl", "ObjectAcl"},
      {"analytics"},
-     {"attributes"},
-     {"cors", absent("NoSuchCORSConfiguration")},
-     {"encryption", absent("ServerSideEncryptionConfigurationNotFoundError")},
+     {"attributes", "", "Object"},
+     {"cors", "BucketCORS", "", absent("NoSuchCORSConfiguration")},
+     {"encryption", "EncryptionConfiguration", "", absent("ServerSideEncryptionConfigurationNotFoundError")},
      {"intelligent-tiering"},
      {"inventory"},
-     {"legal-hold"},
-     {"lifecycle", absent("NoSuchLifecycleConfiguration")},
-     {"location"},
+     {"legal-hold", "", "ObjectLegalHold"},
+     {"lifecycle", "LifecycleConfiguration", "", absent("NoSuchLifecycleConfiguration")},
+     {"location", "BucketLocation", ""},
      {"logging"},
      {"metrics"},
      {"notification"},
-     {"object-lock"},
-     {"ownershipControls", absent("OwnershipControlsNotFoundError")},
-     {"policy", absent("NoSuchBucketPolicy")},
-     {"policyStatus", absent("NoSuchBucketPolicy")},
-     {"publicAccessBlock", absent("NoSuchPublicAccessBlockConfiguration")},
-     {"replication", absent("ReplicationConfigurationNotFoundError")},
+     {"object-lock", "BucketObjectLockConfiguration", ""},
+     {"ownershipControls", "", "", absent("OwnershipControlsNotFoundError")},
+     {"policy", "BucketPolicy", "", absent("NoSuchBucketPolicy")},
+     {"policyStatus", "BucketPolicyStatus", ""},
+     {"publicAccessBlock", "BucketPublicAccessBlock", "", absent("NoSuchPublicAccessBlockConfiguration")},
+     {"replication", "", "", absent("ReplicationConfigurationNotFoundError")},
      {"requestPayment"},
      {"restore"},
-     {"retention"},
+     {"retention", "", "ObjectRetention"},
      {"select"},
-     {"tagging", absent("NoSuchTagSet")},
+     {"tagging", "BucketTagging", "ObjectTagging", absent("NoSuchTagSet")},
      {"torrent"},
-     {"versioning"},
-     {"website", absent("NoSuchWebsiteConfiguration")}}};
+     {"versioning", "BucketVersioning", ""},
+     {"website", "BucketWebsite", "", absent("NoSuchWebsiteConfiguration")}}};
 
 const SettingName* setting_in(const HttpRequest& request) {
   for (const HttpField& field : request.query) {
@@ -107,17 +103,6 @@ Task<Reply> set_attribute_of(S3Request& request, ObjectFile holder, std::string_
     if (!request.key.empty()) describe_version(request, holder.inode, reply.head);
     co_return reply;
   }
-}
-
-// Everything belongs to one owner.
-std::string acl_xml(bool is_public) {
-  XmlWriter xml("AccessControlPolicy");
-  xml.open("Owner").add("ID", "vortex").add("DisplayName", "vortex").close().open("AccessControlList");
-  if (is_public)
-    xml.open("Grant").open_typed("Grantee", "Group").add("URI", kEveryone).close().add("Permission", "READ").close();
-  xml.open("Grant").open_typed("Grantee", "CanonicalUser").add("ID", "vortex").add("DisplayName", "vortex").close();
-  xml.add("Permission", "FULL_CONTROL");
-  return xml.finish();
 }
 
 std::string tags_xml(const HttpFields& tags) {
@@ -170,18 +155,12 @@ Task<Reply> put_encryption(S3Request& request, ObjectFile bucket, std::string te
   co_return co_await set_attribute_of(request, std::move(bucket), kSseS3Attribute, std::move(algorithm), 200);
 }
 
-Task<Reply> put_policy(S3Request& request, ObjectFile bucket, std::string text) {
-  const auto possible = read_public_policy(text, request.bucket);
-  if (possible.is(Code::unsupported)) co_return refuse(s3::kNotImplemented, possible.error());
-  if (!possible.ok()) co_return refuse(s3::kMalformedPolicy, possible.error());
-  // In this order, so that a failure never leaves the list public without a policy that says so.
-  const bool listed = *possible == PublicAccess::objects_and_list;
-  Status published;
-  if (!listed) published = co_await withdraw(request.client, request.bucket, bucket.inode, Publication::listing);
-  if (published.ok()) published = co_await publish(request.client, request.bucket, bucket.inode, Publication::policy);
-  if (published.ok() && listed)
-    published = co_await publish(request.client, request.bucket, bucket.inode, Publication::listing);
-  co_return co_await spread(request, std::move(published), 204);
+Task<Reply> put_website(S3Request& request, ObjectFile bucket, std::string text) {
+  const auto rules = read_website_rules(text);
+  if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidArgument);
+  std::string xml = website_xml(*rules);
+  if (xml.size() > kWebsiteTextMax) co_return refuse(s3::kEntityTooLarge);
+  co_return co_await set_attribute_of(request, std::move(bucket), kWebsiteAttribute, std::move(xml), 200);
 }
 
 Task<Reply> put_tags(S3Request& request, ObjectFile holder, std::string text) {
@@ -189,17 +168,15 @@ Task<Reply> put_tags(S3Request& request, ObjectFile holder, std::string text) {
   if (!tags.ok()) co_return refuse(s3::kMalformedXml);
   Status valid = check_tags(*tags, request.key.empty() ? kBucketTagsMax : kObjectTagsMax);
   if (!valid.ok()) co_return refuse(s3::kInvalidTag, valid.error());
+  CO_RETURN_IF_REFUSED(request.authorization.check_tags(*tags, holder.inode));
   co_return co_await set_attribute_of(request, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
 }
 
 Task<Reply> put_acl(S3Request& request, ObjectFile holder, std::string) {
-  std::string acl(request.head.header("x-amz-acl"));
-  if (acl != "private" && acl != kPublicRead) {
-    const bool known = acl.empty() || std::ranges::count(kOtherAcls, acl) > 0;
-    co_return known ? refuse(s3::kNoAcls) : refuse(s3::kInvalidArgument, "there is no access control list " + acl);
-  }
-  if (request.key.empty()) co_return co_await set_bucket_acl(request, std::move(holder.inode), std::move(acl));
-  if (acl != kPublicRead) acl.clear();
+  if (request.head.header("x-amz-acl").empty()) co_return refuse(s3::kNoAcls);
+  std::string acl;
+  CO_RETURN_IF_REFUSED(read_acl(request.head, acl));
+  if (request.key.empty()) co_return co_await set_bucket_acl(request, holder.inode.id, std::move(acl));
   co_return co_await set_attribute_of(request, std::move(holder), kAclAttribute, std::move(acl), 200);
 }
 
@@ -215,6 +192,8 @@ PutSetting setter_for(std::string_view setting, bool object) {
   if (setting == "cors") return put_cors;
   if (setting == "lifecycle") return put_lifecycle;
   if (setting == "versioning") return put_versioning;
+  if (setting == "website") return put_website;
+  if (setting == "publicAccessBlock") return put_access_block;
   return setting == "policy" ? put_policy : nullptr;
 }
 
@@ -223,6 +202,7 @@ std::string_view attribute_for(std::string_view setting, bool object) {
   if (setting == "tagging") return kTagsAttribute;
   if (setting == "encryption" && !object) return kSseS3Attribute;
   if (setting == "lifecycle" && !object) return kLifecycleAttribute;
+  if (setting == "website" && !object) return kWebsiteAttribute;
   return setting == "cors" && !object ? kCorsAttribute : std::string_view();
 }
 
@@ -230,7 +210,7 @@ Reply object_setting(const S3Request& request, std::string_view name, const node
   if (name == "retention" || name == "legal-hold") return lock_setting(request, name, file);
   if (name != "acl" && name != "tagging") return refuse(s3::kNotImplemented);
   const std::vector<node::Xattr>& attributes = file.attributes.xattrs;
-  Reply reply = xml_reply(name == "acl" ? acl_xml(text_in(attributes, kAclAttribute) == kPublicRead)
+  Reply reply = xml_reply(name == "acl" ? acl_xml(request, file, text_in(attributes, kAclAttribute))
                                         : tags_xml(tags_of(attributes)));
   describe_version(request, file, reply.head);
   return reply;
@@ -241,7 +221,7 @@ Reply bucket_setting(const S3Request& request, const SettingName& setting, const
   const std::string_view name = setting.parameter;
   const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
   if (name == "object-lock") return lock_setting(request, name, directory);
-  if (name == "acl") return xml_reply(acl_xml(!published_key(directory, Publication::acl).empty()));
+  if (auto reply = access_setting(request, name, directory)) return std::move(*reply);
   if (const HttpFields tags = tags_of(attributes); name == "tagging" && !tags.empty()) return xml_reply(tags_xml(tags));
   if (name == "cors") {
     const auto rules = read_cors_rules(text_in(attributes, kCorsAttribute));
@@ -251,12 +231,9 @@ Reply bucket_setting(const S3Request& request, const SettingName& setting, const
     const auto rules = read_lifecycle_rules(split_lifecycle(text_in(attributes, kLifecycleAttribute)).xml);
     if (rules.ok()) return xml_reply(lifecycle_xml(*rules));
   }
-  if (name == "policy" && !published_key(directory, Publication::policy).empty()) {
-    Reply reply;
-    reply.head.add("Content-Type", "application/json");
-    const bool listed = !published_key(directory, Publication::listing).empty();
-    reply.body = public_policy(request.bucket, listed ? PublicAccess::objects_and_list : PublicAccess::objects);
-    return reply;
+  if (name == "website") {
+    const auto rules = read_website_rules(text_in(attributes, kWebsiteAttribute));
+    if (rules.ok()) return xml_reply(website_xml(*rules));
   }
   if (name == "encryption" && text_in(attributes, kSseS3Attribute) == kAes256) {
     XmlWriter xml("ServerSideEncryptionConfiguration");
@@ -278,6 +255,13 @@ Reply bucket_setting(const S3Request& request, const SettingName& setting, const
 
 bool names_setting(const HttpRequest& request) { return setting_in(request) != nullptr; }
 
+std::string action_on_setting(const HttpRequest& request, bool object) {
+  const SettingName& setting = *setting_in(request);
+  const std::string name(object ? setting.of_object : setting.of_bucket);
+  if (request.method == "GET") return "Get" + name;
+  return (request.method == "DELETE" && node::action_named("Delete" + name) != 0 ? "Delete" : "Put") + name;
+}
+
 Task<Reply> get_setting(S3Request& request) {
   const SettingName& setting = *setting_in(request.head);
   const bool object = !request.key.empty();
@@ -295,12 +279,6 @@ Task<Reply> get_setting(S3Request& request) {
                    : bucket_setting(request, setting, holder.inode);
 }
 
-Task<Reply> set_bucket_acl(S3Request& request, node::Inode directory, std::string acl) {
-  const auto change = acl == kPublicRead ? publish : withdraw;
-  Status changed = co_await change(request.client, request.bucket, std::move(directory), Publication::acl);
-  co_return co_await spread(request, std::move(changed), 200);
-}
-
 Task<Reply> put_setting(S3Request& request) {
   const PutSetting setter = setter_for(setting_in(request.head)->parameter, !request.key.empty());
   if (!setter) co_return refuse(s3::kNotImplemented);
@@ -316,15 +294,12 @@ Task<Reply> put_setting(S3Request& request) {
 Task<Reply> delete_setting(S3Request& request) {
   const std::string_view name = setting_in(request.head)->parameter,
                          attribute = attribute_for(name, !request.key.empty());
-  const bool policy = name == "policy" && request.key.empty();
+  const bool policy = (name == "policy" || name == "publicAccessBlock") && request.key.empty();
   if (attribute.empty() && !policy) co_return refuse(s3::kNotImplemented);
   ObjectFile holder;
   CO_RETURN_IF_REFUSED(co_await find_holder(request, holder));
   if (!policy) co_return co_await set_attribute_of(request, std::move(holder), attribute, std::string(), 204);
-  Status withdrawn = co_await withdraw(request.client, request.bucket, holder.inode, Publication::listing);
-  if (withdrawn.ok())
-    withdrawn = co_await withdraw(request.client, request.bucket, std::move(holder.inode), Publication::policy);
-  co_return co_await spread(request, std::move(withdrawn), 204);
+  co_return co_await delete_access_setting(request, holder.inode.id, name);
 }
 
 }  // namespace vnetfs::gateway

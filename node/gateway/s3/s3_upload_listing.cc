@@ -25,8 +25,12 @@ struct UploadQuery {
   bool encoded = false;
 };
 
-// When uploads began, by their keys and ids. A common prefix has no id.
-using ListedUploads = std::map<std::pair<std::string, std::string>, node::FileTime>;
+struct ListedUpload {
+  node::FileTime begun = 0;
+  std::uint32_t uid = 0;
+};
+// By their keys and ids. A common prefix has no id.
+using ListedUploads = std::map<std::pair<std::string, std::string>, ListedUpload>;
 
 Result<UploadQuery> read_upload_query(const HttpRequest& request) {
   UploadQuery query{.prefix = request.parameter_text("prefix"),
@@ -51,7 +55,8 @@ void consider_upload(const UploadQuery& query, const node::ListedInode& upload, 
     id.clear();
   }
   if (key < query.after_key || (key == query.after_key && (query.after_id.empty() || id <= query.after_id))) return;
-  listed.emplace(std::pair(std::move(key), std::move(id)), upload.inode.attributes.born);
+  listed.emplace(std::pair(std::move(key), std::move(id)),
+                 ListedUpload{upload.inode.attributes.born, upload.inode.attributes.uid});
   if (listed.size() > query.max + 1) listed.erase(std::prev(listed.end()));
 }
 
@@ -81,12 +86,12 @@ Task<Status> find_uploads(S3Request& request, const UploadQuery& query, std::str
   co_return Status();
 }
 
-std::string uploads_xml(const std::string& bucket, const UploadQuery& query, ListedUploads listed) {
+std::string uploads_xml(const S3Request& request, const UploadQuery& query, ListedUploads listed) {
   auto shown = [&query](const std::string& key) { return query.encoded ? uri_encode(key, Slashes::keep) : key; };
   const bool truncated = listed.size() > query.max;
   if (truncated) listed.erase(std::prev(listed.end()));
   XmlWriter xml("ListMultipartUploadsResult");
-  xml.add("Bucket", bucket).add("Prefix", shown(query.prefix));
+  xml.add("Bucket", request.bucket_name).add("Prefix", shown(query.prefix));
   xml.add("KeyMarker", shown(query.after_key)).add("UploadIdMarker", query.after_id);
   xml.add("MaxUploads", std::to_string(query.max)).add("IsTruncated", truncated ? "true" : "false");
   if (!query.delimiter.empty()) xml.add("Delimiter", shown(query.delimiter));
@@ -95,12 +100,13 @@ std::string uploads_xml(const std::string& bucket, const UploadQuery& query, Lis
     const auto& [key, id] = listed.rbegin()->first;
     xml.add("NextKeyMarker", shown(key)).add("NextUploadIdMarker", id);
   }
-  for (const auto& [name, begun] : listed) {
+  for (const auto& [name, upload] : listed) {
     if (name.second.empty()) continue;
     xml.open("Upload").add("Key", shown(name.first)).add("UploadId", name.second);
-    xml.add("StorageClass", "STANDARD").add("Initiated", iso_date(begun)).close();
+    for (const char* role : {"Initiator", "Owner"}) add_owner(xml.open(role), request, upload.uid).close();
+    xml.add("StorageClass", "STANDARD").add("Initiated", iso_date(upload.begun)).close();
   }
-  for (const auto& [name, begun] : listed)
+  for (const auto& [name, upload] : listed)
     if (name.second.empty()) xml.open("CommonPrefixes").add("Prefix", shown(name.first)).close();
   return xml.finish();
 }
@@ -118,7 +124,7 @@ Task<Reply> list_uploads(S3Request& request) {
   for (const std::string& directory : directories) {
     CO_EXPLAIN_IF_ERROR(co_await find_uploads(request, *query, directory, listed), s3::kNoSuchBucket);
   }
-  co_return xml_reply(uploads_xml(request.bucket, *query, std::move(listed)));
+  co_return xml_reply(uploads_xml(request, *query, std::move(listed)));
 }
 
 }  // namespace vnetfs::gateway

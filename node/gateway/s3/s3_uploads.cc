@@ -287,7 +287,9 @@ Reply join_layouts(const Parts& parts, Completion& object) {
 
 std::string completed_xml(const S3Request& request, const ContentLabels& labels) {
   XmlWriter xml("CompleteMultipartUploadResult");
-  xml.add("Location", "/" + request.bucket + "/" + request.key).add("Bucket", request.bucket).add("Key", request.key);
+  xml.add("Location", "/" + request.bucket_name + "/" + request.key)
+      .add("Bucket", request.bucket_name)
+      .add("Key", request.key);
   xml.add("ETag", "\"" + labels.etag + "\"");
   if (labels.checksum)
     xml.add(labels.checksum->element(), labels.checksum->value).add("ChecksumType", labels.checksum->type());
@@ -380,7 +382,7 @@ Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& targ
 
 // Finds the range of the object that x-amz-copy-source names, for a part. Without it, the reply says why.
 Task<Reply> find_copied_range(S3Request& request, node::SourceRange& into, std::optional<ObjectCipher>& cipher) {
-  auto name = copied_object(request.head);
+  auto name = copied_object(request.head, request.tenant);
   if (!name.ok()) co_return refuse(s3::kInvalidArgument, name.error());
   ObjectFile source;
   Reply refused = co_await find_object(request, std::move(*name), source);
@@ -449,7 +451,7 @@ Task<Reply> create_upload(S3Request& request) {
   node::Attributes attributes{.mode = 0755, .xattrs = std::move(*metadata)};
   CO_EXPLAIN_IF_ERROR(co_await make_upload_directory(request, directory, std::move(attributes)), s3::kNoSuchBucket);
   XmlWriter xml("InitiateMultipartUploadResult");
-  xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", id);
+  xml.add("Bucket", request.bucket_name).add("Key", request.key).add("UploadId", id);
   Reply reply = xml_reply(xml.finish());
   const std::size_t space = checksum->find(' ');
   if (space == std::string::npos) co_return reply;
@@ -525,7 +527,9 @@ Task<Reply> list_parts(S3Request& request) {
   const unsigned asked = part_number(request.head.parameter_text("max-parts"));
   const unsigned most = asked == 0 ? kUploadPage : std::min<unsigned>(asked, kUploadPage);
   XmlWriter xml("ListPartsResult");
-  xml.add("Bucket", request.bucket).add("Key", request.key).add("UploadId", request.head.parameter_text("uploadId"));
+  xml.add("Bucket", request.bucket_name)
+      .add("Key", request.key)
+      .add("UploadId", request.head.parameter_text("uploadId"));
   unsigned count = 0, last = after;
   auto part = parts.upper_bound(after);
   for (; part != parts.end() && count < most; ++part, ++count) {

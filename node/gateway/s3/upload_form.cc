@@ -116,7 +116,7 @@ Reply UploadForm::success(const S3Request& request, const std::string& etag) con
   if (!location.empty()) {
     reply.head.status = 303;
     location.append(location.find('?') == std::string::npos ? "?" : "&");
-    location.append("bucket=" + uri_encode(request.bucket, Slashes::encode) +
+    location.append("bucket=" + uri_encode(request.bucket_name, Slashes::encode) +
                     "&key=" + uri_encode(request.key, Slashes::encode));
     location.append("&etag=" + uri_encode(quoted, Slashes::encode));
   } else {
@@ -126,7 +126,7 @@ Reply UploadForm::success(const S3Request& request, const std::string& etag) con
   if (status == "201" && reply.head.status != 303) {
     XmlWriter xml("PostResponse", std::string_view());
     reply = xml_reply(xml.add("Location", location)
-                          .add("Bucket", request.bucket)
+                          .add("Bucket", request.bucket_name)
                           .add("Key", request.key)
                           .add("ETag", quoted)
                           .finish());
@@ -136,18 +136,25 @@ Reply UploadForm::success(const S3Request& request, const std::string& etag) con
   return reply;
 }
 
+std::string UploadForm::key() const {
+  std::string key = field("key");
+  if (const std::size_t name = key.find(kFileNameVariable); name != std::string::npos)
+    key.replace(name, kFileNameVariable.size(), parser_.file_name());
+  return key;
+}
+
+Result<HttpRequest> UploadForm::headers() const { return as_headers(parser_.fields()); }
+
 Task<Reply> UploadForm::store(S3Request& request) {
-  request.key = field("key");
-  if (const std::size_t name = request.key.find(kFileNameVariable); name != std::string::npos)
-    request.key.replace(name, kFileNameVariable.size(), parser_.file_name());
-  if (request.key.empty()) co_return refuse(s3::kInvalidArgument, "the form has no field \"key\"");
   HttpFields fields = parser_.fields();
   std::erase_if(fields, [](const HttpField& one) { return one.name == "bucket" || one.name == "key"; });
-  fields.push_back(HttpField{"bucket", request.bucket});
+  fields.push_back(HttpField{"bucket", request.bucket_name});
   fields.push_back(HttpField{"key", request.key});
   const ByteVector policy = from_base64(field("policy")).value_or(ByteVector());
-  auto sizes =
-      check_form_policy(as_text(policy), fields, request.client.env.clock().wall_now().time_since_epoch() / seconds(1));
+  Result<SizeLimits> sizes = sizes_;
+  if (!signer().empty())
+    sizes = check_form_policy(as_text(policy), fields,
+                              request.client.env.clock().wall_now().time_since_epoch() / seconds(1));
   if (sizes.is(Code::bad_message)) co_return refuse(s3::kInvalidPolicyDocument, sizes.error());
   if (!sizes.ok()) co_return explain(sizes.error(), s3::kNoSuchBucket);
   sizes_ = *sizes;
@@ -159,7 +166,6 @@ Task<Reply> UploadForm::store(S3Request& request) {
   CO_RETURN_IF_REFUSED(read_encryption(request, *headers));
   CO_RETURN_IF_REFUSED(apply_sse_s3(request, *metadata));
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchBucket);
-  CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(request.client, request.head.length);
   options.attributes.xattrs = std::move(*metadata);
   const auto checksum = checksum_among(fields);

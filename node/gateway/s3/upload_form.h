@@ -24,7 +24,12 @@ class UploadForm final : public node::ByteSource {
   // `unauthenticated` if it is wrong.
   Status verify(const std::string& secret) const;
 
-  // Stores the object if the policy permits it. `request` gets its key from the form.
+  // Of the object; empty if the form has none.
+  std::string key() const;
+  // The fields as the headers of a request that stores the same object.
+  Result<HttpRequest> headers() const;
+
+  // Stores the object if the policy of the form permits it. One that is not signed needs none.
   Task<Reply> store(S3Request& request);
   Task<Result<node::Piece>> read(MutableBytes into) override;
 

@@ -153,7 +153,7 @@ Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, Tras
 Task<Result<net::ListTrashResponse>> TrashService::answer(Caller caller, net::ListTrashRequest request,
                                                           Duration timeout) {
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(request.path));
-  if (!caller.may(Permission::read, path)) co_return caller.denied("read", path);
+  if (!caller.may_all(Permission::read, path)) co_return caller.denied("read", path);
   CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), request.below, std::move(request.after), timeout));
   co_return std::move(found.listed);
 }
@@ -162,8 +162,8 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
                                                            Duration timeout) {
   CO_ASSIGN_OR_RETURN(Path path, Path::parse(request.path));
   if (!caller.may(Permission::read, path)) co_return caller.denied("read", path);
-  if (!caller.may(Permission::write, path)) co_return caller.denied("write", path);
-  if (!caller.may(Permission::manage, path)) co_return caller.cannot_manage("empty the trash", path);
+  if (!caller.may_all(Permission::write, path)) co_return caller.denied("write", path);
+  if (!caller.may_all(Permission::manage, path)) co_return caller.cannot_manage("empty the trash", path);
   const ChangeTarget above{.caller = caller, .path = path};
   const Instant until = env_.now() + timeout / 2;
   CO_ASSIGN_OR_RETURN(Found found, co_await find(std::move(path), true, std::move(request.after), timeout / 2));

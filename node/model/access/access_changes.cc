@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/access/access_key.h"
+#include "node/model/access/bucket_access.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::node {
@@ -164,6 +165,10 @@ Status AccessChanges::change_key(const std::string& id, const net::KeyChange& ch
   return check_size_of(tenant_of_account(key->user));
 }
 
+Status AccessChanges::change_bucket(const net::ChangeBucketAccessRequest& request) {
+  return change_bucket_access(records_, caller_, request, random_, now_ns_);
+}
+
 Status AccessChanges::revoke_key(const std::string& id) {
   RETURN_IF_ERROR(find_key(id));
   records_.keys.erase(id);
@@ -270,7 +275,10 @@ void AccessChanges::remove_account(net::AccountKind kind, const std::string& nam
     auto belongs = [&name](const auto& account) { return tenant_of_account(account.first) == name; };
     std::erase_if(records_.users, belongs);
     std::erase_if(records_.groups, belongs);
-    std::erase_if(records_.keys, [&name](const auto& key) { return tenant_of_account(key.second.user) == name; });
+    std::erase_if(records_.keys, [&name](const auto& key) {
+      return tenant_of_account(key.second.user) == name || key.second.tenant == name;
+    });
+    std::erase_if(records_.buckets, [&name](const auto& bucket) { return tenant_of_path(bucket.first) == name; });
     return;
   }
   if (kind == net::AccountKind::user) {

@@ -29,6 +29,7 @@ class AccessChanges {
 
   Status create_key(const net::CreateKeyRequest& request, const net::Secret& secret);
   Status change_key(const std::string& id, const net::KeyChange& change);
+  Status change_bucket(const net::ChangeBucketAccessRequest& request);
   Status revoke_key(const std::string& id);
   Status change_account(const net::ChangeAccountRequest& request);
 

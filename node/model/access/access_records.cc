@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::string_view kLoginRecords = "login:";
 constexpr const char* kCounterRecord = "counter";
+constexpr std::string_view kBucketRecords = "bucket:";
 
 struct CounterRecord {
   std::uint8_t format = kAccessRecordFormat;
@@ -29,6 +30,8 @@ std::map<dht::Key, ByteVector> encoded_records(const AccessRecords& records) {
     all[AccessRecords::key_of_account(net::AccountKind::group, name)] = encode(group);
   for (const auto& [name, tenant] : records.tenants)
     all[AccessRecords::key_of_account(net::AccountKind::tenant, name)] = encode(tenant);
+  for (const auto& [path, bucket] : records.buckets)
+    all[AccessRecords::key_of_id(std::string(kBucketRecords) + path)] = encode(bucket);
   return all;
 }
 
@@ -66,6 +69,8 @@ Status AccessRecords::add(const dht::Record& record) {
   const std::string name(as_text(record.key.name));
   if (is_credential_id(name)) {
     ASSIGN_OR_RETURN(keys[name], decode_access_record<KeyRecord>(record.value));
+  } else if (name.starts_with(kBucketRecords)) {
+    ASSIGN_OR_RETURN(buckets[name.substr(kBucketRecords.size())], decode_access_record<BucketRecord>(record.value));
   } else if (name == kCounterRecord) {
     ASSIGN_OR_RETURN(const CounterRecord counter, decode_access_record<CounterRecord>(record.value));
     ids_from = counter.ids_from;
@@ -100,6 +105,7 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
   KeyIdentity identity;
   identity.key = AccessKeyText::id_of(key.secret);
   identity.user = key.user;
+  identity.tenant = key.tenant;
   identity.rules = key.rules;
   identity.expires_ns = key.expires_ns;
   std::vector<AccessRule> rules = key.rules;

@@ -8,6 +8,7 @@
 
 #include "dht/records.h"
 #include "net/credentials.h"
+#include "node/model/access/bucket_record.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::node {
@@ -26,8 +27,9 @@ struct KeyRecord {
   std::string user;
   std::int64_t expires_ns = 0;         // 0: never
   std::optional<WrappedKey> password;  // only of the key with which its user signs in
+  std::string tenant;                  // only of the key of a public bucket
   VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login, holder, user, expires_ns,
-                password)
+                password, tenant)
 };
 
 inline constexpr std::uint32_t kFirstAccountId = 10'000;
@@ -66,8 +68,9 @@ struct AccessRecords {
   using Accounts = std::map<std::string, AccountRecord>;
   std::map<std::string, KeyRecord> keys;  // by id
   Accounts users, groups, tenants;
-  std::uint32_t ids_from = kFirstAccountId;  // ids are not used twice, since files keep them
-  dht::Version version = 0;                  // of the record with `ids_from`, which each change replaces
+  std::map<std::string, BucketRecord> buckets;  // by path
+  std::uint32_t ids_from = kFirstAccountId;     // ids are not used twice, since files keep them
+  dht::Version version = 0;                     // of the record with `ids_from`, which each change replaces
 
   static dht::Key key_of_id(const std::string& id);
   static dht::Key key_of_counter();

@@ -6,6 +6,7 @@
 #include "base/deadline.h"
 #include "base/hash.h"
 #include "dht/partition/limits.h"
+#include "node/model/access/bucket_policies.h"
 
 namespace vnetfs::node {
 
@@ -15,6 +16,7 @@ namespace {
 constexpr int kRedeemTries = 100;
 // Another round is needed only if another change was committed in the meantime.
 constexpr int kChangeTries = 100;
+constexpr Duration kPoliciesCheckTimeout = seconds(1);
 
 struct TokenRecord {
   std::uint8_t format = kAccessRecordFormat;
@@ -196,8 +198,28 @@ Task<Result<std::optional<ByteVector>>> AccessRegistry::value_of(Instant deadlin
 }
 
 Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration timeout) {
-  const ReadLocally read = std::bind_front(&AccessRegistry::value_of, this, env_.now() + timeout);
-  co_return co_await read_key(std::move(id), read);
+  const Instant deadline = env_.now() + timeout;
+  const ReadLocally read = std::bind_front(&AccessRegistry::value_of, this, deadline);
+  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await read_key(GatewayCredential::key_of(id), read));
+  if (key.rights->administrator()) co_return BucketPolicies().apply(std::move(key), id);
+  CO_ASSIGN_OR_RETURN(const SharedPolicies current, co_await policies(deadline - env_.now()));
+  co_return current->apply(std::move(key), id);
+}
+
+SharedPolicies AccessRegistry::renew_policies(const AccessRecords& records) {
+  return policies_ = std::make_shared<const BucketPolicies>(records, wall_now());
+}
+
+Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {
+  const Instant deadline = env_.now() + timeout;
+  if (policies_) {
+    const auto counter =
+        co_await records_.get(AccessRecords::key_of_counter(), std::min(timeout, kPoliciesCheckTimeout));
+    if (counter.is(Code::cancelled)) co_return Code::cancelled;
+    if (!counter.ok() || policies_->version() == (*counter ? (*counter)->version : 0)) co_return policies_;
+  }
+  CO_ASSIGN_OR_RETURN(const AccessRecords records, co_await read_all(deadline - env_.now()));
+  co_return renew_policies(records);
 }
 
 Task<Result<net::AccessKey>> AccessRegistry::read_key(std::string id, const ReadLocally& read) const {
@@ -209,7 +231,8 @@ Task<Result<net::AccessKey>> AccessRegistry::read_key(std::string id, const Read
   if (!key.user.empty())
     CO_RETURN_IF_ERROR(
         co_await read_into(found, AccessRecords::key_of_account(net::AccountKind::user, key.user), read));
-  if (const std::string tenant(tenant_of_account(key.user)); !tenant.empty())
+  if (const std::string tenant(key.user.empty() ? std::string_view(key.tenant) : tenant_of_account(key.user));
+      !tenant.empty())
     CO_RETURN_IF_ERROR(
         co_await read_into(found, AccessRecords::key_of_account(net::AccountKind::tenant, tenant), read));
   for (const auto& user : found.users)
@@ -224,7 +247,7 @@ std::vector<dht::Write> AccessRegistry::restoring(const net::AccessKey& key) con
   const KeyIdentity& identity = rights.identity();
   return writes_of_key({kAccessRecordFormat, key.secret, rights.label(), identity.rules, wall_now(),
                         rights.handle_secret(), key.login, std::nullopt, identity.user, identity.expires_ns,
-                        key.password});
+                        key.password, identity.user.empty() ? identity.tenant : std::string()});
 }
 
 Id AccessRegistry::traffic_partition_key() {

@@ -20,6 +20,8 @@ namespace vnetfs::node {
 inline constexpr std::uint32_t kTokenUsesMax = 1'000;
 inline constexpr Duration kTokenLifeMax = std::chrono::hours(24 * 365);
 
+class BucketPolicies;
+
 struct AccessKeyInfo {
   std::string id;
   std::string label;
@@ -57,7 +59,12 @@ class AccessRegistry {
   using Change = std::function<Status(AccessChanges&)>;
   Task<Result<bool>> change(Rights caller, Change apply, Duration timeout);
   Task<Status> revoke_key(std::string id, Duration timeout);
+  // With what bucket policies make of its rights. `id` may be that of a GatewayCredential.
   Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
+  // Reads the records only if they have changed. While they cannot be read, returns the last policies, if any.
+  Task<Result<std::shared_ptr<const BucketPolicies>>> policies(Duration timeout);
+  // For records that were just read.
+  std::shared_ptr<const BucketPolicies> renew_policies(const AccessRecords& records);
   // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
   // `not_leader` if this node has no replica of it.
   using ReadLocally = std::function<Task<Result<std::optional<ByteVector>>>(const dht::Key&)>;
@@ -99,6 +106,7 @@ class AccessRegistry {
   std::function<bool(const NodeId&)> is_member_ = [](const NodeId&) { return false; };
   Env& env_;
   dht::Records& records_;
+  std::shared_ptr<const BucketPolicies> policies_;
 };
 
 }  // namespace vnetfs::node

@@ -1,4 +1,5 @@
 #include "node/model/access/access_registry_adapter.h"
+#include "node/model/access/bucket_policies.h"
 
 #include <algorithm>
 
@@ -62,13 +63,13 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
     if (machine_key_ && id == AccessKeyText::id_of(*machine_key_)) co_return for_diagnostics(*machine_key_);
     found = co_await registry_.find_key(id, kUnknownKeyTimeout);
   }
-  if (found.ok()) known_.remember(id, *found);
+  if (found.ok() && is_credential_id(id)) known_.remember(id, *found);
   if (found.is(Code::not_found)) known_.forget(id);
   co_return found;
 }
 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::find_by_id_or_name(std::string text) {
-  if (text.empty() || text == recovery_key_id_) co_return Code::not_found;
+  if (text.empty() || text == recovery_key_id_ || GatewayCredential::parse(text)) co_return Code::not_found;
   // A known name also works while the records cannot be read.
   const auto known =
       std::ranges::find_if(known_.all(), [&text](const auto& each) { return each.second.login.name == text; });

@@ -142,7 +142,7 @@ bool needs_tokens(const net::PeerInfo& peer) {
 bool reads_everything(const net::PeerInfo& peer) {
   if (peer.role == net::Role::member) return true;
   const auto* rights = dynamic_cast<const Rights*>(peer.rights.get());
-  return rights && rights->allow(Permission::read, "/");
+  return rights && rights->allow_all(Permission::read, "/");
 }
 
 }  // namespace vnetfs::node

@@ -1,4 +1,5 @@
 #include "node/model/access/key_monitor.h"
+#include "node/model/access/bucket_policies.h"
 
 #include <algorithm>
 
@@ -25,10 +26,11 @@ Task<Status> KeyMonitor::check(std::string spared) {
   const std::set<std::string> here = connected_.all();
   CO_ASSIGN_OR_RETURN(AccessRecords current, co_await registry_.read_all(kKeyLookupTimeout));
   const std::int64_t now = registry_.wall_now();
+  const SharedPolicies policies = registry_.renew_policies(current);
   for (const std::string& id : here) {
-    const auto found = current.keys.find(id);
+    const auto found = current.keys.find(GatewayCredential::key_of(id));
     Result<net::AccessKey> key = Code::not_found;
-    if (found != current.keys.end()) key = current.resolve(found->second, now);
+    if (found != current.keys.end()) key = policies->apply(current.resolve(found->second, now), id);
     if (id == spared && (!key.ok() || key->expired)) {
       due_ = env_.now() + kConfirmInterval;
     } else {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "node/model/access/policy_limits.h"
 #include "node/model/schema/object_names.h"
 
 namespace vnetfs::node {
@@ -33,25 +34,47 @@ Rights link_rights_in(const std::vector<Xattr>& xattrs, Rights limit) {
 }
 
 bool restricts_nothing(const Rights& rights) {
-  return rights.allow(Permission::read, "/") && rights.allow(Permission::write, "/");
+  return rights.allow_all(Permission::read, "/") && rights.allow_all(Permission::write, "/");
+}
+
+std::vector<AccessRule> rules_marked(std::string_view mark, ByteView value, std::size_t max) {
+  std::vector<AccessRule> rules;
+  for (std::string_view text = as_text(value); !text.empty() && rules.size() < max;) {
+    const std::string_view one = text.substr(0, text.find('\0'));
+    text.remove_prefix(std::min(one.size() + 1, text.size()));
+    if (!one.starts_with(mark)) continue;
+    if (auto rule = parse_access_rule(one.substr(mark.size())); rule.ok()) rules.push_back(std::move(*rule));
+  }
+  return rules;
+}
+
+// Adds those of `rights`, if any. In place of too many, everything is denied.
+std::vector<AccessRule> denials_in(const std::vector<Xattr>& xattrs, const Rights* rights) {
+  std::vector<AccessRule> denials;
+  for (const Xattr& xattr : xattrs)
+    if (xattr.name == kLinkRightsAttribute)
+      std::ranges::move(rules_marked("-", xattr.value, kAccessRulesMax + 1), std::back_inserter(denials));
+  if (const PolicyLimits* limits = rights ? rights->policy_limits() : nullptr) {
+    for (const auto& [bucket, access] : limits->buckets) {
+      AccessRule rule{.prefix = bucket};
+      for (const Permission right : {Permission::read, Permission::write})
+        if (rights->allow_traversal(bucket) && limits->forbid_below(right, bucket))
+          rule.permissions |= static_cast<std::uint8_t>(right);
+      if (rule.permissions != 0 && std::ranges::count(denials, rule) == 0) denials.push_back(std::move(rule));
+    }
+  }
+  return denials.size() > kAccessRulesMax ? Rights::everything().rules() : denials;
 }
 
 }  // namespace
 
-Rights decode_link_rights(ByteView value) {
-  std::vector<AccessRule> rules;
-  for (std::string_view text = as_text(value); !text.empty() && rules.size() < kAccessRulesMax;) {
-    const std::size_t end = std::min(text.find('\0'), text.size());
-    if (auto rule = parse_access_rule(text.substr(0, end)); rule.ok()) rules.push_back(std::move(*rule));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
-  return Rights(std::move(rules));
-}
+Rights decode_link_rights(ByteView value) { return Rights(rules_marked("", value, kAccessRulesMax)); }
 
 void narrow_link_rights(std::vector<Xattr>& xattrs, const Rights& rights) {
   if (restricts_nothing(rights)) return;
   const Rights common = link_rights_in(xattrs, common_rights(rights, rights));
   std::string text;
+  for (const AccessRule& rule : denials_in(xattrs, &rights)) text.append("-").append(to_string(rule)) += '\0';
   for (const AccessRule& rule : common.rules()) {
     const std::string one = to_string(rule) + '\0';
     if (text.size() + one.size() <= kLinkRightsBytesMax) text += one;
@@ -66,7 +89,8 @@ void LinkRights::add(const Path& path, const Attributes& attributes) {
   if (std::ranges::find(attributes.xattrs, kLinkRightsAttribute, &Xattr::name) == attributes.xattrs.end()) return;
   const Rights limit =
       restrictions_.size() < kRestrictionsMax ? Rights::everything() : Rights(std::vector<AccessRule>());
-  restrictions_.push_back(Restriction{path.to_string(), link_rights_in(attributes.xattrs, limit)});
+  restrictions_.push_back(Restriction{path.to_string(), link_rights_in(attributes.xattrs, limit),
+                                      Rights(denials_in(attributes.xattrs, nullptr))});
 }
 
 Status LinkRights::follow(const Path& link, const Attributes& attributes, const LinkTarget& target) {
@@ -87,7 +111,7 @@ bool LinkRights::may_enter(const Path& path) const {
 bool LinkRights::permit(Permission permission, const Path& target) const {
   const std::string text = target.to_string();
   return std::ranges::all_of(restrictions_, [&](const Restriction& one) {
-    if (!one.rights.allow(permission, text)) return false;
+    if (!one.rights.allow(permission, text) || one.denied.allow(permission, text)) return false;
     // What is stored or moved through the link must not end up where the key can read it, unless it could before.
     return permission == Permission::read || (!one.rights.reveal(one.path, text) && !one.rights.reveal(text, one.path));
   });

@@ -14,6 +14,7 @@ namespace vnetfs::node {
 
 // Of a link, the rights that all keys which created or moved it have in common; of a directory, the same for the keys
 // which moved it. Rules as in "rw:/photos", each followed by a NUL. Without the attribute, nothing is restricted.
+// Rules that begin with "-" are for the buckets whose policies deny such a key anything.
 inline constexpr std::string_view kLinkRightsAttribute = "system.vortex.link-rights";
 
 // Removes from the attribute what `rights` does not permit.
@@ -39,6 +40,7 @@ class LinkRights {
   struct Restriction {
     std::string path;  // of the link or directory
     Rights rights;
+    Rights denied;  // by bucket policies, somewhere in these buckets
   };
   void add(const Path& path, const Attributes& attributes);
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "node/model/access/policy_limits.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/schema/path.h"
 
@@ -66,7 +67,29 @@ std::vector<AccessRule> common_rules(const std::vector<AccessRule>& one, const s
 
 Rights Rights::everything() { return Rights({AccessRule{.permissions = kPermissionsAll}}); }
 
+Rights Rights::with_policies(const std::vector<AccessRule>& granted, PolicyLimits limits) {
+  Rights rights = limits.own;
+  rights.rules_.insert(rights.rules_.end(), granted.begin(), granted.end());
+  rights.limits_ = std::make_shared<const PolicyLimits>(std::move(limits));
+  return rights;
+}
+
+const Rights& Rights::own() const { return limits_ ? limits_->own : *this; }
+const Rights& Rights::direct() const { return limits_ && limits_->direct ? *limits_->direct : *this; }
+
+bool Rights::allow_all(Permission permission, std::string_view path) const {
+  return allow(permission, path) && !(limits_ && limits_->forbid_below(permission, path));
+}
+
+bool Rights::allow_listing(std::string_view directory) const { return !limits_ || !limits_->forbid_listing(directory); }
+
+// A denied file may have had any name then.
+bool Rights::allow_snapshots(std::string_view directory) const {
+  return !limits_ || (own().allow(Permission::read, directory) && direct().allow_all(Permission::read, directory));
+}
+
 bool Rights::allow(Permission permission, std::string_view path) const {
+  if (limits_ && limits_->forbid(permission, path)) return false;
   auto permits = [&](const AccessRule& rule) { return rule.grants(permission) && covers(rule.prefix, path); };
   if (std::ranges::any_of(rules_, permits)) return true;
   if (permission == Permission::admin || permission == Permission::manage) return false;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -53,6 +54,8 @@ struct KeyIdentity {
   bool stands_for_user() const { return !user.empty() && rules.empty(); }
 };
 
+struct PolicyLimits;
+
 class Rights final : public net::AccessRights {
  public:
   explicit Rights(std::vector<AccessRule> rules, std::string label = std::string(), Id handle_secret = Id(),
@@ -62,9 +65,22 @@ class Rights final : public net::AccessRights {
         handle_secret_(handle_secret),
         identity_(std::move(identity)) {}
   static Rights everything();
+  // The rights `limits.own`, with what bucket policies add and withdraw.
+  static Rights with_policies(const std::vector<AccessRule>& granted, PolicyLimits limits);
 
   // True when a rule grants the permission for this path, which must be absolute and normalized.
   bool allow(Permission permission, std::string_view path) const;
+  // The same for everything below it, too, of which a bucket policy may deny a part.
+  bool allow_all(Permission permission, std::string_view path) const;
+  // For a readable directory: whether bucket policies leave it to the key to list it, and to read its snapshots.
+  bool allow_listing(std::string_view directory) const;
+  bool allow_snapshots(std::string_view directory) const;
+  // Null if no bucket policy concerns the key.
+  const PolicyLimits* policy_limits() const { return limits_.get(); }
+  // Without bucket policies.
+  const Rights& own() const;
+  // Of the key itself, if these are the rights of the gateway. They decide about paths that the request did not name.
+  const Rights& direct() const;
   // True when the path may be traversed because something below it is accessible.
   bool allow_traversal(std::string_view path) const;
   // True when moving or linking `from` to `to` would make something readable that is not readable now.
@@ -84,6 +100,7 @@ class Rights final : public net::AccessRights {
   std::string label_;
   Id handle_secret_;
   KeyIdentity identity_;
+  std::shared_ptr<const PolicyLimits> limits_;
 };
 
 // The rules that permit what both lists permit.

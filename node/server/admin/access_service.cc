@@ -3,6 +3,7 @@
 #include "base/deadline.h"
 #include "net/channel.h"
 #include "net/typed_handlers.h"
+#include "node/model/access/bucket_access.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
@@ -40,6 +41,10 @@ net::AccountReport account_report(const AccessRecords& records, net::AccountKind
 
 Task<Status> AccessService::change(Rights caller, AccessRegistry::Change apply, Instant deadline) {
   CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
+  co_return co_await commit(std::move(caller), std::move(apply), deadline);
+}
+
+Task<Status> AccessService::commit(Rights caller, AccessRegistry::Change apply, Instant deadline) {
   CO_ASSIGN_OR_RETURN(const bool demoted, co_await registry_.change(caller, std::move(apply), deadline - env_.now()));
   // A key that could administer the cluster could also let nodes join, which then knew the cluster secret.
   Status requested;
@@ -88,6 +93,12 @@ Task<Status> AccessService::answer(Rights caller, net::ChangeKeyRequest request,
   co_return co_await change(std::move(caller), std::move(apply), deadline);
 }
 
+Task<Status> AccessService::answer(Rights caller, net::ChangeBucketAccessRequest request, Instant deadline) {
+  CO_RETURN_IF_ERROR(check_manages_bucket(caller, request.bucket));
+  AccessRegistry::Change apply = [&request](AccessChanges& changes) { return changes.change_bucket(request); };
+  co_return co_await commit(std::move(caller), std::move(apply), deadline);
+}
+
 Task<Status> AccessService::answer(Rights caller, net::RevokeKeyRequest request, Instant deadline) {
   CO_ASSIGN_OR_RETURN(const std::string id, co_await registry_.id_for(request.id, deadline - env_.now()));
   AccessRegistry::Change apply = [&id](AccessChanges& changes) { return changes.revoke_key(id); };
@@ -121,10 +132,10 @@ Task<Result<net::ListAccountsResponse>> AccessService::answer(Rights caller, net
 }
 
 void AccessService::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::CreateKey, net::ListKeys, net::ChangeKey, net::RevokeKey, net::ChangeAccount, net::ListAccounts>(
-      [this](net::RequestContext context, auto request) {
-        return answer(rights_of_peer(*context.peer), std::move(request), context.deadline);
-      });
+  dispatcher.on<net::CreateKey, net::ListKeys, net::ChangeKey, net::RevokeKey, net::ChangeAccount, net::ListAccounts,
+                net::ChangeBucketAccess>([this](net::RequestContext context, auto request) {
+    return answer(rights_of_peer(*context.peer), std::move(request), context.deadline);
+  });
   dispatcher.on<net::AnnounceAccess>(
       [this](net::RequestContext, net::AnnounceAccessRequest) { return monitor_.check(); });
 }

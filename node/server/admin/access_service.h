@@ -25,11 +25,14 @@ class AccessService {
   Task<Result<net::CreateKeyResponse>> answer(Rights caller, net::CreateKeyRequest request, Instant deadline);
   Task<Result<net::ListKeysResponse>> answer(Rights caller, net::ListKeysRequest request, Instant deadline);
   Task<Status> answer(Rights caller, net::ChangeKeyRequest request, Instant deadline);
+  Task<Status> answer(Rights caller, net::ChangeBucketAccessRequest request, Instant deadline);
   Task<Status> answer(Rights caller, net::RevokeKeyRequest request, Instant deadline);
   Task<Status> answer(Rights caller, net::ChangeAccountRequest request, Instant deadline);
   Task<Result<net::ListAccountsResponse>> answer(Rights caller, net::ListAccountsRequest request, Instant deadline);
   // Returns when the members that respond have applied the change.
   Task<Status> change(Rights caller, AccessRegistry::Change apply, Instant deadline);
+  // The same for a caller that need not manage any key.
+  Task<Status> commit(Rights caller, AccessRegistry::Change apply, Instant deadline);
 
   Env& env_;
   dht::Membership& membership_;

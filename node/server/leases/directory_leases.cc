@@ -94,6 +94,8 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_ASSIGN_OR_RETURN(const Namespace::Base found,
                       co_await names.find_directory(caller, std::move(request.directory), Permission::write, timeout));
   if (!caller.may(Permission::read, found.path)) co_return caller.denied("read", found.path);
+  if (!caller.may_all(Permission::read, found.path) || !caller.may_all(Permission::write, found.path))
+    co_return not_leased("a bucket policy restricts the directory");
   if (is_among_versions(found.path)) co_return not_leased("the directory has versions of objects");
   net::LeaseDirectoryResponse response;
   CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
@@ -138,6 +140,7 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names.resolve(caller, path, Permission::write, FollowSymlinks::no, left()));
   if (!at.root()) co_return Error(Code::invalid_argument, "not the handle of a directory");
+  if (!caller.may_all(Permission::write, at.path)) co_return caller.denied("write", at.path);
   addition.directory = at;
   if (!addition.changes.empty()) {
     const std::optional<Ancestors> unknown;

@@ -14,7 +14,16 @@ bool Caller::may(Permission permission, const Path& path) const {
   return rights && rights->allow(permission, path.to_string());
 }
 
+bool Caller::may_all(Permission permission, const Path& path) const {
+  return rights && rights->allow_all(permission, path.to_string());
+}
+
+Status Caller::check_listing(const Path& directory) const {
+  return rights->allow_listing(directory.to_string()) ? Status() : denied("list", directory);
+}
+
 bool Caller::has_same_rights_everywhere() const {
+  if (rights && rights->policy_limits()) return false;
   auto at_root = [](const AccessRule& rule) { return rule.prefix == "/"; };
   // A key that may only write can read unfinished uploads.
   return !rights || (std::ranges::all_of(rights->rules(), at_root) && rights->allow(Permission::read, "/"));

@@ -26,6 +26,10 @@ struct Caller {
   // A member acting on its own behalf, with all permissions.
   static Caller root();
   bool may(Permission permission, const Path& path) const;
+  // With everything below it, of which a bucket policy may deny a part.
+  bool may_all(Permission permission, const Path& path) const;
+  // For a directory that it may read.
+  Status check_listing(const Path& directory) const;
   std::string share() const { return net::share_of(rights.get(), key); }
   bool belongs_to_tenant() const { return rights && !rights->tenant().empty(); }
   bool has_same_rights_everywhere() const;

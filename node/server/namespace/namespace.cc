@@ -1,6 +1,7 @@
 #include "node/server/namespace/namespace.h"
 
 #include "base/bounded_tasks.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/snapshot.h"
@@ -123,8 +124,8 @@ Task<Result<SmallFile>> Namespace::read_small(Caller caller, std::string path, D
 
 Task<Result<Listing>> Namespace::list(Caller caller, std::string path, std::string after, std::size_t max,
                                       Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Base directory,
-                      co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
+  CO_ASSIGN_OR_RETURN(Base directory, co_await find_directory(caller, std::move(path), Permission::read, timeout));
+  CO_RETURN_IF_ERROR(caller.check_listing(directory.path));
   co_return co_await tree_.list(directory.id, std::move(after), max, timeout);
 }
 
@@ -132,7 +133,8 @@ Task<Result<DetailedListing>> Namespace::list_details(Caller caller, std::string
                                                       std::size_t max, Duration timeout, bool recalls) {
   ListOptions how;
   how.hold = caller.lease;
-  CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(std::move(caller), std::move(path), Permission::read, timeout));
+  CO_ASSIGN_OR_RETURN(Base at, co_await find_directory(caller, std::move(path), Permission::read, timeout));
+  CO_RETURN_IF_ERROR(caller.check_listing(at.path));
   const LeaseReader reader = LeaseReader::for_listing(tree_.env().now(), recalls ? timeout : Duration(0));
   DetailedListing out;
   // A caller continues after the last name of a page, so only the last page may be empty.
@@ -210,7 +212,7 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
     const bool of_uploads = i + 2 == parsed.names.size() && parsed.names[i] == kUploadsDirectory;
     const bool forbidden = !of_uploads && !caller.may(Permission::create, upper);
     // A key does not imply its bucket.
-    if (forbidden || (i == 0 && !usual.xattrs.empty())) {
+    if (forbidden || (!usual.xattrs.empty() && upper.to_string().size() <= bucket_of_path(parsed.to_string()).size())) {
       unmade = forbidden;
       co_await enter(directory, parsed.names[i], change.timeout);
       continue;

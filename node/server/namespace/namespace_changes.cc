@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "base/backoff.h"
+#include "node/model/access/policy_limits.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/schema/inheritance.h"
 #include "node/model/schema/object_names.h"
@@ -184,6 +185,13 @@ Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, 
   co_return co_await tree.restore(std::move(*record), std::move(at), change);
 }
 
+// Moving a directory from or to there would evade a bucket policy.
+bool is_partly_denied(const Caller& caller, const Path& path) {
+  const PolicyLimits* limits = caller.rights->policy_limits();
+  auto denied = [&](Permission right) { return limits->forbid_below(right, path.to_string()); };
+  return limits && (denied(Permission::read) || denied(Permission::write) || denied(Permission::manage));
+}
+
 Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::string path, const Change& change,
                                 const std::string& to, RenameOptions options) {
   CO_ASSIGN_OR_RETURN(Resolved from, co_await names.resolve_name(caller, std::move(path), change.timeout));
@@ -196,7 +204,11 @@ Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::str
   options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
   // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
   // of a directory. What others store in it after a move must not become readable through them.
-  const Status exposed = caller.check_exposure(at.path, from.path);
+  Status exposed = caller.check_exposure(at.path, from.path);
+  // A directory takes its versions and snapshots along, which a policy does not grant.
+  const bool reveals_past = caller.rights->own().reveal(from.path.to_string(), at.path.to_string());
+  if (reveals_past || is_partly_denied(caller, from.path) || is_partly_denied(caller, at.path))
+    exposed = caller.denied("move", from.path);
   options.files_only = !exposed.ok();
   if (permits_other_name(caller, at.path, change.only_if.other_name)) options.other_name = change.only_if.other_name;
   if (options.exchange) CO_RETURN_IF_ERROR(exposed);
@@ -280,7 +292,8 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
   if (attributes.imported_owner && caller.uid != 0) attributes.uid = attributes.gid = std::nullopt;
   if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->copies()));
   const Path everything;
-  const bool unrestricted = caller.may(Permission::read, everything) && caller.may(Permission::write, everything);
+  const bool unrestricted =
+      caller.may_all(Permission::read, everything) && caller.may_all(Permission::write, everything);
   if (!unrestricted && std::ranges::count(attributes.xattrs_gone, kLinkRightsAttribute) > 0)
     co_return Error(Code::permission_denied,
                     "permission denied: removing " + std::string(kLinkRightsAttribute) + " requires a key with rw:/");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/object_places.h"
@@ -16,8 +17,8 @@ bool is_draft_of_all(const ObjectLock& lock, const NamespacePlan& plan, const Cl
   return lock.is_draft(now) && std::ranges::all_of(plan.targets(), writes_it);
 }
 
-// Nothing if there is no such file.
-Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::string text) {
+// Nothing if there is no such entry.
+Task<Result<std::optional<Slot>>> slot_by_path(TreeTransaction& tx, std::string text) {
   const Result<Path> path = Path::parse(text);
   if (!path.ok()) co_return std::nullopt;
   Result<Slot> slot = Slot{.entry = entry_of(EntryKind::directory, kRootDirectory, FileType::directory)};
@@ -28,7 +29,13 @@ Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::
     if (slot.is(Code::not_found) || (slot.ok() && !slot->exists())) co_return std::nullopt;
     if (!slot.ok()) co_return slot.error();
   }
-  if (slot->entry.type != FileType::regular) co_return std::nullopt;
+  co_return std::move(*slot);
+}
+
+// Nothing if there is no such file.
+Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::string text) {
+  CO_ASSIGN_OR_RETURN(std::optional<Slot> slot, co_await slot_by_path(tx, std::move(text)));
+  if (!slot || slot->entry.type != FileType::regular) co_return std::nullopt;
   auto loaded = co_await tx.load_inode(std::move(*slot));
   if (loaded.is(Code::stale)) co_return std::nullopt;
   CO_RETURN_IF_ERROR(loaded);
@@ -37,10 +44,9 @@ Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::
 
 // Elsewhere, no client would look for a file among the noncurrent versions.
 Task<Result<bool>> is_in_bucket_with_versions(TreeTransaction& tx, const Path& path) {
-  if (path.names.size() < 2) co_return false;
-  CO_ASSIGN_OR_RETURN(const Slot bucket, co_await tx.find(kRootDirectory, path.names.front()));
-  if (!bucket.exists() || bucket.entry.kind != EntryKind::directory) co_return false;
-  CO_ASSIGN_OR_RETURN(const auto header, co_await read_directory_header(tx.records(), bucket.entry.id, tx.left()));
+  CO_ASSIGN_OR_RETURN(const auto bucket, co_await slot_by_path(tx, std::string(bucket_of_path(path.to_string()))));
+  if (!bucket || bucket->entry.kind != EntryKind::directory) co_return false;
+  CO_ASSIGN_OR_RETURN(const auto header, co_await read_directory_header(tx.records(), bucket->entry.id, tx.left()));
   co_return std::ranges::count(header.value.attributes.xattrs, kVersioningAttribute, &Xattr::name) > 0;
 }
 

@@ -140,6 +140,8 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   }
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree_.entry(at.directory.id, at.name, timeout));
   if (!entry) co_return Code::not_found;
+  if (entry->kind == EntryKind::directory && !caller.may_all(Permission::write, at.path))
+    co_return caller.denied("remove everything in", at.path);
   // A slash behind a symbolic link must not remove the directory to which it leads.
   if (at.wants_directory && entry->kind != EntryKind::directory) co_return Code::not_directory;
   CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, timeout));

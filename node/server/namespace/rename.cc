@@ -91,7 +91,8 @@ Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, Re
   const bool directory = is_directory(from), onto_directory = is_directory(to);
   if (directory && options.files_only)
     return Error(Code::permission_denied,
-                 "permission denied: a directory can only be moved to where this access key may read, too");
+                 "permission denied: a directory can only be moved to where this access key may read, too, and only if "
+                 "no bucket policy restricts its contents");
   if (options.no_replace && to.exists()) return Code::exists;
   if (options.exchange && !to.exists()) return Code::not_found;
   const bool into_itself = directory && contains(paths.to, from.entry.id);

@@ -16,6 +16,14 @@ bool leads_into_upload(const Path& named, const Path& found) {
   return !upload_id_in(to).empty() && upload_id_in(to) != upload_id_in(from);
 }
 
+// The gateway has evaluated the bucket policy for the name of the link, not for its target.
+bool may_follow_to(const Rights& rights, Permission right, const Path& target) {
+  if (&rights.direct() == &rights) return true;
+  const std::string path = target.to_string();
+  return rights.direct().allow(right == Permission::read ? right : Permission::write, path) &&
+         rights.direct().allow_listing(path);
+}
+
 }  // namespace
 
 // The state of a path resolution: the directories passed, and the components to come. The first directory is the root
@@ -202,7 +210,8 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
     Path unknown;
     Id directory;
     const std::string_view digits = rest.substr(kDirectoryIdPrefix.size(), 2 * Id::kSize);
-    if (!caller.may(Permission::read, unknown) || !caller.may(right, unknown) || !from_hex(digits, directory.bytes))
+    if (!caller.may(Permission::read, unknown) || !caller.may(right, unknown) || caller.rights->policy_limits() ||
+        !from_hex(digits, directory.bytes))
       co_return Error(Code::invalid_path,
                       "a path of more than " + std::to_string(kPathMax) + " bytes requires a key for /");
     rest.remove_prefix(kDirectoryIdPrefix.size() + digits.size());
@@ -228,6 +237,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   if (right != Permission::read) resolved.above = walk.ids_from_root();
   if (resolved.links && !resolved.links->permit(right, resolved.path)) co_return LinkRights::denied(whole);
   if (resolved.path.names != whole.names && !caller.may(right, resolved.path)) co_return denied(whole);
+  if (walk.links > 0 && !may_follow_to(*caller.rights, right, resolved.path)) co_return denied(whole);
   if (walk.links > 0 && leads_into_upload(whole, resolved.path)) co_return denied(whole);
   resolved.caller = std::move(caller);
   co_return resolved;

@@ -49,7 +49,7 @@ class StoredNodes final : public chunker::NodeSource {
 Task<Status> FileService::check_manifest(const Caller& caller, chunker::Manifest manifest, UploadKey upload,
                                          Duration timeout) {
   const Path everything;
-  if (caller.may(Permission::read, everything)) co_return Status();
+  if (caller.may_all(Permission::read, everything)) co_return Status();
   StoredNodes stored(chunks_, edited_nodes_, upload.id, timeout);
   Instant renewed = env_.now();
   ManifestWalk walk(env_, stored,

@@ -19,6 +19,19 @@ Status may_create(const Caller& caller) {
   return Status();
 }
 
+// Unlike a rule, a policy can deny a part of a tree. Leaving entries out would make them look deleted.
+Status apply_bucket_policies(const Caller& caller, Path path, const TreeQuery& query, TreePage& page) {
+  const std::size_t top = path.names.size();
+  path.names.insert(path.names.end(), query.after.begin(), query.after.end());
+  for (TreeListed& listed : page.entries) {
+    path.names.resize(top + listed.depth);
+    RETURN_IF_ERROR(caller.check_listing(path));
+    path.names.push_back(listed.name);
+    if (listed.content && !caller.may(Permission::read, path)) listed.content.reset();
+  }
+  return Status();
+}
+
 }  // namespace
 
 bool FileService::may_be_snapshot(const std::string& path) const {
@@ -29,6 +42,8 @@ Task<Result<FileService::ReadAt>> FileService::read_at(Caller caller, std::strin
   ReadAt at{.names = &names_};
   if (may_be_snapshot(path)) {
     CO_ASSIGN_OR_RETURN(auto place, co_await options_.snapshots->find(caller, path, Permission::read, timeout));
+    if (place && !caller.rights->allow_snapshots(place->directory.path.to_string()))
+      co_return caller.denied("read the snapshots of", place->directory.path);
     if (place && place->name.empty()) {
       at.list_of = place->directory.id;
       co_return at;
@@ -63,13 +78,15 @@ Task<Result<DetailedListing>> FileService::list_details(Caller caller, std::stri
   co_return co_await at.names->list_details(std::move(caller), std::move(at.path), std::move(after), max, timeout);
 }
 
-// Permissions apply to everything below a path, so those for the listed directory are enough.
 Task<Result<TreePage>> FileService::list_tree(Caller caller, std::string path, TreeQuery query, Duration timeout) {
   CO_ASSIGN_OR_RETURN(ReadAt at, co_await read_at(caller, path, timeout));
   if (!at.list_of) {
     CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
                         co_await at.names->find_directory(caller, std::move(at.path), Permission::read, timeout));
-    co_return co_await node::list_tree(at.names->tree(), directory.id, std::move(query), timeout);
+    CO_RETURN_IF_ERROR(caller.check_listing(directory.path));
+    CO_ASSIGN_OR_RETURN(TreePage page, co_await node::list_tree(at.names->tree(), directory.id, query, timeout));
+    if (caller.rights->policy_limits()) CO_RETURN_IF_ERROR(apply_bucket_policies(caller, directory.path, query, page));
+    co_return page;
   }
   // The snapshots of a directory: a page has the rest of one of them, or the name of the next.
   const std::string snapshot = query.after.empty() ? std::string() : query.after.front();
@@ -123,7 +140,7 @@ Task<Result<bool>> FileService::remove_snapshot(Caller caller, std::string path,
                       co_await options_.snapshots->find(caller, std::move(path), Permission::create, change.timeout));
   if (!place) co_return false;
   if (!directory || place->name.empty() || place->rest != "/") co_return snapshots_are_read_only();
-  if (!caller.may(Permission::manage, place->directory.path))
+  if (!caller.may_all(Permission::manage, place->directory.path))
     co_return caller.cannot_manage("delete snapshots", place->directory.path);
   if (caller.belongs_to_tenant())
     co_return Error(Code::permission_denied,

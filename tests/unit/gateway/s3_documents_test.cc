@@ -6,7 +6,6 @@
 #include "node/gateway/objects/version_label.h"
 #include "node/gateway/s3/form_policy.h"
 #include "node/gateway/s3/lifecycle_rules.h"
-#include "node/gateway/s3/public_policy.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;
@@ -119,14 +118,6 @@ TEST_CASE("the policy of a form must permit each field") {
   EXPECT(check(R"({"bucket": "b"})", 0).is(Code::permission_denied));
   EXPECT(check(both + R"(, ["eq", "$key", "up/2"])", 0).is(Code::permission_denied));
   EXPECT(check(both + R"(, ["ends-with", "$key", "1"])", 0).is(Code::bad_message));
-}
-
-TEST_CASE("a policy that restricts what is public is refused") {
-  std::string policy = public_policy("b", PublicAccess::objects);
-  EXPECT(read_public_policy(policy, "b").ok());
-  EXPECT(read_public_policy(policy, "c").is(Code::unsupported));
-  EXPECT(read_public_policy(policy.insert(policy.size() - 3, R"(,"Condition":{})"), "b").is(Code::unsupported));
-  EXPECT(read_public_policy("[", "b").is(Code::bad_message));
 }
 
 TEST_CASE("ranges that would multiply a file are ignored") {

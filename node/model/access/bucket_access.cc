@@ -1,0 +1,248 @@
+#include "node/model/access/bucket_access.h"
+
+#include <algorithm>
+#include <set>
+
+#include "node/model/access/access_key.h"
+#include "node/model/access/bucket_paths.h"
+#include "node/model/access/policy_document.h"
+#include "node/model/schema/path.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+static_assert(BucketRecord::kFormat == kAccessRecordFormat);
+
+constexpr std::uint8_t bit_of(Permission permission) { return static_cast<std::uint8_t>(permission); }
+
+constexpr ActionSet actions_that_need(char right) {
+  return actions_where([right](const S3Action& action) { return action.needs.find(right) != std::string_view::npos; });
+}
+constexpr std::pair<Permission, ActionSet> kActionsByRight[] = {{Permission::read, actions_that_need('r')},
+                                                                {Permission::write, actions_that_need('w')},
+                                                                {Permission::manage, actions_that_need('m')},
+                                                                {Permission::admin, actions_that_need('a')}};
+
+bool is_normal_path(const std::string& text) {
+  const auto path = Path::parse(text);
+  return path.ok() && path->to_string() == text;
+}
+
+PolicyStatement for_everyone(ActionSet actions) {
+  return {.principals = {"*"}, .actions = actions, .resources = {"*"}};
+}
+
+// The lists of objects count only as far as that of the bucket goes, since setting them takes no right to manage.
+std::vector<PolicyStatement> statements_of_acl(const std::string& acl) {
+  if (acl.empty()) return {};
+  const PolicyCondition signed_in{.key = "aws:principaltype", .values = {"User"}};
+  PolicyStatement bucket = for_everyone(action_named("ListBucket") | action_named("GetBucketLocation"));
+  if (acl == "public-read-write")
+    bucket.actions |= action_named("ListBucketMultipartUploads") | action_named("PutObject") |
+                      action_named("DeleteObject") | action_named("AbortMultipartUpload");
+  PolicyStatement open = for_everyone(action_named("GetObject")), for_keys = open;
+  open.conditions = {{.key = std::string(kObjectAclKey), .values = {"public-read", "public-read-write"}}};
+  for_keys.conditions = {{.key = std::string(kObjectAclKey), .values = {"authenticated-read"}}, signed_in};
+  if (acl == "authenticated-read")
+    for (PolicyStatement* each : {&bucket, &open}) each->conditions.push_back(signed_in);
+  return {bucket, open, for_keys};
+}
+
+std::vector<PolicyStatement> statements_of_policy(const std::string& text, const std::string& bucket) {
+  if (text.empty()) return {};
+  auto statements = parse_bucket_policy(text, bucket);
+  if (statements.ok()) return std::move(*statements);
+  // A later version has stored it.
+  PolicyStatement nothing = for_everyone(~ActionSet(0));
+  nothing.denies = true;
+  return {nothing};
+}
+
+// The gateway reads for every request, so an author who may not read grants nothing.
+ActionSet grantable_with(const Rights& rights, const std::string& bucket) {
+  if (!rights.allow(Permission::manage, bucket) || !rights.allow(Permission::read, bucket)) return 0;
+  return ~actions_that_need('a') & ~(rights.allow(Permission::write, bucket) ? 0 : actions_that_need('w'));
+}
+
+Rights rights_of_author(const AccessRecords& records, const AuthoredText& text, std::int64_t now_ns) {
+  if (text.user.empty() && text.key.empty()) return Rights::everything();
+  KeyRecord key{.rules = text.rules, .user = text.user};
+  if (const auto found = records.keys.find(text.key); found != records.keys.end()) key = found->second;
+  return static_cast<const Rights&>(*records.resolve(key, now_ns).rights);
+}
+
+// The rules of a user's key limit all that the user may do.
+std::vector<AccessRule> within_key(const KeyIdentity* who, std::vector<AccessRule> rules) {
+  return who && !who->user.empty() && !who->rules.empty() ? common_rules(who->rules, rules) : rules;
+}
+
+Result<AuthoredText> authored(const Rights& caller, const std::string& bucket, const std::string& text,
+                              const std::vector<PolicyStatement>& statements, bool blocks_public) {
+  for (const PolicyStatement& each : statements) {
+    if (blocks_public && each.is_public())
+      return Error(Code::permission_denied, "the public access block of the bucket forbids to make it public");
+    if (!each.denies && (each.actions & ~actions_that_need('a') & ~grantable_with(caller.own(), bucket)) != 0)
+      return Error(Code::permission_denied,
+                   "granting access requires the right r for the bucket, and w to permit changes");
+  }
+  const KeyIdentity& author = caller.identity();
+  if (caller.administer()) return AuthoredText{.text = text};
+  if (author.user.empty()) return AuthoredText{.text = text, .key = author.key};
+  return AuthoredText{.text = text, .user = author.user, .rules = author.rules};
+}
+
+Status change_bucket_record(const Rights& caller, const net::ChangeBucketAccessRequest& request, BucketRecord& record) {
+  if (record.directory != request.directory) record = {.directory = request.directory, .public_key = record.public_key};
+  if (request.block || request.removes_block) record.block = request.block;
+  const net::PublicAccessBlock block = record.block.value_or(net::PublicAccessBlock());
+  const std::string& bucket = request.bucket;
+  if (const auto& text = request.policy) {
+    if (!text->empty()) RETURN_IF_ERROR(parse_bucket_policy(*text, bucket));
+    ASSIGN_OR_RETURN(record.policy,
+                     authored(caller, bucket, *text, statements_of_policy(*text, bucket), block.block_policy));
+  }
+  if (const auto& acl = request.acl) {
+    if (!acl->empty() && !is_public_acl(*acl))
+      return Error(Code::invalid_argument, "there is no such access control list");
+    ASSIGN_OR_RETURN(record.acl, authored(caller, bucket, *acl, statements_of_acl(*acl), block.block_acls));
+  }
+  return Status();
+}
+
+Status check_bucket_records(const AccessRecords& records, std::string_view tenant) {
+  std::size_t count = 0, bytes = 0;
+  for (const auto& [path, record] : records.buckets) {
+    if (tenant_of_path(path) != tenant) continue;
+    ++count;
+    bytes += encode(record).size();
+  }
+  if (count <= kBucketRecordsMax && bytes <= kBucketRecordsBytesMax) return Status();
+  return Error(Code::invalid_argument,
+               "at most " + std::to_string(kBucketRecordsMax) + " buckets can have policies, with 2 MiB together");
+}
+
+}  // namespace
+
+std::uint8_t permissions_for(ActionSet actions) {
+  std::uint8_t permissions = 0;
+  for (const auto& [right, needing] : kActionsByRight)
+    if ((actions & needing) != 0) permissions |= bit_of(right);
+  return permissions;
+}
+
+bool allow_each(const Rights& rights, std::uint8_t permissions, std::string_view path) {
+  return std::ranges::all_of(kActionsByRight, [&](const auto& each) {
+    return (permissions & bit_of(each.first)) == 0 || rights.allow(each.first, path);
+  });
+}
+
+BucketAccess::BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns)
+    : path(bucket), record(records.buckets.at(bucket)) {
+  auto add = [&](std::vector<PolicyStatement> all, const AuthoredText& source, bool without_public) {
+    const ActionSet grantable = grantable_with(rights_of_author(records, source, now_ns), path);
+    for (PolicyStatement& each : all) {
+      if (!each.denies) each.actions &= grantable;
+      if (each.actions != 0 && !(without_public && each.is_public())) statements.push_back(std::move(each));
+    }
+  };
+  const net::PublicAccessBlock block = record.block.value_or(net::PublicAccessBlock());
+  const auto key = records.keys.find(record.public_key);
+  if (key != records.keys.end()) public_key = records.resolve(key->second, now_ns);
+  if (public_key && public_key->expired) public_key.reset();
+  add(statements_of_policy(record.policy.text, path), record.policy, block.restrict_buckets || !public_key);
+  add(statements_of_acl(record.acl.text), record.acl, block.ignore_acls || !public_key);
+}
+
+Applies BucketAccess::denies(PolicyQuestion question) const {
+  question.bucket = std::string_view(path).substr(path.rfind('/') + 1);
+  Applies result = Applies::no;
+  for (const PolicyStatement& each : statements)
+    if (each.denies) result = std::max(result, each.applies(question));
+  return result;
+}
+
+Applies BucketAccess::grants(PolicyQuestion question, PublicGrants everyone) const {
+  question.bucket = std::string_view(path).substr(path.rfind('/') + 1);
+  Applies result = Applies::no;
+  for (const PolicyStatement& each : statements)
+    if (!each.denies && (everyone == PublicGrants::yes || !each.allows_everyone()))
+      result = std::max(result, each.applies(question));
+  return result;
+}
+
+bool BucketAccess::is_public() const { return std::ranges::any_of(statements, &PolicyStatement::is_public); }
+
+bool BucketAccess::concerns(const KeyIdentity& who) const {
+  auto names = [&who](const PolicyStatement& each) { return each.names(&who) && !each.allows_everyone(); };
+  return who.tenant == tenant_of_path(path) && std::ranges::any_of(statements, names);
+}
+
+std::vector<AccessRule> BucketAccess::granted_rules(const KeyIdentity* who, PublicGrants everyone) const {
+  std::set<std::string> prefixes;
+  for (const PolicyStatement& each : statements) {
+    if (each.denies || !each.names(who)) continue;
+    for (const std::string& resource : each.resources) {
+      std::string prefix = with_variables(resource, who).value_or(std::string());
+      prefix.erase(0, prefix.find('/') + 1);
+      prefix.resize(prefix.rfind('/', prefix.find_first_of("*?")) + 1);
+      if (prefixes.size() < kAccessRulesMax) prefixes.insert(std::move(prefix));
+    }
+  }
+  std::vector<AccessRule> rules;
+  for (const std::string& prefix : prefixes) {
+    auto granted = [&](std::string_view action) {
+      return grants({.who = who, .actions = action_named(action), .key = prefix, .open = true}, everyone) ==
+             Applies::yes;
+    };
+    AccessRule rule{.prefix = path + "/" + prefix};
+    rule.prefix.pop_back();
+    // The gateway, which alone serves everyone, checks listings itself.
+    if (granted("GetObject") && (everyone == PublicGrants::yes || granted("ListBucket")))
+      rule.permissions |= bit_of(Permission::read);
+    if (granted("PutObject"))
+      rule.permissions |= bit_of(granted("DeleteObject") ? Permission::write : Permission::create);
+    if (rule.permissions != 0 && is_normal_path(rule.prefix)) rules.push_back(std::move(rule));
+  }
+  return within_key(who, std::move(rules));
+}
+
+std::vector<AccessRule> BucketAccess::gateway_rules(const KeyIdentity* who, std::uint8_t permissions) const {
+  ActionSet actions = 0;
+  for (const PolicyStatement& each : statements)
+    if (!each.denies && each.names(who)) actions |= each.actions | action_named("GetObject");
+  permissions &= permissions_for(actions);
+  if (permissions == 0) return {};
+  return within_key(who, {AccessRule{path, permissions}});
+}
+
+Status check_manages_bucket(const Rights& caller, const std::string& bucket) {
+  if (!is_normal_path(bucket) || !is_bucket_path(bucket)) return Error(Code::invalid_path, "not the path of a bucket");
+  if (caller.own().allow(Permission::manage, bucket)) return Status();
+  return Error(Code::permission_denied, "changing the access to a bucket requires the right m (manage) for it");
+}
+
+Status change_bucket_access(AccessRecords& records, const Rights& caller, const net::ChangeBucketAccessRequest& request,
+                            Random& random, std::int64_t now_ns) {
+  const std::string& bucket = request.bucket;
+  RETURN_IF_ERROR(check_manages_bucket(caller, bucket));
+  BucketRecord& record = records.buckets[bucket];
+  RETURN_IF_ERROR(change_bucket_record(caller, request, record));
+  const bool open = !record.acl.text.empty() || std::ranges::any_of(statements_of_policy(record.policy.text, bucket),
+                                                                    &PolicyStatement::allows_everyone);
+  const bool publishes = !request.policy.value_or("").empty() || !request.acl.value_or("").empty();
+  if (!open) records.keys.erase(std::exchange(record.public_key, std::string()));
+  if (open && publishes && !records.keys.contains(record.public_key)) {
+    KeyRecord key{.secret = net::Secret::random(random),
+                  .label = "public bucket " + bucket,
+                  .created_ns = now_ns,
+                  .handle_secret = random.id()};
+    key.tenant = tenant_of_path(bucket);
+    record.public_key = AccessKeyText::id_of(key.secret);
+    records.keys[record.public_key] = std::move(key);
+  }
+  if (record.policy.text.empty() && record.acl.text.empty() && !record.block) records.buckets.erase(bucket);
+  return check_bucket_records(records, tenant_of_path(bucket));
+}
+
+}  // namespace vnetfs::node

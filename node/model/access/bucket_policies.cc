@@ -1,0 +1,76 @@
+#include "node/model/access/bucket_policies.h"
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "node/model/access/tenant_names.h"
+
+namespace vnetfs::node {
+
+std::optional<GatewayCredential> GatewayCredential::parse(const std::string& id) {
+  const std::size_t colon = id.find(':');
+  if (colon == std::string::npos) return std::nullopt;
+  GatewayCredential credential{id.substr(0, colon),
+                               static_cast<std::uint8_t>(policy_number(id.substr(colon + 1)).value_or(0))};
+  if (!is_credential_id(credential.key) || credential.id() != id) return std::nullopt;
+  return credential;
+}
+
+// The handles of a credential are signed with an HMAC of its id, which must be another one.
+net::Secret GatewayCredential::secret(const Rights& of_key) const {
+  return *net::Secret::from_bytes(
+      hmac_sha256(of_key.handle_secret().bytes, as_bytes("gateway credential " + id())).bytes);
+}
+
+BucketPolicies::BucketPolicies(const AccessRecords& records, std::int64_t now_ns) : version_(records.version) {
+  for (const auto& [path, record] : records.buckets) {
+    buckets_[path] = std::make_shared<const BucketAccess>(records, path, now_ns);
+    if (!record.public_key.empty()) public_keys_[record.public_key] = path;
+  }
+  for (const auto& [name, user] : records.users) users_[{std::string(tenant_of_account(name)), user.id}] = name;
+}
+
+const BucketAccess* BucketPolicies::find(std::string_view bucket) const {
+  const auto found = buckets_.find(bucket);
+  return found == buckets_.end() ? nullptr : found->second.get();
+}
+
+std::string BucketPolicies::user_with(std::uint32_t uid, std::string_view tenant) const {
+  const auto found = users_.find({std::string(tenant), uid});
+  return found != users_.end() ? found->second : std::string();
+}
+
+PolicyLimits BucketPolicies::limits_for(const Rights& own) const {
+  PolicyLimits limits{.own = own};
+  if (const auto bucket = public_keys_.find(own.identity().key); bucket != public_keys_.end()) {
+    limits.anonymous = true;
+    limits.buckets.insert(*buckets_.find(bucket->second));
+  } else if (!own.administer()) {
+    for (const auto& each : buckets_)
+      if (tenant_of_path(each.first) == own.identity().tenant) limits.buckets.insert(each);
+  }
+  return limits;
+}
+
+net::AccessKey BucketPolicies::apply(net::AccessKey key, const std::string& credential) const {
+  const Rights& own = static_cast<const Rights&>(*key.rights);
+  const auto gateway = GatewayCredential::parse(credential);
+  if (gateway) key.secret = gateway->secret(own);
+  if (key.expired || buckets_.empty()) return key;
+  PolicyLimits limits = limits_for(own);
+  const KeyIdentity* who = limits.anonymous ? nullptr : &own.identity();
+  if (!gateway) std::erase_if(limits.buckets, [who](const auto& each) { return !who || !each.second->concerns(*who); });
+  if (limits.buckets.empty()) return key;
+  std::vector<AccessRule> granted, for_gateway;
+  for (const auto& [path, bucket] : limits.buckets) {
+    std::ranges::move(bucket->granted_rules(who, gateway ? PublicGrants::yes : PublicGrants::no),
+                      std::back_inserter(granted));
+    if (gateway) std::ranges::move(bucket->gateway_rules(who, gateway->permissions), std::back_inserter(for_gateway));
+  }
+  Rights rights = Rights::with_policies(granted, std::move(limits));
+  if (gateway) rights = Rights::with_policies(for_gateway, PolicyLimits{.own = rights.own(), .direct = rights});
+  key.rights = std::make_shared<const Rights>(std::move(rights));
+  return key;
+}
+
+}  // namespace vnetfs::node

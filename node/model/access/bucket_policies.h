@@ -1,0 +1,48 @@
+// The policies of all buckets at one time, and what they make of the rights of keys. See
+// docs/design/bucket-policies.md. It never changes, so threads can share it.
+#pragma once
+
+#include "node/model/access/bucket_access.h"
+#include "node/model/access/policy_limits.h"
+
+namespace vnetfs::node {
+
+// With it, the gateway acts for a key after it has evaluated the policies for a request: no Deny applies, and
+// `permissions` are added in the buckets that grant the key anything. Only members can derive its secret.
+struct GatewayCredential {
+  std::string key;  // its id
+  std::uint8_t permissions = 0;
+
+  static std::optional<GatewayCredential> parse(const std::string& id);
+  // The id of the access key behind any credential.
+  static std::string key_of(const std::string& id) { return parse(id).value_or(GatewayCredential{id}).key; }
+  std::string id() const { return key + ":" + std::to_string(permissions); }
+  net::Secret secret(const Rights& of_key) const;
+};
+
+class BucketPolicies {
+ public:
+  BucketPolicies() = default;
+  BucketPolicies(const AccessRecords& records, std::int64_t now_ns);
+
+  dht::Version version() const { return version_; }
+  // Null if nothing is set for the bucket with this path.
+  const BucketAccess* find(std::string_view bucket) const;
+  // The name of the tenant's user with this id; empty if there is none.
+  std::string user_with(std::uint32_t uid, std::string_view tenant) const;
+  // `key`: as AccessRecords::resolve() returns it. `credential`: its id, or that of a GatewayCredential for it.
+  net::AccessKey apply(net::AccessKey key, const std::string& credential) const;
+
+ private:
+  // All buckets whose statements can name the key.
+  PolicyLimits limits_for(const Rights& own) const;
+
+  dht::Version version_ = 0;
+  BucketsByPath buckets_;
+  std::map<std::string, std::string> public_keys_;                      // the paths of their buckets, by id
+  std::map<std::pair<std::string, std::uint32_t>, std::string> users_;  // by tenant and id
+};
+
+using SharedPolicies = std::shared_ptr<const BucketPolicies>;
+
+}  // namespace vnetfs::node
