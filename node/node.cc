@@ -9,6 +9,7 @@
 #include "dht/cluster/bootstrap.h"
 #include "net/basic_service.h"
 #include "node/join_setting.h"
+#include "node/managers/ledger/ledger_service.h"
 #include "node/managers/maintenance/managers.h"
 #include "node/managers/recovery/recovery.h"
 #include "node/managers/trash/retention.h"
@@ -43,10 +44,6 @@ constexpr Duration kJoinTimeout = seconds(30);
 constexpr Duration kFoundingTimeout = seconds(30);
 constexpr Duration kHandOverTimeout = seconds(3);
 constexpr std::size_t kTokenFileMax = 16 * kKiB;
-// The least grace period for unfinished uploads: writers renew them every 10 s, the renewal may take half a minute to
-// arrive, and sent chunks are recorded within a minute.
-constexpr Duration kUnfinishedMin = std::chrono::minutes(2);
-constexpr Duration kInventoryPeriodMin = seconds(20);
 // Segments of the chunk store: at least this many fit its capacity, unless they would be smaller than the least size.
 constexpr std::uint64_t kSegmentsMin = 64, kSegmentBytesMin = 4 * kMiB;
 // For operations on behalf of programs that embed the node.
@@ -89,6 +86,7 @@ struct Node::Parts {
   bool has_space() const;
   void serve_status();
   void serve_accounts();
+  void open_ledger();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   std::string credential_path(const std::string& name) const { return path(name) + (cipher ? kSealedSuffix : ""); }
   Task<Status> write_credential(std::string name, std::string text);
@@ -123,6 +121,7 @@ struct Node::Parts {
   std::unique_ptr<Managers> managers;
   std::unique_ptr<Retention> retention;
   std::unique_ptr<Recovery> recovery;
+  std::unique_ptr<LedgerKeeper> ledger;
   std::unique_ptr<StatusService> status;
   std::unique_ptr<NodeReporter> reporter;
   std::unique_ptr<Administration> administration;
@@ -185,13 +184,7 @@ Task<Status> Node::Parts::open() {
   manager_options.disks.data = &chunk_disk();
   manager_options.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
   manager_options.disks.capacity = options.capacity;
-  // A short grace period for deleted files also shortens the one for unfinished uploads.
-  const Duration grace = options.reclaim_grace;
-  MaintenanceScanOptions& maintenance = manager_options.maintenance;
-  maintenance.reclaim_grace = grace;
-  maintenance.upload_silence = std::clamp<Duration>(grace, kUnfinishedMin, maintenance.upload_silence);
-  manager_options.inventory.orphan_grace = std::max(grace, kUnfinishedMin);
-  manager_options.inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, manager_options.inventory.period);
+  manager_options.set_reclaim_grace(options.reclaim_grace);
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, manager_options);
   retention = std::make_unique<Retention>(env, dispatcher, *metadata, *files, *managers);
@@ -204,6 +197,7 @@ Task<Status> Node::Parts::open() {
   administration->serve(dispatcher);
   serve_status();
   serve_accounts();
+  open_ledger();
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
@@ -350,6 +344,7 @@ Task<Status> Node::Parts::begin() {
   membership->when_taking_part([this] {
     managers->start();
     retention->start();
+    ledger->start();
   });
   if (bootstrap) bootstrap->admit_peers();
   maintain_machine_keys();
@@ -489,6 +484,13 @@ void Node::Parts::serve_status() {
   history = std::make_unique<HistoryService>(env, *status, std::move(sources));
 }
 
+void Node::Parts::open_ledger() {
+  ledger =
+      std::make_unique<LedgerKeeper>(files->tree(), *membership, metadata->host(), *leaders, options.ledger_backlog);
+  serve_ledger(dispatcher, files->service(), *ledger);
+  status->provide(net::status::kMaintenance, [this](auto& report) { report.ledger = ledger->report(); });
+}
+
 // Also works after a start that failed halfway.
 Task<void> Node::Parts::stop() {
   if (data_disk) co_await data_disk->stop();
@@ -502,6 +504,7 @@ Task<void> Node::Parts::stop() {
   if (history) co_await history->stop();
   if (mount_reports) co_await mount_reports->stop();
   if (client_leases) client_leases->stop();
+  if (ledger) co_await ledger->stop();
   if (retention) co_await retention->stop();
   if (recovery) co_await recovery->retire();
   if (managers) co_await managers->stop();

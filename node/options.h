@@ -84,6 +84,8 @@ struct NodeOptions {
   // Chunks are kept for this time after their last reference is removed.
   Duration reclaim_grace = std::chrono::hours(1);
   std::size_t part_entries = 131'072;  // a larger part of a directory is split; only tests change it
+  // Audited changes wait while a partition has so many bytes of pending events; only tests change it.
+  std::uint64_t ledger_backlog = 16 * kMiB;
   // Removed files are kept in the trash for this time, unless a policy says otherwise.
   Duration trash = std::chrono::hours(24);
 

@@ -125,11 +125,12 @@ class Membership final : private StartingNode {
   // if they exist already.
   Task<Status> initialize(Duration timeout);
   Task<Result<net::JoinToken>> create_token(TokenLimits limits, Duration timeout);
-  // `as_of` as in DecisionStore::change_states().
+  // `as_of` as in DecisionStore::change_states(). `store`: if not the usual one.
   Task<Result<std::vector<Member>>> decide(std::vector<NodeId> ids, StateChange change, Duration timeout,
-                                           std::optional<Version> as_of);
+                                           std::optional<Version> as_of, DecisionStore* store = nullptr);
   Task<Result<net::ClusterSettings>> change_settings(net::ChangeSettingsRequest request, Duration timeout,
-                                                     std::optional<Version> as_of = std::nullopt);
+                                                     std::optional<Version> as_of = std::nullopt,
+                                                     DecisionStore* store = nullptr);
   // Applies and saves those that are newer than the known ones.
   Task<Status> adopt(net::ClusterSettings settings, std::vector<net::ClusterKey> keys);
 
@@ -228,6 +229,8 @@ class Membership final : private StartingNode {
   TaskGroup tasks_;
 };
 
+// A token that is not valid until its secret is stored.
+net::JoinToken draft_token(Membership& membership, Random& random);
 // Membership::decide() for one member, whatever else was decided.
 Task<Result<Member>> decide_state(Membership& membership, NodeId id, MembershipState state, Duration timeout);
 

@@ -26,15 +26,20 @@ Task<Status> Membership::initialize(Duration timeout) {
   co_return co_await decisions_->initialize(id(), std::move(about), state_.settings, state_.keys, timeout);
 }
 
+net::JoinToken draft_token(Membership& membership, Random& random) {
+  net::JoinToken token;
+  token.addresses.push_back(membership.address());
+  // The token must also work while this node is down.
+  for (const Member& other : sample_alive(membership.directory(), membership.id(), kTokenAddresses, random))
+    token.addresses.push_back(other.address);
+  token.cluster = membership.cluster();
+  token.secret = net::Secret::random(random);
+  return token;
+}
+
 Task<Result<net::JoinToken>> Membership::create_token(TokenLimits limits, Duration timeout) {
   if (!started_ || !credential_store_) co_return not_begun();
-  net::JoinToken token;
-  token.addresses.push_back(address());
-  // The token must also work while this node is down.
-  for (const Member& other : sample_alive(directory_, id(), kTokenAddresses, env_.random()))
-    token.addresses.push_back(other.address);
-  token.cluster = state_.cluster;
-  token.secret = net::Secret::random(env_.random());
+  net::JoinToken token = draft_token(*this, env_.random());
   CO_RETURN_IF_ERROR(co_await credential_store_->add_token(token.secret, limits, timeout));
   co_return token;
 }
@@ -46,9 +51,10 @@ Task<Result<Member>> decide_state(Membership& membership, NodeId id, MembershipS
 }
 
 Task<Result<std::vector<Member>>> Membership::decide(std::vector<NodeId> ids, StateChange change, Duration timeout,
-                                                     std::optional<Version> as_of) {
+                                                     std::optional<Version> as_of, DecisionStore* store) {
   if (!started_ || !decisions_) co_return not_begun();
-  CO_ASSIGN_OR_RETURN(auto decided, co_await decisions_->change_states(ids, change, timeout, as_of));
+  if (store == nullptr) store = decisions_;
+  CO_ASSIGN_OR_RETURN(auto decided, co_await store->change_states(ids, change, timeout, as_of));
   std::vector<Member> members;
   for (std::size_t i = 0; i < ids.size(); ++i) {
     apply_decision(ids[i], decided[i]);
@@ -61,9 +67,10 @@ Task<Result<std::vector<Member>>> Membership::decide(std::vector<NodeId> ids, St
 }
 
 Task<Result<net::ClusterSettings>> Membership::change_settings(net::ChangeSettingsRequest request, Duration timeout,
-                                                               std::optional<Version> as_of) {
+                                                               std::optional<Version> as_of, DecisionStore* store) {
   if (!started_ || !decisions_) co_return not_begun();
-  auto changing = decisions_->change_settings(request, timeout, as_of);
+  if (store == nullptr) store = decisions_;
+  auto changing = store->change_settings(request, timeout, as_of);
   CO_ASSIGN_OR_RETURN(net::ClusterSettings settings, co_await std::move(changing));
   CO_RETURN_IF_ERROR(co_await adopt(settings, state_.keys));
   co_return settings;

@@ -10,6 +10,7 @@
 #include "net/messages/file_system.h"
 #include "net/messages/kademlia.h"
 #include "net/messages/leases.h"
+#include "net/messages/ledger.h"
 #include "net/messages/levels.h"
 #include "net/messages/members.h"
 #include "net/messages/mount_reports.h"
@@ -43,6 +44,7 @@
   VORTEX_RECOVERY_MESSAGES(X)      \
   VORTEX_QUOTAS_MESSAGES(X)        \
   VORTEX_TENANTS_MESSAGES(X)       \
+  VORTEX_LEDGER_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
   VORTEX_CHANGE_MESSAGES(X)        \

@@ -114,6 +114,15 @@ struct HistoryReport {
   VORTEX_FIELDS(step_s, samples, kExtensions)
 };
 
+// Events that are not in the ledger yet.
+struct LedgerReport {
+  std::uint64_t pending_bytes = 0;
+  std::uint64_t stalled_s = 0;        // the longest time in which those of a partition have made no progress
+  std::uint32_t partitions_full = 0;  // in which audited changes wait
+  std::string failure;                // of the last attempt to append them
+  VORTEX_FIELDS(pending_bytes, stalled_s, partitions_full, failure, kExtensions)
+};
+
 // The sections of a report, as bits.
 namespace status {
 inline constexpr std::uint32_t kNodes = 1, kPartitions = 2, kOldDisks = 4, kDisks = 8, kMaintenance = 16, kEvents = 32;
@@ -145,8 +154,9 @@ struct StatusReport {
   std::string metrics;  // of the receiver, in Prometheus' text format
   TrashTotals trash;
   HistoryReport history;
+  LedgerReport ledger;  // kMaintenance
   VORTEX_FIELDS(nodes, partitions_total, partitions, damaged, waiting, disks, maintenance, events, replication, metrics,
-                trash, history)
+                trash, history, ledger)
 };
 
 // Sent to all members, every few seconds while less than a fifth is free, and before the sender ends because of its

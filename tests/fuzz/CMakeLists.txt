@@ -41,6 +41,8 @@ foreach(name node/options tools/vortex-node/disk_list tools/vortex-node/disk_set
   target_sources(machine_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/${name}.cc)
 endforeach()
 target_link_libraries(machine_fuzz PRIVATE nlohmann_json::nlohmann_json)
+file(GLOB ledger_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/model/ledger/*.cc)
+target_sources(ledger_fuzz PRIVATE ${ledger_sources})
 target_sources(handles_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/handle_table.cc)
 target_sources(area_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/area_writes.cc)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)

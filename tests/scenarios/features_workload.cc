@@ -3,6 +3,7 @@
 #include <filesystem>
 
 #include "node/client/remote/remote_quotas.h"
+#include "tests/scenarios/features_ledger.h"
 
 namespace vnetfs::sim::features {
 
@@ -48,6 +49,7 @@ Task<Status> Workload::start(std::string host) {
     actors_.push_back(&multipart_.emplace_back(env_, address, key, text));
   }
   actors_.push_back(&public_.emplace(env_, address));
+  CO_RETURN_IF_ERROR(co_await start_auditing(run_, admin_));
   CO_RETURN_IF_ERROR(co_await create_tree());
   for (MountActor& actor : mounts_) CO_RETURN_IF_ERROR(co_await actor.mount().start());
   co_return Status();
@@ -294,6 +296,7 @@ Task<Status> Workload::read_everything() {
   for (const NoncurrentVersion& version : model().versions)
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
   CO_RETURN_IF_ERROR(co_await tenants_.verify_all());
+  CO_RETURN_IF_ERROR(co_await check_ledger(run_, admin_, model()));
   co_return co_await vault_.verify_all();
 }
 

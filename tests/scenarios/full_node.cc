@@ -29,6 +29,7 @@ node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   options.trash = plan.trash;
   options.metadata_memory = plan.metadata_memory;
   options.part_entries = plan.part_entries;
+  options.ledger_backlog = plan.ledger_backlog;
   options.capacity = plan.capacity;
   options.accept_old_data = plan.accept_old_data;
   options.rereplicate_after = plan.rereplicate_after;

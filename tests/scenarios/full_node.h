@@ -62,6 +62,7 @@ struct ClusterPlan {
   std::uint64_t metadata_memory = node::NodeOptions().metadata_memory;
   std::size_t part_entries = node::NodeOptions().part_entries;
   std::vector<net::NodeLocation> locations;  // the same
+  std::uint64_t ledger_backlog = node::NodeOptions().ledger_backlog;
   Duration rereplicate_after = node::NodeOptions().rereplicate_after;
 };
 

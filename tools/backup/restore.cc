@@ -323,6 +323,10 @@ Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPol
     auto set = co_await trash.set_policy(path, *policies.retention, true, false);
     CO_RETURN_IF_ERROR(note_refusal(set, path, "time for the trash", problems));
   }
+  if (policies.retention && policies.retention->audit) {
+    auto set = co_await trash.set_policy(path, *policies.retention, false, false, true);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "policy audit=on", problems));
+  }
   if (policies.retention && !policies.retention->snapshots.empty()) {
     auto set = co_await trash.set_policy(path, *policies.retention, false, true);
     CO_RETURN_IF_ERROR(note_refusal(set, path, "schedule of snapshots", problems));

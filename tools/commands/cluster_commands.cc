@@ -133,6 +133,7 @@ json status_with_totals(const ClusterState& state) {
           {"partitions", state.partitions_total},
           {"partitions_without_leader", state.without_leader},
           {"partitions_short_of_members", state.short_of_replicas},
+          {"ledger_pending_bytes", state.ledger.pending_bytes},
           {"partitions_misplaced", state.partitions_misplaced},
           {"tolerates",
            {{"nodes", tolerates.disks},

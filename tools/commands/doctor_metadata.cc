@@ -38,6 +38,18 @@ void check_chunk_index(const std::string& node, std::uint64_t chunks, std::uint6
   findings.push_back({Severity::warning, has + ", and will refuse more than " + std::to_string(most), fix});
 }
 
+void check_ledger(const remote::ClusterState& state, std::vector<Finding>& findings) {
+  const net::LedgerReport& ledger = state.ledger;
+  if (ledger.partitions_full == 0 && !state.ledger_is_stalled()) return;
+  std::string problem = human_size(ledger.pending_bytes) + " of events are waiting for the ledger";
+  if (!ledger.failure.empty()) problem += " (" + ledger.failure + ")";
+  if (ledger.partitions_full > 0)
+    problem += ": changes in audited directories wait in " + counted(ledger.partitions_full, "partition", "partitions");
+  findings.push_back(
+      {ledger.partitions_full > 0 ? Severity::critical : Severity::warning, problem,
+       "start the nodes that are down, or free disk space; 'vortex policy set DIR audit=off' ends the auditing"});
+}
+
 }  // namespace
 
 std::vector<Finding> diagnose_metadata(const remote::ClusterState& state) {
@@ -49,6 +61,7 @@ std::vector<Finding> diagnose_metadata(const remote::ClusterState& state) {
     const auto report = std::ranges::find(state.nodes, disk.node, &net::NodeReport::id);
     if (report != state.nodes.end()) check_chunk_index(node, report->chunks, disk.metadata.memory_max, findings);
   }
+  check_ledger(state, findings);
   const net::ClusterSettings& settings = state.members.settings;
   const std::size_t replicas = std::size_t(settings.partitions) * settings.metadata_replicas;
   if (state.nodes_total > kReplicasPerNodeMin && replicas < kReplicasPerNodeMin * state.nodes_total)

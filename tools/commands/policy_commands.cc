@@ -26,9 +26,9 @@ using remote::Remote;
 
 const std::vector<std::string> kSettingNames = {"replicas", "min-replicas", "inline-max", "cut",
                                                 "chunk",    "chunk-min",    "chunk-max",  "compression",
-                                                "code",     "trash",        "snapshots"};
+                                                "code",     "trash",        "snapshots",  "audit"};
 
-// The settings `trash` and `snapshots`.
+// The settings `trash`, `snapshots` and `audit`.
 class RetentionSettings {
  public:
   // Returns false if the NAME=VALUE argument is another setting.
@@ -39,7 +39,7 @@ class RetentionSettings {
 
  private:
   node::RetentionPolicy policy_;
-  bool trash_ = false, snapshots_ = false;
+  bool trash_ = false, snapshots_ = false, audit_ = false;
 };
 
 Result<bool> RetentionSettings::take(const std::string& setting) {
@@ -51,6 +51,13 @@ Result<bool> RetentionSettings::take(const std::string& setting) {
     ASSIGN_OR_RETURN(policy_.trash_s, node::parse_seconds("trash", value, node::kTrashTimeMax));
     return true;
   }
+  if (setting.starts_with("audit=")) {
+    if (value != "on" && value != "off")
+      return Error(Code::bad_config, "invalid value '" + value + "' for audit: expected on or off");
+    audit_ = true;
+    policy_.audit = value == "on";
+    return true;
+  }
   if (!setting.starts_with("snapshots=")) return false;
   snapshots_ = true;
   ASSIGN_OR_RETURN(policy_.snapshots, node::parse_snapshot_rules(value));
@@ -59,9 +66,9 @@ Result<bool> RetentionSettings::take(const std::string& setting) {
 }
 
 Task<Status> RetentionSettings::apply(remote::Remote& at, std::string path) const {
-  if (!trash_ && !snapshots_) co_return Status();
+  if (!trash_ && !snapshots_ && !audit_) co_return Status();
   node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
-  auto set = co_await trash.set_policy(path, policy_, trash_, snapshots_);
+  auto set = co_await trash.set_policy(path, policy_, trash_, snapshots_, audit_);
   if (!set.ok()) co_return at.failed(remote::Attempt::change, path, set.error());
   co_return Status();
 }
@@ -75,7 +82,10 @@ Task<Status> RetentionSettings::show(remote::Remote& at, std::string path, cli::
   out.put("trash_s", policy->trash_s);
   out.put("trash_inherited", !policy->own.trash_s);
   out.put("snapshots", rules);
-  out.text("trash=" + time + (policy->own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + "\n");
+  out.put("audit", policy->audit);
+  out.put("audit_inherited", policy->audit && !policy->own.audit);
+  const char* audit = policy->own.audit ? " audit=on" : policy->audit ? " audit=on (inherited)" : "";
+  out.text("trash=" + time + (policy->own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + audit + "\n");
   co_return Status();
 }
 
@@ -274,6 +284,7 @@ std::vector<cli::Command> policy_commands() {
       "These apply to the directory with everything below it, also to existing subdirectories:\n"
       "\n"
       "trash=1d             keep what is removed from now on for this time; 0: not at all; inherit: as above\n"
+      "audit=off            on: record all changes in the ledger, whatever a subdirectory says\n"
       "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
       "                     Needs an administration key. Any number of directories can have the same intervals"));
   return all;

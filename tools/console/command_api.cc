@@ -40,6 +40,8 @@ std::vector<Offered> offered_commands() {
           {"partitions", Effect::none},
           {"events", Effect::none, {"--count"}},
           {"where", Effect::none},
+          {"ledger show", Effect::none, {"--last", "--before"}},
+          {"ledger checkpoint", Effect::none},
           {"policy get", Effect::none},
           {"repair status", Effect::none},
           {"rebalance status", Effect::none},
@@ -90,8 +92,9 @@ std::vector<Offered> offered_commands() {
 
 std::vector<cli::Command> declared_commands() {
   std::vector<cli::Command> all = {doctor_command(), where_command()};
-  for (auto family : {access_commands, account_commands, retention_commands, cluster_commands, file_commands,
-                      nodes_commands, policy_commands, removal_commands, settings_commands, repair_commands})
+  for (auto family :
+       {access_commands, account_commands, retention_commands, cluster_commands, file_commands, nodes_commands,
+        policy_commands, removal_commands, settings_commands, repair_commands, ledger_commands})
     std::ranges::move(family(), std::back_inserter(all));
   TrashCommandOptions trash{.listed_max = kTrashListedMax, .restored_max = kTrashRestoredMax};
   std::ranges::move(trash_commands_with(trash), std::back_inserter(all));

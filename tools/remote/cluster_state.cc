@@ -222,6 +222,7 @@ std::string ClusterState::problem() const {
   if (totals_hidden) return "an access key that may not read everything (r:/) is not told whether chunks are missing";
   if (unreadable_records > 0)
     return counted(unreadable_records, "metadata record", "metadata records") + " cannot be read";
+  if (ledger.partitions_full > 0 || ledger_is_stalled()) return "events are waiting for the ledger";
   if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
   if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
   if (counts.converting > 0) return counted(counts.converting, "chunk is", "chunks are") + " being converted";

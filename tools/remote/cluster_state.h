@@ -14,6 +14,8 @@
 
 namespace vnetfs::remote {
 
+inline constexpr std::uint64_t kLedgerStalledAfterS = 30;
+
 using MemberGroup = std::vector<const net::Member*>;
 
 // A device below nodes that the ring takes for different disks.
@@ -68,6 +70,7 @@ struct ClusterState : net::StatusReport {
   std::vector<SharedDevice> shared_devices() const;
   // Of all data. A lower bound if devices are shared.
   net::FailureTolerance tolerates() const;
+  bool ledger_is_stalled() const { return ledger.stalled_s >= kLedgerStalledAfterS; }
   bool healthy() const { return problem().empty(); }
   // Why the cluster is not healthy; empty if it is.
   std::string problem() const;

@@ -16,6 +16,7 @@ cli::Command bench_command();
 cli::Command chunk_command();
 cli::Command chunks_inspect_command();
 std::vector<cli::Command> dev_commands();
+std::vector<cli::Command> ledger_proof_commands();
 std::vector<cli::Command> list_commands();
 cli::Command metrics_command();
 std::vector<cli::Command> mount_commands();

@@ -21,7 +21,7 @@ Attributes plain_directory() { return Attributes{.mode = 0755}; }
 
 Result<RemoteTrash::Policy> retention_in(Result<net::RetentionResponse> response) {
   if (!response.ok()) return std::move(response).error();
-  return RemoteTrash::Policy{.own = response->policy, .trash_s = response->trash_s};
+  return RemoteTrash::Policy{.own = response->policy, .trash_s = response->trash_s, .audit = response->audit};
 }
 
 }  // namespace
@@ -152,8 +152,8 @@ Task<Result<RemoteTrash::Policy>> RemoteTrash::policy(std::string path) {
 }
 
 Task<Result<RemoteTrash::Policy>> RemoteTrash::set_policy(std::string path, RetentionPolicy policy, bool trash,
-                                                          bool snapshots) {
-  net::SetRetentionRequest request{.path = std::move(path), .policy = policy, .trash = trash, .snapshots = snapshots};
+                                                          bool snapshots, bool audit) {
+  net::SetRetentionRequest request{std::move(path), policy, trash, snapshots, audit};
   // The node waits until all others apply the policy.
   const Duration timeout = timeout_ + seconds(3);
   co_return retention_in(co_await files_.call<net::SetRetention>(std::move(request), true, timeout));

@@ -56,10 +56,12 @@ class RemoteTrash {
   struct Policy {
     RetentionPolicy own;
     std::uint32_t trash_s = 0;  // what applies, possibly inherited
+    bool audit = false;         // the same
   };
   Task<Result<Policy>> policy(std::string path);
   // Sets the time for the trash, the snapshots, or both.
-  Task<Result<Policy>> set_policy(std::string path, RetentionPolicy policy, bool trash, bool snapshots);
+  Task<Result<Policy>> set_policy(std::string path, RetentionPolicy policy, bool trash, bool snapshots,
+                                  bool audit = false);
 
  private:
   Task<Status> restore_parents(Path path);

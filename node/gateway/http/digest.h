@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/base64.h"
 #include "base/bytes.h"
 
 namespace vnetfs::gateway {
@@ -31,8 +32,7 @@ ByteVector join_crcs(std::string_view header, ByteView first, ByteView second, s
 // For forms with signatures of version 2.
 ByteVector hmac_sha1(ByteView key, ByteView message);
 
-std::string to_base64(ByteView bytes);
-// Nothing if the text is malformed.
-std::optional<ByteVector> from_base64(std::string_view text);
+using vnetfs::from_base64;
+using vnetfs::to_base64;
 
 }  // namespace vnetfs::gateway

@@ -12,6 +12,8 @@
 #include "net/typed_handlers.h"
 #include "node/managers/recovery/shard_finder.h"
 #include "node/managers/replication/stripe_scrub.h"
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/scan/tolerance.h"
@@ -158,6 +160,17 @@ Task<Status> MetadataLeaders::find_leader(dht::PartitionNumber partition) {
   dht::Key key = key_in(partition, partitions());
   CO_RETURN_IF_ERROR(co_await metadata_.records().get(std::move(key), kFindTimeout));
   co_return Status();
+}
+
+void ManagersOptions::set_reclaim_grace(Duration grace) {
+  // The least grace period for unfinished uploads: writers renew them every 10 s, the renewal may take half a minute to
+  // arrive, and sent chunks are recorded within a minute.
+  constexpr Duration kUnfinishedMin = std::chrono::minutes(2);
+  constexpr Duration kInventoryPeriodMin = seconds(20);
+  maintenance.reclaim_grace = grace;
+  maintenance.upload_silence = std::clamp<Duration>(grace, kUnfinishedMin, maintenance.upload_silence);
+  inventory.orphan_grace = std::max(grace, kUnfinishedMin);
+  inventory.period = std::clamp<Duration>(grace, kInventoryPeriodMin, inventory.period);
 }
 
 Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata,
@@ -333,7 +346,7 @@ Task<void> Managers::watch_disk() {
     bool needed = placement_.size() <= membership_.settings().metadata_replicas;
     if (!needed) {
       auto draining = removal_.change({membership_.id()}, {.state = dht::MembershipState::draining}, false,
-                                      env_.now() + kDecideTimeout);
+                                      event_by(nullptr, "drain"), env_.now() + kDecideTimeout);
       auto decided = co_await std::move(draining);
       needed = decided.is(Code::precondition_failed);
       if (!needed && !decided.ok()) continue;
@@ -439,7 +452,8 @@ void Managers::report_to(StatusService& status) {
   status.provide(net::status::kEvents, [this](auto& all) { all.events = events_.latest(SIZE_MAX); });
 }
 
-Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManagersRequest request, Instant deadline) {
+Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManagersRequest request, LedgerEvent event,
+                                                             Instant deadline) {
   net::ControlManagersResponse response{.nodes = 1};
   if (request.what == net::ManagerCommand::start_scrub) {
     scrub_.ask();
@@ -447,8 +461,15 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
   } else if (request.what == net::ManagerCommand::reset_peaks) {
     under_peak_ = 0;
   } else {
+    static constexpr std::array kActions = {"repair pause",    "repair resume",    "repair resume",
+                                            "rebalance pause", "rebalance resume", "rebalance rate"};
+    static_assert(kActions.size() == static_cast<std::size_t>(net::ManagerCommand::start_scrub));
+    event.action = kActions[static_cast<std::size_t>(request.what)];
+    if (request.what == net::ManagerCommand::resume_repair_anyway) event.with("anyway", "yes");
+    if (request.what == net::ManagerCommand::set_rate) event.with("bytes", request.rate_bytes);
+    RecordedAct recorded(env_, metadata_.records(), std::move(event));
     CO_RETURN_IF_ERROR(
-        co_await change_settings(env_, metadata_.records(), request.what, request.rate_bytes, deadline - env_.now()));
+        co_await change_settings(env_, recorded, request.what, request.rate_bytes, deadline - env_.now()));
     // The other nodes read the settings from the record.
     co_return response;
   }
@@ -465,8 +486,9 @@ void Managers::serve(net::Dispatcher& dispatcher) {
   removal_check_.serve(dispatcher);
   removal_.serve(dispatcher);
   disk_reporter_.serve(dispatcher);
-  dispatcher.on<net::ControlManagers>(
-      [this](net::RequestContext context, auto request) { return control(request, context.deadline); });
+  dispatcher.on<net::ControlManagers>([this](net::RequestContext context, auto request) {
+    return control(request, event_by(context.peer->rights.get(), ""), context.deadline);
+  });
 }
 
 }  // namespace vnetfs::node

@@ -28,6 +28,9 @@ struct ManagersOptions {
   NodeDisks disks;
   MaintenanceScanOptions maintenance;
   InventoryOptions inventory;
+
+  // A short grace period for deleted files also shortens the one for unfinished uploads.
+  void set_reclaim_grace(Duration grace);
 };
 
 class MetadataLeaders final : public PartitionLeaders {
@@ -72,7 +75,8 @@ class Managers {
   // Without the partitions that have no leader.
   net::ReplicationReport replication_report() const;
   Task<net::ReplicationReport> count_replication();
-  Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, Instant deadline);
+  Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, LedgerEvent event,
+                                                     Instant deadline);
   Task<void> follow_settings();
   Task<void> publish_metrics();
   // Drains the node when its disk is failing.

@@ -10,6 +10,7 @@
 #include "dht/records_client/epoch_records.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/file_census.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/readable.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/snapshot_reference.h"
@@ -71,6 +72,24 @@ std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t fi
          " files that were moved or linked. Lost: " + std::to_string(counts.directories) +
          " directories (created again), " + std::to_string(counts.lost_files) +
          " files with several names (removed), " + std::to_string(counts.lost_chunks) + " chunks";
+}
+
+// A recovery has no commit of its own. The partitions may also have lost the record that makes changes look for
+// audit=on.
+Task<Status> record_recoveries(Env& env, dht::Records& records, std::vector<net::Recovery> recoveries,
+                               std::vector<Id> bins) {
+  for (const net::Recovery& recovery : recoveries) {
+    const dht::Key once = key_of(bins[recovery.partition], RecordKind::recorded_recovery, encode(recovery.epoch));
+    dht::Batch batch{.conditions = {{.key = once}}, .writes = {{once, ByteVector()}}};
+    LedgerEvent event{.key = recovery.key, .action = "recover"};
+    add_events(env, batch, once.partition_key, {event.with("partition", recovery.partition)});
+    CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCheckTimeout));
+  }
+  for (const Id& bin : bins) {
+    CO_ASSIGN_OR_RETURN(const auto auditing, co_await records.get(key_of(bin, RecordKind::auditing), kCheckTimeout));
+    if (auditing) co_return co_await announce_auditing(env, records, bins, kCheckTimeout);
+  }
+  co_return Status();
 }
 
 // Keeps the chunks of a snapshot whose epoch some partitions have lost. The other partitions still show its files,
@@ -198,6 +217,8 @@ Task<Status> RecoveryCheck::check() {
     checked.emplace_back(recovery).stage = net::RecoveryStage::checked;
   net::RestoredRecords counts;
   CO_RETURN_IF_ERROR(co_await restore_cluster_records(counts));
+  const std::vector<Id> bins = trash_bins(membership_.settings().partitions);
+  CO_RETURN_IF_ERROR(co_await record_recoveries(env_, metadata_.records(), checked, bins));
   FileCensus::List list = [this, digest](net::ListFileRecordsRequest request) {
     return ask_until_done<net::ListFileRecords>(std::move(request), digest);
   };

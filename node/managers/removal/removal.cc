@@ -6,6 +6,8 @@
 #include "base/join_or_cancel.h"
 #include "net/call_until_accepted.h"
 #include "net/typed_handlers.h"
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
@@ -52,6 +54,21 @@ Result<NodeRemoval::Nodes> nodes_to_change(NodeRemoval::Nodes all, const std::ve
   if (std::ranges::all_of(all, removed)) return refused(all, "is no longer a member");
   std::erase_if(all, removed);
   return all;
+}
+
+LedgerEvent about_nodes(LedgerEvent event, const NodeRemoval::Nodes& nodes, bool force) {
+  if (force) event.with("force", "yes");
+  for (const dht::Member& node : nodes) event.with("node", node.name());
+  return event;
+}
+
+LedgerEvent about_settings(LedgerEvent event, const net::ChangeSettingsRequest& request) {
+  if (request.force) event.with("force", "yes");
+  if (request.topology) event.with("topology", dht::to_string(*request.topology));
+  if (request.heartbeat_ms) event.with("heartbeat", std::to_string(*request.heartbeat_ms) + "ms");
+  if (request.metadata_replicas) event.with("metadata-replicas", *request.metadata_replicas);
+  if (request.require_encryption) event.with("require-encryption", *request.require_encryption ? "on" : "off");
+  return event;
 }
 
 }  // namespace
@@ -279,7 +296,7 @@ Task<Status> NodeRemoval::may_change(Nodes nodes, dht::StateChange wanted, const
 }
 
 Task<Result<net::ChangedMembers>> NodeRemoval::change(std::vector<NodeId> ids, dht::StateChange wanted, bool force,
-                                                      Instant deadline) {
+                                                      LedgerEvent event, Instant deadline) {
   if (ids.empty() || ids.size() > net::kNodesAtOnceMax)
     co_return Error(Code::invalid_argument, "a request must name from 1 to " + number_of(net::kNodesAtOnceMax, "node"));
   if (wanted.state == MembershipState::joining || wanted.state == MembershipState::left)
@@ -291,8 +308,10 @@ Task<Result<net::ChangedMembers>> NodeRemoval::change(std::vector<NodeId> ids, d
     CO_RETURN_IF_ERROR(co_await may_change(nodes, wanted, all, force, deadline));
     ids.clear();
     for (const dht::Member& node : nodes) ids.push_back(node.id);
+    RecordedAct recorded(env_, records_, about_nodes(event, nodes, force));
+    dht::DecisionStore store(env_, recorded);
     // The check is valid only if nothing else has been decided since, so the write requires that.
-    auto decided = co_await membership_.decide(ids, wanted, deadline - env_.now(), all.as_of);
+    auto decided = co_await membership_.decide(ids, wanted, deadline - env_.now(), all.as_of, &store);
     if (decided.is(Code::stale) && env_.now() < deadline) continue;
     if (!decided.ok()) co_return std::move(decided).error().with_context("decision about " + subject_of(nodes));
     // A member that does not know of the maintenance would transfer leaderships back.
@@ -303,13 +322,15 @@ Task<Result<net::ChangedMembers>> NodeRemoval::change(std::vector<NodeId> ids, d
 }
 
 Task<Result<net::ChangeSettingsResponse>> NodeRemoval::change_settings(net::ChangeSettingsRequest request,
-                                                                       Instant deadline) {
+                                                                       LedgerEvent event, Instant deadline) {
   CO_RETURN_IF_ERROR(dht::check_settings(request));
+  RecordedAct recorded(env_, records_, about_settings(std::move(event), request));
+  dht::DecisionStore store(env_, recorded);
   while (true) {
     CO_ASSIGN_OR_RETURN(const dht::ClusterDecisions all, co_await read_decisions(deadline));
     const std::uint32_t before = all.settings->metadata_replicas, after = request.metadata_replicas.value_or(before);
     if (after != before && !request.force) CO_RETURN_IF_ERROR(co_await may_replicate(after, all, deadline));
-    auto settings = co_await membership_.change_settings(request, deadline - env_.now(), all.as_of);
+    auto settings = co_await membership_.change_settings(request, deadline - env_.now(), all.as_of, &store);
     if (settings.is(Code::stale) && env_.now() < deadline) continue;
     if (!settings.ok()) co_return settings.error();
     if (after != before && on_event)
@@ -325,13 +346,20 @@ Task<Result<net::ChangeSettingsResponse>> NodeRemoval::change_settings(net::Chan
 
 void NodeRemoval::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::SetMembershipState>([this](net::RequestContext context, auto request) {
-    return change(std::move(request.ids), {.state = request.state}, request.force, context.deadline);
+    const char* action = request.state == MembershipState::evicted    ? "evict"
+                         : request.state == MembershipState::draining ? "drain"
+                                                                      : "undrain";
+    return change(std::move(request.ids), {.state = request.state}, request.force,
+                  event_by(context.peer->rights.get(), action), context.deadline);
   });
   dispatcher.on<net::SetMaintenance>([this](net::RequestContext context, auto request) {
-    return change(std::move(request.ids), {.maintenance = request.maintenance}, request.force, context.deadline);
+    const char* action = request.maintenance ? "maintenance start" : "maintenance stop";
+    return change(std::move(request.ids), {.maintenance = request.maintenance}, request.force,
+                  event_by(context.peer->rights.get(), action), context.deadline);
   });
-  dispatcher.on<net::ChangeSettings>(
-      [this](net::RequestContext context, auto request) { return change_settings(request, context.deadline); });
+  dispatcher.on<net::ChangeSettings>([this](net::RequestContext context, auto request) {
+    return change_settings(request, event_by(context.peer->rights.get(), "cluster set"), context.deadline);
+  });
 }
 
 }  // namespace vnetfs::node

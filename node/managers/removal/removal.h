@@ -6,6 +6,7 @@
 #include "net/messages/admin.h"
 #include "node/managers/removal/removal_check.h"
 #include "node/managers/removal/resources.h"
+#include "node/model/ledger/ledger_event.h"
 
 namespace vnetfs::node {
 
@@ -15,15 +16,16 @@ class NodeRemoval {
 
   // The arguments must outlive it.
   NodeRemoval(Env& env, dht::Membership& membership, dht::Records& records, RemovalCheck& own)
-      : env_(env), membership_(membership), decisions_(env, records), own_(own) {}
+      : env_(env), membership_(membership), records_(records), decisions_(env, records), own_(own) {}
   // Handles SetMembershipState, SetMaintenance and ChangeSettings, which require administration rights.
   void serve(net::Dispatcher& dispatcher);
 
   // Both fail with `busy` if the change is not possible yet: try again. They fail with `precondition_failed` if it
   // would endanger data, unless it is forced. These errors say why, and nothing is changed.
   Task<Result<net::ChangedMembers>> change(std::vector<NodeId> ids, dht::StateChange wanted, bool force,
-                                           Instant deadline);
-  Task<Result<net::ChangeSettingsResponse>> change_settings(net::ChangeSettingsRequest request, Instant deadline);
+                                           LedgerEvent event, Instant deadline);
+  Task<Result<net::ChangeSettingsResponse>> change_settings(net::ChangeSettingsRequest request, LedgerEvent event,
+                                                            Instant deadline);
 
   std::function<void(std::string kind, std::string text)> on_event;
   std::function<bool(const NodeId&)> is_full = [](const NodeId&) { return false; };
@@ -61,6 +63,7 @@ class NodeRemoval {
 
   Env& env_;
   dht::Membership& membership_;
+  dht::Records& records_;
   dht::DecisionStore decisions_;
   RemovalCheck& own_;
 };

@@ -67,7 +67,9 @@ Task<Status> change_settings(Env& env, dht::Records& records, net::ManagerComman
                              Duration timeout) {
   for (unsigned tries = 0; tries < kSettingsTries; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await look_up(records, timeout));
+    const ByteVector before = encode(known.settings);
     apply(known.settings, what, rate_bytes, env.clock().wall_now().time_since_epoch().count());
+    if (encode(known.settings) == before) co_return Status();
     BatchPlan plan;
     plan.require_version(settings_key(), known.version);
     plan.write(settings_key(), encode_record(known.settings));

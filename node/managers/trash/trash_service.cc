@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "net/typed_handlers.h"
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/readable.h"
 #include "node/server/quotas/ancestry.h"
@@ -16,6 +18,7 @@ namespace {
 constexpr std::uint32_t kTrashItemsAtOnce = 1000, kTrashBytesAtOnce = 256 * kKiB;
 // Allows for clocks that run at different speeds.
 constexpr Duration kPolicyKnownAfter = TrashPolicies::kCached * 5 / 4;
+constexpr Duration kAuditKnownAfter = kPolicyKnownAfter + 2 * TrashPolicies::kUnauditedFor;
 
 // Nothing if the record cannot be read.
 std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record& record) {
@@ -189,6 +192,8 @@ Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Durati
   net::RetentionResponse response;
   CO_ASSIGN_OR_RETURN(response.policy, co_await policies_.read(directory, timeout));
   CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.retention_in(directory, timeout));
+  CO_ASSIGN_OR_RETURN(const Ancestors above, co_await policies_.ascend(directory, timeout));
+  CO_ASSIGN_OR_RETURN(response.audit, co_await policies_.audits_any(above.ids, timeout));
   co_return response;
 }
 
@@ -228,26 +233,36 @@ Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy,
                                         "; keep fewer, or use an interval that other directories use");
 }
 
-Task<Status> TrashService::set_policy(Id directory, const net::SetRetentionRequest& request, Duration timeout) {
+Task<Status> TrashService::set_policy(Id directory, const net::SetRetentionRequest& request, LedgerEvent event,
+                                      Duration timeout) {
   const dht::Key key = policies_.retention_key(directory);
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, timeout));
   RetentionPolicy policy;
   if (record) {
     CO_ASSIGN_OR_RETURN(policy, decode_record<RetentionPolicy>(record->value));
   }
+  const ByteVector before = encode(policy);
+  if (request.audit) policy.audit = request.policy.audit;
   if (request.trash) policy.trash_s = request.policy.trash_s;
   if (request.snapshots) policy.snapshots = request.policy.snapshots;
   CO_RETURN_IF_ERROR(validate(policy));
   if (request.snapshots) CO_RETURN_IF_ERROR(co_await check_schedules(directory, policy, timeout));
+  if (request.audit && policy.audit)
+    CO_RETURN_IF_ERROR(co_await announce_auditing(env_, tree_.records(), policies_.bins(), timeout));
   BatchPlan plan;
   const std::size_t exists = plan.require_exists(key_of(directory, RecordKind::header));
   plan.require_version(key, record ? record->version : 0);
-  if (policy.trash_s || !policy.snapshots.empty()) {
+  if (!policy.empty()) {
     plan.write(key, encode_record(policy));
   } else {
     plan.erase(key);
   }
-  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await tree_.records().commit(plan.take(), timeout));
+  if (request.trash) event.with("trash", policy.trash_s ? std::to_string(*policy.trash_s) + "s" : "inherit");
+  if (request.snapshots) event.with("snapshots", format_snapshot_rules(policy.snapshots));
+  if (request.audit) event.with("audit", policy.audit ? "on" : "off");
+  dht::Batch batch = plan.take();
+  if (encode(policy) != before) add_events(env_, batch, key.partition_key, {std::move(event)});
+  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await tree_.records().commit(std::move(batch), timeout));
   if (!commit.done && commit.failed == exists) co_return Error(Code::not_found, "the directory has been removed");
   if (!commit.done) co_return Error(Code::busy, "the policy was changed by another client meanwhile");
   co_return Status();
@@ -265,8 +280,10 @@ Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::Se
                       co_await files_.names().find_directory(caller, request.path, Permission::write, timeout));
   if (!caller.may(Permission::manage, directory.path))
     co_return caller.cannot_manage("change a policy", directory.path);
-  CO_RETURN_IF_ERROR(co_await set_policy(directory.id, request, timeout));
-  if (request.trash) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kPolicyKnownAfter));
+  LedgerEvent event = event_by(caller.rights.get(), "policy set", directory.path.to_string());
+  CO_RETURN_IF_ERROR(co_await set_policy(directory.id, request, std::move(event), timeout));
+  const Duration known_after = request.audit ? kAuditKnownAfter : kPolicyKnownAfter;
+  if (request.trash || request.audit) CO_RETURN_IF_ERROR(co_await sleep_for(env_, known_after));
   co_return co_await describe(directory.id, timeout);
 }
 

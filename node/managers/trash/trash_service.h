@@ -30,7 +30,7 @@ class TrashService {
   // Fails if the cluster cannot keep the snapshots of this policy beside those of the other directories.
   Task<Status> check_schedules(Id directory, RetentionPolicy policy, Duration timeout);
   // `busy` if the policy was changed by another request meanwhile.
-  Task<Status> set_policy(Id directory, const net::SetRetentionRequest& request, Duration timeout);
+  Task<Status> set_policy(Id directory, const net::SetRetentionRequest& request, LedgerEvent event, Duration timeout);
 
   Env& env_;
   FileService& files_;

@@ -6,7 +6,9 @@
 #include "base/deadline.h"
 #include "base/hash.h"
 #include "dht/partition/limits.h"
+#include "node/model/access/access_events.h"
 #include "node/model/access/bucket_policies.h"
+#include "node/model/ledger/outbox.h"
 
 namespace vnetfs::node {
 
@@ -176,6 +178,7 @@ Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration 
       co_return Error(Code::precondition_failed,
                       "no other key can administer the cluster; create one first: vortex key create rwa:/");
     dht::Batch batch = after.changes_since(before);
+    add_events(env_, batch, outbox_beside(keys_partition_key()), access_events(caller, before, after));
     if (batch.writes.size() >= dht::kBatchItemsMax)
       co_return Error(Code::too_large, "it has too many users; remove some of them first");
     CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));

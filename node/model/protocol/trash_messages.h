@@ -50,15 +50,16 @@ struct GetRetentionRequest {
 struct RetentionResponse {
   node::RetentionPolicy policy;  // the directory's own
   std::uint32_t trash_s = 0;     // what applies, possibly inherited
-  VORTEX_FIELDS(policy, trash_s)
+  bool audit = false;            // the same
+  VORTEX_FIELDS(policy, trash_s, audit)
 };
 
 // Returns when all nodes apply the change. Changing the snapshots requires all rights.
 struct SetRetentionRequest {
   std::string path;
   node::RetentionPolicy policy;
-  bool trash = false, snapshots = false;  // the parts of it that are set
-  VORTEX_FIELDS(path, policy, trash, snapshots)
+  bool trash = false, snapshots = false, audit = false;  // the parts of it that are set
+  VORTEX_FIELDS(path, policy, trash, snapshots, audit)
 };
 
 // A directory with both kinds is listed twice.

@@ -24,10 +24,11 @@ struct TrashRecord {
   std::string path;
   ByteVector entry;
   Id partition_key;  // of the entry; the content record of an inode that it contains stays there
-  // Of a directory: its header, and its own time for the trash.
+  // Of a directory: its header, and parts of its RetentionPolicy.
   ByteVector header;
   std::optional<std::uint32_t> trash_s;
-  VORTEX_FIELDS(path, entry, partition_key, header, trash_s)
+  bool audit = false;
+  VORTEX_FIELDS(path, entry, partition_key, header, trash_s, kExtensions, audit)
 };
 
 // The end of the name of a TrashRecord. Names are always in memory, so expiring and counting read no values.
@@ -72,8 +73,10 @@ struct RetentionPolicy {
   static constexpr std::uint8_t kFormat = 1;
   std::optional<std::uint32_t> trash_s;  // none: as in the directory above
   std::vector<SnapshotRule> snapshots;
-  VORTEX_FIELDS(trash_s, snapshots, kExtensions)
+  bool audit = false;  // all changes below it enter the ledger
+  VORTEX_FIELDS(trash_s, snapshots, kExtensions, audit)
 
+  bool empty() const { return !trash_s && snapshots.empty() && !audit; }
   std::uint64_t snapshots_kept() const;
 };
 

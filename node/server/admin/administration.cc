@@ -3,6 +3,8 @@
 #include "base/backoff.h"
 #include "net/channel.h"
 #include "net/typed_handlers.h"
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 #include "node/server/admin/upgrades.h"
 #include "node/server/scan/led_records.h"
 
@@ -57,7 +59,7 @@ Task<Status> await_transactions(Env& env, const LedRecords& led, dht::PartitionN
 }  // namespace
 
 // Returns raw records, for the consistency check in node/server/namespace/audit.h. Those that contain secrets are left
-// out.
+// out, and so is the ledger.
 Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRequest request, Duration timeout) {
   Instant deadline = env_.now() + timeout;
   HostRecords led(metadata_.host());
@@ -65,7 +67,8 @@ Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRe
   Gathered gathered;
   dht::Key from{request.partition_key, std::move(request.name)};
   auto visit = [&gathered](const dht::PackedRecord& record) { return gather(gathered, record); };
-  const dht::RecordRange range = dht::RecordRange::between(from, dht::first_key_of(dht::kDerivedSection));
+  const dht::RecordRange range =
+      dht::RecordRange::between(from, dht::first_key_of(section_of(RecordKind::pending_events)));
   CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, range, visit));
   for (std::size_t index : gathered.elsewhere) {
     net::ReadRecord& read = gathered.response.records[index];
@@ -80,13 +83,18 @@ Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRe
   co_return std::move(gathered.response);
 }
 
-Task<Result<net::CreateTokenResponse>> Administration::answer(net::CreateTokenRequest request, Duration timeout) {
+Task<Result<net::CreateTokenResponse>> Administration::act(LedgerEvent event, net::CreateTokenRequest request,
+                                                           Duration timeout) {
   dht::TokenLimits limits;
   limits.uses = request.uses;
   if (request.life_s > static_cast<std::uint64_t>(to_seconds(kTokenLifeMax)))
     co_return Error(Code::invalid_argument, "a token can be valid for at most one year");
   limits.lifetime = seconds(request.life_s);
-  CO_ASSIGN_OR_RETURN(net::JoinToken token, co_await membership_.create_token(limits, timeout));
+  const net::JoinToken token = dht::draft_token(membership_, env_.random());
+  event.with("id", token.id()).with("uses", request.uses).with("seconds", request.life_s).action = "token create";
+  RecordedAct recorded(env_, metadata_.records(), std::move(event));
+  AccessRegistry registry(env_, recorded);
+  CO_RETURN_IF_ERROR(co_await registry.add_token(token.secret, limits, timeout));
   const WallTime expires = env_.clock().wall_now() + limits.lifetime;
   co_return net::CreateTokenResponse{token.to_text(), token.id(), expires.time_since_epoch().count()};
 }
@@ -101,16 +109,29 @@ Task<Result<net::ListTokensResponse>> Administration::answer(net::ListTokensRequ
   co_return response;
 }
 
-Task<Status> Administration::answer(net::RevokeTokenRequest request, Duration timeout) {
-  return registry_.revoke_token(std::move(request.id), timeout);
+Task<Status> Administration::act(LedgerEvent event, net::RevokeTokenRequest request, Duration timeout) {
+  event.with("id", request.id).action = "token revoke";
+  RecordedAct recorded(env_, metadata_.records(), std::move(event));
+  AccessRegistry registry(env_, recorded);
+  co_return co_await registry.revoke_token(std::move(request.id), timeout);
+}
+
+Task<Status> Administration::act(LedgerEvent event, net::ReplaceSecretRequest, Duration timeout) {
+  event.action = "secret replace";
+  RecordedAct recorded(env_, metadata_.records(), std::move(event));
+  dht::DecisionStore decisions(env_, recorded);
+  co_return co_await decisions.request_secret(timeout);
 }
 
 void Administration::serve(net::Dispatcher& dispatcher) {
-  serve_upgrades(env_, dispatcher, membership_, decisions_);
-  dispatcher.on<net::CreateToken, net::ListTokens, net::RevokeToken, net::ReplaceSecret, net::ReadRecords>(
+  serve_upgrades(env_, dispatcher, membership_, metadata_.records());
+  dispatcher.on<net::CreateToken, net::RevokeToken, net::ReplaceSecret>(
       [this](net::RequestContext context, auto request) {
-        return answer(std::move(request), context.deadline - env_.now());
+        return act(event_by(context.peer->rights.get(), ""), std::move(request), context.deadline - env_.now());
       });
+  dispatcher.on<net::ListTokens, net::ReadRecords>([this](net::RequestContext context, auto request) {
+    return answer(std::move(request), context.deadline - env_.now());
+  });
 }
 
 }  // namespace vnetfs::node

@@ -6,6 +6,7 @@
 #include "net/messages/admin.h"
 #include "net/messages/read_records.h"
 #include "node/model/access/access_registry.h"
+#include "node/model/ledger/ledger_event.h"
 #include "node/server/metadata/metadata.h"
 
 namespace vnetfs::node {
@@ -14,25 +15,20 @@ class Administration {
  public:
   // The arguments must outlive it.
   Administration(Env& env, dht::Membership& membership, Metadata& metadata, AccessRegistry& registry)
-      : env_(env),
-        membership_(membership),
-        metadata_(metadata),
-        registry_(registry),
-        decisions_(env, metadata.records()) {}
+      : env_(env), membership_(membership), metadata_(metadata), registry_(registry) {}
   void serve(net::Dispatcher& dispatcher);
 
  private:
-  Task<Result<net::CreateTokenResponse>> answer(net::CreateTokenRequest request, Duration timeout);
+  Task<Result<net::CreateTokenResponse>> act(LedgerEvent event, net::CreateTokenRequest request, Duration timeout);
   Task<Result<net::ListTokensResponse>> answer(net::ListTokensRequest request, Duration timeout);
-  Task<Status> answer(net::RevokeTokenRequest request, Duration timeout);
+  Task<Status> act(LedgerEvent event, net::RevokeTokenRequest request, Duration timeout);
   Task<Result<net::ReadRecordsResponse>> answer(net::ReadRecordsRequest request, Duration timeout);
-  Task<Status> answer(net::ReplaceSecretRequest, Duration timeout) { return decisions_.request_secret(timeout); }
+  Task<Status> act(LedgerEvent event, net::ReplaceSecretRequest, Duration timeout);
 
   Env& env_;
   dht::Membership& membership_;
   Metadata& metadata_;
   AccessRegistry& registry_;
-  dht::DecisionStore decisions_;
 };
 
 }  // namespace vnetfs::node

@@ -58,6 +58,7 @@ void limit(net::StatusReport& report) {
   std::erase_if(report.events, [](const net::EventReport& event) {
     return std::ranges::find(kNodeEvents, event.kind) == kNodeEvents.end();
   });
+  report.ledger = net::LedgerReport();
   report.metrics = limited_metrics(report.metrics);
 }
 

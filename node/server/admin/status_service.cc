@@ -44,6 +44,10 @@ void add_report(net::StatusReport& all, net::StatusReport one, std::size_t event
   all.trash.items += one.trash.items;
   all.trash.bytes += one.trash.bytes;
   all.trash.kept_permille = std::min(all.trash.kept_permille, one.trash.kept_permille);
+  all.ledger.pending_bytes += one.ledger.pending_bytes;
+  all.ledger.partitions_full += one.ledger.partitions_full;
+  all.ledger.stalled_s = std::max(all.ledger.stalled_s, one.ledger.stalled_s);
+  if (all.ledger.failure.empty()) all.ledger.failure = std::move(one.ledger.failure);
   add_history(all.history, one.history);
 }
 

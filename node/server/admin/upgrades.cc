@@ -7,6 +7,8 @@
 #include "base/log.h"
 #include "net/call_until_accepted.h"
 #include "net/typed_handlers.h"
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 
 namespace vnetfs::node {
 
@@ -93,8 +95,10 @@ class LevelRound {
   std::map<NodeId, Result<net::NodeLevels>> answers_;
 };
 
-Task<Result<net::FinishUpgradeResponse>> finish_upgrade(Env& env, dht::Membership& membership,
-                                                        dht::DecisionStore& store) {
+Task<Result<net::FinishUpgradeResponse>> finish_upgrade(Env& env, dht::Membership& membership, dht::Records& records,
+                                                        LedgerEvent event) {
+  RecordedAct recorded(env, records, std::move(event));
+  dht::DecisionStore store(env, recorded);
   if (!membership.takes_part()) co_return Error(Code::busy, "this node is not ready yet");
   CO_ASSIGN_OR_RETURN(const dht::ClusterDecisions decisions, co_await store.all(kLevelStepTimeout));
   if (!decisions.settings) co_return Error(Code::busy, "the settings of the cluster are not recorded yet");
@@ -117,11 +121,12 @@ Task<Result<net::FinishUpgradeResponse>> finish_upgrade(Env& env, dht::Membershi
 
 }  // namespace
 
-void serve_upgrades(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::DecisionStore& decisions) {
+void serve_upgrades(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::Records& records) {
   dispatcher.on<net::StoreLevel>(
       [&](net::RequestContext, net::StoreLevelRequest request) { return store_level(membership, request); });
-  dispatcher.on<net::FinishUpgrade>(
-      [&](net::RequestContext, net::FinishUpgradeRequest) { return finish_upgrade(env, membership, decisions); });
+  dispatcher.on<net::FinishUpgrade>([&](net::RequestContext context, net::FinishUpgradeRequest) {
+    return finish_upgrade(env, membership, records, event_by(context.peer->rights.get(), "upgrade finish"));
+  });
 }
 
 }  // namespace vnetfs::node

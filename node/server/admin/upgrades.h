@@ -6,6 +6,6 @@
 namespace vnetfs::node {
 
 // The arguments must outlive the use of the dispatcher.
-void serve_upgrades(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::DecisionStore& decisions);
+void serve_upgrades(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, dht::Records& records);
 
 }  // namespace vnetfs::node

@@ -120,7 +120,9 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   Slot from = std::move(slots.extract(change.name).mapped());
   const Precondition none;
   if (!from.exists() || !is_expected(from, change.version)) co_return false;
+  const EventPlace source(*plan.targets().front(), id_, change.name), target(*source.target, id_, change.to);
   if (change.to.empty()) {
+    if (FileEvent* noted = note_event(tx_, plan, source, "remove")) noted->of(from.entry);
     CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, std::move(from), none, trash));
     co_return true;
   }
@@ -133,6 +135,7 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   plan.require_version(from.location.key(), from.version);
   plan.erase(from.location.key());
   TrashChanges(tx_, plan).note_move(id_, change.name, from.entry.id, to.location);
+  if (FileEvent* noted = note_event(tx_, plan, target, "rename")) noted->of(*from.entry.inode).from = source;
   from.entry.inode->attributes.changed = change.at;
   plan.write(to.location.key(), encode_record(from.entry));
   co_return true;
@@ -155,6 +158,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   Made made;
   made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, salt, tree_.env().random().id()));
   made.version = inode.version = tree_.first_version();
+  note_creation(tx_, plan, EventPlace(*plan.targets().front(), id_, entry.name), inode);
   if (entry.type != FileType::directory) {
     if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);

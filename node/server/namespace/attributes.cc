@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "node/model/access/link_rights.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/protocol/access_time.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
@@ -104,6 +105,21 @@ Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header
   return Status();
 }
 
+bool changes_bucket_settings(const Path& directory, const AttributeChange& change) {
+  auto is_setting = [](const std::string& name) { return name.starts_with("user.s3.") && name != kImpliedAttribute; };
+  const bool is_bucket = directory.names.size() == (tenant_of_path(directory.to_string()).empty() ? 1 : 3);
+  return is_bucket && (std::ranges::any_of(change.xattrs, is_setting, &Xattr::name) ||
+                       std::ranges::any_of(change.xattrs_gone, is_setting));
+}
+
+void note_directory_change(TreeTransaction& tx, NamespacePlan& plan, const Id& id, const AttributeChange& change) {
+  const ChangeTarget& at = *plan.targets().front();
+  const char* act = change.locking ? "retention set" : change.policy ? "policy set" : "bucket set";
+  const bool administers = plan.managed_action() != nullptr || changes_bucket_settings(at.path, change);
+  FileEvent* noted = administers ? &note_administration(plan, at, act) : note_event(tx, plan, at, "attributes");
+  if (noted) noted->of(entry_of(EntryKind::directory, id, FileType::directory)).sets(change);
+}
+
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
 // itself was found by its id.
 Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id id, EntryLocation location,
@@ -122,6 +138,7 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   if (!attributes.xattrs.empty()) plan.adds_data();
   const Inheritance inherited = Inheritance::of(header);
   CO_RETURN_IF_ERROR(apply_to_directory(attributes, header, plan, now));
+  note_directory_change(tx, plan, id, attributes);
   const bool passes_other = Inheritance::of(header) != inherited;
   if (attributes.modified || passes_other) {
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
@@ -178,6 +195,10 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (!attributes.lock.empty()) {
     CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
     CO_RETURN_IF_ERROR(co_await change_lock(tx, plan, attributes.lock, inherited.locking.has_value(), inode));
+    note_administration(plan, at, "retention set").of(slot.entry).sets(attributes);
+  } else if (!read && !only_lease) {
+    if (FileEvent* noted = note_change(tx, plan, at, "attributes", slot, loaded->inode))
+      noted->of(slot.entry).sets(attributes);
   }
   plan.unchanged(slot);
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);

@@ -18,7 +18,8 @@ inline Attempt retry_if_stale(const Error& error) { return error.is(Code::stale)
 Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
                                      const AttemptFunction& attempt);
 
-// Adds a new entry to the plan, and commits it. The result is moved from `inode`.
+// Adds a new entry to the plan, and commits it. The result is moved from `inode`. Unless the plan has an event, it
+// gets that of a creation.
 Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, const Entry& entry,
                        Inode& inode, const Change& change);
 // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "dht/partition/key_space.h"
+#include "node/model/ledger/outbox.h"
 #include "node/server/namespace/protection_rules.h"
 
 namespace vnetfs::node {
@@ -50,6 +51,17 @@ Task<Result<dht::Commit>> refuse_if_current(dht::Records& records, dht::Batch ba
   co_return tested;
 }
 
+// The events and their conditions are in a partition that the batch changes anyway.
+Status add_ledger_part(Tree& tree, bool omits_events, RecordedEvents recorded, dht::Batch& batch) {
+  if (!tree.options().trash.partitions || (!omits_events && recorded.events.empty())) return Status();
+  if (tree.trash().bins().empty()) return Error(Code::busy, "the node is starting");
+  const Id& bin = tree.trash().bin_near(batch.writes.front().key.partition_key);
+  if (omits_events) batch.conditions.push_back({.key = key_of(bin, RecordKind::auditing)});
+  if (recorded.may_wait) batch.conditions.push_back({.key = key_of(bin, RecordKind::backlog_full)});
+  if (!recorded.events.empty()) add_events(tree.env(), batch, bin, std::move(recorded.events));
+  return Status();
+}
+
 }  // namespace
 
 Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, CommitOutcome& outcome) {
@@ -59,6 +71,11 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   }
   // Resolving a path checks a part of this too, so that a caller learns nothing about names that it may not change.
   CO_RETURN_IF_ERROR(check_rights(plan, drafts));
+  RecordedEvents recorded;
+  if (!plan.events.empty()) {
+    CO_ASSIGN_OR_RETURN(recorded, co_await select_events(*this, plan));
+  }
+  outcome.extends_audit = recorded.extends_audit;
   const Status managed = check_right_to_manage(plan);
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
@@ -66,6 +83,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   if (!managed.ok()) co_return co_await refuse_if_current(records_, std::move(batch), managed.error(), left());
   if (!in_one_partition(batch, tree_.options()))
     CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
+  CO_RETURN_IF_ERROR(add_ledger_part(tree_, plan.omits_events, std::move(recorded), batch));
   QuotaGuard* quotas = plan.growth ? tree_.quotas() : nullptr;
   if (!batch.writes.empty()) outcome.first_written = batch.writes.front().key.partition_key;
   if (quotas == nullptr) co_return co_await records_.commit(std::move(batch), left());
@@ -96,10 +114,15 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
     if (const auto& note = tree_.options().committed; note && !committed->versions.empty())
       note(outcome.first_written, committed->versions.front());
     for (const dht::Key& release : plan.releases()) tree_.released(release);
+    // Until no node takes the directory for one that is not audited.
+    if (outcome.extends_audit) (void)(co_await sleep_for(tree_.env(), 2 * TrashPolicies::kUnauditedFor)).ok();
     co_return outcome;
   }
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
+  if (outcome.found && name_in(outcome.found->key, RecordKind::auditing)) audits = tree_.trash().auditing = true;
+  if (outcome.found && name_in(outcome.found->key, RecordKind::backlog_full) && !unknown)
+    co_return Error(Code::busy, "too many events are waiting for the ledger; see 'vortex doctor'");
   if (outcome.found && (name_in(outcome.found->key, RecordKind::write_lease) ||
                         name_in(outcome.found->key, RecordKind::exclusive_lease))) {
     CO_ASSIGN_OR_RETURN(const WriteLease lease, decode_record<WriteLease>(outcome.found->value));

@@ -34,6 +34,7 @@ struct ChangeTarget {
   Path path;                 // without symbolic links
   FoundDirectory directory;  // contains the name
   std::string name;          // empty for `directory` itself: the root, or the directory of a handle
+  std::vector<Id> above;     // from the root to `directory`; only for a change whose path began at the root
 
   // For the member's own work, which knows no path.
   static ChangeTarget of_member(const FoundDirectory& in, std::string entry = std::string()) {

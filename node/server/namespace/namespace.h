@@ -26,8 +26,6 @@ struct Resolved : ChangeTarget {
   std::optional<Id> lock_hold;      // as in the handle
   std::int64_t expires = 0;         // of the handle; 0: the path began at the root
 
-  std::vector<Id> above;  // from the root to `directory`; only for a change whose path began at the root
-
   bool root() const { return name.empty(); }
   // Changes made through a handle only apply to its file, not to another one that has its name now.
   void restrict(Change& change) const {

@@ -60,7 +60,7 @@ Task<Result<bool>> has_own_settings(Tree& tree, const Resolved& at, Duration tim
   CO_ASSIGN_OR_RETURN(const auto quota, co_await tree.records().get(quota_key(directory), timeout));
   if (quota || tree.trash().bins().empty()) co_return quota.has_value();
   CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tree.trash().read(directory, timeout));
-  co_return retention.trash_s || !retention.snapshots.empty();
+  co_return !retention.empty();
 }
 
 // For a name with a trailing slash.

@@ -7,6 +7,7 @@
 
 #include "node/model/schema/batch_plan.h"
 #include "node/server/namespace/entry_location.h"
+#include "node/server/namespace/file_events.h"
 #include "node/server/namespace/new_content.h"
 #include "node/server/namespace/quota_guard.h"
 
@@ -29,6 +30,9 @@ class NamespacePlan : public BatchPlan {
 
   // What the change adds, for quotas.
   std::optional<Growth> growth;
+  // For the ledger (file_events.h).
+  std::vector<FileEvent> events;
+  bool omits_events = false;
 
   // For the rules of protection_rules.h. Without these calls, the plan requires the right to write.
   // The plan changes nothing that exists, except for the files that it names with alters().

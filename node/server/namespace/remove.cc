@@ -26,6 +26,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   plan.in_part(slot.location);
   Status planned = co_await plan_removal(tx, plan, slot, change.only_if, trash, Effect::supersedes);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
+  if (FileEvent* noted = note_event(tx, plan, at, "remove")) noted->of(slot.entry);
   FileTime now = tx.now();
   plan.modified(slot.location, now);
   plan.operation(slot.location, change, slot.entry.id, 0, now);

@@ -39,10 +39,10 @@ class TreeRemoval {
     if (status_.ok()) status_ = std::move(status);
   }
   Task<Status> empty(Id directory, Path path);
-  Task<void> remove_entries(Id directory, const Path& path, const Listing& listing, const Tree::Trash& trash);
-  Task<void> remove_branch(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash, Permit);
+  Task<void> remove_entries(Id directory, const Ancestors& in, const Listing& listing, const Tree::Trash& trash);
+  Task<void> remove_branch(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash, Permit);
   // Removes a file, or an empty directory.
-  Task<void> remove(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash, Permit);
+  Task<void> remove(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash, Permit);
 
   Tree& tree_;
   const Caller& caller_;
@@ -54,11 +54,12 @@ class TreeRemoval {
   Semaphore removals_, branches_;
 };
 
-Task<void> TreeRemoval::remove(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash, Permit) {
+Task<void> TreeRemoval::remove(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash,
+                               Permit) {
   if (!goes_on()) co_return;
   Change change;
   change.timeout = timeout_;
-  ChangeTarget at{caller_, path, directory, listed.name};
+  ChangeTarget at{caller_, in.path, directory, listed.name, in.ids};
   at.path.names.push_back(listed.name);
   Status gone;
   ++removing_;
@@ -75,16 +76,16 @@ Task<void> TreeRemoval::remove(Id directory, const Path& path, const Listed& lis
   if (!changed) note(std::move(gone));
 }
 
-Task<void> TreeRemoval::remove_branch(Id directory, const Path& path, const Listed& listed, const Tree::Trash& trash,
+Task<void> TreeRemoval::remove_branch(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash,
                                       Permit) {
-  Path below = path;
+  Path below = in.path;
   below.names.push_back(listed.name);
   Status emptied = co_await empty(listed.entry.id, std::move(below));
   note(std::move(emptied));
-  co_await remove(directory, path, listed, trash, Permit());
+  co_await remove(directory, in, listed, trash, Permit());
 }
 
-Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Listing& listing,
+Task<void> TreeRemoval::remove_entries(Id directory, const Ancestors& in, const Listing& listing,
                                        const Tree::Trash& trash) {
   TaskGroup group(tree_.env().loop());
   for (const Listed& listed : listing.entries) {
@@ -92,11 +93,11 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Path& path, const Lis
     if (listed.entry.kind != EntryKind::directory) {
       auto permit = co_await removals_.acquire(1);
       if (!permit.ok()) note(permit.error());
-      if (permit.ok()) group.spawn(remove(directory, path, listed, trash, std::move(*permit)));
+      if (permit.ok()) group.spawn(remove(directory, in, listed, trash, std::move(*permit)));
     } else if (std::optional<Permit> own = branches_.try_acquire(1)) {
-      group.spawn(remove_branch(directory, path, listed, trash, std::move(*own)));
+      group.spawn(remove_branch(directory, in, listed, trash, std::move(*own)));
     } else {
-      co_await remove_branch(directory, path, listed, trash, Permit());
+      co_await remove_branch(directory, in, listed, trash, Permit());
     }
   }
   co_await join_or_cancel(group);
@@ -117,7 +118,14 @@ Task<Status> TreeRemoval::empty(Id directory, Path path) {
     if (!listing.ok()) co_return listing.error();
     if (listing->entries.empty()) break;
     CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await tree_.trash().target_for(directory, std::nullopt, timeout_));
-    co_await remove_entries(directory, path, *listing, trash);
+    Ancestors in{path};
+    // Saves each removal from finding out whether it is audited.
+    if (tree_.trash().auditing) {
+      auto present = co_await tree_.trash().ascend(directory, timeout_);
+      if (present.is(Code::cancelled)) co_return Code::cancelled;
+      if (present.ok() && present->path.names == path.names) in.ids = std::move(present->ids);
+    }
+    co_await remove_entries(directory, in, *listing, trash);
     if (!listing->more) break;
     after = listing->entries.back().name;
   }

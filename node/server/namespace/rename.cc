@@ -146,6 +146,10 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
                        const ChangeTarget& target, const RenameOptions& options) {
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to));
   plan.in_part(to);
+  const ChangeTarget& source = *plan.targets()[plan.targets()[0] == &target ? 1 : 0];
+  FileEvent* noted = note_event(tx, plan, target, options.exchange ? "exchange" : "rename");
+  if (noted) noted->from = source;
+  if (noted && is_directory(from)) noted->of(from.entry);
   if (from.entry.kind != EntryKind::inode) plan.write(to.key(), encode_record(from.entry));
   if (is_directory(from))
     co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), target, options.mover,
@@ -158,6 +162,8 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
   const bool was_version = version_name_of(inode) == from.location.name;
   if (was_version) plan.manages("move versions of objects");
   adjust_to_new_name(inode, options);
+  if (noted) noted->of(inode);
+  CO_RETURN_IF_ERROR(co_await mark_if_shared(tx, source, target, inode));
   // A version that becomes current again has had its retention.
   if (!was_version) CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
   inode.attributes.changed = tx.now();
@@ -186,6 +192,7 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
     const Precondition none;
     const Tree::Trash not_kept;
     CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, none, not_kept));
+    if (FileEvent* noted = is_directory(to) ? note_event(tx, plan, target, "remove") : nullptr) noted->of(to.entry);
   } else {
     plan.name_free(to.location);
   }
@@ -200,6 +207,7 @@ void plan_whiteout(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation
   Inode inode{.id = tx.tree().env().random().id(), .type = FileType::character_device, .device = 0};
   inode.version = tx.tree().first_version();
   inode.attributes = {0, owner.uid, owner.gid, now, now, now, now};
+  note_creation(tx, plan, *plan.targets().front(), inode);
   plan.write(location.key(), encode_record(entry_with(std::move(inode))));
   plan.adds_data();
   if (!plan.growth) plan.growth = Growth::of(location.directory, 0, 0);

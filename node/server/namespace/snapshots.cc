@@ -1,5 +1,7 @@
 #include "node/server/namespace/snapshots.h"
 
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/batch_plan.h"
 
 namespace vnetfs::node {
@@ -24,6 +26,14 @@ dht::Batch naming_batch(const Snapshots::Location& place, const SnapshotRecord& 
   return plan.take();
 }
 
+void add_snapshot_event(Tree& tree, dht::Batch& batch, const Snapshots::Location& place, const char* action) {
+  if (!place.client) return;
+  LedgerEvent event = event_by(place.client.get(), action, place.directory.path.to_string());
+  const Id outbox =
+      tree.trash().bins().empty() ? outbox_beside(place.directory.id) : tree.trash().bin_near(place.directory.id);
+  add_events(tree.env(), batch, outbox, {event.with("name", place.name)});
+}
+
 Error directory_removed() { return Error(Code::not_found, "the directory was removed meanwhile"); }
 
 Error missing(const Snapshots::Location& place) {
@@ -38,7 +48,7 @@ Task<Result<std::optional<Snapshots::Location>>> Snapshots::find(Caller caller, 
   std::optional<SnapshotPath> parts = snapshot_path_in(path, handle);
   if (!parts) co_return std::optional<Location>();
   // Permission for a part of the directory is not enough: the caller could find out the names of its snapshots.
-  Location place;
+  Location place{.client = caller.rights};
   CO_ASSIGN_OR_RETURN(place.directory,
                       co_await names_.find_directory(std::move(caller), std::move(parts->directory), right, timeout));
   CO_ASSIGN_OR_RETURN(std::optional<Entry> stored,
@@ -105,6 +115,7 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotReco
   dht::EpochHold hold{
       .epoch = snapshot.epoch, .owner = snapshot_key(place.directory.id, place.name), .taken = snapshot.created};
   dht::EpochCoordinator::confirm(batch, hold);
+  add_snapshot_event(names_.tree(), batch, place, "snapshot create");
   auto committed = co_await records_.commit(std::move(batch), kNamedWithin);
   if (committed.ok() && committed->done) co_return snapshot;
   CO_ASSIGN_OR_RETURN(bool given_up, co_await epochs_.give_up(snapshot.epoch));
@@ -165,6 +176,7 @@ Task<Status> Snapshots::remove(Location place, Change change) {
   }
   dht::Batch batch = plan.take();
   dht::EpochCoordinator::release(batch, there.value.epoch, owner);
+  add_snapshot_event(names_.tree(), batch, place, "snapshot delete");
   auto removed = co_await records_.commit(std::move(batch), change.timeout);
   if (!removed.ok()) co_return removed.error();
   if (!removed->done) co_return co_await removed_before(place, std::move(change));

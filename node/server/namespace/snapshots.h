@@ -51,6 +51,7 @@ class Snapshots {
     Namespace::Base directory;
     std::string name;  // of the snapshot; empty for the list of all
     std::string rest;
+    std::shared_ptr<const Rights> client;  // for the ledger; null for a schedule
   };
   // Nothing for the path of an ordinary file, also if it was stored under this name before it was reserved.
   Task<Result<std::optional<Location>>> find(Caller caller, std::string path, Permission right, Duration timeout);

@@ -46,6 +46,8 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
   }
   if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
   if (!inode.ok()) co_return inode.error();
+  FileEvent* noted = record.audit ? &note_administration(plan, at, "restore") : note_event(tx, plan, at, "restore");
+  if (noted) noted->of(*inode);
   co_return co_await try_make(tx, plan, location, entry, *inode, change);
 }
 
@@ -122,7 +124,8 @@ Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader he
   CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash().read(header.id, tx_.left()));
   TrashRecord record{.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)),
                      .header = encode_record(header),
-                     .trash_s = own.trash_s};
+                     .trash_s = own.trash_s,
+                     .audit = own.audit};
   QuotaGuard* quotas = tree_.quotas();
   if (!keep(from, std::move(record), Id(), 0, *target) || quotas == nullptr) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
@@ -158,8 +161,8 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& 
   header.version = tree_.first_version();
   header.attributes.changed = tree_.wall_now();
   plan_.write_directory(header);
-  RetentionPolicy policy{.trash_s = record.trash_s};
-  if (policy.trash_s) plan_.write(tree_.trash().retention_key(header.id), encode_record(policy));
+  RetentionPolicy policy{.trash_s = record.trash_s, .audit = record.audit};
+  if (!policy.empty()) plan_.write(tree_.trash().retention_key(header.id), encode_record(policy));
   return to_inode(std::move(header));
 }
 
@@ -238,6 +241,7 @@ Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, const ChangeTarget
   while (!batch.empty()) {
     NamespacePlan plan(above);
     plan.manages("empty the trash");
+    if (!above.caller.key.empty()) note_administration(plan, above, "trash empty").event.with("items", batch.size());
     TrashChanges changes(tx, plan);
     for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
     auto outcome = co_await tx.commit(plan, change);

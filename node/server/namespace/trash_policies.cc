@@ -31,13 +31,34 @@ Task<Result<RetentionPolicy>> TrashPolicies::read(Id directory, Duration timeout
   co_return decode_record<RetentionPolicy>(record->value);
 }
 
+Task<Result<const TrashPolicies::Known*>> TrashPolicies::load(Id directory, Duration timeout) {
+  const Instant until = env_.now() + kCached;
+  CO_ASSIGN_OR_RETURN(const RetentionPolicy policy, co_await read(directory, timeout));
+  const Known* known = &known_.put(directory, {policy.trash_s, policy.audit, until});
+  co_return known;
+}
+
+Task<Result<bool>> TrashPolicies::audits_any(std::span<const Id> directories, Duration timeout) {
+  for (const Id& id : directories) {
+    const Known* known = known_.find(id);
+    if (!known || known->until <= env_.now()) {
+      CO_ASSIGN_OR_RETURN(known, co_await load(id, timeout));
+    }
+    if (known->audit) co_return true;
+  }
+  co_return false;
+}
+
+bool TrashPolicies::is_unaudited(const Id& directory) {
+  const Instant* until = unaudited_.find(directory);
+  return until != nullptr && env_.now() < *until;
+}
+
 Task<Result<std::uint32_t>> TrashPolicies::retention_of(const Ancestors& above, Duration timeout) {
   for (auto id = above.ids.rbegin(); id != above.ids.rend(); ++id) {
     const Known* known = known_.find(*id);
     if (!known || known->until <= env_.now()) {
-      const Instant until = env_.now() + kCached;
-      CO_ASSIGN_OR_RETURN(const RetentionPolicy policy, co_await read(*id, timeout));
-      known = &known_.put(*id, {policy.trash_s, until});
+      CO_ASSIGN_OR_RETURN(known, co_await load(*id, timeout));
     }
     if (known->trash_s) co_return *known->trash_s;
   }

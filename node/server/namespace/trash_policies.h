@@ -1,8 +1,10 @@
-// Decides whether and for how long removed names are kept in the trash, and where their records are.
+// Decides whether and for how long removed names are kept in the trash, where their records are, and which
+// directories are audited.
 #pragma once
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -37,6 +39,8 @@ class TrashPolicies {
  public:
   // A node uses a policy for this time after it began to read it.
   static constexpr Duration kCached = seconds(2);
+  // And for this time after it began to look for the directories above, it relies on none of them being audited.
+  static constexpr Duration kUnauditedFor = milliseconds(200);
 
   TrashPolicies(Env& env, dht::Records& records, TrashOptions options)
       : env_(env), records_(records), options_(std::move(options)) {}
@@ -54,6 +58,16 @@ class TrashPolicies {
   // The time that applies in the directory, even if the trash is suspended.
   Task<Result<std::uint32_t>> retention_in(Id directory, Duration timeout);
 
+  // `not_found` if the directory does not exist, or its path is too long.
+  Task<Result<Ancestors>> ascend(Id directory, Duration timeout);
+
+  // This node has learned that some directory of the cluster has or had audit=on.
+  bool auditing = false;
+  // Whether one of these directories has it. They must outlive the call.
+  Task<Result<bool>> audits_any(std::span<const Id> directories, Duration timeout);
+  bool is_unaudited(const Id& directory);
+  void note_unaudited(const Id& directory, Instant since) { unaudited_.put(directory, since + kUnauditedFor); }
+
   std::uint32_t departed_s() {
     return bins().empty() ? 0 : static_cast<std::uint32_t>(options_.departed_kept / seconds(1));
   }
@@ -64,11 +78,11 @@ class TrashPolicies {
  private:
   struct Known {
     std::optional<std::uint32_t> trash_s;
+    bool audit = false;
     Instant until;
   };
   Task<Result<std::uint32_t>> retention_of(const Ancestors& above, Duration timeout);
-  // `not_found` if the directory does not exist, or its path is too long.
-  Task<Result<Ancestors>> ascend(Id directory, Duration timeout);
+  Task<Result<const Known*>> load(Id directory, Duration timeout);
   Task<Result<Ancestors>> try_ascend(Id directory, Duration timeout);
 
   Env& env_;
@@ -77,6 +91,7 @@ class TrashPolicies {
   std::vector<Id> bins_;
   static constexpr std::size_t kTrashPoliciesCached = 16'384;
   LruCache<Id, Known> known_{kTrashPoliciesCached};
+  LruCache<Id, Instant> unaudited_{kTrashPoliciesCached};  // until when
   bool suspended_ = false;
 };
 

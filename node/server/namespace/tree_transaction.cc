@@ -14,7 +14,8 @@ constexpr Duration kConflictPauseMin = milliseconds(5), kConflictPauseMax = mill
 }  // namespace
 
 TreeTransaction::TreeTransaction(Tree& tree, Duration timeout)
-    : tree_(tree),
+    : audits(tree.trash().auditing),
+      tree_(tree),
       records_(tree.records()),
       parts_(tree.parts()),
       backoff_(tree.env(), tree.env().now() + timeout, kConflictPauseMin, kConflictPauseMax) {}

@@ -19,6 +19,7 @@ struct CommitOutcome {
   bool not_empty = false;             // retry: a directory to be removed is not empty
   bool step_known = false;            // retry: one of several changes was executed before
   bool under_quota = false;           // a quota applies to the change
+  bool extends_audit = false;         // as in RecordedEvents
   Id first_written;                   // the partition key of the first write
   OperationRecord operation;          // already_executed: its recorded result
 };
@@ -77,6 +78,7 @@ class TreeTransaction {
   bool unknown = false;               // an earlier attempt may have been executed
   bool directory_gone = false;        // it was removed, and its splits are not known any more
   bool recalls = true;                // false: await_lease() fails at once
+  bool audits = false;                // TrashPolicies::auditing when this attempt began
   std::optional<Slot> seen;           // the existing entry that made the last attempt fail
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 

@@ -1,6 +1,7 @@
 #include "node/server/quotas/quota_service.h"
 
 #include "base/bounded_tasks.h"
+#include "node/model/access/access_events.h"
 #include "node/model/schema/record_codec.h"
 #include "node/server/admin/ask_members.h"
 
@@ -53,9 +54,12 @@ Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext con
   CO_RETURN_IF_ERROR(co_await table.refresh(time_left(env_, context)));
   CO_RETURN_IF_ERROR(co_await check_may_set(caller, directory, context.deadline));
   if (store_buffered) co_await store_buffered(context.deadline);
+  LedgerEvent event = event_by(context.peer->rights.get(), "quota set", directory.path.to_string());
+  for (const auto& [name, max] : {std::pair("bytes", request.bytes_max), std::pair("files", request.files_max)})
+    if (max) event.with(name, max == kUnlimited ? "none" : std::to_string(*max));
   CO_ASSIGN_OR_RETURN(
       const QuotaTable::Changed changed,
-      co_await table.change(directory.id, request.bytes_max, request.files_max, time_left(env_, context)));
+      co_await table.change(directory.id, request.bytes_max, request.files_max, event, time_left(env_, context)));
   // Nodes for which this fails read the change some seconds later.
   (void)(co_await table.refresh(time_left(env_, context) / 2)).ok();
   const net::AnnounceQuotasRequest announcement;

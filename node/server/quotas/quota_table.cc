@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/keys.h"
 #include "node/server/references/stored_record.h"
@@ -63,12 +64,13 @@ Task<Status> QuotaTable::sweep() {
                       co_await records_.get(key_of(swept_, RecordKind::header), kTableTimeout));
   if (header) co_return Status();
   // The ids of directories are never used again.
-  CO_RETURN_IF_ERROR(co_await change(swept_, kUnlimited, kUnlimited, kTableTimeout));
+  CO_RETURN_IF_ERROR(co_await change(swept_, kUnlimited, kUnlimited, std::nullopt, kTableTimeout));
   co_return Status();
 }
 
 Task<Result<QuotaTable::Changed>> QuotaTable::change(Id directory, std::optional<std::uint64_t> bytes,
-                                                     std::optional<std::uint64_t> files, Duration timeout) {
+                                                     std::optional<std::uint64_t> files,
+                                                     std::optional<LedgerEvent> event, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   const dht::Key key = quota_key(directory);
   const TreeUsage none{kUnlimited, kUnlimited};
@@ -76,9 +78,10 @@ Task<Result<QuotaTable::Changed>> QuotaTable::change(Id directory, std::optional
     CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<QuotaRecord>(records_, key, deadline - env_.now()));
     QuotaRecord& quota = stored.value;
     if (!stored.exists()) quota.limit = none;
+    const TreeUsage before = quota.limit;
     quota.limit = TreeUsage{bytes.value_or(quota.limit.bytes), files.value_or(quota.limit.files)};
     const Changed changed{stored.exists(), quota.limit};
-    if (!stored.exists() && quota.limit == none) co_return changed;
+    if (quota.limit == before) co_return changed;
     if (!stored.exists() && limits_.size() >= kQuotasMax)
       co_return Error(Code::too_large, "a cluster can have at most " + std::to_string(kQuotasMax) + " quotas");
     BatchPlan plan;
@@ -86,8 +89,10 @@ Task<Result<QuotaTable::Changed>> QuotaTable::change(Id directory, std::optional
     plan.write(key, encode_record(quota));
     if (quota.limit == none) plan.erase(key);
     plan.write(quotas_changed_key(), ByteVector());
+    dht::Batch batch = plan.take();
+    if (event) add_events(env_, batch, outbox_beside(key.partition_key), {*event});
     const Duration left = std::max<Duration>(deadline - env_.now(), milliseconds(1));
-    CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(plan.take(), left));
+    CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(std::move(batch), left));
     if (commit.done) co_return changed;
   }
   co_return Error(Code::busy, "too many concurrent changes of the quota");

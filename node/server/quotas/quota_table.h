@@ -6,6 +6,7 @@
 
 #include "base/env.h"
 #include "base/task_group.h"
+#include "node/model/ledger/ledger_event.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
@@ -31,7 +32,7 @@ class QuotaTable {
   };
   // Changes the limits that are given. A quota without limits is removed.
   Task<Result<Changed>> change(Id directory, std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> files,
-                               Duration timeout);
+                               std::optional<LedgerEvent> event, Duration timeout);
 
  private:
   Task<void> poll();

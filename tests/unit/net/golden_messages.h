@@ -13,6 +13,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/file_system.inc"
 #include "tests/unit/net/golden_messages/kademlia.inc"
 #include "tests/unit/net/golden_messages/leases.inc"
+#include "tests/unit/net/golden_messages/ledger.inc"
 #include "tests/unit/net/golden_messages/levels.inc"
 #include "tests/unit/net/golden_messages/members.inc"
 #include "tests/unit/net/golden_messages/mount_reports.inc"

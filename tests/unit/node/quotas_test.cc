@@ -72,7 +72,8 @@ struct QuotaRig {
   }
   void limit(const std::string& path, std::uint64_t bytes, std::uint64_t files, bool announce = true) {
     const Id id = base.stat(path)->id;
-    REQUIRE(base.run([&](Env&) { return next().quotas.table().change(id, bytes, files, seconds(1)); }).ok());
+    REQUIRE(
+        base.run([&](Env&) { return next().quotas.table().change(id, bytes, files, std::nullopt, seconds(1)); }).ok());
     for (QuotaNode& node : nodes)
       if (announce) REQUIRE(base.run([&](Env&) { return node.quotas.table().refresh(seconds(1)); }).ok());
   }

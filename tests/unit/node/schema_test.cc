@@ -1,6 +1,8 @@
 // The encoding of all file system records. If a line changes, existing data becomes unreadable.
 #include <sstream>
 
+#include "node/managers/ledger/ledger_records.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/departure.h"
@@ -59,6 +61,10 @@ class RecordFiller {
     stripe.layout.code = {4, 2};
     stripe.layout.stored_size = kCodedBytesMin;
     stripe.shards[0].shard = shard_form(stripe.layout, 3);
+  }
+  void fill(MerkleTree& tree) {
+    tree.visit_fields(*this);
+    tree.size = 4;
   }
   void fill(const Extensions&) {}
   std::uint8_t next() { return static_cast<std::uint8_t>(++last_ % 120 + 1); }
@@ -121,6 +127,10 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<WriteLease>("WriteLease");
   expect_golden<SnapshotRecord>("SnapshotRecord");
   expect_golden<TrashRecord>("TrashRecord");
+  expect_golden<PendingEvents>("PendingEvents");
+  expect_golden<LedgerHead>("LedgerHead");
+  expect_golden<LedgerSegment>("LedgerSegment");
+  expect_golden<AppendedEvents>("AppendedEvents");
   expect_golden<TrashedNames>("TrashedNames");
   expect_golden<RetentionPolicy>("RetentionPolicy");
 }

@@ -104,7 +104,7 @@ TEST_CASE("the policies of directories follow the fields of a summary") {
   summary.policies["/a"].retention.emplace().trash_s = 3;
   ByteVector content = encode_summary(summary);
   EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
-            "020000002f610012000000010100000000000000020000000000000000020000002f61010b0000000101030000000000000000");
+            "020000002f610012000000010100000000000000020000000000000000020000002f61010c000000010103000000000000000100");
   const DirectoryPolicies read = decode_summary(content)->policies.at("/a");
   EXPECT((read.quota->limit.files == 2 && read.retention->trash_s == 3U));
   content.pop_back();

@@ -1,0 +1,122 @@
+#include "node/managers/ledger/ledger_round.h"
+
+#include <algorithm>
+
+#include "base/bounded_tasks.h"
+#include "base/endian.h"
+#include "dht/partition/limits.h"
+#include "node/model/ledger/outbox.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kLedgerStepTimeout = seconds(3);
+constexpr std::size_t kOutboxesAtOnce = 32, kRoundBytes = 4 * kMiB;
+// A portion ends when it reaches one of these. Its entries may be written twice: for the cluster, and for a tenant.
+constexpr std::size_t kPortionBytes = 160 * kKiB, kPortionRecords = 1024, kPortionLedgers = 32;
+static_assert(2 * (kPortionBytes + kLedgerEntryMax) + 128 * kPortionRecords + 4 * kKiB * kPortionLedgers <
+              dht::kBatchBytesMax);
+
+}  // namespace
+
+Task<Status> LedgerRound::run(std::vector<Id>& outboxes) {
+  CO_ASSIGN_OR_RETURN(head_, co_await read_stored<LedgerHead>(records_, LedgerHead::key(""), kLedgerStepTimeout));
+  const std::vector<Id> all = std::exchange(outboxes, std::vector<Id>());
+  const std::size_t bytes = std::min(kRoundBytes / (all.size() + 1), dht::kPageBytesMax);
+  const dht::ScanLimits limits{dht::kPageRecordsMax, static_cast<std::uint32_t>(bytes)};
+  BoundedTasks reads(env_.loop(), kOutboxesAtOnce);
+  for (const Id& outbox : all) co_await reads.start(tolerate(collect(outbox, limits, outboxes)));
+  CO_RETURN_IF_ERROR(co_await reads.join());
+  std::ranges::stable_sort(pending_, {}, &Pending::order);
+  while (!pending_.empty() || !head_.exists()) {
+    Portion portion = next_portion();
+    CO_RETURN_IF_ERROR(co_await append(std::move(portion)));
+  }
+  co_return tolerated_;
+}
+
+Task<Status> LedgerRound::tolerate(Task<Status> step) {
+  Status done = co_await std::move(step);
+  if (done.ok() || done.is(Code::cancelled)) co_return done;
+  tolerated_ = std::move(done);
+  co_return Status();
+}
+
+Task<Status> LedgerRound::collect(Id outbox, dht::ScanLimits limits, std::vector<Id>& unfinished) {
+  CO_ASSIGN_OR_RETURN(auto last,
+                      co_await read_stored<AppendedEvents>(records_, AppendedEvents::key(outbox), kLedgerStepTimeout));
+  if (!last.value.names.empty()) {
+    // They are erased together, so one tells.
+    const dht::Key one{outbox, last.value.names.front()};
+    CO_ASSIGN_OR_RETURN(const auto left, co_await records_.get(one, kLedgerStepTimeout));
+    if (left) CO_RETURN_IF_ERROR(co_await erase(outbox, std::move(last.value)));
+  }
+  constexpr RecordKind kKind = RecordKind::pending_events;
+  CO_ASSIGN_OR_RETURN(dht::Page page,
+                      co_await records_.scan(outbox, begin_of(kKind), end_of(kKind), limits, kLedgerStepTimeout));
+  // Within a partition, the order of the commits is known, whatever the clocks say.
+  std::ranges::stable_sort(page.records, {}, &dht::Record::version);
+  std::uint64_t order = 0;
+  for (dht::Record& record : page.records) {
+    CO_ASSIGN_OR_RETURN(PendingEvents read, decode_record<PendingEvents>(record.value));
+    if (record.key.name.size() > sizeof(order)) order = std::max(order, load_be64(record.key.name.data() + 1));
+    const bool creates_tenant = !read.events.empty() && read.events.front().action == kTenantCreated;
+    pending_.push_back({order, std::move(record.key), read.tenant, creates_tenant, read.entries()});
+  }
+  if (!page.next.empty()) unfinished.push_back(outbox);
+  co_return Status();
+}
+
+LedgerRound::Portion LedgerRound::next_portion() {
+  Portion portion;
+  std::vector<std::string>& all = portion.entries[""];
+  for (std::size_t count = 0, bytes = 0; !pending_.empty(); ++count, pending_.pop_front()) {
+    Pending& next = pending_.front();
+    const bool full = count == kPortionRecords || bytes >= kPortionBytes || portion.entries.size() == kPortionLedgers;
+    if (full || (next.creates_tenant && count > 0)) break;
+    if (next.creates_tenant) portion.new_tenant = next.tenant;
+    portion.taken[next.key.partition_key].names.push_back(std::move(next.key.name));
+    for (std::string& entry : next.entries) {
+      bytes += entry.size();
+      if (!next.tenant.empty()) portion.entries[next.tenant].push_back(entry);
+      all.push_back(std::move(entry));
+    }
+  }
+  return portion;
+}
+
+Task<Status> LedgerRound::append(Portion portion) {
+  BatchPlan plan;
+  plan.require_version(LedgerHead::key(""), head_.version);
+  std::size_t head_write = 0;
+  for (const auto& [tenant, entries] : portion.entries) {
+    StoredRecord<LedgerHead> of_tenant;
+    if (!tenant.empty() && tenant != portion.new_tenant) {
+      CO_ASSIGN_OR_RETURN(of_tenant,
+                          co_await read_stored<LedgerHead>(records_, LedgerHead::key(tenant), kLedgerStepTimeout));
+    }
+    StoredRecord<LedgerHead>& head = tenant.empty() ? head_ : of_tenant;
+    if (!head.exists()) head.value = LedgerHead::create(env_.random());
+    head.value.append(entries, plan);
+    const std::size_t write = plan.write(LedgerHead::key(tenant), encode_record(head.value));
+    if (tenant.empty()) head_write = write;
+  }
+  for (const auto& [outbox, events] : portion.taken) plan.write(AppendedEvents::key(outbox), encode_record(events));
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(plan.take(), kLedgerStepTimeout));
+  if (!commit.done) co_return Error(Code::busy, "another node is extending the ledger");
+  head_.version = commit.versions[head_write];
+  appended_ += portion.entries[""].size();
+  BoundedTasks erasures(env_.loop(), kOutboxesAtOnce);
+  for (auto& taken : portion.taken) co_await erasures.start(erase(taken.first, std::move(taken.second)));
+  co_return co_await erasures.join();
+}
+
+Task<Status> LedgerRound::erase(Id outbox, AppendedEvents events) {
+  dht::Batch batch;
+  for (ByteVector& name : events.names) batch.writes.push_back({.key = {outbox, std::move(name)}});
+  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), kLedgerStepTimeout));
+  co_return Status();
+}
+
+}  // namespace vnetfs::node

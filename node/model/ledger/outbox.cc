@@ -1,0 +1,91 @@
+#include "node/model/ledger/outbox.h"
+
+#include <algorithm>
+
+#include "base/bounded_tasks.h"
+#include "dht/partition/key_space.h"
+#include "node/model/schema/batch_plan.h"
+#include "node/model/schema/file_description.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+static_assert(3 * (kLedgerDetailMax + 5 * kPathMax) < kLedgerEntryMax && kLedgerEntryMax < kRecordValueMax);
+constexpr std::size_t kAnnouncedAtOnce = 64;
+
+std::string precise_time_text(FileTime time) {
+  constexpr FileTime kMillion = 1'000'000;
+  return time_text(time) + "." + std::to_string(kMillion + time / 1000 % kMillion).substr(1);
+}
+
+void extract_prefix(PendingEvents& pending) {
+  std::vector<std::string*> paths;
+  for (LedgerEvent& event : pending.events)
+    for (std::string* path : {&event.path, &event.from})
+      if (!path->empty()) paths.push_back(path);
+  if (paths.size() < 2) return;
+  std::string& prefix = pending.prefix = *paths.front();
+  for (const std::string* path : paths)
+    prefix.erase(std::mismatch(prefix.begin(), prefix.end(), path->begin(), path->end() - 1).first, prefix.end());
+  for (std::string* path : paths) path->erase(0, prefix.size());
+}
+
+Task<Status> announce_in(dht::Records& records, Id bin, Duration timeout) {
+  const dht::Key key = key_of(bin, RecordKind::auditing);
+  CO_ASSIGN_OR_RETURN(const auto there, co_await records.get(key, timeout));
+  BatchPlan plan;
+  plan.write(key, ByteVector());
+  if (!there) CO_RETURN_IF_ERROR(co_await records.commit(plan.take(), timeout));
+  co_return Status();
+}
+
+}  // namespace
+
+std::vector<std::string> PendingEvents::entries() const {
+  std::vector<std::string> all;
+  for (LedgerEvent event : events) {
+    for (std::string* path : {&event.path, &event.from})
+      if (!path->empty()) path->insert(0, prefix);
+    all.push_back(event.to_entry());
+  }
+  return all;
+}
+
+void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<LedgerEvent> events) {
+  const FileTime now = std::max<FileTime>(0, env.clock().wall_now().time_since_epoch().count());
+  const std::string time = precise_time_text(now);
+  std::array<std::uint8_t, 16> name;
+  store_be64(name.data(), static_cast<std::uint64_t>(now));
+  std::uint64_t number = env.random().next() / 2;
+  for (auto next = events.begin(); next != events.end();) {
+    PendingEvents pending{.tenant = next->tenant};
+    for (std::size_t bytes = 0; next != events.end() && next->tenant == pending.tenant; ++next) {
+      next->time = time;
+      bytes += next->entry_size_max();
+      if (bytes > kLedgerEntryMax && !pending.events.empty()) break;
+      pending.events.push_back(std::move(*next));
+    }
+    extract_prefix(pending);
+    store_be64(name.data() + sizeof(now), number++);
+    batch.writes.push_back({key_of(outbox, RecordKind::pending_events, name), encode_record(pending)});
+  }
+}
+
+Id outbox_beside(Id partition_key) {
+  partition_key.bytes[dht::kPartitionedBytes] ^= 0xff;
+  return partition_key;
+}
+
+Task<Status> announce_auditing(Env& env, dht::Records& records, std::vector<Id> bins, Duration timeout) {
+  BoundedTasks tasks(env.loop(), kAnnouncedAtOnce);
+  for (const Id& bin : bins) co_await tasks.start(announce_in(records, bin, timeout));
+  co_return co_await tasks.join();
+}
+
+Task<Result<dht::Commit>> RecordedAct::commit(dht::Batch batch, Duration timeout) {
+  if (!batch.writes.empty()) add_events(env_, batch, outbox_beside(batch.writes.front().key.partition_key), {event_});
+  return records_.commit(std::move(batch), timeout);
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,193 @@
+#include "node/server/namespace/file_events.h"
+
+#include <algorithm>
+
+#include "node/model/access/access_events.h"
+#include "node/model/access/tenant_names.h"
+#include "node/model/ledger/content_digest.h"
+#include "node/model/schema/file_description.h"
+#include "node/server/namespace/tree_transaction.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+bool is_marked_as_audited(const Inode& file) {
+  return std::ranges::count(file.attributes.xattrs, kAuditedAttribute, &Xattr::name) > 0;
+}
+
+// Finds out where the names of one plan are. The path in a handle does not tell: directories may have been moved.
+class EventLocator {
+ public:
+  explicit EventLocator(TreeTransaction& tx) : tx_(tx), policies_(tx.tree().trash()) {}
+
+  Task<Result<bool>> is_audited(const EventPlace& place) {
+    if (is_resolved(place)) return policies_.audits_any(place.target->above, tx_.left());
+    return is_audited_by_id(place.directory);
+  }
+
+  Task<Result<std::string>> path_of(const EventPlace& place) {
+    if (is_resolved(place) || place.directory.is_zero()) co_return place.target->path.to_string();
+    CO_RETURN_IF_ERROR(co_await ascend(place.directory));
+    std::string path = above_ ? above_->path.to_string() : "(directory " + place.directory.short_hex() + ")";
+    if (!place.name.empty()) path.append(path == "/" ? "" : "/").append(place.name);
+    co_return path;
+  }
+
+ private:
+  static bool is_resolved(const EventPlace& place) {
+    const ChangeTarget& target = *place.target;
+    return !target.above.empty() && target.directory.id == place.directory && target.name == place.name;
+  }
+
+  Task<Result<bool>> is_audited_by_id(Id directory) {
+    if (policies_.is_unaudited(directory)) co_return false;
+    CO_RETURN_IF_ERROR(co_await ascend(directory));
+    // Otherwise a path that is too long would escape the audit.
+    if (!above_) co_return true;
+    CO_ASSIGN_OR_RETURN(const bool audited, co_await policies_.audits_any(above_->ids, tx_.left()));
+    if (!audited) policies_.note_unaudited(directory, begun_);
+    co_return audited;
+  }
+
+  Task<Status> ascend(Id directory) {
+    if (std::exchange(directory_, directory) == directory) co_return Status();
+    auto found = co_await policies_.ascend(directory, tx_.left());
+    above_.reset();
+    if (found.is(Code::not_found)) co_return Status();
+    CO_ASSIGN_OR_RETURN(above_, std::move(found));
+    co_return Status();
+  }
+
+  TreeTransaction& tx_;
+  TrashPolicies& policies_;
+  const Instant begun_ = tx_.tree().env().now();
+  Id directory_;
+  std::optional<Ancestors> above_;  // of that directory; none if it was removed, or is too deep
+};
+
+// Neither of two tenants learns the path of the other.
+void add_for_tenants(std::vector<LedgerEvent>& events, LedgerEvent event) {
+  event.tenant = tenant_of_path(event.path);
+  if (!event.from.empty() && tenant_of_path(event.from) != event.tenant) {
+    LedgerEvent& source = events.emplace_back(event);
+    source.path = std::exchange(event.from, std::string());
+    source.tenant = tenant_of_path(source.path);
+    source.from = source.content = std::string();
+    source.action += " away";
+  }
+  events.push_back(std::move(event));
+}
+
+}  // namespace
+
+FileEvent::FileEvent(EventPlace place, const char* action)
+    : at(std::move(place)), event(event_by(at.target->caller.rights.get(), action)) {}
+
+FileEvent& FileEvent::of(const Inode& file) {
+  event.content = content_digest(file);
+  event.with("inode", file.id.short_hex());
+  if (file.type == FileType::regular) event.with("size", file.size);
+  if (file.manifest) event.with("etag", to_hex(file.etag));
+  if (file.type == FileType::symlink) event.with("target", file.target);
+  return *this;
+}
+
+FileEvent& FileEvent::of(const Entry& entry) {
+  if (entry.kind == EntryKind::directory) directory = entry.id;
+  event.with("inode", entry.id.short_hex());
+  return *this;
+}
+
+FileEvent& FileEvent::sets(const AttributeChange& change) {
+  if (change.mode) event.with("mode", mode_text(Inode{.attributes = {.mode = *change.mode}}).substr(1));
+  if (change.uid) event.with("uid", *change.uid);
+  if (change.gid) event.with("gid", *change.gid);
+  if (change.modified) event.with("modified", time_text(*change.modified));
+  if (const std::optional<FilePolicy>& policy = change.policy) {
+    event.with("replicas", policy->replicas).with("min-replicas", policy->replicas_min);
+    event.with("inline-max", policy->inline_max).detail += " " + chunker::to_string(policy->chunks);
+  }
+  if (change.locking)
+    event.with("default-retention", change.locking->own ? to_string(change.locking->mode) : "inherited");
+  if (change.locking && change.locking->own) event.with("seconds", change.locking->period_s);
+  if (const auto& term = change.lock.retention)
+    event.with("retention", to_string(term->mode)).with("until", time_text(term->until));
+  if (change.lock.legal_hold) event.with("legal-hold", *change.lock.legal_hold ? "on" : "off");
+  if (change.lock.bypass_governance) event.with("bypass-governance", "yes");
+  for (const Xattr& xattr : change.xattrs) event.with("xattr", xattr.name);
+  for (const std::string& name : change.xattrs_gone) event.with("removed-xattr", name);
+  // Other values are data of users. They come last, since a long detail is cut off.
+  for (const Xattr& xattr : change.xattrs)
+    if (administrative && directory) event.with("value", as_text(xattr.value));
+  return *this;
+}
+
+FileEvent* note_event(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, const char* action) {
+  plan.omits_events = !tx.audits;
+  return tx.audits ? &plan.events.emplace_back(std::move(at), action) : nullptr;
+}
+
+FileEvent* note_change(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, const char* action,
+                       const Slot& slot, const Inode& before) {
+  FileEvent* noted = before.links == 0 ? nullptr : note_event(tx, plan, at, action);
+  if (noted) noted->marked = (slot.nameless || before.links > 1) && is_marked_as_audited(before);
+  // The path must not be taken for one that has the new content.
+  if (noted && slot.nameless) noted->event.action += " moved";
+  return noted;
+}
+
+void note_creation(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, const Inode& file) {
+  const char* action = file.type == FileType::directory ? "mkdir" : "create";
+  if (FileEvent* noted = note_event(tx, plan, std::move(at), action)) noted->of(file);
+}
+
+FileEvent& note_administration(NamespacePlan& plan, const ChangeTarget& at, const char* action) {
+  plan.events.emplace_back(at, action).administrative = true;
+  return plan.events.back();
+}
+
+Task<Status> mark_if_shared(TreeTransaction& tx, const ChangeTarget& from, const ChangeTarget& to, Inode& file) {
+  if (!tx.audits || is_marked_as_audited(file)) co_return Status();
+  EventLocator locator(tx);
+  const EventPlace source(from), target(to);
+  CO_ASSIGN_OR_RETURN(const bool was_audited, co_await locator.is_audited(source));
+  CO_ASSIGN_OR_RETURN(const bool is_audited, co_await locator.is_audited(target));
+  if (was_audited == is_audited || (was_audited && file.links == 1)) co_return Status();
+  std::vector<Xattr>& xattrs = file.attributes.xattrs;
+  xattrs.emplace_back().name = kAuditedAttribute;
+  std::ranges::sort(xattrs, {}, &Xattr::name);
+  co_return Status();
+}
+
+Task<Result<RecordedEvents>> select_events(TreeTransaction& tx, NamespacePlan& plan) {
+  RecordedEvents recorded;
+  EventLocator locator(tx);
+  for (FileEvent& noted : plan.events) {
+    bool here = noted.administrative || noted.marked, before = false, itself = false;
+    if (!here) {
+      CO_ASSIGN_OR_RETURN(here, co_await locator.is_audited(noted.at));
+    }
+    if (noted.from) {
+      CO_ASSIGN_OR_RETURN(before, co_await locator.is_audited(*noted.from));
+    }
+    if (noted.directory && !here) {
+      const std::span<const Id> own(&*noted.directory, 1);
+      CO_ASSIGN_OR_RETURN(itself, co_await tx.tree().trash().audits_any(own, tx.left()));
+    }
+    if (!here && !before && !itself) continue;
+    const bool removes = noted.event.action == "remove";
+    // A new directory with the same name would not be audited.
+    if (itself && (removes || noted.from)) plan.manages("move or remove a directory with audit=on");
+    recorded.may_wait = recorded.may_wait || (!noted.administrative && !removes);
+    recorded.extends_audit = recorded.extends_audit || (noted.directory && noted.from && here && !before);
+    CO_ASSIGN_OR_RETURN(noted.event.path, co_await locator.path_of(noted.at));
+    if (noted.from) {
+      CO_ASSIGN_OR_RETURN(noted.event.from, co_await locator.path_of(*noted.from));
+    }
+    add_for_tenants(recorded.events, std::move(noted.event));
+  }
+  co_return recorded;
+}
+
+}  // namespace vnetfs::node
