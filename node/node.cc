@@ -22,6 +22,7 @@
 #include "node/server/admin/machine_keys.h"
 #include "node/server/admin/machine_tokens.h"
 #include "node/server/admin/node_reporter.h"
+#include "node/server/admin/provider_users.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
 #include "node/server/leases/client_leases.h"
@@ -262,8 +263,7 @@ Task<Status> Node::Parts::open_chunks() {
 Task<Status> Node::Parts::open_metadata() {
   std::string meta = options.metadata_path();
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories(meta));
-  std::string meta_lock_path = meta + "/" + kMetaLock;
-  CO_ASSIGN_OR_RETURN(meta_lock, co_await env.disk().lock(std::move(meta_lock_path)));
+  CO_ASSIGN_OR_RETURN(meta_lock, co_await env.disk().lock(meta + "/" + kMetaLock));
   if (!options.meta_dir.empty()) {
     meta_disk = std::make_unique<DiskMonitor>(env, meta, "starts");
     meta_disk->stored = data_disk->stored;
@@ -388,7 +388,7 @@ Task<Status> Node::Parts::create() {
 
 // Writes the first records of a cluster, its root access key and a join token. Can be repeated.
 Task<Status> Node::Parts::found() {
-  Attributes attributes{.mode = 0755};
+  const Attributes attributes{.mode = 0755};
   FilePolicy policy{.replicas = static_cast<std::uint8_t>(options.replicas),
                     .replicas_min = static_cast<std::uint8_t>(options.min_replicas),
                     .inline_max = static_cast<std::uint32_t>(options.inline_max)};
@@ -430,9 +430,8 @@ Task<Status> Node::Parts::provide_recovery_key() {
   Result<AccessKeyText> key = Code::not_found;
   if (text.ok()) key = AccessKeyText::parse(*text);
   if (!key.ok() || key->cluster != membership->cluster()) {
-    AccessKeyText fresh{.cluster = membership->cluster(), .secret = net::Secret::random(env.random())};
-    CO_RETURN_IF_ERROR(co_await write_credential(kRecoveryKey, fresh.to_text() + "\n"));
-    key = fresh;
+    key = AccessKeyText{.cluster = membership->cluster(), .secret = net::Secret::random(env.random())};
+    CO_RETURN_IF_ERROR(co_await write_credential(kRecoveryKey, key->to_text() + "\n"));
   }
   registry->set_recovery_key(key->secret);
   co_return Status();
@@ -478,9 +477,8 @@ void Node::Parts::serve_status() {
   reporter->serve(dispatcher, *status);
   managers->report_to(*status);
   status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });
-  HistoryService::Sources sources;
-  sources.node = [this] { return reporter->report(); };
-  sources.chunks_under = [this] { return managers->scanner().counts().under; };
+  HistoryService::Sources sources{[this] { return reporter->report(); },
+                                  [this] { return managers->scanner().counts().under; }};
   history = std::make_unique<HistoryService>(env, *status, std::move(sources));
 }
 
@@ -559,6 +557,12 @@ Task<Result<net::AccessKey>> Node::find_access_key(std::string id) {
 }
 Task<Result<std::shared_ptr<const BucketPolicies>>> Node::bucket_policies() {
   return parts_->registry->access().policies(kLookupTimeout);
+}
+Task<Result<net::AccessKey>> Node::sign_in(ProviderUser person) {
+  return sign_in_person(parts_->env, *parts_->accounts, parts_->files->service().names(), std::move(person));
+}
+Task<Status> Node::sign_out(std::string key, std::uint64_t session) {
+  return parts_->registry->access().sign_out(std::move(key), session, kLookupTimeout);
 }
 bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {

@@ -22,6 +22,7 @@ namespace vnetfs::node {
 
 class BucketPolicies;
 struct Inode;
+struct ProviderUser;
 
 class Node {
  public:
@@ -59,6 +60,10 @@ class Node {
   // `id` may be the name of its login.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   Task<Result<std::shared_ptr<const BucketPolicies>>> bucket_policies();
+  // The key for a person whom the caller has authenticated with an identity provider. Creates or updates the user.
+  Task<Result<net::AccessKey>> sign_in(ProviderUser person);
+  // Ends a session of the console at all nodes.
+  Task<Status> sign_out(std::string key, std::uint64_t session);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.

@@ -67,6 +67,17 @@ node::OwnNode Gateway::own_node(const std::string& key) {
   return own;
 }
 
+NodeAccounts Gateway::accounts() {
+  NodeAccounts accounts;
+  accounts.sign_in = [this](node::ProviderUser person) {
+    return ask_node<net::AccessKey>([=, this] { return node_.sign_in(person); });
+  };
+  accounts.sign_out = [this](std::string key, std::uint64_t session) {
+    return ask_node<void>([=, this] { return node_.sign_out(key, session); });
+  };
+  return accounts;
+}
+
 Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   Env& env = thread_.env();
   node::SessionOptions cluster;
@@ -92,7 +103,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
-  if (options_.pages) service.add_pages(options_.pages, env, keys);
+  if (options_.pages) service.add_pages(options_.pages(accounts()), env, keys);
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));

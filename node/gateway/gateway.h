@@ -29,8 +29,8 @@ struct GatewayOptions {
   // Where this node accepts clients: the gateway is one, with the access keys of its own clients.
   Address node;
   net::Transport transport = net::Transport::tls;
-  RealOptions real;  // for the thread
-  MakePages pages;   // may be empty
+  RealOptions real;                              // for the thread
+  std::function<MakePages(NodeAccounts)> pages;  // may be empty
   // Gets a line for each request, on the gateway's thread; may be empty.
   std::function<void(std::string_view)> access_log;
   // The content of /_/metrics, on the gateway's thread; empty: the metrics of this node.
@@ -52,6 +52,7 @@ class Gateway {
  private:
   Result<std::shared_ptr<const TlsCertificate>> load_certificate() const;
   node::OwnNode own_node(const std::string& key);
+  NodeAccounts accounts();
   Task<int> run(std::shared_ptr<const TlsCertificate> certificate);
   // Asks the node, from the gateway's thread.
   template <class T>

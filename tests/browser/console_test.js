@@ -3,29 +3,15 @@ const assert = require('node:assert/strict');
 const {execFileSync} = require('node:child_process');
 const {randomBytes} = require('node:crypto');
 const fs = require('node:fs');
-const {nodes, origin, rootKey, run, signIn, until, vortex, withConsole} = require('./support.js');
+const {button, confirm, inDialog, names, nodes, open, origin, rootKey, run, runSteps, shows, signIn, until, vortex} =
+  require('./support.js');
 
 const FOLDER = process.env.FOLDER, LARGE = randomBytes(5 << 20);
 const MARKUP = '<img src=x onerror=alert(1)>.html', SCRIPT = '<script>document.title = "ran"</script>';
-const names = path => vortex('ls', path).entries.map(entry => entry.path.slice(path.length + 1));
 let page, guestKey;
 
-const button = name => page.getByRole('button', {name, exact: true});
-const inDialog = name => page.getByRole('dialog').getByRole('button', {name, exact: true});
-const shows = text => page.getByText(text).first().waitFor();
 const health = word => page.locator('.bar').getByText(word, {exact: true}).waitFor();
 const nodeRow = index => page.locator('.nodes > li', {hasText: nodes[index - 1].address});
-
-// The heading gets the focus when the view has changed.
-async function open(link, heading) {
-  await page.getByRole('link', {name: link, exact: true}).first().click();
-  await page.locator('h1:focus', {hasText: heading}).waitFor();
-}
-
-async function confirm(action) {
-  await inDialog(action).click();
-  await page.getByRole('dialog').waitFor({state: 'hidden'});
-}
 
 async function tabTo(target, key = 'Tab') {
   await target.waitFor();
@@ -36,7 +22,8 @@ async function tabTo(target, key = 'Tab') {
 }
 
 const STEPS = {
-  async 'a wrong key is refused, and the right one shows a healthy cluster'() {
+  async 'a wrong key is refused, and the right one shows a healthy cluster'(opened) {
+    page = opened;
     await signIn(page, 'vxkey1wrong');
     await page.getByRole('alert').waitFor();
     await signIn(page, rootKey);
@@ -177,7 +164,8 @@ const STEPS = {
 
   async 'nothing is wider than a telephone'() {
     await page.setViewportSize({width: 360, height: 700});
-    for (const [view, part] of [['Overview', '.node'], ['Files', '.listing'], ['Access', '.access']]) {
+    for (const [view, part] of [['Overview', '.node'], ['Files', '.listing'], ['Buckets', '.cards'],
+      ['Access', '.access']]) {
       await open(view, view === 'Overview' ? '' : view);
       await page.locator(part).first().waitFor();
       await until(`${view} fits`, () => page.evaluate(() => document.documentElement.scrollWidth === 360));
@@ -300,7 +288,6 @@ const STEPS = {
     vortex('retention', 'set', '/home/ada', '--mode', 'governance', '--for', '1d');
     run(['store', '-', '/home/ada/contract.txt'], 'signed');
     await button('Sign out').click();
-    await page.evaluate(() => { location.hash = ''; });
     await page.getByLabel('Password or secret key').fill('correct horsé');
     await signIn(page, 'ada');
     await button('contract.txt').click();
@@ -326,12 +313,4 @@ const STEPS = {
   },
 };
 
-withConsole(async opened => {
-  page = opened;
-  for (const [name, step] of Object.entries(STEPS)) {
-    const began = Date.now();
-    process.stdout.write(name);
-    await step();
-    console.log(` (${Date.now() - began} ms)`);
-  }
-});
+runSteps(STEPS);

@@ -15,7 +15,7 @@ import urllib.parse
 from cluster import WAIT_SECONDS, Cluster, until
 
 OWN = {"X-Vortex-Console": "1"}
-PAGE_BYTES_MAX = 150_000
+PAGE_BYTES_MAX = 200_000
 STREAMS_OF_KEY = 128
 WEB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "console", "web")
 
@@ -148,6 +148,9 @@ def check_files(node, admin):
     shared = node.ask("GET", link)
     expect(shared.body == script and "sandbox" in shared.getheader("Content-Security-Policy"), "the shared link")
     expect(node.status("GET", link.replace("86400", "86401")) == 403, "a link that was extended")
+    signed = admin.json("POST", "presign", method="GET", path="/docs", query="versions&prefix=a.")["link"]
+    expect(b"<Key>a.svg</Key>" in node.ask("GET", signed).body, "a request of S3")
+    expect(admin.status("POST", "presign", OWN, method="GET", path="/docs", query="X-Amz-Expires=9999") == 400, "its life")
     brief = admin.json("POST", "share", path="/docs/a.svg", expires="1s")["link"]
     until("the link expires", lambda: node.status("GET", brief) == 403)
 

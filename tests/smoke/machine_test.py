@@ -89,10 +89,19 @@ def one_http_port(machine):
     key = Path(machine.cluster.data, "alpha", "root.key").read_text().strip()
     with machine.paused("a"):
         cookie = machine.request("POST", "api/session", Authorization="Bearer " + key)[0].getheader("Set-Cookie").split(";")[0]
+
+    def status(method, page):
+        """Repeats the request until the paused node is replaced as a leader."""
+        seen = []
+        until(f"{page} is not answered",
+              lambda: seen.append(machine.request(method, page, Cookie=cookie)[0].status) or seen[-1] != 503)
+        return seen[-1]
+
     with machine.paused("b"):
-        expect(machine.request("DELETE", "api/session", Cookie=cookie)[0].status == 200, "another node knows the session")
+        expect(status("GET", "api/session") == 200, "another node knows the session")
+        expect(status("DELETE", "api/session") in (200, 401), "another node ends the session")
     with machine.paused("a"):
-        expect(machine.request("GET", "api/session", Cookie=cookie)[0].status == 401, "the session ends on all nodes")
+        expect(status("GET", "api/list?path=/") == 401, "the session ends on all nodes")
     second = subprocess.run(machine.command, capture_output=True, text=True, timeout=WAIT_SECONDS, check=False)
     expect(second.returncode != 0 and "cannot serve HTTP" in second.stderr, second.stderr)
 

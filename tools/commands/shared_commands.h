@@ -17,12 +17,14 @@ std::vector<cli::Command> cluster_commands();
 cli::Command doctor_command();
 std::vector<cli::Command> file_commands();
 std::vector<cli::Command> ledger_commands();
+std::vector<cli::Command> list_commands();
 std::vector<cli::Command> nodes_commands();
 std::vector<cli::Command> policy_commands();
 std::vector<cli::Command> removal_commands();
 std::vector<cli::Command> repair_commands();
 std::vector<cli::Command> retention_commands();
 std::vector<cli::Command> settings_commands();
+std::vector<cli::Command> snapshot_commands();
 std::vector<cli::Command> upgrade_commands();
 cli::Command where_command();
 

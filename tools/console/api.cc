@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
+#include "node/gateway/http/uri.h"
 
 namespace vnetfs::console {
 
@@ -39,6 +40,14 @@ Result<Duration> requested_life(const gateway::HttpRequest& request, const char*
   if (life < seconds(1) || life > kLifeMax)
     return Error(Code::invalid_argument, "invalid value for expires: must be from 1s to 168h");
   return life;
+}
+
+std::string query_text(const gateway::HttpFields& fields) {
+  std::string text;
+  for (const auto& [name, value] : fields)
+    text += (text.empty() ? "" : "&") + gateway::uri_encode(name, gateway::Slashes::encode) + "=" +
+            gateway::uri_encode(value, gateway::Slashes::encode);
+  return text;
 }
 
 std::string json_text(const nlohmann::json& value) {

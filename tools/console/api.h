@@ -28,6 +28,9 @@ struct ApiRequest {
 // The parameter `expires`, such as "12h", from one second to a week.
 Result<Duration> requested_life(const gateway::HttpRequest& request, const char* fallback);
 
+// "a=1&b=2", encoded.
+std::string query_text(const gateway::HttpFields& fields);
+
 // One line. Bytes of names that are not UTF-8 are replaced.
 std::string json_text(const nlohmann::json& value);
 gateway::Reply json_reply(std::string text, unsigned status = 200);

@@ -1,12 +1,8 @@
 #include "tools/console/authenticator.h"
 
-#include <algorithm>
-#include <map>
-#include <span>
-
-#include "base/hash.h"
 #include "node/gateway/http/digest.h"
 #include "node/gateway/http/uri.h"
+#include "node/model/access/access_records.h"
 #include "tools/console/cookie.h"
 
 namespace vnetfs::console {
@@ -16,93 +12,48 @@ namespace {
 constexpr std::string_view kBearer = "Bearer ";
 // Not Basic, which browsers remember and add to the requests of other pages.
 constexpr std::string_view kLoginScheme = "Login ";
+// Browsers let other pages send a header of their choice only if the server permits it, which the console never does.
+constexpr const char* kConsoleHeader = "x-vortex-console";
+constexpr std::size_t kCookiesTriedMax = 4;
+constexpr Duration kLookupPause = milliseconds(100);
 
 Error unknown_key() { return Error(Code::unauthenticated, "this access key is not valid in this cluster"); }
 Error no_session() { return Error(Code::unauthenticated, "sign in, or send an access key as Bearer credentials"); }
 
-// SameSite cookies are not enough: other ports and subdomains of the host count as the same site.
-bool is_from_console(const gateway::HttpRequest& request) {
-  const std::string_view site = request.header("sec-fetch-site");
-  if (!site.empty() && site != "same-origin" && site != "none") return false;
-  return request.method == "GET" || request.method == "HEAD" || !request.header(kConsoleHeader).empty();
-}
-
-SessionSlot& slot_to_reuse(std::span<SessionSlot> slots, Instant now) {
-  std::map<std::string_view, std::size_t> counts;
-  for (SessionSlot& slot : slots) {
-    if (slot.key.front() == 0 || slot.expires <= now) return slot;
-    ++counts[slot.key.data()];
-  }
-  auto goes_before = [&counts](const SessionSlot& a, const SessionSlot& b) {
-    const std::size_t of_a = counts[a.key.data()], of_b = counts[b.key.data()];
-    return of_a != of_b ? of_a > of_b : a.opened < b.opened;
-  };
-  return *std::ranges::min_element(slots, goes_before);
-}
+std::uint64_t wall_ms(WallTime time) { return static_cast<std::uint64_t>(time.time_since_epoch() / milliseconds(1)); }
 
 }  // namespace
 
-std::string Sessions::open(std::string key, Duration life) {
-  Id secret;
-  env_.random().fill(secret.bytes);
-  std::string token = secret.hex();
-  SessionSlot session{sha256(as_bytes(token)), {}, env_.now(), env_.now() + life};
-  CHECK(key.size() < session.key.size());
-  std::ranges::copy(key, session.key.begin());
-  const auto slots = table_->lock();
-  slot_to_reuse(*slots, session.opened) = session;
-  return token;
+// SameSite cookies are not enough: other ports and subdomains of the host count as the same site.
+Status check_from_console(const gateway::HttpRequest& request) {
+  const std::string_view site = request.header("sec-fetch-site");
+  const bool own_site = site.empty() || site == "same-origin" || site == "none";
+  const bool reads = request.method == "GET" || request.method == "HEAD";
+  if (own_site && (reads || !request.header(kConsoleHeader).empty())) return Status();
+  return Error(Code::permission_denied, "the request does not come from the page of the console");
 }
 
-std::string Sessions::key_of(std::string_view token) const {
-  const Id hash = sha256(as_bytes(token));
-  const auto slots = table_->lock();
-  const auto found = std::ranges::find(*slots, hash, &SessionSlot::token_hash);
-  return found != slots->end() && env_.now() < found->expires ? found->key.data() : "";
-}
-
-void Sessions::close(std::string_view token) {
-  const Id hash = sha256(as_bytes(token));
-  const auto slots = table_->lock();
-  std::ranges::replace(*slots, hash, SessionSlot(), &SessionSlot::token_hash);
-}
-
-void Sessions::close_all_of(const std::string& key) {
-  const auto slots = table_->lock();
-  std::ranges::replace_if(
-      *slots, [&key](const SessionSlot& slot) { return slot.key.data() == key; }, SessionSlot());
-}
-
-Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie, bool encrypted,
-                             std::shared_ptr<SessionTable> sessions)
-    : keys_(keys),
-      cookie_(std::move(cookie)),
-      encrypted_(encrypted),
-      sessions_(env, std::move(sessions)),
-      confirming_(env.loop(), 1) {}
+Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie)
+    : env_(env), keys_(keys), cookie_(std::move(cookie)), confirming_(env.loop(), 1) {}
 
 Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& request, std::string peer) {
-  Viewer viewer;
   const std::string_view credentials = request.header("authorization");
   if (credentials.starts_with(kLoginScheme))
     co_return co_await check_login(credentials.substr(kLoginScheme.size()), std::move(peer));
   if (credentials.starts_with(kBearer)) {
     auto text = node::AccessKeyText::parse(credentials.substr(kBearer.size()));
     if (!text.ok()) co_return Error(Code::unauthenticated, std::string(text.error().message()));
-    viewer.key_id = text->id();
-    auto found = co_await look_up(std::move(viewer), std::move(peer));
-    if (found.ok() && !(found->key.secret == text->secret)) co_return unknown_key();
-    co_return found;
+    auto key = co_await keys_.find(text->id(), std::move(peer));
+    if (key.ok() && !(key->secret == text->secret)) co_return unknown_key();
+    co_return viewer_with(std::move(key), std::nullopt);
   }
-  for (std::string_view token : cookies_named(request.header("cookie"), cookie_)) {
-    viewer.token = token;
-    viewer.key_id = sessions_.key_of(token);
-    if (!viewer.key_id.empty()) break;
+  const std::vector<std::string_view> cookies = cookies_named(request.header("cookie"), cookie_);
+  for (std::size_t i = 0; i < cookies.size() && i < kCookiesTriedMax; ++i) {
+    CO_RETURN_IF_ERROR(check_from_console(request));
+    auto viewer = co_await check_cookie(cookies[i], peer);
+    if (!viewer.is(Code::unauthenticated)) co_return viewer;
   }
-  if (viewer.key_id.empty()) co_return no_session();
-  if (!is_from_console(request))
-    co_return Error(Code::permission_denied, "the request does not come from the page of the console");
-  co_return co_await look_up(std::move(viewer), std::move(peer));
+  co_return no_session();
 }
 
 // A derived S3 secret is no password: it must not give more than access to files.
@@ -112,45 +63,54 @@ Task<Result<Viewer>> Authenticator::check_login(std::string_view credentials, st
   const std::string name(gateway::take_until(password, ':'));
   CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await keys_.log_in(name, std::string(password), peer,
                                                                       gateway::KeyClients::DerivedSecrets::refuse));
-  Viewer viewer{.key_id = node::AccessKeyText::id_of(key.secret)};
-  co_return co_await look_up(std::move(viewer), std::move(peer));
+  co_return viewer_with(key, std::nullopt);
 }
 
-Task<Result<Viewer>> Authenticator::look_up(Viewer viewer, std::string peer) {
-  auto key = co_await keys_.find(viewer.key_id, std::move(peer));
-  if (!key.ok() && !key.is(Code::not_found)) co_return key.error();
-  if (key.ok() && !key->expired) viewer.rights = std::dynamic_pointer_cast<const node::Rights>(key->rights);
-  if (!viewer.rights) {
-    sessions_.close_all_of(viewer.key_id);
-    co_return unknown_key();
+Task<Result<Viewer>> Authenticator::check_cookie(std::string_view text, std::string peer) {
+  const std::optional<SessionToken> session = SessionToken::parse(text);
+  if (!session || !node::is_credential_id(session->key)) co_return no_session();
+  auto key = co_await keys_.find(session->key, std::move(peer));
+  if (key.ok() && !equal_constant_time(as_bytes(text), as_bytes(session->sign(key->secret)))) co_return no_session();
+  // The session may just have been ended at another node. Without a majority, asking again would only take time.
+  if (key.ok() && !key->unconfirmed) key = co_await keys_.look_up(session->key);
+  co_return viewer_with(std::move(key), session);
+}
+
+Result<Viewer> Authenticator::viewer_with(Result<net::AccessKey> key, std::optional<SessionToken> session) const {
+  if (!key.ok()) return key.is(Code::not_found) ? unknown_key() : key.error();
+  auto rights = std::dynamic_pointer_cast<const node::Rights>(key->rights);
+  if (key->expired || !rights) return unknown_key();
+  if (session && (session->expires_ms <= wall_ms(env_.clock().wall_now()) ||
+                  rights->identity().sign_outs.has_ended(session->id, session->sign_outs)))
+    return no_session();
+  return Viewer{node::AccessKeyText::id_of(key->secret), std::move(*key), std::move(rights), std::move(session)};
+}
+
+Task<Result<Viewer>> Authenticator::make_certain(Viewer viewer, Duration timeout) {
+  for (const Instant deadline = env_.now() + timeout; viewer.session && viewer.key.unconfirmed;) {
+    if (env_.now() >= deadline)
+      co_return Error(Code::busy, "cannot verify the session: the access keys cannot be read now; try again");
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, kLookupPause));
+    auto key = co_await keys_.look_up(viewer.key_id);
+    CO_ASSIGN_OR_RETURN(viewer, viewer_with(std::move(key), viewer.session));
   }
-  viewer.key = std::move(*key);
   co_return viewer;
 }
 
 Task<Status> Authenticator::confirm(const Viewer& viewer, std::string peer) {
   CO_ASSIGN_OR_RETURN(Permit permit, co_await confirming_.acquire(1));
-  if (!viewer.token.empty() && sessions_.key_of(viewer.token).empty()) co_return no_session();
-  Viewer again{.key_id = viewer.key_id};
-  CO_RETURN_IF_ERROR(co_await look_up(std::move(again), std::move(peer)));
+  auto key = co_await keys_.find(viewer.key_id, std::move(peer));
+  CO_ASSIGN_OR_RETURN(const Viewer now, viewer_with(std::move(key), viewer.session));
+  if (now.reads_everything() != viewer.reads_everything()) co_return no_session();
   co_return Status();
 }
 
-std::string Authenticator::sign_in(const gateway::HttpRequest& request, const Viewer& viewer, Duration life) {
-  return cookie_text(request, sessions_.open(viewer.key_id, life), life);
-}
-
-std::string Authenticator::sign_out(const gateway::HttpRequest& request, const Viewer& viewer) {
-  sessions_.close(viewer.token);
-  return cookie_text(request, std::string(), Duration(0));
-}
-
-std::string Authenticator::cookie_text(const gateway::HttpRequest& request, const std::string& token,
-                                       Duration life) const {
-  // A proxy may have decrypted the request.
-  const bool secure = encrypted_ || request.header("origin").starts_with("https:");
-  return cookie_ + "=" + token + "; Path=/_/api/; Max-Age=" + std::to_string(life / seconds(1)) +
-         "; HttpOnly; SameSite=Strict" + (secure ? "; Secure" : "");
+std::string Authenticator::open_session(const net::AccessKey& key, Duration life) {
+  const SessionToken token{.key = node::AccessKeyText::id_of(key.secret),
+                           .id = env_.random().next(),
+                           .sign_outs = dynamic_cast<const node::Rights&>(*key.rights).identity().sign_outs.count,
+                           .expires_ms = wall_ms(env_.clock().wall_now() + life)};
+  return token.sign(key.secret);
 }
 
 }  // namespace vnetfs::console

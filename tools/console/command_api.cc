@@ -6,6 +6,7 @@
 #include "base/deadline.h"
 #include "node/gateway/http/digest.h"
 #include "tools/cli/output.h"
+#include "tools/commands/quota_commands.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/trash_commands.h"
 #include "tools/remote/remote.h"
@@ -56,6 +57,14 @@ std::vector<Offered> offered_commands() {
           {"policy set", Effect::files, {"--force"}},
           {"trash restore", Effect::files, {"--since", "--id", "--to"}},
           {"trash empty", Effect::files},
+          {"du", Effect::none},
+          {"quota get", Effect::none},
+          {"quota list", Effect::none},
+          {"quota set", Effect::files, {"--bytes", "--files"}},
+          {"quota remove", Effect::files},
+          {"snapshot list", Effect::none},
+          {"snapshot create", Effect::files},
+          {"snapshot delete", Effect::files},
           {"drain", Effect::cluster, {"--force"}},
           {"undrain", Effect::cluster},
           {"evict", Effect::cluster, {"--force"}},
@@ -78,6 +87,10 @@ std::vector<Offered> offered_commands() {
            Effect::cluster,
            {"--uid", "--groups", "--home", "--no-rules", "--no-password", "--disable", "--enable"}},
           {"user remove", Effect::cluster},
+          {"tenant list", Effect::none},
+          {"tenant create", Effect::cluster, {"--quota", "--files", "--requests", "--bandwidth"}},
+          {"tenant set", Effect::cluster, {"--quota", "--files", "--requests", "--bandwidth", "--disable", "--enable"}},
+          {"tenant remove", Effect::cluster},
           {"group list", Effect::none},
           {"group create", Effect::cluster, {"--gid"}},
           {"group set", Effect::cluster, {"--gid", "--no-rules"}},
@@ -92,9 +105,9 @@ std::vector<Offered> offered_commands() {
 
 std::vector<cli::Command> declared_commands() {
   std::vector<cli::Command> all = {doctor_command(), where_command()};
-  for (auto family :
-       {access_commands, account_commands, retention_commands, cluster_commands, file_commands, nodes_commands,
-        policy_commands, removal_commands, settings_commands, repair_commands, ledger_commands})
+  for (auto family : {access_commands, account_commands, retention_commands, cluster_commands, file_commands,
+                      nodes_commands, policy_commands, removal_commands, settings_commands, repair_commands,
+                      list_commands, quota_commands, snapshot_commands, ledger_commands})
     std::ranges::move(family(), std::back_inserter(all));
   TrashCommandOptions trash{.listed_max = kTrashListedMax, .restored_max = kTrashRestoredMax};
   std::ranges::move(trash_commands_with(trash), std::back_inserter(all));

@@ -9,6 +9,7 @@
 #include "tools/console/command_api.h"
 #include "tools/console/file_api.h"
 #include "tools/console/live_reports.h"
+#include "tools/console/session_api.h"
 
 namespace vnetfs::console {
 
@@ -55,15 +56,23 @@ Reply asset_reply(const HttpRequest& request, std::string_view name) {
   return reply;
 }
 
+// The nodes check each request, but reports are shared between keys, and some commands show what every client knows.
+bool is_for_tenants(std::string_view name) {
+  constexpr std::string_view kFamilies[] = {"content", "du",       "group",   "key",   "ledger",    "list", "mkdir",
+                                            "mv",      "policy",   "presign", "quota", "retention", "rm",   "search",
+                                            "share",   "snapshot", "tenant",  "trash", "user"};
+  return std::ranges::count(kFamilies, name.substr(0, name.find('/'))) > 0;
+}
+
 class Console final : public gateway::NodePages {
  public:
   Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest,
-          const ConsoleOptions& options)
+          const ConsoleOptions& options, const gateway::NodeAccounts& accounts)
       : keys_(keys),
         limits_(limits),
         rest_(rest),
-        node_(options.node),
-        authenticator_(env, keys, options.cookie, options.encrypted, options.sessions),
+        authenticator_(env, keys, options.cookie),
+        sessions_(env, authenticator_, accounts, options),
         commands_(env),
         reports_(env, keys, authenticator_) {}
 
@@ -85,15 +94,21 @@ class Console final : public gateway::NodePages {
 
  private:
   Task<Reply> answer_api(HttpConnection& http, std::string name) {
-    const auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
+    if (name == "provider") co_return co_await sessions_.provider(http.request(), http.stream().peer().host);
+    auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
     if (!viewer.ok()) co_return error_reply(viewer.error());
     http.set_authenticated(net::share_of(viewer->rights.get(), viewer->key_id), viewer->rights->administrator());
     http.set_user(viewer->key_id);
-    if (name == "session") co_return answer_session(http.request(), *viewer);
+    if (name == "session") co_return co_await sessions_.session(http.request(), *viewer);
+    if (!viewer->tenant().empty() && !is_for_tenants(name))
+      co_return error_reply(Error(Code::permission_denied, "the users of a tenant cannot see or manage the cluster"));
     const std::string route = http.request().method + " " + name;
     if (route == "GET overview") co_return co_await reports_.overview(*viewer);
     if (route == "GET history") co_return co_await reports_.history(*viewer, http.request().parameter("day"));
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
+    // The reports above must work without a majority, too.
+    viewer = co_await authenticator_.make_certain(std::move(*viewer), kApiTimeout);
+    if (!viewer.ok()) co_return error_reply(viewer.error());
     const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
     if (!client.ok()) co_return error_reply(client.error());
     ApiRequest request{http, http.request(), *viewer, (*client)->parts};
@@ -102,27 +117,10 @@ class Console final : public gateway::NodePages {
     if (route == "GET content") co_return co_await send_content(request, limits_);
     if (route == "PUT content") co_return co_await store_content(request);
     if (route == "POST share") co_return co_await share_file(request);
+    if (route == "POST presign") co_return presign_request(request);
     const ApiCommand* command = commands_.find(name);
     if (!command) co_return no_such_page();
     co_return co_await answer_command(*command, request);
-  }
-
-  Reply answer_session(const HttpRequest& request, const Viewer& viewer) {
-    const node::KeyIdentity& identity = viewer.rights->identity();
-    Reply reply = json_reply(json_text({{"key", viewer.key_id},
-                                        {"label", viewer.rights->label()},
-                                        {"rules", node::to_strings(viewer.rights->rules())},
-                                        {"user", identity.user},
-                                        {"home", identity.home},
-                                        {"manages_keys", identity.stands_for_user() || viewer.rights->administer()},
-                                        {"node", node_.hex()}}));
-    if (request.method == "DELETE") reply.head.add("Set-Cookie", authenticator_.sign_out(request, viewer));
-    if (request.method != "POST") return reply;
-    if (!viewer.token.empty()) return error_reply(Error(Code::permission_denied, "a new session needs the access key"));
-    const auto life = requested_life(request, "12h");
-    if (!life.ok()) return error_reply(life.error());
-    reply.head.add("Set-Cookie", authenticator_.sign_in(request, viewer, *life));
-    return reply;
   }
 
   Task<Reply> store_content(ApiRequest& request) {
@@ -136,25 +134,24 @@ class Console final : public gateway::NodePages {
     if (request.head.method != method) co_return only_with(method);
     Reply reply = co_await commands_.run(command, request);
     if (command.effect != ApiCommand::Effect::cluster || reply.head.status != 200) co_return reply;
-    if (command.command.name == "key revoke") authenticator_.sign_out_all_of(request.parameter("arg"));
-    reports_.expire();
+    if (request.viewer.rights->administer()) reports_.expire();
     co_return reply;
   }
 
   gateway::KeyClients& keys_;
   gateway::TransferLimits& limits_;
   gateway::RestService& rest_;
-  const NodeId node_;
   Authenticator authenticator_;
+  SessionApi sessions_;
   CommandApi commands_;
   LiveReports reports_;
 };
 
 }  // namespace
 
-gateway::MakePages pages(ConsoleOptions options) {
+gateway::MakePages pages(ConsoleOptions options, gateway::NodeAccounts accounts) {
   return [=](Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest) {
-    return std::make_unique<Console>(env, keys, limits, rest, options);
+    return std::make_unique<Console>(env, keys, limits, rest, options, accounts);
   };
 }
 

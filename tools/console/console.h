@@ -3,18 +3,20 @@
 
 #include "base/id.h"
 #include "node/gateway/http/node_pages.h"
-#include "tools/console/authenticator.h"
+#include "tools/console/oidc_options.h"
 
 namespace vnetfs::console {
 
 struct ConsoleOptions {
   NodeId node;
-  std::string cookie;                        // its name
-  bool encrypted = false;                    // the gateway serves HTTPS
-  std::shared_ptr<SessionTable> sessions{};  // of all nodes on the port; may be null
+  Address address;             // at which the node accepts clients
+  Metrics* metrics = nullptr;  // of the node
+  std::string cookie;          // its name
+  bool encrypted = false;      // the gateway serves HTTPS
+  OidcOptions oidc;
 };
 
 // For the gateway of a node.
-gateway::MakePages pages(ConsoleOptions options);
+gateway::MakePages pages(ConsoleOptions options, gateway::NodeAccounts accounts);
 
 }  // namespace vnetfs::console

@@ -11,7 +11,7 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/signature.h"
 #include "node/model/access/access_key.h"
-#include "node/model/access/bucket_paths.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"
@@ -26,7 +26,7 @@ using remote::Attempt;
 
 constexpr std::uint32_t kListed = 500;
 constexpr std::size_t kFoundMax = 200, kSearchedMax = 50'000, kDirectoriesWaitingMax = 2000;
-constexpr Duration kSearchTime = seconds(10);
+constexpr Duration kSearchTime = seconds(10), kPresignedLife = std::chrono::minutes(15);
 
 constexpr std::string_view kPdf = "application/pdf";
 constexpr std::pair<std::string_view, std::string_view> kShownTypes[] = {
@@ -54,26 +54,34 @@ Reply entries_reply(nlohmann::json entries, bool more) {
 
 Error not_a_file(const std::string& path) { return Error(Code::invalid_argument, path + " is not a regular file"); }
 
+// "/BUCKET/KEY" for a path of the cluster. Outside of its tenant, a bucket has the name TENANT:BUCKET.
+Result<std::string> s3_path_of(const Viewer& viewer, const std::string& text) {
+  ASSIGN_OR_RETURN(const node::Path parsed, node::Path::parse(text));
+  const std::string path = parsed.to_string(), tenant(node::tenant_of_path(path));
+  if (!viewer.tenant().empty() && tenant != viewer.tenant()) return Code::permission_denied;
+  const std::string inside = tenant.empty() ? path : path.substr(node::tenant_root(tenant).size());
+  if (inside.size() <= 1 || (inside + "/").starts_with("/_/"))
+    return Error(Code::invalid_argument, path + " is in no bucket of S3");
+  const bool ambiguous = inside.find(':') < inside.find('/', 1);
+  return tenant == viewer.tenant() && !ambiguous ? inside : "/" + tenant + ":" + inside.substr(1);
+}
+
 // The path and query of a presigned URL.
-std::string presign(const ApiRequest& request, const std::string& path, std::int64_t now_ns, Duration life) {
+std::string presign(const ApiRequest& request, gateway::HttpRequest s3, std::int64_t now_ns, Duration life) {
   gateway::Signature signature;
-  signature.time = gateway::iso_date(now_ns).substr(0, std::string_view("2026-12-22T08:45:00").size()) + "Z";
-  std::erase_if(signature.time, [](char c) { return c == '-' || c == ':'; });
+  signature.time = gateway::basic_date(now_ns);
   signature.scope = signature.time.substr(0, signature.time.find('T')) + "/us-east-1/s3/aws4_request";
   signature.headers = {"host"};
   signature.payload = "UNSIGNED-PAYLOAD";
-  gateway::HttpRequest get{
-      .method = "GET", .headers = {{"host", std::string(request.head.header("host"))}}, .path = path};
-  get.query = {{"X-Amz-Algorithm", "AWS4-HMAC-SHA256"},
-               {"X-Amz-Credential", request.viewer.key_id + "/" + signature.scope},
-               {"X-Amz-Date", signature.time},
-               {"X-Amz-Expires", std::to_string(life / seconds(1))},
-               {"X-Amz-SignedHeaders", "host"}};
+  s3.headers = {{"host", std::string(request.head.header("host"))}};
+  s3.query.insert(s3.query.end(), {{"X-Amz-Algorithm", "AWS4-HMAC-SHA256"},
+                                   {"X-Amz-Credential", request.viewer.key_id + "/" + signature.scope},
+                                   {"X-Amz-Date", signature.time},
+                                   {"X-Amz-Expires", std::to_string(life / seconds(1))},
+                                   {"X-Amz-SignedHeaders", "host"}});
   const Id key = gateway::signing_key(node::s3_secret_of(request.viewer.key), signature.scope);
-  std::string link = gateway::uri_encode(path, gateway::Slashes::keep) + "?";
-  for (const gateway::HttpField& field : get.query)
-    link += field.name + "=" + gateway::uri_encode(field.value, gateway::Slashes::encode) + "&";
-  return link + "X-Amz-Signature=" + gateway::sign(get, signature, key);
+  return gateway::uri_encode(s3.path, gateway::Slashes::keep) + "?" + query_text(s3.query) +
+         "&X-Amz-Signature=" + gateway::sign(s3, signature, key);
 }
 
 }  // namespace
@@ -156,15 +164,25 @@ Task<Reply> share_file(ApiRequest& request) {
   auto file = co_await request.client.names.stat(path, true, kApiTimeout);
   if (!file.ok()) co_return file_error(request, Attempt::read, path, file.error());
   if (file->type != node::FileType::regular) co_return error_reply(not_a_file(path));
-  const std::string_view bucket = node::bucket_of_path(path), tenant = node::tenant_of_path(path);
-  if (bucket.empty() || bucket == path || path.starts_with("/_/"))
+  const auto object = s3_path_of(request.viewer, path);
+  if (!object.ok() || object->rfind('/') == 0)
     co_return error_reply(Error(Code::invalid_argument, "cannot share " + path + ": it is in no bucket of S3"));
   const std::int64_t now_ns = request.client.env.clock().wall_now().time_since_epoch().count();
-  std::string object = path.substr(bucket.rfind('/'));
-  if (!tenant.empty() || bucket.find(':') != bucket.npos) object.insert(1, std::string(tenant) + ":");
-  const nlohmann::json shared = {{"link", presign(request, object, now_ns, *life)},
+  const gateway::HttpRequest get{.method = "GET", .path = *object};
+  const nlohmann::json shared = {{"link", presign(request, get, now_ns, *life)},
                                  {"expires", node::time_text(now_ns + life->count())}};
   co_return json_reply(json_text(shared));
+}
+
+Reply presign_request(ApiRequest& request) {
+  const auto path = s3_path_of(request.viewer, request.parameter("path"));
+  if (!path.ok()) return error_reply(path.error());
+  gateway::HttpRequest s3{.method = request.parameter("method"), .path = *path};
+  auto extends_life = [](const gateway::HttpField& field) { return field.name.starts_with("X-Amz-"); };
+  if (!gateway::parse_query(request.parameter("query"), s3.query).ok() || std::ranges::any_of(s3.query, extends_life))
+    return error_reply(Error(Code::invalid_argument, "invalid value for query"));
+  const std::int64_t now_ns = request.client.env.clock().wall_now().time_since_epoch().count();
+  return json_reply(json_text({{"link", presign(request, std::move(s3), now_ns, kPresignedLife)}}));
 }
 
 }  // namespace vnetfs::console

@@ -16,5 +16,7 @@ Task<gateway::Reply> search_files(ApiRequest& request);
 Task<gateway::Reply> send_content(ApiRequest& request, gateway::TransferLimits& limits);
 // A link that lets its holder read the file until `expires`: a presigned URL of S3, without scheme and host.
 Task<gateway::Reply> share_file(ApiRequest& request);
+// The same for any request of S3 about a bucket or an object, given by `method` and `query`. It is valid for minutes.
+gateway::Reply presign_request(ApiRequest& request);
 
 }  // namespace vnetfs::console

@@ -199,17 +199,20 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
   options.transport = settings.node.transport;
   options.real = real;
   if (logs.access) options.access_log = [&logs](std::string_view line) { logs.access->append(line); };
-  // Browsers share cookies between the ports of a host, so each server has a name of its own for them.
-  console::ConsoleOptions pages{node.id(), "vortex-" + node.id().short_hex(), !options.certificate.empty()};
+  // Browsers share cookies between the ports of a host, so each cluster has a name of its own for them.
+  console::ConsoleOptions pages{.node = node.id(),
+                                .address = node.address(),
+                                .metrics = &env.metrics(),
+                                .cookie = "vortex-" + node.cluster().short_hex(),
+                                .encrypted = !options.certificate.empty(),
+                                .oidc = settings.oidc};
   if (supervision) {
     SharedHttp* shared = supervision->http;
     options.real.listener = &shared->listener;
     options.metrics_text = [shared] { return shared->metrics.text(); };
     options.gateways = supervision->nodes;
-    pages.cookie = "vortex-" + settings.node.location.machine + "-" + std::to_string(settings.http.port);
-    pages.sessions = shared->sessions;
   }
-  options.pages = console::pages(std::move(pages));
+  options.pages = std::bind_front(console::pages, std::move(pages));
   return std::make_unique<gateway::Gateway>(env, node, std::move(options));
 }
 

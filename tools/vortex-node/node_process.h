@@ -5,7 +5,6 @@
 #include <iosfwd>
 
 #include "base/real/shared_listener.h"
-#include "tools/console/authenticator.h"
 #include "tools/vortex-node/log_file.h"
 #include "tools/vortex-node/machine_metrics.h"
 #include "tools/vortex-node/settings.h"
@@ -16,7 +15,6 @@ namespace vnetfs {
 // What makes the HTTP servers of a machine appear as one.
 struct SharedHttp {
   SharedListener listener;
-  std::shared_ptr<console::SessionTable> sessions = std::make_shared<console::SessionTable>();
   MachineMetrics metrics;
 };
 

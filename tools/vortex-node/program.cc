@@ -24,6 +24,7 @@ Result<int> run_service(NodeSettings settings, const std::vector<std::string>& a
   RETURN_IF_ERROR(read_join_from_input(settings));
   RETURN_IF_ERROR(load_encryption_keys(settings));
   RETURN_IF_ERROR(load_peers_secret(settings.node.peers));
+  RETURN_IF_ERROR(settings.oidc.load_files());
   LogFiles logs;
   RETURN_IF_ERROR(logs.open(settings.log_file, settings.http_access_log));
   if (settings.supervised) return run_supervisor(std::move(settings), arguments, logs, out, err);
@@ -53,6 +54,7 @@ Status check_formats(const std::string& directory, const node::NodeOptions& opti
 // A disk that cannot be read is no error of the settings: the machine starts without it.
 Status check_disks(NodeSettings& settings, std::ostream& err) {
   RETURN_IF_ERROR(load_encryption_keys(settings));
+  RETURN_IF_ERROR(settings.oidc.load_files());
   const node::EncryptionOptions& encryption = settings.node.encryption;
   for (const DiskSetting& disk : settings.disks) {
     const auto facts = inspect_disk(disk, settings.state_dir_or_default(), encryption.keys);

@@ -64,6 +64,7 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
   settings.path("http-access-log", into.http_access_log, "FILE", "log HTTP requests to this file; reopened on SIGHUP");
   settings.duration("http-lifecycle-day", into.http_lifecycle_day, seconds(1), std::chrono::hours(24),
                     "for tests only: shorten the days of S3 lifecycle rules, so that objects are deleted early");
+  into.oidc.declare(settings);
   settings.path("config", into.config, "FILE", "JSON file with these settings; see vortex-config(5)");
   settings.text("log-file", into.log_file, "log to this file instead of stderr; reopened on SIGHUP");
   settings.choice(
@@ -133,6 +134,7 @@ Result<NodeSettings> read_node_settings(const std::vector<std::string>& argument
   if (!settings.given("local-admin"))
     into.node.local_admin = into.standalone || cli::process_environment()("VORTEX_NODE_DATA");
   RETURN_IF_ERROR(node::validate(into.node));
+  RETURN_IF_ERROR(into.oidc.validate());
   if (into.http_certificate.empty() != into.http_key.empty())
     return Error(Code::bad_config, "settings \"http-cert\" and \"http-key\" must be given together");
   return into;

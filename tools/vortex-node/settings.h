@@ -8,6 +8,7 @@
 #include "base/real/key_sources.h"
 #include "base/real/log_sink.h"
 #include "node/options.h"
+#include "tools/console/oidc_options.h"
 #include "tools/vortex-node/disk_setting.h"
 
 namespace vnetfs {
@@ -25,6 +26,7 @@ struct NodeSettings {
   std::string http_website_domain;
   std::string http_access_log;  // empty: none
   Duration http_lifecycle_day = std::chrono::hours(24);
+  console::OidcOptions oidc;
   KeySources key_sources;
   std::string config;
   std::string log_file;  // empty: stderr

@@ -156,7 +156,7 @@ bool HttpServer::make_space_for(const std::string& peer) {
 Task<void> HttpServer::serve(std::unique_ptr<Connection> stream, Permit) {
   // Keeps a replaced certificate while connections use it.
   const std::shared_ptr<const TlsCertificate> certificate = certificate_;
-  if (certificate) stream = std::make_unique<TlsServerStream>(env_.loop(), *certificate, std::move(stream));
+  if (certificate) stream = std::make_unique<HttpsStream>(env_.loop(), *certificate, std::move(stream));
   HttpConnection connection(env_, std::move(stream), certificate != nullptr);
   connections_.insert(&connection);
   co_await serve_requests(connection);

@@ -47,6 +47,8 @@ class KeyClients {
 
   // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.
   Task<Result<net::AccessKey>> find(std::string id, std::string peer);
+  // The present state of a key, for a caller that has proven to know it.
+  Task<Result<net::AccessKey>> look_up(std::string id);
   // Returns `outcome`, the result of checking a password or a signature of `key`. A short password can be guessed, so
   // after too many `unauthenticated` outcomes from `peer`, the result is `busy` for the right password too.
   Status limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome);
@@ -71,7 +73,6 @@ class KeyClients {
     // Adds `more`, unless there were too many recently.
     bool admit(Instant now, unsigned more);
   };
-  Task<Result<net::AccessKey>> look_up(std::string id);
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);

@@ -6,6 +6,8 @@
 #include <string>
 
 #include "base/env.h"
+#include "net/credentials.h"
+#include "node/model/access/sign_in.h"
 
 namespace vnetfs::gateway {
 
@@ -22,6 +24,12 @@ class NodePages {
   virtual Task<void> serve(HttpConnection& http, std::string page) = 0;
   // The server is about to stop: responses that would never end must end now.
   virtual void stop() = 0;
+};
+
+// The methods of the node with these names, for the gateway's thread.
+struct NodeAccounts {
+  std::function<Task<Result<net::AccessKey>>(node::ProviderUser)> sign_in;
+  std::function<Task<Status>(std::string key, std::uint64_t session)> sign_out;
 };
 
 // The arguments outlive the pages.

@@ -106,6 +106,7 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
   identity.key = AccessKeyText::id_of(key.secret);
   identity.user = key.user;
   identity.tenant = key.tenant;
+  identity.sign_outs = key.sign_outs;
   identity.rules = key.rules;
   identity.expires_ns = key.expires_ns;
   std::vector<AccessRule> rules = key.rules;

@@ -28,8 +28,9 @@ struct KeyRecord {
   std::int64_t expires_ns = 0;         // 0: never
   std::optional<WrappedKey> password;  // only of the key with which its user signs in
   std::string tenant;                  // only of the key of a public bucket
+  SignOuts sign_outs;
   VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login, holder, user, expires_ns,
-                password, tenant)
+                password, tenant, sign_outs)
 };
 
 inline constexpr std::uint32_t kFirstAccountId = 10'000;
@@ -44,7 +45,9 @@ struct AccountRecord {
   std::string home;
   bool disabled = false;
   std::uint64_t requests_per_s = 0, bytes_per_s = 0;  // of a tenant; 0: no limit
-  VORTEX_FIELDS(format, id, rules, created_ns, groups, home, disabled, kExtensions, requests_per_s, bytes_per_s)
+  std::optional<ProviderLink> provider;
+  VORTEX_FIELDS(format, id, rules, created_ns, groups, home, disabled, kExtensions, requests_per_s, bytes_per_s,
+                provider)
 };
 
 // The name of the login with which a user signs in. No other login can have it.

@@ -194,6 +194,15 @@ Task<Status> AccessRegistry::revoke_key(std::string id, Duration timeout) {
   co_return Status();
 }
 
+Task<Status> AccessRegistry::sign_out(std::string key, std::uint64_t session, Duration timeout) {
+  Change end = [&](AccessChanges& changes) {
+    changes.sign_out(key, session);
+    return Status();
+  };
+  CO_RETURN_IF_ERROR(co_await change(Rights::everything(), std::move(end), timeout));
+  co_return Status();
+}
+
 Task<Result<std::optional<ByteVector>>> AccessRegistry::value_of(Instant deadline, dht::Key key) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(std::move(key), deadline - env_.now()));
   if (!found) co_return std::nullopt;
@@ -250,7 +259,7 @@ std::vector<dht::Write> AccessRegistry::restoring(const net::AccessKey& key) con
   const KeyIdentity& identity = rights.identity();
   return writes_of_key({kAccessRecordFormat, key.secret, rights.label(), identity.rules, wall_now(),
                         rights.handle_secret(), key.login, std::nullopt, identity.user, identity.expires_ns,
-                        key.password, identity.user.empty() ? identity.tenant : std::string()});
+                        key.password, identity.user.empty() ? identity.tenant : std::string(), identity.sign_outs});
 }
 
 Id AccessRegistry::traffic_partition_key() {

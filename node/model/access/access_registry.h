@@ -59,6 +59,7 @@ class AccessRegistry {
   using Change = std::function<Status(AccessChanges&)>;
   Task<Result<bool>> change(Rights caller, Change apply, Duration timeout);
   Task<Status> revoke_key(std::string id, Duration timeout);
+  Task<Status> sign_out(std::string key, std::uint64_t session, Duration timeout);
   // With what bucket policies make of its rights. `id` may be that of a GatewayCredential.
   Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
   // Reads the records only if they have changed. While they cannot be read, returns the last policies, if any.

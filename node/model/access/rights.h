@@ -11,6 +11,7 @@
 #include "base/id.h"
 #include "base/result.h"
 #include "net/handshaker.h"
+#include "node/model/access/sign_in.h"
 #include "node/model/access/tenant_names.h"
 
 namespace vnetfs::node {
@@ -43,6 +44,7 @@ struct KeyIdentity {
   std::vector<std::string> groups;
   std::uint32_t uid = 0, gid = 0;  // the owner of new files
   std::string home;
+  SignOuts sign_outs;
   std::vector<AccessRule> rules;  // of the key itself. A user's key without any has all rights of the user
   std::int64_t expires_ns = 0;    // wall time; 0: never
   // Of the tenant. A rate of 0 is no limit.

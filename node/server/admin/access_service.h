@@ -20,6 +20,8 @@ class AccessService {
         monitor_(env, keys.access(), keys.known_keys(), connected_) {}
   void serve(net::Dispatcher& dispatcher);
   KeyMonitor& monitor() { return monitor_; }
+  // Returns when the members that respond have applied the change.
+  Task<Status> change(Rights caller, AccessRegistry::Change apply, Instant deadline);
 
  private:
   Task<Result<net::CreateKeyResponse>> answer(Rights caller, net::CreateKeyRequest request, Instant deadline);
@@ -29,9 +31,7 @@ class AccessService {
   Task<Status> answer(Rights caller, net::RevokeKeyRequest request, Instant deadline);
   Task<Status> answer(Rights caller, net::ChangeAccountRequest request, Instant deadline);
   Task<Result<net::ListAccountsResponse>> answer(Rights caller, net::ListAccountsRequest request, Instant deadline);
-  // Returns when the members that respond have applied the change.
-  Task<Status> change(Rights caller, AccessRegistry::Change apply, Instant deadline);
-  // The same for a caller that need not manage any key.
+  // Like change(), for a caller that need not manage any key.
   Task<Status> commit(Rights caller, AccessRegistry::Change apply, Instant deadline);
 
   Env& env_;

@@ -1,26 +1,15 @@
+#include <nlohmann/json.hpp>
+
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 #include "tools/console/authenticator.h"
+#include "tools/console/id_token.h"
+#include "tools/console/oidc_options.h"
 #include "tools/console/shared_report.h"
 
 using namespace vnetfs;
 
 namespace {
-
-Task<void> crowd_sessions(Env& env) {
-  console::Sessions sessions(env);
-  const std::string admin = sessions.open("admin", seconds(60)), first = sessions.open("guest", seconds(60));
-  Status slept = co_await sleep_for(env, seconds(1));
-  EXPECT(slept.ok());
-  std::vector<std::string> tokens;
-  for (std::size_t i = 0; i < console::kSessionsMax + 50; ++i) tokens.push_back(sessions.open("guest", seconds(60)));
-  auto is_open = [&sessions](const std::string& token) { return sessions.key_of(token) == "guest"; };
-  EXPECT_EQ(std::size_t(std::ranges::count_if(tokens, is_open)), console::kSessionsMax - 1);
-  EXPECT(!is_open(first));
-  EXPECT_EQ(sessions.key_of(admin), "admin");
-  slept = co_await sleep_for(env, seconds(59));
-  EXPECT_EQ(sessions.key_of(admin), "");
-}
 
 Task<Result<net::AccessKey>> key_unless(const std::optional<Code>* failure) {
   if (*failure) co_return **failure;
@@ -33,15 +22,13 @@ Task<void> revoke_elsewhere(Env& env) {
   std::optional<Code> failure;
   auto find = [&failure](std::string) { return key_unless(&failure); };
   gateway::KeyClients keys(env, find, node::SessionOptions());
-  console::Authenticator authenticator(env, keys, "c", true);
+  console::Authenticator authenticator(env, keys, "c");
   gateway::HttpRequest request;
   request.method = "GET";
-  console::Viewer viewer;
-  viewer.key_id = "id";
-  const std::string cookie = authenticator.sign_in(request, viewer, seconds(3600));
-  EXPECT(cookie.ends_with("; Secure"));
-  request.headers.push_back(gateway::HttpField{"cookie", "c=stale; " + cookie.substr(0, cookie.find(';'))});
-  // A cluster that cannot look up keys does not end sessions; a revoked key ends them for good.
+  const auto key = co_await key_unless(&failure);
+  request.headers.push_back(
+      gateway::HttpField{"cookie", "c=stale; c=" + authenticator.open_session(*key, seconds(140))});
+  // A cluster that cannot look up keys does not end sessions. At the last step, this one has expired.
   const std::vector<std::pair<std::optional<Code>, std::optional<Code>>> steps = {
       {std::nullopt, std::nullopt},
       {Code::timed_out, Code::timed_out},
@@ -56,6 +43,10 @@ Task<void> revoke_elsewhere(Env& env) {
     const bool expected = step.second ? found.is(*step.second) : found.ok();
     EXPECT(expected);
   }
+  console::Viewer uncertain{.key_id = "id", .session = console::SessionToken()};
+  uncertain.key.unconfirmed = true;
+  const auto ended = co_await authenticator.make_certain(uncertain, seconds(1));
+  EXPECT(ended.is(Code::unauthenticated));
   co_await keys.stop();
 }
 
@@ -104,12 +95,37 @@ Task<void> share_report(Env& env) {
 
 }  // namespace
 
-TEST_CASE("console sessions are limited and expire, and one key cannot push out those of another") {
-  sim::World world(1);
-  world.run(world.add_machine(), crowd_sessions);
+TEST_CASE("a session stays ended when its sign-out is no longer listed") {
+  node::SignOuts ended;
+  for (std::uint64_t session = 0; session < 3 * node::SignOuts::kKept; ++session) {
+    EXPECT_EQ(ended.has_ended(1000, 0), session > node::SignOuts::kKept);
+    EXPECT(!ended.has_ended(session, session));
+    ended.add(session);
+    for (std::uint64_t earlier = 0; earlier <= session; ++earlier) EXPECT(ended.has_ended(earlier, earlier));
+  }
+  EXPECT_EQ(ended.latest.size(), node::SignOuts::kKept);
 }
 
-TEST_CASE("a console session ends when its key is revoked at another node") {
+TEST_CASE("an identity provider needs HTTPS, unless it is on this machine") {
+  auto accepts = [](const char* url) { return console::OidcOptions{.issuer = url, .client_id = "c"}.validate().ok(); };
+  for (const char* url : {"https://id.example", "https://[::1]/realms/a/", "http://localhost:8080"})
+    EXPECT(accepts(url));
+  for (const char* url : {"", "id.example", "https://", "http://id.example", "http://127.example", "https://a/b\r\nc",
+                          "http://localhost:1@id.example"})
+    EXPECT(!accepts(url));
+}
+
+TEST_CASE("claims are found in nested objects, and deep nesting is dropped") {
+  const std::string deep = std::string(100'000, '[') + std::string(100'000, ']');
+  const nlohmann::json claims =
+      console::parse_object(R"({"a": {"b": ["x", 1]}, "https://a.b": "y", "c": )" + deep + "}");
+  EXPECT((console::texts_in(claims, "a.b") == std::vector<std::string>{"x"}));
+  EXPECT_EQ(console::text_in(claims, "https://a.b"), "y");
+  EXPECT(console::texts_in(claims, "a.b.c").empty());
+  EXPECT(claims.dump().size() < 200);
+}
+
+TEST_CASE("a console session ends when it expires, or its key is revoked at another node") {
   sim::World world(1);
   world.run(world.add_machine(), revoke_elsewhere);
 }

@@ -1,10 +1,10 @@
 // The view of access keys, users and join tokens. A user who is no administrator sees only that user's keys.
-import {accountsView, changePassword, loadAccounts, userNames} from './accounts.js';
+import {accountsView, changePassword, forgetAccounts, loadAccounts, tenantOf, userNames} from './accounts.js';
 import {get, post} from './api.js';
 import {html, nothing} from './lib/lit-html.js';
 import {ruleChip, ruleFields, rulesIn, table} from './rules.js';
-import {showSettings} from './settings.js';
-import {may, state, update} from './state.js';
+import {showSettings, showsSecrets} from './settings.js';
+import {administers, may, ownTree, state, treeOf, update} from './state.js';
 import {date, parseTime} from './text.js';
 import {LIFETIMES, complain, dialog, icon, select, snippet} from './widgets.js';
 
@@ -12,9 +12,12 @@ const KEY_LIFETIMES = [['never', 'never'], ['24h', '1 day'], ['30d', '30 days'],
 let keys = null, tokens = null, loadedFor = null;
 
 export async function loadAccess() {
-  if (loadedFor !== state.session) [keys, loadedFor] = [null, state.session];
+  if (loadedFor !== state.session) {
+    [keys, loadedFor] = [null, state.session];
+    forgetAccounts();
+  }
   try {
-    const others = may('a') ? [get('token/list'), loadAccounts()] : [{}];
+    const others = [may('a') ? get('token/list') : {}, administers() && loadAccounts()];
     [{keys}, {tokens}] = await Promise.all([get('key/list'), ...others]);
     keys.sort((a, b) => a.created.localeCompare(b.created));
   } catch (error) {
@@ -24,23 +27,30 @@ export async function loadAccess() {
 }
 
 // Those of a key without rules are its user's.
-const settingsOf = key => showSettings(key.rules.length ? key : {...key, rules: may('a') ? [] : state.session.rules});
+const settingsOf = key =>
+  showSettings(key.rules.length ? key : {...key, rules: administers() ? [] : state.session.rules});
 
 function createKey() {
-  const owners = may('a') ? userNames() : [];
-  const fields = ruleFields([], {required: may('a') && !owners.length,
+  const owners = administers() ? userNames() : [];
+  const fields = ruleFields([], {required: may('a') && !owners.length, tree: ownTree(),
     admin: may('a') && 'May administer the cluster, and create keys with any rights'});
   dialog({
     title: 'New access key', action: 'Create key',
     body: redraw => html`<label>Label<input name="label" placeholder="backups of the laptop" autocomplete="off"></label>
       <div class="row"><label>Expires${select('expires', KEY_LIFETIMES, 'never')}</label>
-        ${owners.length ? html`<label>User${select('user', [['', 'none'], ...owners.map(name => [name, name])], '')}</label>`
+        ${owners.length ? html`<label>User${select('user', 
+          [['', may('a') ? 'none' : 'you'], ...owners.map(name => [name, name])], '')}</label>`
           : nothing}</div>
-      ${owners.length || !may('a') ? html`<small>Without a path, the key of a user has all rights of that user.</small>` : nothing}
+      ${owners.length || !may('a')
+        ? html`<small>Without a path, the key of a user has all rights of that user.</small>` : nothing}
+      ${showsSecrets() ? nothing
+        : html`<small>It expires on ${date(state.session.key_expires_s * 1000)} at the latest.</small>`}
       ${fields(redraw)}`,
     async submit(data) {
-      const rules = rulesIn(data), options = {label: data.get('label'), expires: data.get('expires'), user: data.get('user') ?? ''};
-      settingsOf({...await post('key/create', {arg: rules, ...options}), rules});
+      const user = data.get('user') || (may('a') ? '' : state.session.user);
+      const rules = rulesIn(data, treeOf(tenantOf(user)));
+      const options = {label: data.get('label'), expires: data.get('expires'), user};
+      settingsOf({...await post('key/create', {arg: rules, ...options}), rules, user});
       loadAccess();
     },
   });
@@ -77,8 +87,8 @@ function keyRow({id, label, rules, created, user, expires}) {
       ${rules.map(ruleChip)}</td>
     <td class="wide">${date(parseTime(created))}
       ${expires ? html`<br><small>expires ${date(parseTime(expires))}</small>` : nothing}</td>
-    <td class="buttons"><button class="small" aria-label="Settings for ${name}"
-        @click=${() => get('key/show', {arg: id}).then(settingsOf, complain)}>Settings</button>
+    <td class="buttons">${showsSecrets() ? html`<button class="small" aria-label="Settings for ${name}"
+        @click=${() => get('key/show', {arg: id}).then(settingsOf, complain)}>Settings</button>` : nothing}
       ${revoke('key', id, name, consequence)}</td></tr>`;
 }
 
@@ -94,9 +104,10 @@ const tokensView = () => html`<section class="card" aria-label="Join tokens">
     ${table(['Token', 'Uses', 'Expires'], tokens, tokenRow)}
   </section>`;
 
-const ownView = ({user, rules}) => html`<section class="card" aria-label="Your account">
-    <header><div><h2>${user}</h2><small>Your rights</small></div>
-      <button @click=${changePassword}>Change password…</button></header>
+const ownView = ({user, rules, groups, key_expires_s: expires}) => html`<section class="card" aria-label="Your account">
+    <header><div><h2>${user}</h2>
+      <small>Your rights${groups.length ? `, as a member of ${groups.join(', ')}` : ''}</small></div>
+      ${expires ? nothing : html`<button @click=${changePassword}>Change password…</button>`}</header>
     <p>${rules.map(ruleChip)}</p>
   </section>`;
 
@@ -107,4 +118,4 @@ export const accessView = () => html`<h1 tabindex="-1">Access</h1>
       <button class="primary" @click=${createKey}>${icon('plus')}New key</button></header>
     ${table(['Key', 'Rights', 'Created'], keys, keyRow)}
   </section>
-  ${may('a') ? [accountsView(loadAccess), tokensView()] : nothing}`;
+  ${administers() ? accountsView(loadAccess) : nothing}${may('a') ? tokensView() : nothing}`;

@@ -13,11 +13,10 @@ let onSignedOut = () => {};
 export const whenSignedOut = callback => { onSignedOut = callback; };
 
 // A list is a repeated parameter; false and undefined are left out.
-export function url(name, parameters = {}) {
-  const pairs = Object.entries(parameters).flatMap(([key, value]) =>
-    [value].flat().filter(one => one !== false && one !== undefined).map(one => `${key}=${encodeURIComponent(one)}`));
-  return `api/${name}${pairs.length ? '?' : ''}${pairs.join('&')}`;
-}
+export const queryText = parameters => Object.entries(parameters).flatMap(([key, value]) => [value].flat()
+  .filter(one => one !== false && one !== undefined).map(one => `${key}=${encodeURIComponent(one)}`)).join('&');
+
+export const url = (name, parameters = {}) => [`api/${name}`, queryText(parameters)].filter(Boolean).join('?');
 
 export const base64 = text => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 
@@ -47,17 +46,21 @@ export async function request(method, name, parameters, {headers, keepalive} = {
 
 export const get = (name, parameters) => request('GET', name, parameters);
 export const post = (name, parameters) => request('POST', name, parameters);
+export const signInAs = (name, password, expires) =>
+  request('POST', 'session', {expires}, {headers: {Authorization: `Login ${base64(`${name}:${password}`)}`}});
 
-// Unlike fetch(), this reports progress.
-export function upload(path, file, {replace, progress, signal}) {
-  return new Promise(resolve => {
-    const sending = new XMLHttpRequest();
-    sending.open('PUT', url('content', {path}));
-    for (const [name, value] of Object.entries(OWN)) sending.setRequestHeader(name, value);
-    if (!replace) sending.setRequestHeader('If-None-Match', '*');
-    sending.upload.onprogress = event => progress(event.loaded);
-    sending.onloadend = () => resolve(sending);
-    signal.onabort = () => sending.abort();
-    sending.send(file);
-  }).then(sent => result(sent.status, sent.responseText));
-}
+// Unlike fetch(), this reports progress, and parses XML, which the policy of the page forbids otherwise.
+export const send = (method, link, {body, headers = {}, progress, signal} = {}) => new Promise(resolve => {
+  signal?.throwIfAborted();
+  const sending = new XMLHttpRequest();
+  sending.open(method, link);
+  for (const [name, value] of Object.entries(headers)) sending.setRequestHeader(name, value);
+  sending.upload.onprogress = event => progress?.(event.loaded);
+  sending.onloadend = () => resolve(sending);
+  if (signal) signal.onabort = () => sending.abort();
+  sending.send(body);
+});
+
+export const upload = (path, replace, options) =>
+  send('PUT', url('content', {path}), {...options, headers: replace ? OWN : {...OWN, 'If-None-Match': '*'}})
+    .then(sent => result(sent.status, sent.responseText));

@@ -1,7 +1,7 @@
 // Keeps the state of the cluster up to date while the page is visible.
 import {get} from './api.js';
 import {byLocation} from './machines.js';
-import {may, state, update} from './state.js';
+import {may, seesCluster, state, update} from './state.js';
 
 const RETRY_MS = 3000, HISTORY_MS = 10000;
 let source = null, retry = 0, historyTimer = 0;
@@ -42,7 +42,7 @@ export function follow() {
   source = null;
   clearTimeout(retry);
   clearInterval(historyTimer);
-  if (!state.session || document.hidden) return;
+  if (!state.session || !seesCluster() || document.hidden) return;
   source = new EventSource('api/stream');
   const on = (name, take) => source.addEventListener(name, event => take(JSON.parse(event.data)));
   on('overview', takeOverview);

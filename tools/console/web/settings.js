@@ -1,21 +1,24 @@
 // Settings for programs that use an access key, ready to be pasted.
 import {html} from './lib/lit-html.js';
 import {machines} from './machines.js';
-import {parseRule, state} from './state.js';
+import {objectAt} from './s3.js';
+import {administers, ownTree, parseRule, state} from './state.js';
 import {quoted} from './text.js';
 import {choice, dialog, snippet} from './widgets.js';
 
 // By program. Only a key that was just created has `key`, which mounts and the library need.
-function settings({s3_access_key_id: id, s3_secret_access_key: secret, key, rules}) {
-  const path = rules.map(parseRule).find(rule => /[rwc]/.test(rule.rights))?.path ?? '/';
-  const place = path === '/' ? 'BUCKET' : path.slice(1), endpoint = location.origin;
+function settings({s3_access_key_id: id, s3_secret_access_key: secret, key, rules, user}) {
+  const path = rules.map(parseRule).find(rule => /[rwc]/.test(rule.rights))?.path ?? ownTree();
+  const object = objectAt(path, user?.match(/^(.*)\//)?.[1] ?? ''), endpoint = location.origin;
+  const place = object ? [object.name, object.key].filter(Boolean).join('/') : 'BUCKET';
   const variables = `export AWS_ACCESS_KEY_ID=${id}\nexport AWS_SECRET_ACCESS_KEY=${secret}\n`;
   const nodes = machines(state.overview?.nodes.filter(node => node.health === 'alive') ?? [])
     .slice(0, 3).map(machine => machine.nodes[0].address);
+  if (!nodes.length) nodes.push(state.session.address);
   const keep = (text, file) => `(umask 077; echo ${text} > ${file})\n`;
   return {
     aws: `${variables}export AWS_DEFAULT_REGION=us-east-1\n` +
-      `aws --endpoint-url ${endpoint} s3 ls${path === '/' ? '' : ` ${quoted(`s3://${place}/`)}`}`,
+      `aws --endpoint-url ${endpoint} s3 ls${!object ? '' : ` ${quoted(`s3://${place}/`)}`}`,
     rclone: `# in ~/.config/rclone/rclone.conf\n[vortex]\ntype = s3\nprovider = Other\naccess_key_id = ${id}\n` +
       `secret_access_key = ${secret}\nendpoint = ${endpoint}\nregion = us-east-1` +
       // Otherwise rclone tries to create the bucket, which this key may not.
@@ -32,13 +35,17 @@ function settings({s3_access_key_id: id, s3_secret_access_key: secret, key, rule
   };
 }
 
+// A key that expires must not outlive itself through another one.
+export const showsSecrets = () => administers() || !state.session.key_expires_s;
+
 export function showSettings(key) {
   const all = settings(key);
   let program = 'aws';
   dialog({
     title: key.key ? 'Your new access key' : `Settings for ${key.label || key.id}`,
     body: redraw => html`
-      ${key.key ? html`<p>Copy it now: it is not shown again. The settings for S3 stay available.</p>
+      ${key.key ? html`<p>Copy it now: it is not shown again.
+        ${showsSecrets() ? 'The settings for S3 stay available.' : ''}</p>
         ${snippet(key.key)}` : ''}
       ${choice('Program', Object.keys(all).map(name => [name, name]), program, name => redraw(void (program = name)))}
       ${snippet(all[program])}`,

@@ -3,6 +3,7 @@
 export const state = {
   session: undefined,  // null: signed out
   notice: '',  // for the form to sign in
+  issuer: '',  // of the identity provider
   overview: null,
   growth: new Map(),  // bytes per second, by node id
   failure: '',  // why the overview is old
@@ -29,6 +30,19 @@ export function update(changes) {
   });
 }
 
+// Returns {value, error, reload}, which is completed later. A late response never replaces a newer one.
+export function load(read) {
+  let turns = 0;
+  const result = {
+    async reload() {
+      const turn = ++turns, outcome = await read().then(value => ({value, error: null}), error => ({error}));
+      if (turn === turns) update(void Object.assign(result, outcome));
+    },
+  };
+  result.reload();
+  return result;
+}
+
 // For keyboards and screen readers, when the element that had the focus is gone. Call it after update().
 export const focusOn = selector => queueMicrotask(() => document.querySelector(selector)?.focus({preventScroll: true}));
 
@@ -45,3 +59,10 @@ export function may(right, path = '/') {
   return state.session.rules.map(parseRule)
     .some(rule => [right, implied].some(letter => rule.rights.includes(letter)) && covers(rule.path));
 }
+
+export const treeOf = tenant => (tenant ? `/tenants/${tenant}` : '/');
+export const ownTree = () => treeOf(state.session.tenant);
+// The cluster, or the session's tenant.
+export const administers = () => may('a', ownTree());
+// Users come for their files, and need not know of nodes.
+export const seesCluster = () => !state.session.user || may('r') || may('a');

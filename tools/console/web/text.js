@@ -10,6 +10,13 @@ export function size(bytes) {
   return `${unit ? rounded(bytes / 1024 ** unit) : Math.round(bytes)} ${UNITS[unit]}`;
 }
 
+// For a form; empty for null.
+export function exactSize(bytes) {
+  if (!bytes) return bytes ?? '';
+  const unit = UNITS.slice(0, -1).findLastIndex((_, power) => bytes % 1024 ** power === 0);
+  return `${bytes / 1024 ** unit}${UNITS[unit]}`;
+}
+
 export const rate = bytes => `${size(bytes)}/s`;
 export const number = value => value.toLocaleString('en');
 export const counted = (count, one, many = `${one}s`) => `${number(count)} ${count === 1 ? one : many}`;
@@ -38,6 +45,7 @@ export const second = format({hour: '2-digit', minute: '2-digit', second: '2-dig
 export const date = format({dateStyle: 'medium', timeStyle: 'short', hourCycle: 'h23'});
 
 export const lastName = path => path.slice(path.lastIndexOf('/') + 1);
+export const namesOf = entries => (entries.length === 1 ? lastName(entries[0].path) : `${entries.length} entries`);
 export const parent = path => path.slice(0, path.lastIndexOf('/')) || '/';
 export const below = (directory, name) => (directory === '/' ? `/${name}` : `${directory}/${name}`);
 export const address = (view, path) => `#/${view}${path.split('/').map(encodeURIComponent).join('/')}`;

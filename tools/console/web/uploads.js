@@ -2,6 +2,7 @@
 import {post, upload} from './api.js';
 import {finishDeletions} from './deletion.js';
 import {html, nothing} from './lib/lit-html.js';
+import {keepsVersions, s3} from './s3.js';
 import {update} from './state.js';
 import {below, counted, lastName, parent, size} from './text.js';
 import {explain, iconButton, meter, toast} from './widgets.js';
@@ -12,7 +13,7 @@ let stored = {files: 0, bytes: 0};
 let onStored = () => {};
 export const whenStored = callback => { onStored = callback; };
 
-const EXISTS = 'A file with this name exists. The trash does not keep what is replaced.';
+const EXISTS = 'A file with this name exists. Only a bucket with versioning keeps what is replaced.';
 const active = () => queue.filter(one => !one.problem);
 
 async function send(one) {
@@ -21,8 +22,10 @@ async function send(one) {
   try {
     await finishDeletions();
     if (one.nested) await post('mkdir', {arg: parent(one.path), parents: true});
-    signal.throwIfAborted();
-    await upload(one.path, one.file, {replace: one.replace, progress, signal});
+    const options = {body: one.file, progress, signal};
+    // Only S3 makes versions.
+    if (one.replace && await keepsVersions(parent(one.path))) await s3('PUT', one.path, {}, options);
+    else await upload(one.path, one.replace, options);
     queue = queue.filter(other => other !== one);
     stored = {files: stored.files + 1, bytes: stored.bytes + one.file.size};
   } catch (error) {

@@ -1,7 +1,7 @@
 // Icons, messages, dialogs and other parts that all views use.
 import {html, nothing, render} from './lib/lit-html.js';
-import {state, update} from './state.js';
-import {address, capital} from './text.js';
+import {ownTree, state, update} from './state.js';
+import {address, below, capital} from './text.js';
 
 const PAGE = 'M14 3H7a2 2 0 0 0-2 2v14a2 2 0 0 0 2 2h10a2 2 0 0 0 2-2V8zM14 3v5h5';
 const FRAME = 'M5 4h14a2 2 0 0 1 2 2v12a2 2 0 0 1-2 2H5a2 2 0 0 1-2-2V6a2 2 0 0 1 2-2z';
@@ -25,6 +25,8 @@ const ICONS = {
   rename: 'M4 20l1-4.5L16.5 4 20 7.5 8.5 19zM14 6.5l3.5 3.5',
   move: 'M4 12h12M12 7l5 5-5 5M20 5v14',
   trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
+  restore: 'M4 12a8 8 0 1 0 2.5-5.8L4 8.5M4 4v4.5h4.5M12 8v4.5l3 1.5',
+  bucket: 'M4 6.5c0-4 16-4 16 0s-16 4-16 0l2.5 12c.7 3 10.3 3 11 0l2.5-12',
   plus: 'M12 5v14M5 12h14',
   close: 'M6 6l12 12M18 6L6 18',
   copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
@@ -43,10 +45,24 @@ export const iconButton = (name, label, click) =>
 export const meter = (share, level = '') =>
   html`<span class="meter ${level}" aria-hidden="true"><i .style=${`width:${Math.min(share, 1) * 100}%`}></i></span>`;
 
+// "1 GiB of 5 GiB" with a meter. Both numbers may be null.
+export function gauge(used, limit, text, unit = '') {
+  const share = limit ? used / limit : 1, level = share >= 1 ? 'critical' : share >= 0.85 ? 'warning' : 'good';
+  if (used === null) return html`<p class="gauge">${limit === null ? '' : `At most ${text(limit)} ${unit}`}</p>`;
+  return html`<p class="gauge"><span><b>${text(used)}</b> ${limit === null ? '' : `of ${text(limit)}`} ${unit}</span>
+    ${limit === null ? html`<span class="meter"></span>` : meter(share, level)}</p>`;
+}
+
+// Draws a result of load().
+export const loaded = ({value, error}, draw) => (error ? html`<p class="problem" role="alert">${explain(error)}</p>`
+  : value === undefined ? html`<p class="muted">Loading…</p>` : draw(value));
+
+export const download = (href, name = '') => Object.assign(document.createElement('a'), {href, download: name}).click();
+
 export function breadcrumbs(title, path) {
-  const names = path.split('/').filter(Boolean);
+  const names = path.slice(ownTree().length).split('/').filter(Boolean);
   const link = (text, count) =>
-    html`<a href=${address(title.toLowerCase(), `/${names.slice(0, count).join('/')}`)}>${text}</a>`;
+    html`<a href=${address(title.toLowerCase(), names.slice(0, count).reduce(below, ownTree()))}>${text}</a>`;
   return html`<h1 class="path" tabindex="-1">${link(title, 0)}${names.map((name, index) => html`
     <span aria-hidden="true">/</span> ${link(name, index + 1)}`)}</h1>`;
 }
@@ -63,6 +79,12 @@ export const choice = (label, options, chosen, choose) => html`
 export const select = (name, options, chosen) => html`
   <select name=${name}>${options.map(([value, text]) =>
     html`<option value=${value} ?selected=${value === chosen}>${text}</option>`)}</select>`;
+
+export const field = (label, name, value, placeholder = '') =>
+  html`<label>${label}<input name=${name} value=${value ?? ''} placeholder=${placeholder} autocomplete="off"></label>`;
+
+export const checkbox = (label, name, checked) =>
+  html`<label class="check"><input type="checkbox" name=${name} ?checked=${checked}>${label}</label>`;
 
 export const LIFETIMES = [['1h', '1 hour'], ['12h', '12 hours'], ['24h', '1 day'], ['168h', '7 days']];
 

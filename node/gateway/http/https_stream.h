@@ -1,4 +1,4 @@
-// TLS for browsers and S3 clients, with a certificate in PEM files. (Nodes among each other use net/tls_stream.h.)
+// TLS for HTTP, with certificates in PEM files. (Nodes among each other use net/tls_stream.h.)
 #pragma once
 
 #include <memory>
@@ -17,6 +17,8 @@ class TlsCertificate {
  public:
   // `chain`: the file with the certificate and those that lead to its issuer. Fails with `bad_config`.
   static Result<std::shared_ptr<const TlsCertificate>> load(const std::string& chain, const std::string& key);
+  // For a client: the authorities in this file, or those of the system if the name is empty. Fails with `bad_config`.
+  static Result<std::shared_ptr<const TlsCertificate>> trust(const std::string& authorities);
   ssl_ctx_st* context() const { return context_.get(); }
 
  private:
@@ -24,10 +26,12 @@ class TlsCertificate {
   std::unique_ptr<ssl_ctx_st, void (*)(ssl_ctx_st*)> context_;
 };
 
-// The server's end of a connection. The first read makes the handshake.
-class TlsServerStream final : public Connection {
+// One end of a connection. At a server, the first read makes the handshake.
+class HttpsStream final : public Connection {
  public:
-  TlsServerStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner);
+  HttpsStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner);
+  // Makes the handshake of a client, and verifies that the server's certificate is valid for this name or address.
+  Task<Status> connect(std::string host);
 
   Task<Result<std::size_t>> read_some(MutableBytes into) override;
   Task<Status> write(std::span<const ByteView> pieces) override;
@@ -38,6 +42,7 @@ class TlsServerStream final : public Connection {
  private:
   // Sends what is encrypted. Reading can make it necessary, too.
   Task<Status> flush();
+  Task<Status> receive();
 
   const std::unique_ptr<Connection> inner_;
   std::unique_ptr<ssl_st, void (*)(ssl_st*)> ssl_;

@@ -7,10 +7,10 @@
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 #include "tools/remote/tree_entries.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 

@@ -1,4 +1,4 @@
-#include "node/gateway/http/tls_server.h"
+#include "node/gateway/http/https_stream.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -35,7 +35,7 @@ int select_protocol(SSL*, const unsigned char** out, unsigned char* size, const 
 
 }  // namespace
 
-TlsCertificate::TlsCertificate() : context_(SSL_CTX_new(TLS_server_method()), SSL_CTX_free) {
+TlsCertificate::TlsCertificate() : context_(SSL_CTX_new(TLS_method()), SSL_CTX_free) {
   CHECK(context_ != nullptr);
   CHECK(SSL_CTX_set_min_proto_version(context_.get(), TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(context_.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
@@ -52,7 +52,15 @@ Result<std::shared_ptr<const TlsCertificate>> TlsCertificate::load(const std::st
   return std::shared_ptr<const TlsCertificate>(std::move(certificate));
 }
 
-TlsServerStream::TlsServerStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner)
+Result<std::shared_ptr<const TlsCertificate>> TlsCertificate::trust(const std::string& authorities) {
+  std::shared_ptr<TlsCertificate> trusted(new TlsCertificate());
+  const int loaded = authorities.empty() ? SSL_CTX_set_default_verify_paths(trusted->context())
+                                         : SSL_CTX_load_verify_file(trusted->context(), authorities.c_str());
+  if (loaded != 1) return Error(Code::bad_config, "cannot use the certificates in " + authorities + ": " + tls_error());
+  return std::shared_ptr<const TlsCertificate>(std::move(trusted));
+}
+
+HttpsStream::HttpsStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner)
     : inner_(std::move(inner)),
       ssl_(SSL_new(certificate.context()), SSL_free),
       received_(BIO_new(BIO_s_mem())),
@@ -65,7 +73,34 @@ TlsServerStream::TlsServerStream(Loop& loop, const TlsCertificate& certificate, 
   SSL_set_accept_state(ssl_.get());
 }
 
-Task<Result<std::size_t>> TlsServerStream::read_some(MutableBytes into) {
+Task<Status> HttpsStream::connect(std::string host) {
+  SSL* ssl = ssl_.get();
+  SSL_set_connect_state(ssl);
+  SSL_set_verify(ssl, SSL_VERIFY_PEER, nullptr);
+  const bool numeric = X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1;
+  if (!numeric && (SSL_set1_host(ssl, host.c_str()) != 1 || SSL_set_tlsext_host_name(ssl, host.data()) != 1))
+    co_return Error(Code::invalid_argument, "invalid host name");
+  while (true) {
+    ERR_clear_error();
+    const int reason = SSL_get_error(ssl, SSL_do_handshake(ssl));
+    if (const long verdict = SSL_get_verify_result(ssl); verdict != X509_V_OK)
+      co_return Error(Code::closed,
+                      std::string("its certificate is not trusted: ") + X509_verify_cert_error_string(verdict));
+    if (reason != SSL_ERROR_NONE && reason != SSL_ERROR_WANT_READ)
+      co_return Error(Code::closed, "the TLS handshake has failed: " + tls_error());
+    CO_RETURN_IF_ERROR(co_await flush());
+    if (reason == SSL_ERROR_NONE) co_return Status();
+    CO_RETURN_IF_ERROR(co_await receive());
+  }
+}
+
+Task<Status> HttpsStream::receive() {
+  CO_ASSIGN_OR_RETURN(const std::size_t received, co_await inner_->read_some(reading_));
+  CHECK(BIO_write(received_, reading_.data(), static_cast<int>(received)) == static_cast<int>(received));
+  co_return Status();
+}
+
+Task<Result<std::size_t>> HttpsStream::read_some(MutableBytes into) {
   while (true) {
     ERR_clear_error();
     std::size_t count = 0;
@@ -74,13 +109,12 @@ Task<Result<std::size_t>> TlsServerStream::read_some(MutableBytes into) {
     CO_RETURN_IF_ERROR(co_await flush());
     if (done == 1) co_return count;
     if (reason == SSL_ERROR_ZERO_RETURN) co_return Code::end_of_stream;
-    if (reason != SSL_ERROR_WANT_READ) co_return Error(Code::closed, "the client does not speak TLS correctly");
-    CO_ASSIGN_OR_RETURN(const std::size_t received, co_await inner_->read_some(reading_));
-    CHECK(BIO_write(received_, reading_.data(), static_cast<int>(received)) == static_cast<int>(received));
+    if (reason != SSL_ERROR_WANT_READ) co_return Error(Code::closed, "the peer does not speak TLS correctly");
+    CO_RETURN_IF_ERROR(co_await receive());
   }
 }
 
-Task<Status> TlsServerStream::write(std::span<const ByteView> pieces) {
+Task<Status> HttpsStream::write(std::span<const ByteView> pieces) {
   for (ByteView piece : pieces) {
     while (!piece.empty()) {
       ERR_clear_error();
@@ -95,7 +129,7 @@ Task<Status> TlsServerStream::write(std::span<const ByteView> pieces) {
   co_return co_await flush();
 }
 
-Task<Status> TlsServerStream::flush() {
+Task<Status> HttpsStream::flush() {
   if (BIO_ctrl_pending(to_send_) == 0) co_return Status();
   CO_ASSIGN_OR_RETURN(Permit permit, co_await sender_.acquire(1));
   while (BIO_ctrl_pending(to_send_) > 0) {
@@ -107,7 +141,7 @@ Task<Status> TlsServerStream::flush() {
   co_return Status();
 }
 
-void TlsServerStream::close() {
+void HttpsStream::close() {
   // Tells the client that nothing is missing, if that is possible without waiting.
   if (sender_.used() == 0 && inner_->writes_now() && SSL_is_init_finished(ssl_.get()) == 1) {
     SSL_shutdown(ssl_.get());

@@ -6,10 +6,10 @@
 #include "node/model/schema/snapshot.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
+#include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/remote.h"
-#include "tools/vortex/commands.h"
 
 namespace vnetfs {
 
@@ -31,7 +31,7 @@ std::string name_now(Env& env) {
   return name;
 }
 
-Task<Status> create(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+Task<Status> snapshot_create(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& directory = invocation.arguments[0];
   const std::string name = invocation.arguments.size() > 1 ? invocation.arguments[1] : name_now(at.env);
   const std::string path = remote::below(list_path(directory), name);
@@ -47,7 +47,7 @@ Task<Status> create(Remote& at, const cli::Invocation& invocation, cli::Output& 
   co_return Status();
 }
 
-Task<Status> list(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+Task<Status> snapshot_list(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   const std::string path = list_path(invocation.arguments[0]);
   auto listing = co_await at.names.list(path, std::string(), kSnapshotsListed, at.timeout);
   if (!listing.ok()) co_return at.failed(Attempt::list, path, listing.error());
@@ -68,7 +68,7 @@ Task<Status> list(Remote& at, const cli::Invocation& invocation, cli::Output& ou
   co_return Status();
 }
 
-Task<Status> remove(Remote& at, const cli::Invocation& invocation, cli::Output&) {
+Task<Status> snapshot_remove(Remote& at, const cli::Invocation& invocation, cli::Output&) {
   const std::string& directory = invocation.arguments[0];
   const std::string& name = invocation.arguments[1];
   const std::string path = remote::below(list_path(directory), name);
@@ -82,17 +82,18 @@ Task<Status> remove(Remote& at, const cli::Invocation& invocation, cli::Output&)
 std::vector<cli::Command> snapshot_commands() {
   std::vector<cli::Command> all;
   all.push_back(cli::declare(
-      "Disaster", "snapshot create", "PATH [NAME]", "take a snapshot of a directory", remote::with_files(create), {},
+      "Disaster", "snapshot create", "PATH [NAME]", "take a snapshot of a directory",
+      remote::with_files(snapshot_create), {},
       "The directory with everything below it stays readable as it is now, under PATH/.snapshots/NAME.\n"
       "The name is the current time by default. 'vortex cp' restores files without transferring data.\n"
       "'vortex policy set PATH snapshots=1h:24,1d:7' takes snapshots on a schedule.\n"
       "\n"
       "This needs an administration key (rwa:/), because it concerns the whole cluster: all changes are paused for a\n"
       "moment, and as long as there are snapshots, deleted and replaced data keeps its space everywhere."));
-  all.push_back(
-      cli::declare("Disaster", "snapshot list", "PATH", "list the snapshots of a directory", remote::with_files(list)));
+  all.push_back(cli::declare("Disaster", "snapshot list", "PATH", "list the snapshots of a directory",
+                             remote::with_files(snapshot_list)));
   all.push_back(cli::declare("Disaster", "snapshot delete", "PATH NAME", "delete a snapshot",
-                             remote::with_files(remove), {},
+                             remote::with_files(snapshot_remove), {},
                              "This needs the right to write to the directory. The space is released in the background, "
                              "after --reclaim-grace."));
   return all;

@@ -1,0 +1,44 @@
+// The authorization code flow of OpenID Connect, with PKCE. The browser keeps the only state of an attempt, a secret
+// from which state, nonce and code verifier are derived. So any node can finish what another one has begun.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+#include <set>
+#include <string>
+
+#include "node/gateway/http/http_message.h"
+#include "node/model/access/sign_in.h"
+#include "tools/console/oidc_options.h"
+#include "tools/console/shared_report.h"
+#include "tools/console/web_client.h"
+
+namespace vnetfs::console {
+
+inline constexpr Duration kAttemptLife = std::chrono::minutes(10);
+
+class OidcClient {
+ public:
+  OidcClient(Env& env, OidcOptions options);
+
+  // The secret of a new attempt.
+  std::string new_attempt();
+  // Where to send the browser. The provider sends it back to the console at the origin of the request.
+  Task<Result<std::string>> authorization_url(const gateway::HttpRequest& request, std::string attempt);
+  // `request` has the parameters with which the browser came back. `peer`: the client's host.
+  Task<Result<node::ProviderUser>> finish(const gateway::HttpRequest& request, std::string attempt, std::string peer);
+
+ private:
+  std::string derive(const char* purpose, const std::string& attempt) const;
+  Task<Result<nlohmann::json>> discover();
+  Task<Result<std::string>> read_discovery();
+  WebRequest token_request(const nlohmann::json& provider, const gateway::HttpRequest& request,
+                           const std::string& attempt) const;
+  Task<Result<nlohmann::json>> read_claims(const gateway::HttpRequest& request, std::string attempt);
+
+  Env& env_;
+  const OidcOptions options_;
+  SharedReport discovery_;
+  std::multiset<std::string> finishing_;  // the hosts of the clients
+};
+
+}  // namespace vnetfs::console
