@@ -1,5 +1,6 @@
 #include "node/model/access/access_events.h"
 
+#include "base/hash.h"
 #include "node/model/access/tenant_names.h"
 #include "node/model/schema/file_description.h"
 
@@ -8,7 +9,7 @@ namespace vnetfs::node {
 namespace {
 
 void describe_access(LedgerEvent& event, const std::string& id, const KeyRecord& key) {
-  event.tenant = tenant_of_account(key.user);
+  event.tenant = key.user.empty() ? std::string_view(key.tenant) : tenant_of_account(key.user);
   if (key.password) event.action.replace(0, event.action.find(' '), "password");
   event.with("id", id);
   if (!key.user.empty()) event.with("user", key.user);
@@ -23,9 +24,25 @@ void describe_access(LedgerEvent& event, const std::string& name, const AccountR
   if (!is_tenant) event.with("id", account.id);
   if (account.requests_per_s != 0) event.with("requests", account.requests_per_s);
   if (account.bytes_per_s != 0) event.with("bandwidth", account.bytes_per_s);
+  if (account.provider) event.with("provider", "yes");
   if (account.disabled) event.with("disabled", "yes");
   if (!account.home.empty()) event.with("home", account.home);
   for (const std::string& group : account.groups) event.with("group", group);
+}
+
+// A policy can be too long for an entry, so its hash comes first.
+void describe_access(LedgerEvent& event, const std::string& path, const BucketRecord& bucket) {
+  event.path = path;
+  event.tenant = tenant_of_path(path);
+  if (!bucket.acl.text.empty()) event.with("acl", bucket.acl.text);
+  const net::PublicAccessBlock block = bucket.block.value_or(net::PublicAccessBlock());
+  if (block.block_acls) event.with("block", "BlockPublicAcls");
+  if (block.ignore_acls) event.with("block", "IgnorePublicAcls");
+  if (block.block_policy) event.with("block", "BlockPublicPolicy");
+  if (block.restrict_buckets) event.with("block", "RestrictPublicBuckets");
+  if (bucket.policy.text.empty()) return;
+  event.with("policy-sha256", sha256(as_bytes(bucket.policy.text)).hex());
+  event.with("policy", bucket.policy.text);
 }
 
 template <class Record>
@@ -77,6 +94,7 @@ std::vector<LedgerEvent> access_events(const Rights& author, const AccessRecords
   if (after.groups.size() >= before.groups.size() || after.users.size() != before.users.size())
     add_differences(events, event_by(&author, "user"), " remove", before.users, after.users);
   add_differences(events, event_by(&author, "key"), " revoke", before.keys, after.keys);
+  add_differences(events, event_by(&author, "bucket access"), " remove", before.buckets, after.buckets);
   return events;
 }
 
