@@ -4,7 +4,9 @@
 usage: tenants_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import json
 import os
+import subprocess
 import sys
 import time
 
@@ -101,8 +103,19 @@ def ransomware(cluster, boss):
         expect(boss.run("cat", ACME + path) == SECRET, f"{path} survives the tenant's administrator")
 
 
+def bucket_policies_in_ledger(boss, rival):
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/*"}
+    expect(boss.s3.ask("PUT", "/site").status == rival.s3.ask("PUT", "/site").status == 200, "tenants have their own bucket names")
+    boss.s3.ask("PUT", "/site", {"policy": ""}, body=json.dumps({"Statement": [statement]}, indent=1).encode())
+    until("the ledger has the policy", lambda: b"bucket access create" in boss.run("ledger", "show"))
+    expect(b"acme" not in rival.run("ledger", "show"), "each tenant has its own ledger")
+
+
 def limits(cluster, boss):
-    boss.refused("store", "-", ACME + "/huge", stdin=b"x" * (21 << 20), status=NO_SPACE)
+    with subprocess.Popen(["head", "-c", "2G", "/dev/urandom"], stdout=subprocess.PIPE) as stream:
+        store = cluster.start("--key", boss.key_file, "store", "-", ACME + "/huge", stdin=stream.stdout)
+        store.communicate()
+        expect(store.returncode == NO_SPACE and stream.poll() is None, "a stream ends at the quota")
     cluster.run("tenant", "set", "acme", "--bandwidth", "1MiB")
     boss.run("policy", "set", ACME, "chunk=256KiB")
     content, before, began = os.urandom(2 << 20), boss.json("tenant", "show", "acme"), time.monotonic()
@@ -139,6 +152,7 @@ def main(programs):
         isolation(cluster, boss, rival)
         private_chunks(cluster, boss)
         ransomware(cluster, boss)
+        bucket_policies_in_ledger(boss, rival)
         limits(cluster, boss)
         ending(cluster, rival)
     print("tenants are separate, and keep to their limits")

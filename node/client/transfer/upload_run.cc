@@ -3,6 +3,7 @@
 #include "base/join_or_cancel.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/protocol/kill_points.h"
+#include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
 
@@ -190,9 +191,12 @@ Task<void> UploadRun::produce(chunker::Pipeline& pipeline, ByteVector first, Byt
 Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSource& source, std::uint64_t begin,
                                    std::vector<chunker::Extent>* extents, chunker::ManifestBuilder* builder) {
   std::uint64_t offset = begin;
-  auto take = [extents, builder, &offset](const chunker::Extent& extent) -> Status {
+  auto take = [this, extents, builder, &offset](const chunker::Extent& extent) -> Status {
     if (extent.length > chunker::kFileSizeMax - offset)
       return Error(Code::too_large, "the file would exceed the maximum file size");
+    // An edit may overwrite a file that exceeds the quota already.
+    if (builder && upload_.bytes_max && offset + extent.length > *upload_.bytes_max)
+      return quota_exceeded("its tree", TreeUsage{*upload_.bytes_max, 0}, true);
     if (extents) extents->push_back(extent);
     if (builder) builder->add(extent);
     offset += extent.length;

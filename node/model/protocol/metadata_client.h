@@ -25,7 +25,8 @@ struct OpenedUpload {
   UploadKey upload;
   FilePolicy policy;
   Redundancy required;  // of durable copies: as the policy says, unless the cluster is too small for that
-  VORTEX_FIELDS(upload, policy, required)
+  std::optional<std::uint64_t> bytes_max;  // of a quota: a longer stream could fill the disks, and never be committed
+  VORTEX_FIELDS(upload, policy, required, kExtensions, bytes_max)
 };
 
 // What reading chunks needs.

@@ -52,6 +52,8 @@ class QuotaGuard {
   // False if the cluster is known to have no quotas.
   virtual bool may_have_quotas() const = 0;
   virtual Task<Result<bool>> has_quota(Id directory, Duration timeout) = 0;
+  // The lowest limit for bytes that applies to the directory.
+  virtual Task<Result<std::uint64_t>> bytes_max(Id directory, Duration timeout) = 0;
 };
 
 }  // namespace vnetfs::node

@@ -77,6 +77,15 @@ Task<Result<bool>> Quotas::has_quota(Id directory, Duration timeout) {
   co_return table_.limits().contains(directory);
 }
 
+Task<Result<std::uint64_t>> Quotas::bytes_max(Id directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const std::vector<Id> limited, co_await above(directory, Ancestry::Read::cached, timeout));
+  std::uint64_t lowest = kUnlimited;
+  for (const Id& id : limited)
+    if (const auto quota = table_.limits().find(id); quota != table_.limits().end())
+      lowest = std::min(lowest, quota->second.bytes);
+  co_return lowest;
+}
+
 Task<Result<std::vector<Id>>> Quotas::above(Id directory, Ancestry::Read read, Duration timeout) {
   CO_RETURN_IF_ERROR(co_await table_.open(timeout));
   std::vector<Id> found;

@@ -28,6 +28,7 @@ class Quotas final : public QuotaGuard {
   Task<Result<std::unique_ptr<Reservation>>> reserve(Growth growth, Duration timeout) override;
   bool may_have_quotas() const override { return table_.may_have_quotas(); }
   Task<Result<bool>> has_quota(Id directory, Duration timeout) override;
+  Task<Result<std::uint64_t>> bytes_max(Id directory, Duration timeout) override;
 
   // The directories whose quotas apply in this one, the nearest first.
   Task<Result<std::vector<Id>>> above(Id directory, Ancestry::Read read, Duration timeout);
