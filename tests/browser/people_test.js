@@ -62,7 +62,7 @@ runSteps({
     await part(page, 'Bucket policy').getByRole('button').click();
     await inDialog('Let everyone read').click();
     await confirm('Save');
-    await shows('Allow s3:GetObject');
+    await shows('Allow s3:GetObject for everyone (public)');
     assert.equal(await (await fetch(`${origin}/vault/deed`)).text(), 'mine');
     await change(page, 'Bucket policy', {Policy: ''});
     assert(!(await fetch(`${origin}/vault/deed`)).ok);

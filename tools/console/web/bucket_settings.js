@@ -51,6 +51,13 @@ function websiteBody({xml}, data) {
 const publicPolicy = path => JSON.stringify({Version: '2012-10-17', Statement: [
   {Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${lastName(path)}/*`}]}, null, 2);
 
+function audience({Effect, Principal, NotPrincipal, Condition}) {
+  const names = [(Principal ?? NotPrincipal)?.AWS ?? Principal ?? NotPrincipal].flat();
+  const who = names.map(name => (name === '*' ? 'everyone' : String(name).split(':').pop())).join(', ');
+  const open = Effect === 'Allow' && Principal && names.includes('*');
+  return ` for ${Principal ? '' : 'all but '}${who}${Condition ? ', on conditions' : open ? ' (public)' : ''}`;
+}
+
 export const SETTINGS = {
   versioning: {
     title: 'Versioning', purpose: 'Keeps objects that are replaced or deleted',
@@ -84,7 +91,8 @@ export const SETTINGS = {
   policy: {
     title: 'Bucket policy', purpose: 'Allows or denies requests',
     summary: ({text}) => text && [JSON.parse(text).Statement].flat()
-      .map(one => `${one.Effect} ${[one.Action ?? `all but ${one.NotAction}`].flat().join(', ')}`).join('\n'),
+      .map(one => `${one.Effect} ${[one.Action ?? `all but ${one.NotAction}`].flat().join(', ')}${audience(one)}`)
+      .join('\n'),
     fields: ({text}, path) => html`<label>Policy in JSON; empty for none
         <textarea name="policy" rows="14" spellcheck="false"
           .value=${text ? JSON.stringify(JSON.parse(text), null, 2) : ''}></textarea></label>
