@@ -139,7 +139,7 @@ void object_lock(Run& run) {
   KeyRecords records;
   node::Node& node = *world.machine(1).as<FullNode>().node();
   for (const auto& key : keys)
-    records[key.second.id()] =
+    records.keys[key.second.id()] =
         world.run(world.machine(1), [&](Env&) { return node.find_access_key(key.second.id()); }).value();
   world.add_machine("clients").start(program(attack_vault, &run, plan, keys, records, &stages));
   auto make_steps = [&](std::uint64_t count) {

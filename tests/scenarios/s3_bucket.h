@@ -48,7 +48,7 @@ inline void run_in_bucket(Run& run, const BucketWork& work) {
   node::Node& node = *world.machine(1).as<FullNode>().node();
   auto record = world.run(world.machine(1), [&](Env&) { return node.find_access_key(key.id()); });
   if (!run.expect(record.ok(), FailureKind::liveness, "a node does not find the access key")) return;
-  const features::KeyRecords records = {{key.id(), std::move(*record)}};
+  const features::KeyRecords records{.keys = {{key.id(), std::move(*record)}}};
   std::optional<Status> ended;
   KilledAtEnd killed(world);
   Machine& machine = world.add_machine();
