@@ -140,7 +140,8 @@ json key_json(const net::KeyReport& key) {
 }
 
 std::string key_rules_text(const net::KeyReport& key) {
-  return key.rules.empty() ? "(those of the user)" : rules_text(key.rules);
+  if (!key.rules.empty()) return rules_text(key.rules);
+  return key.user.empty() ? "-" : "(those of the user)";
 }
 
 std::string expiry_text(const net::KeyReport& key) {

@@ -118,6 +118,7 @@ std::string administration_hint(const Error& error) {
   const std::string_view why = error.message();
   if (why.find("(r:/)") != why.npos) return "an administrator can create such a key: vortex key create r:/";
   if (why.find("permission denied: key ") != why.npos) return kUseOtherKey;
+  if (why.find("whose names begin with") != why.npos) return "write the name as TENANT/NAME";
   return "use an administration key, such as root.key of the first node";
 }
 
