@@ -24,7 +24,7 @@ Task<Status> flood_once(LibraryActor& actor, std::string path, Flood kind) {
   if (kind == Flood::fetches) CO_RETURN_IF_ERROR(co_await actor.read(path));
   if (kind != Flood::unannounced) co_return Status();
   const ChunkId chunk = client.env.random().id();
-  const NodeId holder = client.holders.owners(chunk, 1).front();
+  const NodeId holder = client.holders.owners(chunk, 2).front();  // a live one
   const Buffer junk = Buffer::copy_of(ByteVector(kFloodFileBytes));
   const auto put = co_await client.holders.put(holder, chunk, 0, junk, kActorTimeout);
   co_return put.is(Code::invalid_argument) ? Status() : put.error();
