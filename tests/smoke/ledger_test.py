@@ -88,8 +88,9 @@ def interfaces(witness, ada):
     ada.run("rm", "-r", "/books/old")
     witness.sees("remove /books/old/a\n\n\t%", "remove /books/old", user="ada")
     ada.run("ln", "/books/s3", "/free/other-name")
+    ada.run("xattr", "remove", "/free/other-name", "system.vortex.audited")
     ada.run("store", "-", "/free/other-name", stdin=b"three")
-    witness.sees("link /free/other-name", "write /free/other-name", user="ada")
+    witness.sees("link /free/other-name", "attributes /free/other-name", "write /free/other-name", user="ada")
     if not can_mount():
         return
     with ada.mount("/") as top:
@@ -123,8 +124,11 @@ def tenants(cluster):
     expect(boss.json("ledger", "show") == shown, "not even their number")
     write(cluster.file("salted"), os.urandom(100_000))
     boss.run("store", cluster.file("salted"), "/tenants/acme/salted")
+    boss.run("policy", "set", "/tenants/acme", "audit=off")
     boss.run("ledger", "export", cluster.file("acme"))
-    boss.run("ledger", "prove", cluster.file("acme"), "/tenants/acme/salted", cluster.file("salted"))
+    prove = "ledger", "prove", cluster.file("acme"), "/tenants/acme/salted", cluster.file("salted")
+    boss.run(*prove)
+    fails(cluster, "no entry says", *prove, "--at", "2200-01-01")
     expect(transparency.is_intact(read(cluster.file("acme")), boss.json("ledger", "checkpoint")["signer"]), "its ledger is complete")
 
 

@@ -9,6 +9,7 @@
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
+#include "node/server/namespace/file_events.h"
 #include "node/server/namespace/protection_rules.h"
 
 namespace vnetfs::node {
@@ -39,6 +40,8 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
   set_mode_owner_and_times(attributes, change);
   attributes.changed = now;
   for (const std::string& name : change.xattrs_gone) {
+    // It stays without an error, since programs that copy attributes remove those that their source lacks.
+    if (name == kAuditedAttribute) continue;
     auto same = [&name](const Xattr& xattr) { return xattr.name == name; };
     if (std::erase_if(attributes.xattrs, same) == 0)
       return Error(Code::not_found, "there is no extended attribute \"" + name + "\"");
