@@ -4,8 +4,10 @@
 usage: tenants_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import contextlib
 import json
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -111,6 +113,19 @@ def bucket_policies_in_ledger(boss, rival):
     expect(b"acme" not in rival.run("ledger", "show"), "each tenant has its own ledger")
 
 
+def anonymous_requests(boss, rival):
+    for holder in boss, rival:
+        holder.s3.ask("PUT", "/open", headers={"x-amz-acl": "public-read-write"})
+    with contextlib.ExitStack() as stalled:
+        for number in range(256):
+            upload = stalled.enter_context(socket.create_connection(boss.address.split(":"), 300, (f"127.0.0.{2 + number % 20}", 0)))
+            upload.sendall(b"PUT /acme:open/x HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n")
+            if not upload.recv(100).startswith(b"HTTP/1.1 100"):
+                break
+        status = rival.s3.send("GET", "/rival:open", {"list-type": "2"}, {}, b"").status
+        expect(number > 0 and status == 200, f"beside {number} anonymous requests for one tenant, another one gets {status}")
+
+
 def limits(cluster, boss):
     with subprocess.Popen(["head", "-c", "2G", "/dev/urandom"], stdout=subprocess.PIPE) as stream:
         store = cluster.start("--key", boss.key_file, "store", "-", ACME + "/huge", stdin=stream.stdout)
@@ -153,6 +168,7 @@ def main(programs):
         private_chunks(cluster, boss)
         ransomware(cluster, boss)
         bucket_policies_in_ledger(boss, rival)
+        anonymous_requests(boss, rival)
         limits(cluster, boss)
         ending(cluster, rival)
     print("tenants are separate, and keep to their limits")

@@ -21,6 +21,19 @@ namespace {
 // Of clients without credentials, at the same time: requests, large downloads among them, and buckets.
 constexpr std::size_t kAnonymousRequestsMax = 256, kAnonymousDownloadsMax = 16, kAnonymousKeysMax = 24;
 
+// A tenant may use as much as it leaves to others: at its rate limit, its requests would soon take all places.
+// `running`: the number of requests by "TENANT/KEY".
+bool fits_anonymous_share(const std::map<std::string, unsigned>& running, const std::string& id) {
+  const std::string_view tenant = node::tenant_of_account(id);
+  std::size_t requests = 0, keys = 0;
+  for (const auto& [other, count] : running) {
+    const std::size_t weight = !tenant.empty() && node::tenant_of_account(other) == tenant ? 2 : 1;
+    requests += weight * count;
+    keys += weight;
+  }
+  return requests < kAnonymousRequestsMax && (keys < kAnonymousKeysMax || running.contains(id));
+}
+
 Reply refuse_signature(const Error& error, bool presigned) {
   if (error.is(Code::busy)) return refuse(s3::kSlowDown, error);
   if (error.is(Code::invalid_argument)) return refuse(s3::kAuthorizationMalformed, error);
@@ -158,10 +171,11 @@ Task<Reply> S3Service::run(Call& call, const Authorization& authorization, Trans
 }
 
 Task<Reply> S3Service::run_anonymously(Call& call, const Authorization& authorization) {
-  const std::string id = call.signer = authorization.settings()->access->record.public_key;
+  const node::BucketAccess& bucket = *authorization.settings()->access;
+  call.signer = bucket.record.public_key;
+  const std::string id = std::string(node::tenant_of_path(bucket.path)) + "/" + call.signer;
   const std::optional<Permit> place = anonymous_requests_.try_acquire(1);
-  if (!place || (anonymous_keys_.size() >= kAnonymousKeysMax && !anonymous_keys_.contains(id)))
-    co_return refuse(s3::kSlowDown);
+  if (!place || !fits_anonymous_share(anonymous_keys_, id)) co_return refuse(s3::kSlowDown);
   ++anonymous_keys_[id];
   Reply reply = co_await run(call, authorization, anonymous_limits_);
   if (--anonymous_keys_[id] == 0) anonymous_keys_.erase(id);
