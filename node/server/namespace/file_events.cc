@@ -175,11 +175,13 @@ Task<Result<RecordedEvents>> select_events(TreeTransaction& tx, NamespacePlan& p
       const std::span<const Id> own(&*noted.directory, 1);
       CO_ASSIGN_OR_RETURN(itself, co_await tx.tree().trash().audits_any(own, tx.left()));
     }
-    if (!here && !before && !itself) continue;
+    // Any directory that is moved may have an audited one below it, whose paths then belong to other files.
+    const bool audited = here || before || itself;
+    if (!audited && !(noted.directory && noted.from)) continue;
     const bool removes = noted.event.action == "remove";
     // A new directory with the same name would not be audited.
     if (itself && (removes || noted.from)) plan.manages("move or remove a directory with audit=on");
-    recorded.may_wait = recorded.may_wait || (!noted.administrative && !removes);
+    recorded.may_wait = recorded.may_wait || (audited && !noted.administrative && !removes);
     recorded.extends_audit = recorded.extends_audit || (noted.directory && noted.from && here && !before);
     CO_ASSIGN_OR_RETURN(noted.event.path, co_await locator.path_of(noted.at));
     if (noted.from) {
