@@ -386,7 +386,7 @@ def metrics(cluster):
     """All metrics are valid in Prometheus' text format, and those of a chosen node are its own."""
     node = cluster.json("nodes")["nodes"][1]["id"]
     lines = cluster.run("metrics", "--node", node).decode().splitlines()
-    sample = re.compile(r'(vortex_[a-z_]+)({[a-z_]+="[^"]*"(,[a-z_]+="[^"]*")*})? ([0-9.]+|-[0-9.]+)')
+    sample = re.compile(r'(vortex_[a-z0-9_]+)({[a-z_]+="[^"]*"(,[a-z_]+="[^"]*")*})? ([0-9.]+|-[0-9.]+)')
     names = [line.split()[2] for line in lines if line.startswith("# TYPE ")]
     expect(len(names) > 50 and names == sorted(set(names)), f"metrics in order: {names}")
     for line in lines:
