@@ -100,6 +100,7 @@ def ransomware(cluster, boss):
     boss.refused("rm", ACME + "/a/again")
     boss.refused("snapshot", "delete", ACME, "before")
     boss.refused("rm", "-r", ACME)
+    boss.refused("policy", "set", ACME, "min-replicas=1", "replicas=1", "--force")
     boss.run("trash", "empty", ACME)
     for path in "/a/again", "/.snapshots/before/a/b/guess":
         expect(boss.run("cat", ACME + path) == SECRET, f"{path} survives the tenant's administrator")

@@ -59,7 +59,7 @@ class S3Service {
   // Clients without credentials cannot use up what the others need.
   TransferLimits anonymous_limits_;
   Semaphore anonymous_requests_;
-  std::map<std::string, unsigned> anonymous_keys_;  // requests in progress by the id of the key
+  std::map<std::string, unsigned> anonymous_keys_;  // requests in progress by "TENANT/KEY"
   static constexpr std::size_t kDerivedMax = 1024;
   LruCache<std::string, DerivedKey> derived_{kDerivedMax};  // by the id of the access key
 };

@@ -40,6 +40,9 @@ Status Caller::check_exposure(const Path& from, const Path& to) const {
 }
 
 Status Caller::check_replicas(std::uint32_t replicas) const {
+  // One failed disk would then destroy files that are locked, or kept by a snapshot.
+  if (belongs_to_tenant() && replicas < std::min(replicas_max, 2u))
+    return Error(Code::permission_denied, "permission denied: a single copy requires a key of the cluster");
   if (replicas <= replicas_max) return Status();
   return Error(Code::permission_denied, "permission denied: more than " + std::to_string(replicas_max) +
                                             " copies require an administration key");

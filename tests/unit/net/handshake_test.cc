@@ -153,7 +153,7 @@ TEST_CASE("members and clients learn why they are refused, as far as this is saf
             rig.node.credentials.add_access_key("key-1", key);
             rig.make_client(make_secret(5));
           },
-          "expired", "the access key has expired, or its user is disabled"),
+          "expired", "the access key has expired, or its user or tenant is disabled"),
       both(
           "expired access key and a wrong secret",
           [](Rig& rig) {
