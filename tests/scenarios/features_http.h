@@ -14,7 +14,7 @@ using KeyTexts = std::map<Key, node::AccessKeyText>;
 // What the nodes know about the access keys, by their ids.
 struct KeyRecords {
   std::map<std::string, net::AccessKey> keys;
-  node::SharedPolicies policies;
+  node::SharedPolicies policies = std::make_shared<const node::BucketPolicies>();
 };
 
 // Serves HTTP as a node does, but on the machine of the clients, where no fault ends a request halfway.

@@ -316,14 +316,14 @@ def by_user(cluster, installed):
 
 def of_tenant(cluster):
     """A directory that S3 has created, mounted with a key for it."""
-    made = cluster.json("key", "create", "rw:/tenants")
+    made = cluster.json("key", "create", "rw:/customers")
     s3 = S3(cluster.json("dev", "status", "--data", cluster.data)["nodes"][0]["http"], made["id"], made["s3_secret_access_key"])
     write(cluster.file("tenant.key"), made["key"].encode())
     cluster.run("store", "-", "/salaries", stdin=b"secret")
-    cluster.run("mkdir", "/tenants")
-    expect(s3.ask("PUT", "/tenants/ann/object").status == 200, "store an object")
-    with mounted(cluster, "tenant", "--path", "/tenants/ann", "--key", cluster.file("tenant.key")) as home:
-        expect(s3.ask("DELETE", "/tenants/ann/object").status == 204, "delete the last object")
+    cluster.run("mkdir", "/customers")
+    expect(s3.ask("PUT", "/customers/ann/object").status == 200, "store an object")
+    with mounted(cluster, "tenant", "--path", "/customers/ann", "--key", cluster.file("tenant.key")) as home:
+        expect(s3.ask("DELETE", "/customers/ann/object").status == 204, "delete the last object")
         write(home + "/file", b"own")
         # So many that the mount buffers some of them.
         os.mkdir(home + "/links")
@@ -331,10 +331,10 @@ def of_tenant(cluster):
             os.symlink("/salaries", f"{home}/links/{number}")
         os.symlink("../file", home + "/links/inside")
         expect(read(home + "/links/inside") == b"own" and len(os.listdir(home + "/links")) == 21, "a mount creates any link")
-    expect(cluster.run("cat", "/tenants/ann/links/inside") == b"own", "a link within the rights of the mount")
+    expect(cluster.run("cat", "/customers/ann/links/inside") == b"own", "a link within the rights of the mount")
     for number in (0, 19):
         try:
-            cluster.run("cat", f"/tenants/ann/links/{number}")
+            cluster.run("cat", f"/customers/ann/links/{number}")
         except CommandFailed as refusal:
             expect("symbolic link" in str(refusal), f"the reason: {refusal}")
         else:
