@@ -280,7 +280,9 @@ struct PosixDisk::LockedDirectory {
   // Blocks.
   Status check() const {
     struct stat now;
-    if (::stat(path.c_str(), &now) == 0 && now.st_dev == status.st_dev && now.st_ino == status.st_ino) return Status();
+    const bool found = ::stat(path.c_str(), &now) == 0;
+    if (!found && errno != ENOENT) return Error(Code::io_error, path + ": " + std::generic_category().message(errno));
+    if (found && now.st_dev == status.st_dev && now.st_ino == status.st_ino) return Status();
     return Error(Code::io_error, path + " was unmounted, removed or replaced");
   }
 };
