@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 
+#include "base/delegating_env.h"
 #include "base/env.h"
 #include "base/log.h"
 
@@ -17,20 +18,11 @@ struct ArmedPoint {
 };
 
 // An Env that watches the log for kill points.
-class KillPointEnv final : public Env {
+class KillPointEnv final : public DelegatingEnv {
  public:
   KillPointEnv(Env& env, std::shared_ptr<ArmedPoint> armed_point)
-      : env_(env), sink_(env, std::move(armed_point)), log_(env.clock(), sink_, LogLevel::debug) {}
-  Loop& loop() override { return env_.loop(); }
-  Clock& clock() override { return env_.clock(); }
-  Network& network() override { return env_.network(); }
-  Disk& disk() override { return env_.disk(); }
-  Random& random() override { return env_.random(); }
-  Pool& pool() override { return env_.pool(); }
+      : DelegatingEnv(env), sink_(env, std::move(armed_point)), log_(env.clock(), sink_, LogLevel::debug) {}
   Log& log() override { return log_; }
-  Metrics& metrics() override { return env_.metrics(); }
-  bool buggify(const char* site) override { return env_.buggify(site); }
-  void fail_stop(std::string_view reason) override { env_.fail_stop(reason); }
 
  private:
   class KillPointSink final : public LogSink {
@@ -50,7 +42,6 @@ class KillPointEnv final : public Env {
     Env& env_;
     const std::shared_ptr<ArmedPoint> armed_point_;
   };
-  Env& env_;
   KillPointSink sink_;
   Log log_;
 };

@@ -2,28 +2,19 @@
 
 #include <algorithm>
 
+#include "base/delegating_env.h"
 #include "wal/device/segment_file.h"
 #include "wal/value_store/format.h"
 
 namespace vnetfs::wal::device {
 
 namespace {
-class EnvWithDisk final : public Env {
+class EnvWithDisk final : public DelegatingEnv {
  public:
-  EnvWithDisk(Env& env, Disk& disk) : env_(env), disk_(disk) {}
-  Loop& loop() override { return env_.loop(); }
-  Clock& clock() override { return env_.clock(); }
-  Network& network() override { return env_.network(); }
+  EnvWithDisk(Env& env, Disk& disk) : DelegatingEnv(env), disk_(disk) {}
   Disk& disk() override { return disk_; }
-  Random& random() override { return env_.random(); }
-  Pool& pool() override { return env_.pool(); }
-  vnetfs::Log& log() override { return env_.log(); }
-  Metrics& metrics() override { return env_.metrics(); }
-  bool buggify(const char* site) override { return env_.buggify(site); }
-  void fail_stop(std::string_view reason) override { env_.fail_stop(reason); }
 
  private:
-  Env& env_;
   Disk& disk_;
 };
 
