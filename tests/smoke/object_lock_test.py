@@ -137,6 +137,10 @@ def locked_directory(cluster, root):
         for options in (("--mode", "none"), ("--mode", "compliance", "--for", "1d"), ("--mode", "governance", "--for", "90d")):
             root.refused("retention", "set", path, "--bypass-governance", *options, because=LOCKED)
         expect([root.s3.ask(method, path).status for method in ("PUT", "DELETE")] == [403, 403], "S3 without versions")
+    root.run("store", "-", "/archive/old/unique", stdin=os.urandom(len(LARGE)))
+    root.run("policy", "set", "/archive/old", "replicas=1", "min-replicas=1", "--force")
+    root.run("policy", "apply", "/archive/old")
+    until("a locked file keeps two copies", lambda: len(root.json("where", "/archive/old/unique")["extents"][0]["owners"]) == 2)
     root.run("mkdir", "/outside")
     for source, target in (("/archive", "/renamed"), ("/archive/old", "/archive/new"), ("/outside", "/archive/inside")):
         root.refused("mv", source, target, because=LOCKED)

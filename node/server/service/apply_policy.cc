@@ -42,6 +42,13 @@ PolicyProgress as_told_to(const Caller& caller, const PolicyProgress& progress) 
 
 }  // namespace
 
+FilePolicy FileService::with_lock_of(const Inode& file, FilePolicy policy) const {
+  const bool locked = file.lock && (file.lock->legal_hold || file.lock->retention.mode != RetentionMode::none);
+  if (locked && options_.replicas && options_.replicas() > 1)
+    policy.replicas = std::max<std::uint8_t>(policy.replicas, 2);
+  return policy;
+}
+
 Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::no, timeout));
@@ -60,7 +67,7 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
     file = std::move(now);
     progress = PolicyProgress();
     ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) {
-      return apply_to_chunk(chunks_, options_, chunk, file, policy.protection(), progress, timeout);
+      return apply_to_chunk(chunks_, options_, chunk, file, with_lock_of(file, policy).protection(), progress, timeout);
     });
     CO_RETURN_IF_ERROR(co_await walk.run(*file.manifest));
     progress.lost += walk.missing();

@@ -146,6 +146,8 @@ class FileService {
   void follow(FollowUp work);
   Task<void> work();
   Task<Status> complete(FollowUp work);
+  // No policy leaves a locked file with a single copy, which one failed disk would destroy.
+  FilePolicy with_lock_of(const Inode& file, FilePolicy policy) const;
   Task<Status> refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed, Duration timeout);
 
   Env& env_;
