@@ -5,6 +5,7 @@
 #include <cstring>
 #include <fstream>
 #include <functional>
+#include <iostream>
 #include <optional>
 #include <sstream>
 #include <string>
@@ -45,7 +46,12 @@ inline Result<std::string> read_text_file(const std::string& path) {
 
 // The first line of a file, or of the standard input for "-".
 inline Result<std::string> read_secret_file(const std::string& path) {
-  ASSIGN_OR_RETURN(const std::string text, read_text_file(path == "-" ? "/dev/stdin" : path));
+  std::string text;
+  if (path == "-") {
+    std::getline(std::cin, text);
+  } else {
+    ASSIGN_OR_RETURN(text, read_text_file(path));
+  }
   return text.substr(0, text.find_first_of("\r\n"));
 }
 

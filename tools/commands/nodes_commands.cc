@@ -42,6 +42,7 @@ std::vector<NodeView> node_views(const ClusterState& state) {
     view.state = dht::to_string(member.state);
     view.capacity = member.capacity;
     view.used = report.used;
+    view.used_hidden = state.totals_hidden;
     for (const net::DiskReport& disk : state.disks)
       if (disk.node == member.id) view.used += disk.metadata.bytes;
     view.leads = report.leads;

@@ -73,8 +73,8 @@ std::string nodes_text(std::vector<NodeView> nodes) {
     if (node.maintenance) state = state == "active" ? "maintenance" : state + ",maintenance";
     if (some_encrypted && !node.location.encrypted) state += ",unencrypted";
     table.row({node.name, node.address, cell(node.location.zone), cell(node.location.disk_class), node.health, state,
-               human_size(node.capacity), up ? used_text(node) : "-", up ? std::to_string(node.leads) : "-",
-               up ? human_age(node.uptime_s) : "-", cell(node.version)});
+               human_size(node.capacity), up && !node.used_hidden ? used_text(node) : "-",
+               up ? std::to_string(node.leads) : "-", up ? human_age(node.uptime_s) : "-", cell(node.version)});
   }
   return table.to_text() + count_line(nodes);
 }

@@ -21,7 +21,8 @@ struct NodeView {
   std::string state;   // joining, active, draining, left
   std::uint64_t capacity = 0;
   std::uint64_t used = 0;
-  std::uint64_t leads = 0;  // partitions
+  bool used_hidden = false;  // from this access key
+  std::uint64_t leads = 0;   // partitions
   std::uint64_t uptime_s = 0;
   std::string version;
   std::uint16_t level_newest = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/content_attributes.h"
 
@@ -49,8 +50,10 @@ Status Caller::check_replicas(std::uint32_t replicas) const {
 }
 
 Error Caller::denied(std::string_view action, const Path& path) const {
-  return Error(Code::permission_denied,
-               "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string());
+  std::string text = "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string();
+  if (belongs_to_tenant() && tenant_of_path(path.to_string()).empty())
+    text += "; the files of its tenant are in " + tenant_root(rights->identity().tenant);
+  return Error(Code::permission_denied, text);
 }
 
 Error Caller::cannot_manage(std::string_view action, const Path& path) const {
