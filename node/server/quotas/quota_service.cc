@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::size_t kQuotasListed = 64, kSnapshotsListed = 256, kRecallsAtOnce = 64;
 constexpr std::size_t kQuotasOfTenantMax = 500;
+// The rest is for the administrators of the cluster, who need one for each new tenant.
+constexpr std::size_t kQuotasOfTenantsMax = kQuotasMax / 10 * 8;
 // Eight trees are measured at once, and two of them for one access key or tenant.
 constexpr std::size_t kMeasureBytes = ResponseMemory::kKeyBytesMax / 2;
 
@@ -34,12 +36,15 @@ Task<Status> QuotaService::check_may_set(const Caller& caller, const Namespace::
     co_return Error(Code::permission_denied, "permission denied: an administration key is required");
   const std::map<Id, TreeUsage> all = quotas_.table().limits();
   if (all.size() < kQuotasOfTenantMax || all.contains(directory.id)) co_return Status();
+  // A tenant leaves as many to others as it has.
+  const std::size_t most =
+      std::min(kQuotasOfTenantMax, kQuotasOfTenantsMax - std::min(all.size(), kQuotasOfTenantsMax));
   std::size_t own = 0;
   for (const auto& quota : all) {
     const auto path = co_await quotas_.ancestry().path_of(quota.first, left(deadline));
     if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
-    if (path.ok() && caller.may(Permission::admin, *path) && ++own == kQuotasOfTenantMax)
-      co_return Error(Code::too_large, "a tenant can have at most " + std::to_string(own) + " quotas");
+    if (path.ok() && caller.may(Permission::admin, *path) && ++own >= most)
+      co_return Error(Code::too_large, "this tenant can have at most " + std::to_string(own) + " quotas");
   }
   co_return Status();
 }
