@@ -95,7 +95,7 @@ struct Node::Parts {
   Task<Result<bool>> is_there(std::string name);
   Task<void> stop();
 
-  Env& env;
+  CorrectedEnv env;
   const NodeOptions options;
   bool founding = false;  // this start writes the first records of the cluster
   std::unique_ptr<FileLock> lock, meta_lock;
@@ -342,6 +342,9 @@ Task<Status> Node::Parts::begin() {
   CO_ASSIGN_OR_RETURN(founding, co_await is_there(kFounding));
   if (founding) CO_RETURN_IF_ERROR(co_await found());
   membership->when_taking_part([this] {
+    providing.spawn(clock->watch([this](const std::string& error) {
+      managers->events().add("clock", "the clock of the machine " + options.location.machine + " is " + error);
+    }));
     managers->start();
     retention->start();
     ledger->start();
@@ -467,7 +470,10 @@ void Node::Parts::serve_accounts() {
   membership->use(*registry, *decisions);
   accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry);
   accounts->serve(dispatcher);
-  tenants = std::make_unique<TenantScheduler>(env, dispatcher, *membership, metadata->records());
+  const SpaceGuard::Options space{capacity(), options.reclaim_grace,
+                                  [this](std::string text) { managers->events().add("tenant", std::move(text)); }};
+  tenants =
+      std::make_unique<TenantScheduler>(env, dispatcher, *membership, files->tree(), managers->free_space(), space);
 }
 
 void Node::Parts::serve_status() {
@@ -536,6 +542,7 @@ Task<Result<std::unique_ptr<Node>>> Node::start(Env& env, NodeOptions options) {
 }
 
 Task<void> Node::stop() { return parts_->stop(); }
+Env& Node::env() { return parts_->env; }
 NodeId Node::id() const { return parts_->membership->id(); }
 ClusterId Node::cluster() const { return parts_->membership->cluster(); }
 bool Node::has_created_cluster() const { return parts_->founding; }

@@ -37,6 +37,8 @@ class Node {
   // Finishes requests in flight, transfers leaderships and makes everything durable.
   Task<void> stop();
 
+  // With a wall clock that follows the other machines if that of this one is far off. It ends with the node.
+  Env& env();
   NodeId id() const;
   ClusterId cluster() const;
   // During this start, which may have completed an earlier attempt.

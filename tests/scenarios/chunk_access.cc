@@ -568,6 +568,9 @@ Task<Status> read_on_other_days(Env& env, Attacks* attacks) {
 void chunk_access(Run& run) {
   World& world = run.make_world(WorldOptions());
   Attacks attacks;
+  // Nodes of one machine do not correct each other's clocks.
+  for (std::size_t number = 1; number <= attacks.plan.nodes; ++number)
+    attacks.plan.locations.push_back({.machine = "one", .disk = "disk" + std::to_string(number)});
   attacks.root = start_cluster(world, attacks.plan);
   if (world.failure() != FailureKind::none) return;
   world.run_for(seconds(5));
@@ -586,6 +589,7 @@ void chunk_access(Run& run) {
   attacks.plan.contacts = {1};
   for (std::size_t number = 2; number <= attacks.plan.nodes; ++number)
     world.machine(number).jump_wall_clock(std::chrono::hours(100 * number));
+  world.run_for(seconds(5));
   if (done.ok()) done = world.run(world.add_machine("reader"), read_on_other_days, &attacks);
   run.expect(done.ok(), FailureKind::liveness, done.ok() ? "" : done.error().to_string());
   run.expect(attacks.violation.empty(), FailureKind::safety, attacks.violation);

@@ -1,7 +1,8 @@
 // All features at once. Mounts, S3, WebDAV and the library use one small tree with a trash, snapshots, versions, a
 // quota, symbolic and hard links, open files, uploads in parts, users, limited keys, locked files and a public bucket.
 // Meanwhile nodes fail and are upgraded and evicted, the metadata replicas change, a machine is in maintenance, a
-// machine or a zone loses power, and then all of them. Every answer must agree with one model (features_model.h).
+// machine or a zone loses power, and then all of them; one clock is a year ahead. Every answer must agree with one
+// model (features_model.h).
 #include "tests/scenarios/features_cluster.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -111,7 +112,9 @@ void all_features(Run& run) {
   world.add_machine("clients").start(program(run_clients, &run, &cluster, &phases));
   // Making a bucket public has created another key.
   if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.read_keys()) return;
-  if (!enter_phase(run, phases, Phase::answered_steps, 200)) return;
+  if (!enter_phase(run, phases, Phase::answered_steps, 100)) return;
+  cluster.set_one_clock_ahead(std::chrono::hours(24 * 365));
+  if (!enter_phase(run, phases, Phase::answered_steps, 100)) return;
   if (!enter_phase(run, phases, Phase::steps, 0) || !work_under_faults(run, cluster, phases)) return;
   if (run.seed() % 2 == 1 && !work_during_maintenance(run, cluster, phases)) return;
   if (!work_without_domain(run, cluster, phases) || !enter_phase(run, phases, Phase::closing_files, 0)) return;

@@ -260,6 +260,12 @@ bool ZonedCluster::set_maintenance(const std::string& machine, bool maintenance)
                     [=](FullClient& admin) { return ask_for_maintenance(admin, machine, maintenance); });
 }
 
+void ZonedCluster::set_one_clock_ahead(Duration by) {
+  const std::string machine = any_machine();
+  for (std::size_t number : plan_.contacts)
+    if (location(number).machine == machine) world_.machine(number).jump_wall_clock(by);
+}
+
 void ZonedCluster::cut_power_of_machine(const std::string& machine) {
   for (std::size_t number : plan_.contacts)
     if (location(number).machine == machine) world_.machine(number).power_cut();

@@ -35,6 +35,7 @@ class ZonedCluster {
   bool finish_upgrade();
   std::string any_machine();
   bool set_maintenance(const std::string& machine, bool maintenance);
+  void set_one_clock_ahead(Duration by);
   void cut_power_of_machine(const std::string& machine);
   void cut_power_of_domain();
   void cut_power_of_all();

@@ -35,7 +35,7 @@ class Holder:
         self.id, self.key_file = made["id"], cluster.file(made["id"] + ".key")
         with open(self.key_file, "w", encoding="utf-8") as file:
             file.write(made["key"])
-        self.address = cluster.json("dev", "status")["nodes"][1]["http"]
+        self.address = cluster.json("dev", "status")["nodes"][:2][-1]["http"]
         self.credentials = made["s3_access_key_id"], made["s3_secret_access_key"]
         self.s3 = S3(self.address, *self.credentials)
 

@@ -45,9 +45,9 @@ def administration(cluster, boss):
         boss.refused(*words, status=USAGE)
 
 
-def outcome(holder, words):
+def outcome(holder, words, stdin=b"ransom"):
     try:
-        return holder.run(*words, stdin=b"ransom").decode()
+        return holder.run(*words, stdin=stdin).decode()
     except CommandFailed as failure:
         return str(failure)
 
@@ -64,6 +64,7 @@ def isolation(cluster, boss, rival):
     for line in ("ls /tenants", "ls -R /", "tenant list", "user list", "group list", "key list", "quota list", "status", "events",
                  "metrics", "mounts", "doctor", "trash list"):
         expect("rival" not in outcome(boss, line.split()), f"'{line}' names another tenant")
+    boss.refused("ls", "/", because=ACME)
     boss.refused("key", "revoke", rival.id, status=NOT_FOUND)
     for method in "GET", "PROPFIND", "DELETE", "MKCOL":
         answers = {boss.dav(method, f"/tenants/{name}/plan", Depth="infinity" if method == "DELETE" else "0") for name in ("rival", "ghost")}
@@ -161,6 +162,34 @@ def ending(cluster, rival):
     cluster.check_deeply()
 
 
+def scarce_space(programs):
+    """Storing and removing stays within the quota, and would fill the disk until the trash of all is emptied."""
+    with Cluster(programs, 1, flags=("--capacity", "512MiB", "--partitions", "4")) as cluster:
+        rival, boss = (new_tenant(cluster, name, "--quota", "8MiB") for name in ("rival", "acme"))
+
+        def churn():
+            stored = outcome(boss, ("store", "-", ACME + "/churn"), os.urandom(1 << 20))
+            outcome(boss, ("rm", ACME + "/churn"))
+            return stored
+
+        rival.run("store", "-", RIVAL + "/plan", stdin=SECRET)
+        rival.run("rm", RIVAL + "/plan")
+        expect(not any("ended with" in churn() for _ in range(20)), "the trash does not count while there is space")
+        # The node forgets what it has received.
+        cluster.run("dev", "stop", "1")
+        cluster.run("dev", "start", "1")
+        cluster.wait_healthy()
+        while (space := cluster.json("df"))["bytes_left"] > space["bytes_capacity"] * 0.19:
+            cluster.run("store", "-", f"/filler-{space['bytes_left']}", stdin=os.urandom(8 << 20))
+        until("the tenant is stopped", lambda: "space is scarce" in outcome(boss, ("store", "-", ACME + "/same"), SECRET))
+        expect(b"the tenant acme" in cluster.run("events"), "an event names it")
+        rival.run("store", "-", RIVAL + "/more", stdin=os.urandom(1 << 20))
+        rival.run("trash", "restore", RIVAL + "/plan")
+        boss.run("trash", "empty", ACME)
+        until("emptying the trash helps", lambda: "ended with" not in outcome(boss, ("store", "-", ACME + "/same"), SECRET))
+        until("replacing a file counts too", lambda: "space is scarce" in outcome(boss, ("store", "-", ACME + "/same"), os.urandom(4 << 20)))
+
+
 def main(programs):
     with Cluster(programs, 3) as cluster:
         rival, boss = new_tenant(cluster, "rival", "--files", "100"), new_tenant(cluster, "acme", "--quota", "20MiB")
@@ -172,6 +201,7 @@ def main(programs):
         anonymous_requests(boss, rival)
         limits(cluster, boss)
         ending(cluster, rival)
+    scarce_space(programs)
     print("tenants are separate, and keep to their limits")
 
 

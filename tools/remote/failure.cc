@@ -46,6 +46,7 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
     case Code::no_space:
       if (node::is_quota_exceeded(error))
         return "remove files there, or have an administrator raise the quota; 'vortex quota get' shows the usage";
+      if (error.message().find("empty its trash") != std::string_view::npos) return "see 'vortex help trash empty'";
       if (error.message().find("--metadata-memory") != std::string_view::npos)
         return "restart the nodes with a larger --metadata-memory, or add machines; 'vortex doctor' names them";
       return reads ? "" : "remove files or add a node; 'vortex df' shows the free space";

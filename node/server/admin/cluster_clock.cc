@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/join_or_cancel.h"
-#include "base/log.h"
+#include "base/units.h"
 #include "net/call_until_accepted.h"
 #include "net/messages/admin.h"
 #include "net/typed_handlers.h"
@@ -17,19 +17,19 @@ constexpr std::size_t kClocksMax = 7;
 constexpr Duration kClockAnswerWithin = seconds(1);
 constexpr Duration kAgreedTimeValid = seconds(10), kUncertainTimeValid = seconds(1);
 constexpr Duration kClockOffsetReported = std::chrono::minutes(1);
+constexpr Duration kClockCheckedEvery = seconds(2), kClocksComparedEvery = std::chrono::minutes(10);
 
-Task<Result<net::ReadClockResponse>> read_own_clock(Env& env) {
-  co_return net::ReadClockResponse{env.clock().wall_now().time_since_epoch().count()};
+Task<Result<net::ReadClockResponse>> read_own_clock(CorrectedEnv& env) {
+  co_return net::ReadClockResponse{env.clock().machine_time().time_since_epoch().count()};
 }
 
 }  // namespace
 
-ClusterClock::ClusterClock(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership)
+ClusterClock::ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership)
     : env_(env),
       membership_(membership),
-      offset_(env.metrics().gauge(
-          "vortex_clock_offset_seconds",
-          "How far the clock of this node was ahead of most others when an object lock last needed the time")),
+      offset_(env.metrics().gauge("vortex_clock_offset_seconds",
+                                  "How far the clock of this machine is ahead of most others")),
       renewing_(env.loop(), 1) {
   dispatcher.on<net::ReadClock>([&env](net::RequestContext, net::ReadClockRequest) { return read_own_clock(env); });
 }
@@ -53,11 +53,11 @@ Task<void> ClusterClock::ask(dht::Member member, std::vector<Duration>& origins)
   const net::Target target(member.id, member.address);
   auto reply =
       co_await net::call_until_accepted<net::ReadClock>(env_, membership_.peers(), target, request, kClockAnswerWithin);
-  if (reply.ok()) origins.push_back(origin_of(reply->response.wall_ns));
+  if (reply.ok()) origins.push_back(env_.clock().origin_of(WallTime(Duration(reply->response.wall_ns))));
 }
 
 Task<Status> ClusterClock::renew() {
-  const Duration own = origin_of(env_.clock().wall_now().time_since_epoch().count());
+  const Duration own = env_.clock().origin_of(env_.clock().machine_time());
   const std::vector<dht::Member> others = choose();
   std::vector<Duration> origins(1, own);
   TaskGroup asking(env_.loop());
@@ -71,11 +71,7 @@ Task<Status> ClusterClock::renew() {
   earliest_ = origins[origins.size() - counted];
   latest_ = origins[counted - 1];
   valid_until_ = env_.now() + (agreed_ ? kAgreedTimeValid : kUncertainTimeValid);
-  const Duration offset = own - std::clamp(own, earliest_, latest_);
-  if (std::chrono::abs(offset) >= kClockOffsetReported && std::abs(offset_.value()) < to_seconds(kClockOffsetReported))
-    env_.log().warn("node", "the clock of this machine differs from most others; object locks follow theirs",
-                    Field("ahead", offset));
-  offset_.set(offset / seconds(1));
+  if (agreed_) env_.clock().confine(earliest_, latest_);
   co_return Status();
 }
 
@@ -84,6 +80,26 @@ Task<Result<ClusterTime>> ClusterClock::read() {
   if (!valid_until_ || *valid_until_ <= env_.now()) CO_RETURN_IF_ERROR(co_await renew());
   const Duration now = env_.now().time_since_epoch();
   co_return ClusterTime{(earliest_ + now).count(), (latest_ + now).count(), agreed_};
+}
+
+Task<void> ClusterClock::watch(std::function<void(std::string)> report) {
+  auto differs = [this] { return std::chrono::abs(env_.clock().error()) >= kClockOffsetReported; };
+  bool reported = false;
+  for (Status slept; slept.ok();) {
+    const bool settled = agreed_ && latest_ - earliest_ < kClockOffsetReported && !differs();
+    if (!settled || *valid_until_ + kClocksComparedEvery <= env_.now()) {
+      // Clocks that were set together must not be taken for wrong ones.
+      if (!reported && differs()) valid_until_ = env_.now();
+      const Result<ClusterTime> compared = co_await read();
+      if (!compared.ok()) co_return;
+    }
+    const auto error = std::chrono::round<std::chrono::seconds>(env_.clock().error());
+    offset_.set(error.count());
+    if (!std::exchange(reported, differs()) && reported)
+      report(format_duration(std::chrono::abs(error)) + (error > Duration(0) ? " ahead of" : " behind") +
+             " most others");
+    slept = co_await sleep_for(env_, kClockCheckedEvery);
+  }
 }
 
 }  // namespace vnetfs::node

@@ -1,29 +1,32 @@
 // The time according to the clocks of several machines, so that one wrong clock ends no object lock.
 #pragma once
 
+#include <functional>
+
 #include "base/semaphore.h"
 #include "dht/cluster/membership.h"
 #include "node/model/schema/object_lock.h"
+#include "node/server/admin/corrected_clock.h"
 
 namespace vnetfs::node {
 
 class ClusterClock {
  public:
   // The arguments must outlive it.
-  ClusterClock(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership);
+  ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership);
 
   // Asks other machines, unless they were asked in the last seconds. Fails only if it is cancelled.
   Task<Result<ClusterTime>> read();
+  // Keeps the clock of the node corrected, and reports when that of its machine is wrong. Ends if it is cancelled.
+  Task<void> watch(std::function<void(std::string)> report);
 
  private:
   // One node of each other machine, up to a limit; those that are alive first.
   std::vector<dht::Member> choose() const;
   Task<void> ask(dht::Member member, std::vector<Duration>& origins);
   Task<Status> renew();
-  // The wall time at which the monotonic clock of this node was zero.
-  Duration origin_of(FileTime wall) const { return Duration(wall) - env_.now().time_since_epoch(); }
 
-  Env& env_;
+  CorrectedEnv& env_;
   dht::Membership& membership_;
   Gauge& offset_;
   Semaphore renewing_;              // for one task
