@@ -466,7 +466,7 @@ Task<Result<bool>> Node::Parts::is_there(std::string name) {
 }
 
 void Node::Parts::serve_accounts() {
-  decisions = std::make_unique<dht::DecisionStore>(env, metadata->records());
+  decisions = std::make_unique<dht::DecisionStore>(env, metadata->records(), recording_joins(env));
   membership->use(*registry, *decisions);
   accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry);
   accounts->serve(dispatcher);

@@ -213,6 +213,7 @@ Task<Result<std::vector<MembershipDecision>>> DecisionStore::decide(std::vector<
         ++decision->decision_version;
         admits_unencrypted = admits_unencrypted || (!was_unencrypted && is_unencrypted_member(*decision));
         put_decision(batch, member_name(id), *decision);
+        if (admitted && on_admission_) on_admission_(batch, id, decision->location);
         evicts = evicts || decision->state == MembershipState::evicted;
       }
       decided.push_back(std::move(*decision));

@@ -2,6 +2,7 @@
 // the cluster secret. Any node can make decisions. docs/formats/cluster-decisions.md describes the records.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -53,8 +54,11 @@ struct ClusterDecisions {
 
 class DecisionStore {
  public:
+  // May add writes to the batch that admits a node.
+  using OnAdmission = std::function<void(Batch&, const NodeId&, const NodeLocation&)>;
   // `records` must outlive this object.
-  DecisionStore(Env& env, Records& records) : env_(env), records_(records) {}
+  DecisionStore(Env& env, Records& records, OnAdmission on_admission = nullptr)
+      : env_(env), records_(records), on_admission_(std::move(on_admission)) {}
 
   // The partition key of all decisions, which are therefore in one partition.
   static Id partition_key();
@@ -110,6 +114,7 @@ class DecisionStore {
 
   Env& env_;
   Records& records_;
+  OnAdmission on_admission_;
 };
 
 // What a node knows without the records, which may be older after the recovery of their partition.

@@ -108,15 +108,20 @@ Task<Status> compare_ledger(FullClient& client, LedgerModel& model) {
   model.checkpoints.push_back(last);
   std::map<std::string, bool> missing = model.acknowledged;
   std::vector<Id> roots;
+  std::set<std::string> of_nodes;
   const node::VisitEntry visit = [&](const std::string& entry, const node::MerkleTree& before) -> Status {
     roots.push_back(before.root());
     ASSIGN_OR_RETURN(const node::LedgerEvent event, node::LedgerEvent::parse(entry));
+    if (event.key.empty() && event.path.empty() && of_nodes.insert(event.action + event.detail).second) return Status();
     const std::string subject = event.path.empty() ? event.detail.substr(0, event.detail.find(' ')) : event.path;
     if (event.key == model.key.id() && missing.erase(event.action + " " + subject) == 1) return Status();
     return Error(Code::damaged, "the ledger has this twice, or without a request: " + entry);
   };
   CO_ASSIGN_OR_RETURN(const node::MerkleTree tree, co_await ledger.read(0, last.size, visit));
   roots.push_back(tree.root());
+  auto is_join = [](const std::string& event) { return event.starts_with("join"); };
+  if (std::cmp_less(std::ranges::count_if(of_nodes, is_join) + 1, model.plan.nodes))
+    co_return Error(Code::damaged, "the ledger lacks the join of a node");
   for (const auto& [what, acknowledged] : missing)
     if (acknowledged) co_return Error(Code::damaged, "the ledger lacks " + what);
   for (const node::SignedCheckpoint& each : model.checkpoints)

@@ -8,9 +8,10 @@ import base64
 import os
 import shutil
 import sys
+import tempfile
 
 import transparency
-from cluster import Cluster, CommandFailed
+from cluster import Cluster, CommandFailed, until
 from mounts import expect, read, write
 from people import Holder, can_mount
 
@@ -41,10 +42,28 @@ class Witness:
         return self.cluster.json("ledger", "show", "--last", str(self.known[0] - before[0]), "--before", str(self.known[0]))["entries"]
 
     def sees(self, *expected, user=""):
-        news = self.news()
+        news = [entry for entry in self.news() if entry["key"]]
         found = sorted(f"{entry['action']} {entry['path']}".strip() for entry in news)
         expect(found == sorted(expected), f"the ledger has {found} instead of {expected}")
-        expect(all(entry["user"] == user and entry["key"] for entry in news), f"the entries name {user}: {news}")
+        expect(all(entry["user"] == user for entry in news), f"the entries name {user}: {news}")
+
+
+def begin_acts_of_nodes(cluster):
+    cluster.run("mkdir", "/timed")
+    cluster.run("store", "-", "/timed/brief", stdin=b"x")
+    cluster.run("policy", "set", "/timed", "trash=1s", "snapshots=10s:1", "audit=on")
+    cluster.run("rm", "/timed/brief")
+
+
+def acts_of_nodes(cluster):
+    def acts():
+        entries = cluster.json("ledger", "show", "--last", "1000")["entries"]
+        return [f"{entry['action']} {entry['path']}".strip() for entry in entries if not entry["key"]]
+
+    timed = {"snapshot create /timed", "snapshot delete /timed", "trash expire /timed/brief"}
+    until("the ledger lacks what the nodes have done", lambda: timed <= set(acts()))
+    expect([acts().count(each) for each in ("join", "token use", "trash expire /timed/brief")] == [2, 2, 1], f"each once: {acts()}")
+    cluster.run("policy", "set", "/timed", "snapshots=none")
 
 
 def administration(cluster, witness):
@@ -52,6 +71,8 @@ def administration(cluster, witness):
     for name in ("locked", "gone"):
         cluster.run("store", "-", "/free/" + name, stdin=b"x")
     cluster.run("rm", "/free/gone")
+    cluster.run("store", "-", "/books/shared", stdin=b"x")
+    cluster.run("ln", "/books/shared", "/free/older-name")
     witness.sees()
     key, token = cluster.json("key", "create", "r:/"), cluster.json("token", "create")
     witness.sees("key create", "token create")
@@ -60,7 +81,7 @@ def administration(cluster, witness):
                          ("group create", "staff rw:/"), ("user create", "ada --groups staff"), ("quota set /free", "--files 999"),
                          ("policy set /free", "compression=none"), ("snapshot create /free", "one"), ("snapshot delete /free", "one"),
                          ("retention set /free/locked", "--mode governance --for 1h"), ("trash empty /free", ""),
-                         ("repair pause", ""), ("repair resume", ""), ("cluster set", "heartbeat=400ms"),
+                         ("scrub start", ""), ("repair pause", ""), ("repair resume", ""), ("cluster set", "heartbeat=400ms"),
                          ("policy set /books", "audit=on")):
         cluster.run(*action.split(), *rest.split())
         witness.sees(action)
@@ -91,9 +112,12 @@ def interfaces(witness, ada):
     ada.run("rm", "-r", "/books/old")
     witness.sees("remove /books/old/a\n\n\t%", "remove /books/old", user="ada")
     ada.run("ln", "/books/s3", "/free/other-name")
-    ada.run("xattr", "remove", "/free/other-name", "system.vortex.audited")
+    ada.run("chmod", "644", "/free/other-name")
     ada.run("store", "-", "/free/other-name", stdin=b"three")
     witness.sees("link /free/other-name", "attributes /free/other-name", "write /free/other-name", user="ada")
+    for name in ("older-name", "alone", "alone"):
+        ada.run("store", "-", "/free/" + name, stdin=b"new")
+    witness.sees("write /free/older-name", user="ada")
     if not can_mount():
         return
     with ada.mount("/") as top:
@@ -105,8 +129,20 @@ def interfaces(witness, ada):
             os.fsync(file.fileno())
             ada.run("mv", "/free/open", "/books/open")
             file.write(b"after the move")
+        with open(top + "/books/trashed", "wb", buffering=0) as file:
+            os.fsync(file.fileno())
+            ada.run("rm", "/books/trashed")
+            file.write(b"t" * 1111)
+            os.fsync(file.fileno())
+        ada.run("trash", "restore", "/books/trashed")
+        ada.run("mkdir", "/books/unnamed")
+        with tempfile.TemporaryFile(dir=top + "/books/unnamed", buffering=0) as file:
+            file.write(b"u" * 2222)
+            os.fsync(file.fileno())
     news = witness.news()
-    created = sorted(entry["path"] for entry in news if entry["action"] == "create")
+    written = [entry["detail"] for entry in news if entry["action"] == "write moved" and entry["user"] == "ada"]
+    expect("size=1111" in str(written) and "size=2222" in str(written), f"files without a name are followed: {written}")
+    created = sorted(entry["path"] for entry in news if entry["action"] == "create" and "/tree/" in entry["path"])
     expect(created == sorted(f"/books/tree/deep/{number}" for number in range(300)), f"buffered entries are recorded once: {created}")
     expect(any(entry["action"].startswith("write") and "size=14" in entry["detail"] for entry in news), "an open file is followed")
 
@@ -116,6 +152,12 @@ def tenants(cluster):
         cluster.run("tenant", "create", name)
         cluster.run("user", "create", name + "/boss", "--groups", name + "/admins")
     boss = Holder(cluster, "--user", "acme/boss")
+    before = boss.json("ledger", "show")
+    boss.run("mkdir", "/tenants/acme/probe")
+    boss.run("mv", "/tenants/acme/probe", "/tenants/acme/moved")
+    cluster.run("mv", "/books/shared", "/tenants/acme/linked")
+    boss.run("store", "-", "/tenants/acme/linked", stdin=b"x")
+    expect(boss.json("ledger", "show") == before, "a tenant cannot tell that others audit")
     boss.run("policy", "set", "/tenants/acme", "audit=on")
     cluster.run("store", "-", "/tenants/rival/plan", stdin=b"x")
     cluster.run("mv", "/tenants/rival/plan", "/tenants/acme/gift")
@@ -128,6 +170,12 @@ def tenants(cluster):
     write(cluster.file("salted"), os.urandom(100_000))
     boss.run("store", cluster.file("salted"), "/tenants/acme/salted")
     boss.run("policy", "set", "/tenants/acme", "audit=off")
+    boss.run("mv", "/tenants/acme/moved", "/tenants/acme/bucket")
+    policy = b'{\r\n\t"Statement":\n  {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::bucket/*"}\n}'
+    expect(boss.s3.ask("PUT", "/bucket", {"policy": ""}, body=policy).status == 204, "the policy is set")
+    shown = boss.run("ledger", "show", "/tenants/acme/bucket")
+    expect(b"rename" in shown, "a tenant that has audited gets the renames of its directories")
+    expect(b'{ ""Statement"": {' in shown and b"\\x" not in shown, f"a policy is shown in one line: {shown}")
     boss.run("ledger", "export", cluster.file("acme"))
     prove = "ledger", "prove", cluster.file("acme"), "/tenants/acme/salted", cluster.file("salted")
     boss.run(*prove)
@@ -212,9 +260,11 @@ def main(programs):
         witness = Witness(cluster)
         administration(cluster, witness)
         ada = Holder(cluster, "--user", "ada")
-        witness.sees("key create")
+        begin_acts_of_nodes(cluster)
+        witness.sees("key create", "policy set /timed", "remove /timed/brief")
         interfaces(witness, ada)
         tenants(cluster)
+        acts_of_nodes(cluster)
         store_evidence(cluster)
         cluster.check_deeply()
         cluster.run("dev", "down")

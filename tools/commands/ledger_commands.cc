@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/disk.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/schema/path.h"
 #include "tools/cli/text.h"
 #include "tools/commands/json_list.h"
@@ -38,7 +39,8 @@ Task<Status> ledger_show(remote::Remote& at, const cli::Invocation& invocation, 
   bool enough = false;
   const node::VisitEntry keep = [&](const std::string& entry, const node::MerkleTree& tree) -> Status {
     ASSIGN_OR_RETURN(node::LedgerEvent event, node::LedgerEvent::parse(entry));
-    if (!below.empty() && !is_at_or_below(event.path, below) && !is_at_or_below(event.from, below)) return Status();
+    if (!below.empty() && !node::is_at_or_below(event.path, below) && !node::is_at_or_below(event.from, below))
+      return Status();
     bytes += event.entry_size_max();
     found.emplace(tree.size, std::move(event));
     for (; found.size() > wanted || bytes > kEntryBytesShownMax; enough = true)

@@ -12,9 +12,17 @@ namespace {
 
 std::string shown_time(const node::LedgerEvent& event) { return event.time.substr(0, event.time.find('.')); }
 
-std::string shown_detail(const node::LedgerEvent& event) {
-  return remote::printable(event.from.empty() ? event.detail
-                                              : node::LedgerEvent(event).with("from", event.from).detail);
+// Replaces each line break or tab, and the indentation behind it, by one space.
+std::string in_one_line(std::string text) {
+  for (std::size_t at = 0; (at = text.find_first_of("\r\n\t", at)) != std::string::npos;)
+    text.replace(at, text.find_first_not_of("\r\n\t ", at) - at, " ");
+  return text;
+}
+
+std::string shown_detail(node::LedgerEvent event) {
+  if (!event.from.empty()) event.with("from", event.from);
+  // The settings of buckets are JSON or XML. Elsewhere, a line break is part of a name.
+  return remote::printable(event.action.starts_with("bucket ") ? in_one_line(event.detail) : event.detail);
 }
 
 }  // namespace
@@ -40,11 +48,6 @@ std::string ledger_table(const std::vector<ShownEntry>& entries) {
                remote::printable(event.path), shown_detail(event)});
   }
   return table.to_text();
-}
-
-bool is_at_or_below(std::string_view path, std::string_view directory) {
-  return !directory.empty() && path.starts_with(directory) &&
-         (directory == "/" || path == directory || path[directory.size()] == '/');
 }
 
 Task<Result<node::SignedCheckpoint>> fresh_checkpoint(node::RemoteLedger& ledger, cli::Output& out) {

@@ -16,8 +16,6 @@ struct ShownEntry {
 nlohmann::json ledger_entry_json(const ShownEntry& entry);
 std::string ledger_table(const std::vector<ShownEntry>& entries);
 
-// Both are normalized paths.
-bool is_at_or_below(std::string_view path, std::string_view directory);
 // Warns if events may be missing.
 Task<Result<node::SignedCheckpoint>> fresh_checkpoint(node::RemoteLedger& ledger, cli::Output& out);
 Result<node::SignedCheckpoint> read_checkpoint_file(const std::string& path);

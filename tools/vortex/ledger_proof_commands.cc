@@ -6,6 +6,7 @@
 #include "base/hash.h"
 #include "net/messages/ledger.h"
 #include "node/client/transfer/fetcher.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/ledger/content_digest.h"
 #include "node/model/schema/path.h"
 #include "tools/cli/text.h"
@@ -162,10 +163,11 @@ Status ledger_verify(const cli::Invocation& invocation, cli::Output& out) {
 
 // Whether the path may have another content after the event, or none.
 bool may_replace(const node::LedgerEvent& event, const std::string& path) {
-  if (event.action == "policy set" && event.detail.ends_with("audit=off")) return is_at_or_below(path, event.path);
-  if (event.action == "rename" && is_at_or_below(path, event.from)) return true;
+  if (event.action == "policy set" && event.detail.ends_with("audit=off"))
+    return node::is_at_or_below(path, event.path);
+  if (event.action == "rename" && node::is_at_or_below(path, event.from)) return true;
   if (event.action.starts_with("rename") || event.action.starts_with("exchange"))
-    return is_at_or_below(path, event.path);
+    return node::is_at_or_below(path, event.path);
   return event.path == path && (event.action == "write" || event.action == "remove" || !event.content.empty());
 }
 

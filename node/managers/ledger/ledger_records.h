@@ -16,13 +16,14 @@ struct LedgerHead {
   Id id;
   std::string private_key;  // PEM
   MerkleTree tree;
+  bool takes_precautions = false;  // of a tenant: it has an entry with EventReason::audit
 
   static dht::Key key(const std::string& tenant);
   static LedgerHead create(Random& random);
   // Adds the writes of these entries to the plan, but not that of the head.
   void append(const std::vector<std::string>& entries, BatchPlan& plan);
   bool consistent() const { return tree.consistent(); }
-  VORTEX_FIELDS(id, private_key, tree, kExtensions)
+  VORTEX_FIELDS(id, private_key, tree, kExtensions, takes_precautions)
 };
 
 // Consecutive entries. It never changes.

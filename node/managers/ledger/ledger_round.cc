@@ -62,7 +62,7 @@ Task<Status> LedgerRound::collect(Id outbox, dht::ScanLimits limits, std::vector
     CO_ASSIGN_OR_RETURN(PendingEvents read, decode_record<PendingEvents>(record.value));
     if (record.key.name.size() > sizeof(order)) order = std::max(order, load_be64(record.key.name.data() + 1));
     const bool creates_tenant = !read.events.empty() && read.events.front().action == kTenantCreated;
-    pending_.push_back({order, std::move(record.key), read.tenant, creates_tenant, read.entries()});
+    pending_.push_back({order, std::move(record.key), read.tenant, creates_tenant, read.entries(), read.reason});
   }
   if (!page.next.empty()) unfinished.push_back(outbox);
   co_return Status();
@@ -70,18 +70,15 @@ Task<Status> LedgerRound::collect(Id outbox, dht::ScanLimits limits, std::vector
 
 LedgerRound::Portion LedgerRound::next_portion() {
   Portion portion;
-  std::vector<std::string>& all = portion.entries[""];
   for (std::size_t count = 0, bytes = 0; !pending_.empty(); ++count, pending_.pop_front()) {
     Pending& next = pending_.front();
-    const bool full = count == kPortionRecords || bytes >= kPortionBytes || portion.entries.size() == kPortionLedgers;
+    const bool full =
+        count == kPortionRecords || bytes >= kPortionBytes || portion.of_tenants.size() + 1 == kPortionLedgers;
     if (full || (next.creates_tenant && count > 0)) break;
     if (next.creates_tenant) portion.new_tenant = next.tenant;
     portion.taken[next.key.partition_key].names.push_back(std::move(next.key.name));
-    for (std::string& entry : next.entries) {
-      bytes += entry.size();
-      if (!next.tenant.empty()) portion.entries[next.tenant].push_back(entry);
-      all.push_back(std::move(entry));
-    }
+    for (const std::string& entry : next.entries) bytes += portion.entries.emplace_back(entry).size();
+    if (!next.tenant.empty()) portion.of_tenants[next.tenant].push_back(std::move(next));
   }
   return portion;
 }
@@ -89,24 +86,30 @@ LedgerRound::Portion LedgerRound::next_portion() {
 Task<Status> LedgerRound::append(Portion portion) {
   BatchPlan plan;
   plan.require_version(LedgerHead::key(""), head_.version);
-  std::size_t head_write = 0;
-  for (const auto& [tenant, entries] : portion.entries) {
-    StoredRecord<LedgerHead> of_tenant;
-    if (!tenant.empty() && tenant != portion.new_tenant) {
-      CO_ASSIGN_OR_RETURN(of_tenant,
+  if (!head_.exists()) head_.value = LedgerHead::create(env_.random());
+  head_.value.append(portion.entries, plan);
+  const std::size_t head_write = plan.write(LedgerHead::key(""), encode_record(head_.value));
+  for (const auto& [tenant, events] : portion.of_tenants) {
+    StoredRecord<LedgerHead> head;
+    if (tenant != portion.new_tenant) {
+      CO_ASSIGN_OR_RETURN(head,
                           co_await read_stored<LedgerHead>(records_, LedgerHead::key(tenant), kLedgerStepTimeout));
     }
-    StoredRecord<LedgerHead>& head = tenant.empty() ? head_ : of_tenant;
     if (!head.exists()) head.value = LedgerHead::create(env_.random());
+    std::vector<std::string> entries;
+    for (const Pending& each : events) {
+      if (each.reason == EventReason::audit) head.value.takes_precautions = true;
+      if (each.reason != EventReason::precaution || head.value.takes_precautions)
+        entries.insert(entries.end(), each.entries.begin(), each.entries.end());
+    }
     head.value.append(entries, plan);
-    const std::size_t write = plan.write(LedgerHead::key(tenant), encode_record(head.value));
-    if (tenant.empty()) head_write = write;
+    plan.write(LedgerHead::key(tenant), encode_record(head.value));
   }
   for (const auto& [outbox, events] : portion.taken) plan.write(AppendedEvents::key(outbox), encode_record(events));
   CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(plan.take(), kLedgerStepTimeout));
   if (!commit.done) co_return Error(Code::busy, "another node is extending the ledger");
   head_.version = commit.versions[head_write];
-  appended_ += portion.entries[""].size();
+  appended_ += portion.entries.size();
   BoundedTasks erasures(env_.loop(), kOutboxesAtOnce);
   for (auto& taken : portion.taken) co_await erasures.start(erase(taken.first, std::move(taken.second)));
   co_return co_await erasures.join();

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "node/managers/ledger/ledger_records.h"
+#include "node/model/ledger/ledger_event.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -26,11 +27,13 @@ class LedgerRound {
     std::string tenant;
     bool creates_tenant = false;
     std::vector<std::string> entries;
+    EventReason reason = EventReason::administration;
   };
   // What one batch appends.
   struct Portion {
-    std::map<std::string, std::vector<std::string>> entries;  // by tenant; the cluster's are first
-    std::map<Id, AppendedEvents> taken;                       // by outbox
+    std::vector<std::string> entries;  // for the cluster
+    std::map<std::string, std::vector<Pending>> of_tenants;
+    std::map<Id, AppendedEvents> taken;  // by outbox
     std::string new_tenant;
   };
 

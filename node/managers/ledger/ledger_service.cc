@@ -67,6 +67,14 @@ Task<Status> attest_file(Namespace* names, Caller caller, net::AttestFileRequest
 
 }  // namespace
 
+dht::DecisionStore::OnAdmission recording_joins(Env& env) {
+  return [&env](dht::Batch& batch, const NodeId& id, const net::NodeLocation& location) {
+    LedgerEvent event{.action = "join"};
+    event.with("node", net::node_name(id, location)).with("id", id.hex());
+    add_events(env, batch, outbox_beside(dht::DecisionStore::partition_key()), {std::move(event)});
+  };
+}
+
 void serve_ledger(net::Dispatcher& dispatcher, FileService& files, LedgerKeeper& keeper) {
   keeper.serve(dispatcher);
   serve_callers<net::SignLedger>(dispatcher, files, std::bind_front(sign_ledger, &files.names().tree(), &keeper));

@@ -456,6 +456,13 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
                                                              Instant deadline) {
   net::ControlManagersResponse response{.nodes = 1};
   if (request.what == net::ManagerCommand::start_scrub) {
+    // Members only pass on the request of a client.
+    if (!event.key.empty()) {
+      dht::Batch batch;
+      event.action = "scrub start";
+      add_events(env_, batch, outbox_beside(dht::DecisionStore::partition_key()), {event});
+      CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), deadline - env_.now()));
+    }
     scrub_.ask();
     metadata_.scrub();
   } else if (request.what == net::ManagerCommand::reset_peaks) {

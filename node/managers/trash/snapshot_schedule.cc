@@ -116,13 +116,10 @@ Task<Status> SnapshotSchedule::follow(Scheduled& scheduled) {
   co_return last;
 }
 
-Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, SnapshotRule rule, FileTime now,
-                                                    dht::SnapshotEpoch previous) {
+Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, Snapshots::Location location,
+                                                    SnapshotRule rule, FileTime now, dht::SnapshotEpoch previous) {
   Change change;
   change.timeout = kScheduleTimeout;
-  Snapshots::Location location;
-  location.directory.id = scheduled.directory;
-  location.name = scheduled_snapshot_name(rule, now);
   const dht::Key policy = policies_.retention_key(scheduled.directory);
   Result<SnapshotRecord> created = Code::stale;
   for (int tries = 0; tries < kShareTries && created.is(Code::stale); ++tries) {
@@ -152,6 +149,9 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   change.timeout = kScheduleTimeout;
   Snapshots::Location location;
   location.directory.id = directory;
+  auto above = co_await policies_.ascend(directory, kScheduleTimeout);
+  if (!above.ok() && !above.is(Code::not_found)) co_return above.error();
+  if (above.ok()) location.directory.path = std::move(above->path);
   CO_ASSIGN_OR_RETURN(std::vector<Snapshots::Named> taken, co_await snapshots_.list(directory, kScheduleTimeout));
   const std::string prefix = scheduled_prefix(rule);
   // What a client has created has the id of its operation, and stays whatever its name is.
@@ -173,7 +173,7 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
     if (epochs.size() >= kEarlyEpochsMax) co_return true;
   }
   const dht::SnapshotEpoch previous = taken.empty() ? 0 : taken.back().snapshot.epoch;
-  auto created = co_await take(scheduled, rule, now, previous);
+  auto created = co_await take(scheduled, location, rule, now, previous);
   // Only deleting a snapshot ends that. Those go that later ones would have replaced by now, and no others: a program
   // that ruins all files must not make the schedule delete the snapshots from before.
   if (created.is(Code::no_space)) {

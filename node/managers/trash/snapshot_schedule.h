@@ -44,8 +44,8 @@ class SnapshotSchedule {
   // Returns whether there was nothing to do.
   Task<Result<bool>> follow_rule(const Scheduled& scheduled, SnapshotRule rule, FileTime now);
   // With the latest epoch of the cluster if that is after `previous` and fit for the interval, otherwise a new one.
-  Task<Result<SnapshotRecord>> take(const Scheduled& scheduled, SnapshotRule rule, FileTime now,
-                                    dht::SnapshotEpoch previous);
+  Task<Result<SnapshotRecord>> take(const Scheduled& scheduled, Snapshots::Location location, SnapshotRule rule,
+                                    FileTime now, dht::SnapshotEpoch previous);
 
   Env& env_;
   const LedRecords& records_;

@@ -260,6 +260,7 @@ Task<Status> TrashService::set_policy(Id directory, const net::SetRetentionReque
   if (request.trash) event.with("trash", policy.trash_s ? std::to_string(*policy.trash_s) + "s" : "inherit");
   if (request.snapshots) event.with("snapshots", format_snapshot_rules(policy.snapshots));
   if (request.audit) event.with("audit", policy.audit ? "on" : "off");
+  if (policy.audit) event.reason = EventReason::audit;
   dht::Batch batch = plan.take();
   if (encode(policy) != before) add_events(env_, batch, key.partition_key, {std::move(event)});
   CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await tree_.records().commit(std::move(batch), timeout));

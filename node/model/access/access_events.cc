@@ -13,6 +13,7 @@ void describe_access(LedgerEvent& event, const std::string& id, const KeyRecord&
   if (key.password) event.action.replace(0, event.action.find(' '), "password");
   event.with("id", id);
   if (!key.user.empty()) event.with("user", key.user);
+  if (key.holder) event.with("node", key.holder->hex());
   if (!key.label.empty() && !key.password) event.with("label", key.label);
   if (key.expires_ns != 0) event.with("expires", time_text(key.expires_ns));
 }

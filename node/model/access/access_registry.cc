@@ -60,6 +60,13 @@ dht::Batch replacement_of(const dht::Key& key, dht::Version version, ByteVector 
   return {.conditions = {{.key = key, .version = version}}, .writes = {{key, std::move(value)}}};
 }
 
+void add_token_event(Env& env, dht::Batch& batch, const char* action, const NodeId& node) {
+  const dht::Key token = batch.writes.front().key;
+  LedgerEvent event{.action = action};
+  add_events(env, batch, outbox_beside(token.partition_key),
+             {event.with("id", as_text(token.name)).with("node", node.hex())});
+}
+
 Task<Status> read_into(AccessRecords& records, dht::Key key, const AccessRegistry::ReadLocally& read) {
   CO_ASSIGN_OR_RETURN(std::optional<ByteVector> value, co_await read(key));
   if (!value) co_return Status();
@@ -117,7 +124,7 @@ Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rul
 
 Task<Result<net::Secret>> AccessRegistry::create_machine_key(NodeId holder, std::string label, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(const std::vector<AccessKeyInfo> existing, co_await keys(timeout));
+  CO_ASSIGN_OR_RETURN(AccessRecords replaced, co_await read_all(timeout));
   const KeyRecord record{.secret = net::Secret::random(env_.random()),
                          .label = std::move(label),
                          .rules = Rights::everything().rules(),
@@ -125,8 +132,11 @@ Task<Result<net::Secret>> AccessRegistry::create_machine_key(NodeId holder, std:
                          .handle_secret = env_.random().id(),
                          .holder = holder};
   dht::Batch batch{.writes = writes_of_key(record)};
-  for (const AccessKeyInfo& key : existing)
-    if (key.holder == holder) batch.writes.push_back({.key = AccessRecords::key_of_id(key.id)});
+  std::erase_if(replaced.keys, [&holder](const auto& key) { return key.second.holder != holder; });
+  for (const auto& key : replaced.keys) batch.writes.push_back({.key = AccessRecords::key_of_id(key.first)});
+  AccessRecords after = replaced;
+  after.keys = {{AccessKeyText::id_of(record.secret), record}};
+  add_events(env_, batch, outbox_beside(keys_partition_key()), access_events(Rights::everything(), replaced, after));
   CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), deadline - env_.now()));
   co_return record.secret;
 }
@@ -294,6 +304,7 @@ Task<Result<net::Secret>> AccessRegistry::add_machine_token(NodeId maker, std::o
     if (old.ok() && old->maker && wall_now() >= old->expires_ns && batch.writes.size() <= kRemovalsMax)
       batch.writes.push_back({.key = each.key});
   }
+  add_token_event(env_, batch, "token create", maker);
   CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));
   if (!commit.done) co_return Code::exists;
   co_return record.secret;
@@ -354,6 +365,7 @@ Task<Status> AccessRegistry::redeem(std::string id, NodeId joiner, Duration time
     --record.uses_left;
     record.redeemed_by.push_back(joiner);
     dht::Batch batch = replacement_of(key, found->version, encode(record));
+    add_token_event(env_, batch, "token use", joiner);
     auto commit = co_await records_.commit(std::move(batch), deadline - env_.now());
     // An unknown outcome is resolved by reading the record again.
     if (commit.ok() && commit->done) co_return Status();

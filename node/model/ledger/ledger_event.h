@@ -10,6 +10,14 @@ namespace vnetfs::node {
 
 inline constexpr std::size_t kLedgerDetailMax = 40 * 1024, kLedgerEntryMax = 192 * 1024;
 
+// Why an event is recorded.
+enum class EventReason : std::uint8_t {
+  administration,
+  precaution,  // it may concern an audited file under another path; tenants that audit nothing do not get it
+  audit,       // it is below a directory with audit=on, or sets that policy
+};
+constexpr EventReason max_enum_value(EventReason) { return EventReason::audit; }
+
 struct LedgerEvent {
   std::string time;       // "2026-11-20 10:26:37.123456", in UTC
   std::string user, key;  // both are empty for a member
@@ -17,8 +25,9 @@ struct LedgerEvent {
   std::string path, from;  // `from`: the other path of a rename or link
   std::string detail;
   std::string content;  // see content_digest.h
-  // Not a part of the entry. An event without a path may concern a tenant, too.
+  // Not parts of the entry. An event without a path may concern a tenant, too.
   std::string tenant;
+  EventReason reason = EventReason::administration;
 
   // Adds NAME=VALUE to the detail.
   LedgerEvent& with(std::string_view name, std::string_view value);

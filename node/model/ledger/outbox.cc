@@ -59,8 +59,9 @@ void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<Ledge
   store_be64(name.data(), static_cast<std::uint64_t>(now));
   std::uint64_t number = env.random().next() / 2;
   for (auto next = events.begin(); next != events.end();) {
-    PendingEvents pending{.tenant = next->tenant};
-    for (std::size_t bytes = 0; next != events.end() && next->tenant == pending.tenant; ++next) {
+    PendingEvents pending{.tenant = next->tenant, .reason = next->reason};
+    for (std::size_t bytes = 0;
+         next != events.end() && next->tenant == pending.tenant && next->reason == pending.reason; ++next) {
       next->time = time;
       bytes += next->entry_size_max();
       if (bytes > kLedgerEntryMax && !pending.events.empty()) break;

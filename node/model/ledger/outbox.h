@@ -16,13 +16,16 @@ struct PendingEvents {
   std::string tenant;
   std::string prefix;  // is left out of each path that is not empty, so that many events with long paths fit a batch
   std::vector<LedgerEvent> events;
+  EventReason reason = EventReason::administration;
 
   std::vector<std::string> entries() const;
-  VORTEX_FIELDS(tenant, prefix, events, kExtensions)
+  VORTEX_FIELDS(tenant, prefix, events, kExtensions, reason)
 };
 
 // Appends the writes of the events to the batch, and sets their time.
 void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<LedgerEvent> events);
+// In place of the path of a directory that was removed, or is too deep.
+inline std::string unknown_path(const Id& directory) { return "(directory " + directory.short_hex() + ")"; }
 // In the same partition as this key, and in none of its ranges.
 Id outbox_beside(Id partition_key);
 

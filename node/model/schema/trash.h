@@ -28,7 +28,8 @@ struct TrashRecord {
   ByteVector header;
   std::optional<std::uint32_t> trash_s;
   bool audit = false;
-  VORTEX_FIELDS(path, entry, partition_key, header, trash_s, kExtensions, audit)
+  bool below_audit = false;  // a directory above it had audit=on
+  VORTEX_FIELDS(path, entry, partition_key, header, trash_s, kExtensions, audit, below_audit)
 };
 
 // The end of the name of a TrashRecord. Names are always in memory, so expiring and counting read no values.

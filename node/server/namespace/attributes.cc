@@ -40,8 +40,6 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
   set_mode_owner_and_times(attributes, change);
   attributes.changed = now;
   for (const std::string& name : change.xattrs_gone) {
-    // It stays without an error, since programs that copy attributes remove those that their source lacks.
-    if (name == kAuditedAttribute) continue;
     auto same = [&name](const Xattr& xattr) { return xattr.name == name; };
     if (std::erase_if(attributes.xattrs, same) == 0)
       return Error(Code::not_found, "there is no extended attribute \"" + name + "\"");

@@ -60,11 +60,9 @@ void fill(Inode& inode, const NewContent& content) {
 }
 
 // Extended attributes describe the content that they come with. But access control lists stay, like the mode: without
-// its list, a file would grant its group all that the mask permits. So does the mark of an audited file.
+// its list, a file would grant its group all that the mask permits.
 Status replace_xattrs(std::vector<Xattr>& present, std::vector<Xattr> given) {
-  auto is_list = [](const Xattr& xattr) {
-    return xattr.name.starts_with("system.posix_acl_") || xattr.name == kAuditedAttribute;
-  };
+  auto is_list = [](const Xattr& xattr) { return xattr.name.starts_with("system.posix_acl_"); };
   std::erase_if(given, is_list);
   for (Xattr& xattr : present)
     if (is_list(xattr)) given.insert(std::ranges::lower_bound(given, xattr.name, {}, &Xattr::name), std::move(xattr));
@@ -152,15 +150,15 @@ Task<Status> plan_replaced_lock(TreeTransaction& tx, NamespacePlan& plan, const 
 }
 
 void note_writes(TreeTransaction& tx, NamespacePlan& plan, const Slot& slot, const NewContent& content,
-                 const Inode& before, const Inode& after) {
+                 const Inode& after) {
   if (content.same) return;
   for (std::size_t i = 0; i + 1 < content.steps.size(); ++i) {
     const ChangeStep& step = content.steps[i];
-    if (FileEvent* noted = note_change(tx, plan, *step.target, "write", slot, before))
+    if (FileEvent* noted = note_change(tx, plan, *step.target, "write", slot, after))
       noted->of(slot.entry).event.with("size", step.size).with("etag", to_hex(step.etag));
   }
   const ChangeTarget& last = content.steps.empty() ? *plan.targets().front() : *content.steps.back().target;
-  FileEvent* noted = note_change(tx, plan, last, "write", slot, before);
+  FileEvent* noted = note_change(tx, plan, last, "write", slot, after);
   if (noted) noted->of(after).sets(content.attributes.value_or(AttributeChange()));
 }
 
@@ -225,7 +223,7 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   }
   plan.operation(slot.location, change, inode, now);
   plan.steps(slot.location, content.steps, inode, now);
-  note_writes(tx, plan, slot, content, loaded->inode, inode);
+  note_writes(tx, plan, slot, content, inode);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);

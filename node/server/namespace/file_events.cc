@@ -5,6 +5,7 @@
 #include "node/model/access/access_events.h"
 #include "node/model/access/tenant_names.h"
 #include "node/model/ledger/content_digest.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/file_description.h"
 #include "node/server/namespace/tree_transaction.h"
 
@@ -12,24 +13,33 @@ namespace vnetfs::node {
 
 namespace {
 
-bool is_marked_as_audited(const Inode& file) {
-  return std::ranges::count(file.attributes.xattrs, kAuditedAttribute, &Xattr::name) > 0;
-}
+// Nothing: the event is not recorded. Of two reasons, the greater one counts.
+using ReasonToRecord = std::optional<EventReason>;
 
 // Finds out where the names of one plan are. The path in a handle does not tell: directories may have been moved.
 class EventLocator {
  public:
   explicit EventLocator(TreeTransaction& tx) : tx_(tx), policies_(tx.tree().trash()) {}
 
-  Task<Result<bool>> is_audited(const EventPlace& place) {
-    if (is_resolved(place)) return policies_.audits_any(place.target->above, tx_.left());
-    return is_audited_by_id(place.directory);
+  Task<Result<ReasonToRecord>> reason_at(const EventPlace& place) {
+    const bool resolved = is_resolved(place);
+    if (!resolved) {
+      if (policies_.is_unaudited(place.directory)) co_return ReasonToRecord();
+      CO_RETURN_IF_ERROR(co_await ascend(place.directory));
+      // Otherwise a path that is too long would escape the audit.
+      if (!above_) co_return ReasonToRecord(EventReason::precaution);
+    }
+    const std::vector<Id>& above = resolved ? place.target->above : above_->ids;
+    CO_ASSIGN_OR_RETURN(const bool audited, co_await policies_.audits_any(above, tx_.left()));
+    if (audited) co_return ReasonToRecord(EventReason::audit);
+    if (!resolved) policies_.note_unaudited(place.directory, begun_);
+    co_return ReasonToRecord();
   }
 
   Task<Result<std::string>> path_of(const EventPlace& place) {
     if (is_resolved(place) || place.directory.is_zero()) co_return place.target->path.to_string();
     CO_RETURN_IF_ERROR(co_await ascend(place.directory));
-    std::string path = above_ ? above_->path.to_string() : "(directory " + place.directory.short_hex() + ")";
+    std::string path = above_ ? above_->path.to_string() : unknown_path(place.directory);
     if (!place.name.empty()) path.append(path == "/" ? "" : "/").append(place.name);
     co_return path;
   }
@@ -38,16 +48,6 @@ class EventLocator {
   static bool is_resolved(const EventPlace& place) {
     const ChangeTarget& target = *place.target;
     return !target.above.empty() && target.directory.id == place.directory && target.name == place.name;
-  }
-
-  Task<Result<bool>> is_audited_by_id(Id directory) {
-    if (policies_.is_unaudited(directory)) co_return false;
-    CO_RETURN_IF_ERROR(co_await ascend(directory));
-    // Otherwise a path that is too long would escape the audit.
-    if (!above_) co_return true;
-    CO_ASSIGN_OR_RETURN(const bool audited, co_await policies_.audits_any(above_->ids, tx_.left()));
-    if (!audited) policies_.note_unaudited(directory, begun_);
-    co_return audited;
   }
 
   Task<Status> ascend(Id directory) {
@@ -66,17 +66,27 @@ class EventLocator {
   std::optional<Ancestors> above_;  // of that directory; none if it was removed, or is too deep
 };
 
-// Neither of two tenants learns the path of the other.
-void add_for_tenants(std::vector<LedgerEvent>& events, LedgerEvent event) {
-  event.tenant = tenant_of_path(event.path);
-  if (!event.from.empty() && tenant_of_path(event.from) != event.tenant) {
-    LedgerEvent& source = events.emplace_back(event);
+// Neither of two tenants learns the path of the other, nor whether that is audited.
+void add_for_tenants(std::vector<LedgerEvent>& events, FileEvent& noted, ReasonToRecord here, ReasonToRecord before) {
+  auto tenant_at = [&rights = noted.at.target->caller.rights](const std::string& path) {
+    return path.starts_with('/') || !rights ? tenant_of_path(path) : rights->tenant();
+  };
+  auto add = [&](LedgerEvent event, ReasonToRecord reason) {
+    if (reason) event.tenant = tenant_at(event.path);
+    event.reason = reason.value_or(EventReason::audit);
+    // It must not serve as a proof, since the next change of this path may have no entry.
+    if (reason == EventReason::precaution) event.content.clear();
+    events.push_back(std::move(event));
+  };
+  LedgerEvent& event = noted.event;
+  if (!event.from.empty() && tenant_at(event.from) != tenant_at(event.path)) {
+    LedgerEvent source = event;
     source.path = std::exchange(event.from, std::string());
-    source.tenant = tenant_of_path(source.path);
     source.from = source.content = std::string();
     source.action += " away";
+    add(std::move(source), std::exchange(before, std::nullopt));
   }
-  events.push_back(std::move(event));
+  add(std::move(event), std::max(here, before));
 }
 
 }  // namespace
@@ -129,9 +139,9 @@ FileEvent* note_event(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, c
 }
 
 FileEvent* note_change(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, const char* action,
-                       const Slot& slot, const Inode& before) {
-  FileEvent* noted = before.links == 0 ? nullptr : note_event(tx, plan, at, action);
-  if (noted) noted->marked = (slot.nameless || before.links > 1) && is_marked_as_audited(before);
+                       const Slot& slot, const Inode& file) {
+  FileEvent* noted = note_event(tx, plan, at, action);
+  if (noted) noted->has_other_paths = file.links > (slot.nameless ? 0u : 1u);
   // The path must not be taken for one that has the new content.
   if (noted && slot.nameless) noted->event.action += " moved";
   return noted;
@@ -147,47 +157,41 @@ FileEvent& note_administration(NamespacePlan& plan, const ChangeTarget& at, cons
   return plan.events.back();
 }
 
-Task<Status> mark_if_shared(TreeTransaction& tx, const ChangeTarget& from, const ChangeTarget& to, Inode& file) {
-  if (!tx.audits || is_marked_as_audited(file)) co_return Status();
-  EventLocator locator(tx);
-  const EventPlace source(from), target(to);
-  CO_ASSIGN_OR_RETURN(const bool was_audited, co_await locator.is_audited(source));
-  CO_ASSIGN_OR_RETURN(const bool is_audited, co_await locator.is_audited(target));
-  if (was_audited == is_audited || (was_audited && file.links == 1)) co_return Status();
-  std::vector<Xattr>& xattrs = file.attributes.xattrs;
-  xattrs.emplace_back().name = kAuditedAttribute;
-  std::ranges::sort(xattrs, {}, &Xattr::name);
-  co_return Status();
-}
-
 Task<Result<RecordedEvents>> select_events(TreeTransaction& tx, NamespacePlan& plan) {
   RecordedEvents recorded;
   EventLocator locator(tx);
   for (FileEvent& noted : plan.events) {
-    bool here = noted.administrative || noted.marked, before = false, itself = false;
-    if (!here) {
-      CO_ASSIGN_OR_RETURN(here, co_await locator.is_audited(noted.at));
+    ReasonToRecord here = EventReason::administration, before;
+    bool itself = false;
+    if (!noted.administrative) {
+      CO_ASSIGN_OR_RETURN(here, co_await locator.reason_at(noted.at));
     }
     if (noted.from) {
-      CO_ASSIGN_OR_RETURN(before, co_await locator.is_audited(*noted.from));
+      CO_ASSIGN_OR_RETURN(before, co_await locator.reason_at(*noted.from));
     }
     if (noted.directory && !here) {
       const std::span<const Id> own(&*noted.directory, 1);
       CO_ASSIGN_OR_RETURN(itself, co_await tx.tree().trash().audits_any(own, tx.left()));
     }
+    const bool audited = here || before || itself || noted.has_other_paths;
     // Any directory that is moved may have an audited one below it, whose paths then belong to other files.
-    const bool audited = here || before || itself;
-    if (!audited && !(noted.directory && noted.from)) continue;
+    const bool moves_tree = noted.directory && noted.from;
+    if (!audited && !moves_tree) continue;
     const bool removes = noted.event.action == "remove";
     // A new directory with the same name would not be audited.
     if (itself && (removes || noted.from)) plan.manages("move or remove a directory with audit=on");
     recorded.may_wait = recorded.may_wait || (audited && !noted.administrative && !removes);
-    recorded.extends_audit = recorded.extends_audit || (noted.directory && noted.from && here && !before);
-    CO_ASSIGN_OR_RETURN(noted.event.path, co_await locator.path_of(noted.at));
+    recorded.extends_audit = recorded.extends_audit || (moves_tree && here && !before);
+    if (noted.event.path.empty()) {
+      CO_ASSIGN_OR_RETURN(noted.event.path, co_await locator.path_of(noted.at));
+    }
     if (noted.from) {
       CO_ASSIGN_OR_RETURN(noted.event.from, co_await locator.path_of(*noted.from));
     }
-    add_for_tenants(recorded.events, std::move(noted.event));
+    ReasonToRecord anywhere;
+    if (moves_tree || noted.has_other_paths) anywhere = EventReason::precaution;
+    if (itself) anywhere = EventReason::audit;
+    add_for_tenants(recorded.events, noted, std::max(here, anywhere), std::max(before, anywhere));
   }
   co_return recorded;
 }

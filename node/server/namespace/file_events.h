@@ -10,9 +10,6 @@ namespace vnetfs::node {
 class NamespacePlan;
 class TreeTransaction;
 
-// Of a file that can be changed through a name or a handle outside of the audited directory in which it is.
-inline constexpr std::string_view kAuditedAttribute = "system.vortex.audited";
-
 // A name, and the target that tells who changes it.
 struct EventPlace {
   const ChangeTarget* target;
@@ -26,11 +23,11 @@ struct EventPlace {
 
 struct FileEvent {
   EventPlace at;
-  LedgerEvent event;  // without its paths
+  LedgerEvent event;  // without its paths, unless they are not those of the places
   std::optional<EventPlace> from;
-  std::optional<Id> directory;  // the one that is changed, whose own policy counts, too
-  bool administrative = false;  // it is recorded in any directory
-  bool marked = false;          // the same, because of kAuditedAttribute
+  std::optional<Id> directory;   // the one that is changed, whose own policy counts, too
+  bool administrative = false;   // it is recorded in any directory
+  bool has_other_paths = false;  // the file has names besides `at`, which may be audited
 
   FileEvent(EventPlace place, const char* action);
   // The file as it is after the change.
@@ -42,14 +39,12 @@ struct FileEvent {
 // Adds an event to the plan. Returns null if no directory of the cluster is audited, which the commit then verifies.
 // Otherwise the result is valid until the next call.
 FileEvent* note_event(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, const char* action);
-// The same for a change of the content or attributes of a file, which has no event if the file has no name at all.
+// The same for a change of the content or attributes of a file. One without any name has events, too, since a
+// link or the trash can give it one.
 FileEvent* note_change(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, const char* action,
-                       const Slot& slot, const Inode& before);
+                       const Slot& slot, const Inode& file);
 void note_creation(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, const Inode& file);
 FileEvent& note_administration(NamespacePlan& plan, const ChangeTarget& at, const char* action);
-
-// For a file that gets the name `to` by a rename or a link: sets kAuditedAttribute if that is needed.
-Task<Status> mark_if_shared(TreeTransaction& tx, const ChangeTarget& from, const ChangeTarget& to, Inode& file);
 
 struct RecordedEvents {
   std::vector<LedgerEvent> events;

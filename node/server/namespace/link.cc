@@ -40,7 +40,6 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   plan.alters(source.name, loaded->inode, Effect::destroys);
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to.location));
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, at, inherited, inode));
-  CO_RETURN_IF_ERROR(co_await mark_if_shared(tx, source, at, inode));
   if (FileEvent* noted = note_event(tx, plan, at, "link")) noted->of(inode).from = source;
   plan.growth = growth_by_link(from, to, inode);
   plan.unchanged(from);

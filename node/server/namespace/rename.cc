@@ -163,7 +163,6 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
   if (was_version) plan.manages("move versions of objects");
   adjust_to_new_name(inode, options);
   if (noted) noted->of(inode);
-  CO_RETURN_IF_ERROR(co_await mark_if_shared(tx, source, target, inode));
   // A version that becomes current again has had its retention.
   if (!was_version) CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
   inode.attributes.changed = tx.now();

@@ -27,8 +27,9 @@ dht::Batch naming_batch(const Snapshots::Location& place, const SnapshotRecord& 
 }
 
 void add_snapshot_event(Tree& tree, dht::Batch& batch, const Snapshots::Location& place, const char* action) {
-  if (!place.client) return;
   LedgerEvent event = event_by(place.client.get(), action, place.directory.path.to_string());
+  if (place.directory.path.root() && place.directory.id != kRootDirectory)
+    event.path = unknown_path(place.directory.id);
   const Id outbox =
       tree.trash().bins().empty() ? outbox_beside(place.directory.id) : tree.trash().bin_near(place.directory.id);
   add_events(tree.env(), batch, outbox, {event.with("name", place.name)});
@@ -132,6 +133,7 @@ Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::EpochHold exi
   SnapshotRecord snapshot{.epoch = existing.epoch, .created = existing.taken, .unconfirmed = first.value.unconfirmed};
   dht::Batch batch = naming_batch(place, snapshot);
   dht::EpochCoordinator::share(batch, existing, snapshot_key(place.directory.id, place.name));
+  add_snapshot_event(names_.tree(), batch, place, "snapshot create");
   CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(std::move(batch), kNamedWithin));
   if (commit.done) co_return snapshot;
   if (commit.failed == kDirectoryExists) co_return directory_removed();

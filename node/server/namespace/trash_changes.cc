@@ -77,6 +77,7 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id&
   // No request could name a longer path.
   if (label.retention_s == 0 || record.path.size() > kPathMax) return false;
   record.partition_key = from.partition_key;
+  record.below_audit = target.audited;
   write(record, label, file);
   return true;
 }
@@ -208,6 +209,9 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(record.entry));
   plan_.require_version(trashed.key, trashed.version);
   plan_.erase(trashed.key);
+  const ChangeTarget& by = *plan_.targets().front();
+  if (by.caller.key.empty() && (record.audit || record.below_audit) && is_listed_in_trash(trashed.key.name))
+    note_administration(plan_, by, "trash expire").of(slot.entry).event.path = record.path;
   if (slot.entry.kind == EntryKind::directory)
     plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));
   const FileTime young = tree_.wall_now() - Duration(seconds(tree_.trash().departed_s())).count();

@@ -103,6 +103,7 @@ Task<Result<std::optional<TrashTarget>>> TrashPolicies::target_for(Id directory,
   if (std::ranges::count(above->path.names, kUploadsDirectory) > 0) co_return std::nullopt;
   TrashTarget target;
   CO_ASSIGN_OR_RETURN(target.retention_s, co_await retention_of(*above, timeout));
+  CO_ASSIGN_OR_RETURN(target.audited, co_await audits_any(above->ids, timeout));
   target.directory = std::move(above->path);
   co_return target;
 }

@@ -27,6 +27,7 @@ struct TrashOptions {
 struct TrashTarget {
   Path directory;
   std::uint32_t retention_s = 0;
+  bool audited = false;
 };
 
 // The path of a directory, and the ids of all directories on it, from the root to itself.

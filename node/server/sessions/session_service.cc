@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dht/records_client/epoch_coordinator.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/protocol/lock_rules.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
@@ -16,7 +17,7 @@ namespace {
 constexpr Duration kCleanUpTimeout = seconds(20);
 
 // The partitions notice by themselves that the epoch is not needed any more.
-Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
+Task<Status> delete_temporary_snapshot(Env& env, dht::Records& records, dht::Key key) {
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records.get(key, kCleanUpTimeout));
   if (!record) co_return Status();
   CO_ASSIGN_OR_RETURN(SnapshotRecord snapshot, decode_record<SnapshotRecord>(record->value));
@@ -25,6 +26,9 @@ Task<Status> delete_temporary_snapshot(dht::Records& records, dht::Key key) {
   plan.erase(key);
   dht::Batch batch = plan.take();
   dht::EpochCoordinator::release(batch, snapshot.epoch, key);
+  LedgerEvent event{.action = "snapshot delete", .path = unknown_path(key.partition_key)};
+  event.with("name", as_text(ByteView(key.name).subspan(1)));
+  add_events(env, batch, outbox_beside(key.partition_key), {std::move(event)});
   CO_RETURN_IF_ERROR(co_await records.commit(std::move(batch), kCleanUpTimeout));
   co_return Status();
 }
@@ -108,7 +112,7 @@ Task<Status> SessionService::clean_up(SessionProperty property) {
   CO_ASSIGN_OR_RETURN(std::vector<Id> ended, co_await registry_.ended(std::move(property.sessions), kCleanUpTimeout));
   if (ended.empty()) co_return Status();
   if (name_in(property.key, RecordKind::snapshot))
-    co_return co_await delete_temporary_snapshot(records_, std::move(property.key));
+    co_return co_await delete_temporary_snapshot(files_.env(), records_, std::move(property.key));
   if (name_in(property.key, RecordKind::write_lease))
     co_return co_await update_lease(records_, property.key, ended.front(), std::nullopt, LeaseUpdate::end,
                                     kCleanUpTimeout);

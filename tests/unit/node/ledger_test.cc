@@ -96,6 +96,42 @@ Task<Status> append_for_tenants(Env& env) {
   co_return Status();
 }
 
+Task<Status> append_precautions(Env& env) {
+  LedgerRig rig(env);
+  auto event = [](const char* path, const char* tenant, EventReason reason) {
+    return LedgerEvent{.path = path, .tenant = tenant, .reason = reason};
+  };
+  rig.add(0, {event("other", "rival", EventReason::audit), event("early", "acme", EventReason::precaution),
+              event("audited", "acme", EventReason::audit)});
+  co_await rig.drain();
+  rig.add(1, {event("late", "acme", EventReason::precaution)});
+  co_await rig.drain();
+  CO_ASSIGN_OR_RETURN(const auto own, co_await rig.paths("acme"));
+  EXPECT((own == std::vector<std::string>{"audited", "late"}));
+  CO_ASSIGN_OR_RETURN(const auto all, co_await rig.paths(""));
+  EXPECT_EQ(all.size(), 4u);
+  co_return Status();
+}
+
+Task<Status> record_machine_credentials(Env& env) {
+  LedgerRig rig(env);
+  AccessRegistry registry(env, rig.records);
+  for (int i = 0; i < 2; ++i)
+    CO_RETURN_IF_ERROR(co_await registry.create_machine_key(NodeId(), "machine", kLedgerTestTimeout));
+  CO_RETURN_IF_ERROR(co_await registry.add_machine_token(NodeId(), std::nullopt, kLedgerTestTimeout));
+  TreeOptions options;
+  options.trash.partitions = [] { return 2u; };
+  Tree tree(env, rig.records, options);
+  LedgerBacklog backlog(rig, tree, kMiB);
+  CO_ASSIGN_OR_RETURN(net::ListOutboxesResponse found, co_await backlog.survey());
+  LedgerRound round(env, rig.records);
+  CO_RETURN_IF_ERROR(co_await round.run(found.outboxes));
+  // The second key revokes the first.
+  EXPECT_EQ(round.appended(), 4u);
+  co_await tree.stop();
+  co_return Status();
+}
+
 Task<Status> fill_backlog(Env& env) {
   LedgerRig rig(env);
   TreeOptions options;
@@ -152,6 +188,10 @@ TEST_CASE("the ledger gets each event once from rounds that compete and fail") {
 TEST_CASE("the ledger of a tenant has only its own events, also with the longest paths") {
   run_with_ledger(append_for_tenants);
 }
+TEST_CASE("the ledger of a tenant gets precautions only after an audit of its own") {
+  run_with_ledger(append_precautions);
+}
+TEST_CASE("the ledger records the keys and tokens of machines") { run_with_ledger(record_machine_credentials); }
 TEST_CASE("a full backlog of the ledger delays changes, but neither removals nor revocations") {
   run_with_ledger(fill_backlog);
 }
