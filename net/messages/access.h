@@ -133,6 +133,30 @@ struct ChangeBucketAccessRequest {
   VORTEX_FIELDS(bucket, directory, policy, acl, block, removes_block)
 };
 
+// The record of a user, group, tenant or bucket, or the counter of ids, as a backup has it: without any secret.
+struct SavedAccess {
+  std::string name;
+  ByteVector value;
+  VORTEX_FIELDS(name, value)
+};
+// Lists those that concern a tree. Needs an administration key of the cluster, or of the tenant that has the tree.
+struct SaveAccessRequest {
+  std::string path;
+  std::string from;  // the first name
+  VORTEX_FIELDS(path, from)
+};
+struct SaveAccessResponse {
+  std::vector<SavedAccess> records;
+  std::string next;         // empty at the end
+  bool has_ledger = false;  // the caller's ledger is that of this tree
+  VORTEX_FIELDS(records, next, has_ledger)
+};
+// Adds these records, except those whose names exist.
+struct RestoreAccessRequest {
+  std::vector<SavedAccess> records;
+  VORTEX_FIELDS(records)
+};
+
 // Sent to all members after a change. They respond when their clients have the new rights.
 struct AnnounceAccessRequest : Empty {};
 
@@ -145,7 +169,9 @@ struct AnnounceAccessRequest : Empty {};
   X(189, ChangeAccount,  ChangeAccountRequest,  Empty,                kFrameBodyMax, 0, 0, frame, false, client, normal) \
   X(190, ListAccounts,   ListAccountsRequest,   ListAccountsResponse, kFrameBodyMax, 0, 0, frame, true,  client, normal) \
   X(191, AnnounceAccess, AnnounceAccessRequest, Empty,                1 * kKiB,      0, 0, frame, true,  member, normal) \
-  X(211, ChangeBucketAccess, ChangeBucketAccessRequest, Empty,        128 * kKiB,    0, 0, frame, true,  client, normal)
+  X(211, ChangeBucketAccess, ChangeBucketAccessRequest, Empty,        128 * kKiB,    0, 0, frame, true,  client, normal) \
+  X(212, SaveAccess,     SaveAccessRequest,     SaveAccessResponse,   kFrameBodyMax, 0, 0, frame, true,  client, normal) \
+  X(213, RestoreAccess,  RestoreAccessRequest,  Empty,                kFrameBodyMax, 0, 0, frame, true,  admin,  normal)
 // clang-format on
 VORTEX_ACCESS_MESSAGES(VORTEX_MESSAGE_TAG)
 

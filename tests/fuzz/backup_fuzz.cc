@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/checked_file.h"
+#include "node/model/access/saved_access.h"
 #include "node/model/schema/path.h"
 #include "tools/backup/format.h"
 
@@ -45,6 +46,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   (void)decode_extents(input).ok();
   (void)decode_summary(input).ok();
+  for (const char* name : {"user:a/b", "tenant:a", "bucket:/a", "counter"})
+    if (auto records = node::decode_saved_access({{name, to_vector(input)}}); records.ok())
+      CHECK(node::decode_saved_access(node::encode_saved_access(node::portable_access(*records, "/"))).ok());
   try_page(input);
   return 0;
 }

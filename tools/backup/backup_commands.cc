@@ -19,6 +19,7 @@
 #include "tools/backup/create.h"
 #include "tools/backup/prune.h"
 #include "tools/backup/restore.h"
+#include "tools/backup/saved_ledger.h"
 #include "tools/backup/verify.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
@@ -139,7 +140,7 @@ Result<std::string> normal_path(const std::string& text) {
   return path->to_string();
 }
 
-// All summaries that can be read, without their pages. The others are added to `damaged`.
+// All summaries that can be read, without their pages and accounts. The others are added to `damaged`.
 Result<std::vector<Summary>> read_summaries(const Repository& repository, Problems& damaged) {
   ASSIGN_OR_RETURN(const std::vector<std::uint32_t> numbers, repository.numbers());
   std::vector<Summary> all;
@@ -147,7 +148,9 @@ Result<std::vector<Summary>> read_summaries(const Repository& repository, Proble
     auto summary = repository.summary(number);
     if (!summary.ok() && !summary.is(Code::damaged)) return summary.error();
     if (!summary.ok()) damaged.add("backup " + std::to_string(number), summary.error());
-    if (summary.ok()) all.emplace_back(std::move(*summary)).pages = std::vector<Id>();
+    if (!summary.ok()) continue;
+    summary->administration = SavedAdministration();
+    all.emplace_back(std::move(*summary)).pages = std::vector<Id>();
   }
   return all;
 }
@@ -258,6 +261,8 @@ Task<Status> run_create(Remote& at, const cli::Invocation& invocation, cli::Outp
            totals_text(summary.files, summary.directories, summary.bytes) + "; read " + human_size(created.bytes_read) +
            ", wrote " + human_size(created.bytes_written) + "\n");
   show_problems(created.left_out, "left_out", out);
+  if (summary.administration.access_unknown && summary.left_out == 0)
+    out.warn("without an administration key, the backup has no users, groups, tenants, bucket policies or ledger");
   if (summary.left_out == 0) co_return Status();
   out.hint("'vortex doctor' tells whether nodes or chunks are missing");
   co_return Error(Code::damaged,
@@ -366,6 +371,15 @@ Result<Summary> chosen_backup(const Repository& repository, const cli::Invocatio
   return Error(Code::not_found, repository.directory() + " has no backup" + which);
 }
 
+Task<Status> run_ledger(Env& env, const cli::Invocation& invocation, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(const auto repository, open_repository(env, invocation, invocation.arguments[0], Use::read));
+  CO_ASSIGN_OR_RETURN(const Summary summary, chosen_backup(*repository, invocation));
+  CO_RETURN_IF_ERROR(export_saved_ledger(*repository, summary, invocation.arguments[1]));
+  out.put("backup", summary.number);
+  out.text("exported the ledger of backup " + std::to_string(summary.number) + " to " + invocation.arguments[1] + "\n");
+  co_return Status();
+}
+
 Result<RestoreOptions> restore_options(const cli::Invocation& invocation, const Summary& summary) {
   RestoreOptions options;
   ASSIGN_OR_RETURN(options.target, normal_path(invocation.arguments[1]));
@@ -396,6 +410,7 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
   const Status done = co_await restore_backup(at, *repository, *summary, std::move(options), progress, restored);
   progress.end();
   show_problems(restored.problems, "problems", out);
+  show_problems(restored.caveats, "caveats", out);
   if (!done.ok() && !done.is(Code::damaged) && restored.files > 0)
     out.hint("correct the cause, then run the command again with --resume");
   CO_RETURN_IF_ERROR(done);
@@ -408,10 +423,16 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
   out.text("restored " + totals_text(restored.files, restored.directories, restored.bytes) + " from backup " +
            std::to_string(summary->number) + " of " + node::time_text(summary->time) +
            (restored.kept > 0 ? "; kept " + counted(restored.kept, "existing file", "existing files") : "") + "\n");
+  out.put("accounts", restored.accounts);
+  out.put("bucket_policies", restored.bucket_policies);
+  if (restored.bucket_policies > 0)
+    out.text("restored " + counted(restored.bucket_policies, "bucket policy", "bucket policies") + "\n");
+  if (restored.accounts > 0)
+    out.text("restored " + counted(restored.accounts, "account", "accounts") +
+             " of users, groups and tenants; create their access keys and passwords again\n");
   if (restored.problems.count == 0) co_return Status();
   co_return Error(restored.damaged ? Code::damaged : Code::failed,
-                  counted(restored.problems.count, "file or directory was", "files or directories were") +
-                      " not restored completely");
+                  counted(restored.problems.count, "item was", "items were") + " not restored completely");
 }
 
 cli::Command backup_command(std::string name, std::string arguments, std::string summary, cli::Command::Run run,
@@ -435,12 +456,19 @@ std::vector<cli::Command> backup_commands() {
           "encrypted.\n"
           "\n"
           "With an administration key (rwa:/) the backup is point-in-time, through a temporary snapshot.\n"
+          "It then has the tenants and bucket policies of PATH, and for / also the users, groups and the ledger.\n"
+          "It never has access keys or passwords.\n"
           "Files that cannot be read are listed and left out; then the exit status is 7."),
       backup_command("backup list", "DIR", "list the backups in a local directory", cli::with_event_loop(run_list), {},
                      "This needs no cluster. Times are in UTC."),
       backup_command("backup verify", "DIR", "check that backups can be restored", cli::with_event_loop(run_verify),
                      {{"--remove-damaged", "", "remove damaged objects, so that the next backup saves them again"}},
                      "Reads everything in DIR and needs no cluster. The exit status is 7 if something is damaged."),
+      backup_command(
+          "backup ledger", "DIR FILE", "write the ledger of a backup to a new file", cli::with_event_loop(run_ledger),
+          {{"--at", "TIME", "use the latest backup up to TIME in UTC"},
+           {"--backup", "N", "use the backup with this number (default: the latest)"}},
+          "The file is an export for 'vortex ledger verify' and 'vortex ledger prove'. This needs no cluster."),
       backup_command("backup prune", "DIR", "remove old backups and free their space", cli::with_event_loop(run_prune),
                      {{"--keep-last", "N", "keep the N latest backups"},
                       {"--keep-daily", "N", "keep the latest backup of each of N days"},
@@ -461,6 +489,8 @@ std::vector<cli::Command> backup_commands() {
           "attributes and policies. With --only, PATH is the new path of SOURCE, not the directory to put it in.\n"
           "Without --resume or --overwrite, PATH must be missing or an empty directory. Files that are not in the\n"
           "backup are never removed. Quotas and schedules of snapshots are set last, and need an administration key.\n"
+          "At their former path, buckets get their policies, but do not become public. Another cluster also gets the\n"
+          "users, groups and tenants that it lacks.\n"
           "\n"
           "For files that were removed recently, see 'vortex help trash restore'.")};
 }

@@ -21,7 +21,9 @@
 #include "node/model/protocol/directory_address.h"
 #include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/patches.h"
+#include "tools/backup/accounts.h"
 #include "tools/backup/entry_reader.h"
+#include "tools/backup/saved_ledger.h"
 #include "tools/remote/file_text.h"
 
 namespace vnetfs::backup {
@@ -83,6 +85,7 @@ class ObjectWriter {
 
   // The first failure to write. After it, objects that has() has promised may be missing.
   const Status& status() const { return status_; }
+  const Repository& repository() const { return repository_; }
   std::uint64_t bytes_written() const { return bytes_written_; }
 
  private:
@@ -388,6 +391,7 @@ class TreeSaver {
   };
 
   Task<Status> walk();
+  Task<Status> save_administration();
   Task<Status> add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas);
   Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas);
   Task<void> save(Slot& slot);
@@ -421,6 +425,23 @@ Task<Status> TreeSaver::run() {
   co_return done;
 }
 
+Task<Status> TreeSaver::save_administration() {
+  auto access = co_await read_access(from_, summary_.path);
+  summary_.administration.access_unknown = !access.ok();
+  if (access.is(Code::permission_denied)) co_return Status();
+  Status saved;
+  if (!access.ok()) saved = remote::about("cannot read the accounts", access.error());
+  if (access.ok()) summary_.administration.access = std::move(access->records);
+  if (access.ok() && access->has_ledger) {
+    const AddChunk add_chunk = [this](ObjectKey key, ByteView content) { return objects_.add(key, content); };
+    saved = co_await save_ledger(from_, objects_.repository(), add_chunk, summary_);
+    if (!saved.ok()) saved = remote::about("cannot read the ledger", saved.error());
+  }
+  if (saved.is(Code::cancelled)) co_return saved;
+  if (!saved.ok()) created_.left_out.add(summary_.path, saved.error());
+  co_return objects_.status();
+}
+
 Task<Status> TreeSaver::walk() {
   auto top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
   if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
@@ -429,6 +450,7 @@ Task<Status> TreeSaver::walk() {
   // The files matter more, and may be readable although a partition is not.
   if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));
   if (policies.ok()) policies_ = std::move(*policies);
+  CO_RETURN_IF_ERROR(co_await save_administration());
   node::ListedInode named{.inode = std::move(*top)};
   CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());

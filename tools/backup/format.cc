@@ -19,7 +19,7 @@ namespace {
 constexpr FileFrame kSettingsFrame{"format", 0x46425856, 1, FileFrame::Layout::to_end, 0};  // "VXBF"
 constexpr FileFrame kObjectFrame{"object", 0x4f425856, 1, FileFrame::Layout::to_end, 0};    // "VXBO"
 constexpr std::string_view kNameLabel = "vortex backup name 1", kObjectLabel = "vortex backup object 1";
-constexpr std::uint8_t kQuotaPolicy = 0, kRetentionPolicy = 1;
+constexpr std::uint8_t kQuotaPolicy = 0, kRetentionPolicy = 1, kAdministration = 2;
 
 struct ObjectHead {
   ObjectKind kind = ObjectKind::chunk;
@@ -228,6 +228,8 @@ ByteVector encode_summary(const Summary& summary) {
     if (policies.quota) encoder(path, kQuotaPolicy, node::encode_record(*policies.quota));
     if (policies.retention) encoder(path, kRetentionPolicy, node::encode_record(*policies.retention));
   }
+  const ByteVector administration = encode(summary.administration);
+  if (administration != encode(SavedAdministration())) encoder(std::string(), kAdministration, administration);
   return content;
 }
 
@@ -243,8 +245,14 @@ Result<Summary> decode_summary(ByteView content) {
     ByteVector record;
     decoder(path, kind, record);
     if (!decoder.ok()) return invalid("invalid policies");
-    if (kind > kRetentionPolicy) return Error(Code::unsupported_version, "a policy is newer than this program");
-    RETURN_IF_ERROR(summary.policies[path].take(kind == kQuotaPolicy, record));
+    if (kind > kAdministration) return Error(Code::unsupported_version, "a policy is newer than this program");
+    if (kind == kAdministration) {
+      Decoder fields(record);
+      fields.get(summary.administration);
+      if (!fields.finish_extensible().ok()) return invalid("invalid accounts");
+    } else {
+      RETURN_IF_ERROR(summary.policies[path].take(kind == kQuotaPolicy, record));
+    }
   }
   return summary;
 }

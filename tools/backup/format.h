@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/keys.h"
+#include "net/messages/access.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/trash.h"
@@ -118,6 +119,15 @@ struct DirectoryPolicies {
   Status take(bool is_quota, ByteView record);
 };
 
+// What a backup has beside the tree.
+struct SavedAdministration {
+  bool access_unknown = false;  // the accounts and bucket policies could not be read
+  std::vector<net::SavedAccess> access;
+  std::vector<Id> ledger;  // the hashes of the chunks with its entries
+  std::string checkpoint;  // empty if it has no ledger
+  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions)
+};
+
 // The file `backups/NUMBER`.
 struct Summary {
   std::uint32_t number = 0;
@@ -131,6 +141,7 @@ struct Summary {
   VORTEX_FIELDS(number, time, cluster, path, from_snapshot, files, directories, bytes, left_out, pages)
   // By the path below the top directory. They follow the fields, if there are any.
   std::map<std::string, DirectoryPolicies> policies;
+  SavedAdministration administration;  // follows them, unless it is empty
 };
 // The name under which a summary is encoded.
 Id summary_name(std::uint32_t number);

@@ -48,6 +48,7 @@ Status mark_needed(const Repository& repository, std::uint32_t number, const std
   };
   ASSIGN_OR_RETURN(const Summary summary, repository.summary(number));
   for (const Id& page : summary.pages) mark(ObjectKey{ObjectKind::page, page});
+  for (const Id& chunk : summary.administration.ledger) mark(ObjectKey{ObjectKind::chunk, chunk});
   EntryReader entries(repository, summary);
   while (true) {
     ASSIGN_OR_RETURN(const std::optional<EntryReader::Found> found, entries.next());

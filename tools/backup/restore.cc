@@ -18,6 +18,7 @@
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
+#include "tools/backup/accounts.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
@@ -356,6 +357,7 @@ class TreeRestorer {
         options_(std::move(options)),
         restored_(restored),
         files_(to, repository, options_.existing, progress, restored),
+        access_(to, restored),
         transfers_(to.env) {}
 
   Task<Status> run(EntryReader& entries);
@@ -385,6 +387,7 @@ class TreeRestorer {
   const RestoreOptions options_;
   Restored& restored_;
   FileRestorer files_;
+  AccessRestorer access_;
   std::vector<Directory> open_;  // the path of the current entry
   std::vector<Directory> left_;  // their attributes are not set yet
   std::vector<FileToRestore> small_files_, links_;
@@ -408,6 +411,7 @@ Task<Status> TreeRestorer::run(EntryReader& entries) {
   leave_directories(0);
   CO_RETURN_IF_ERROR(co_await finish_postponed());
   CO_RETURN_IF_ERROR(co_await set_policies());
+  if (walked.ok()) co_return co_await access_.finish();
   co_return walked;
 }
 
@@ -429,6 +433,7 @@ Task<Status> TreeRestorer::walk(EntryReader& entries) {
     if (!top) {
       top = found->entry.depth;
       CO_RETURN_IF_ERROR(co_await prepare_target(found->entry));
+      CO_RETURN_IF_ERROR(co_await access_.begin(entries.summary(), options_));
     }
     leave_directories(found->entry.depth - *top);
     std::string path = options_.target;
@@ -530,9 +535,12 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   directory.id = made->id;
   ++restored_.directories;
   // Before its files are stored.
+  CO_RETURN_IF_ERROR(co_await access_.restore_bucket(directory.path, directory.id, !directory.existed));
   node::AttributeChange change;
   change.policy = inode.policy.value_or(node::FilePolicy());
   if (made->policy) change.policy->salt = made->policy->salt;
+  if (change.policy->salt == 0 && remote::parent_of(directory.path) == node::kTenantsDirectory)
+    change.policy->salt = 1 + to_.env.random().below(UINT64_MAX);
   if (change.policy == made->policy.value_or(node::FilePolicy())) co_return Status();
   auto set = co_await to_.names.set(directory.path, false, std::move(change), to_.timeout);
   co_return note_refusal(set, directory.path, "policy", restored_.problems);

@@ -26,7 +26,9 @@ struct RestoreOptions {
 struct Restored {
   std::uint64_t files = 0, directories = 0, bytes = 0;
   std::uint64_t kept = 0;  // files that existed
+  std::uint64_t accounts = 0, bucket_policies = 0;
   Problems problems;
+  Problems caveats;      // in what the rights differ from those at the time of the backup
   bool damaged = false;  // some problems are due to the backup
 };
 

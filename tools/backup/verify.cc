@@ -67,16 +67,19 @@ class Verifier {
 
   Status check_backup(std::uint32_t number) {
     ASSIGN_OR_RETURN(const Summary summary, repository_.summary(number));
+    Status whole;
+    auto check = [this, &whole](const ObjectKey& key) {
+      const Id name = repository_.name_of(key);
+      if (damaged_.contains(name) || !repository_.has(name))
+        whole = Error(Code::damaged, repository_.path_of(name) + " is damaged or missing");
+    };
+    for (const Id& chunk : summary.administration.ledger) check({ObjectKind::chunk, chunk});
+    if (!whole.ok()) result_.damaged_files.add(std::to_string(number) + ":ledger", whole.error());
     EntryReader entries(repository_, summary);
     while (true) {
       ASSIGN_OR_RETURN(const std::optional<EntryReader::Found> found, entries.next());
       if (!found) return Status();
-      Status whole;
-      auto check = [this, &whole](const ObjectKey& key) {
-        const Id name = repository_.name_of(key);
-        if (damaged_.contains(name) || !repository_.has(name))
-          whole = Error(Code::damaged, repository_.path_of(name) + " is damaged or missing");
-      };
+      whole = Status();
       const Status visited = visit_objects(repository_, found->entry, check);
       if (whole.ok()) whole = visited;
       if (!whole.ok())

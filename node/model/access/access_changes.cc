@@ -318,4 +318,38 @@ Status AccessChanges::change_account(const net::ChangeAccountRequest& request) {
   return check_size_of(tenant);
 }
 
+Status AccessChanges::restore_account(net::AccountKind kind, const std::string& name, const AccountRecord& saved) {
+  const net::AccountChange change{.id = saved.id,
+                                  .rules = to_strings(saved.rules),
+                                  .groups = saved.groups,
+                                  .home = saved.home,
+                                  .disabled = saved.disabled,
+                                  .requests_per_s = saved.requests_per_s,
+                                  .bytes_per_s = saved.bytes_per_s};
+  RETURN_IF_ERROR(change_account({kind, net::AccountAction::create, name, change}));
+  // The backup tells whether the tenant still had this group, and with which rules.
+  if (kind == net::AccountKind::tenant) records_.groups.erase(name + "/admins");
+  if (saved.provider) records_.accounts(kind)[name].provider = ProviderLink{.subject = saved.provider->subject};
+  return Status();
+}
+
+Status AccessChanges::restore(AccessRecords saved) {
+  if (!caller_.administer()) return for_administrators();
+  for (const auto kind : {net::AccountKind::tenant, net::AccountKind::group, net::AccountKind::user})
+    for (const auto& [name, account] : saved.accounts(kind))
+      if (!records_.accounts(kind).contains(name)) RETURN_IF_ERROR(restore_account(kind, name, account));
+  records_.ids_from = std::max(records_.ids_from, saved.ids_from);
+  for (const auto& [name, tenant] : saved.tenants)
+    records_.tenants[name].id = std::max(records_.tenants[name].id, tenant.id);
+  for (auto& [path, bucket] : saved.buckets) {
+    if (records_.buckets.contains(path)) continue;
+    // Without this key, what the bucket grants to the public is not in force.
+    bucket.public_key.clear();
+    records_.buckets[path] = bucket;
+    // It changes nothing, but checks the path and the limits.
+    RETURN_IF_ERROR(change_bucket({.bucket = path, .directory = bucket.directory}));
+  }
+  return Status();
+}
+
 }  // namespace vnetfs::node

@@ -37,6 +37,8 @@ class AccessChanges {
   Status change_bucket(const net::ChangeBucketAccessRequest& request);
   Status revoke_key(const std::string& id);
   Status change_account(const net::ChangeAccountRequest& request);
+  // Adds the accounts and buckets of a backup that do not exist. Its ids are not given out again.
+  Status restore(AccessRecords saved);
 
   // Whether the caller is an administrator of the cluster, or of the tenant of this user or group.
   static bool administers(const Rights& caller, std::string_view account) {
@@ -51,6 +53,7 @@ class AccessChanges {
   Result<KeyRecord*> find_key(const std::string& id);
   Status apply(const net::KeyChange& change, KeyRecord& key) const;
   Status apply(const net::ChangeAccountRequest& request, AccountRecord& account);
+  Status restore_account(net::AccountKind kind, const std::string& name, const AccountRecord& saved);
   Status check_size_of(std::string_view tenant) const;
   Status set_id(const net::ChangeAccountRequest& request, AccountRecord& account);
   Status set_groups(const net::ChangeAccountRequest& request, AccountRecord& user) const;

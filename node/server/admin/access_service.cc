@@ -4,6 +4,8 @@
 #include "net/channel.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/bucket_access.h"
+#include "node/model/access/saved_access.h"
+#include "node/model/schema/path.h"
 #include "node/server/admin/ask_members.h"
 
 namespace vnetfs::node {
@@ -131,11 +133,39 @@ Task<Result<net::ListAccountsResponse>> AccessService::answer(Rights caller, net
   co_return response;
 }
 
+Task<Result<net::SaveAccessResponse>> AccessService::answer(Rights caller, net::SaveAccessRequest request,
+                                                            Instant deadline) {
+  CO_ASSIGN_OR_RETURN(const Path path, Path::parse(request.path));
+  const std::string tree = path.to_string();
+  if (!caller.administer(tenant_of_path(tree)))
+    co_return Error(Code::permission_denied, "permission denied: this requires an administration key");
+  CO_ASSIGN_OR_RETURN(AccessRecords records, co_await registry_.read_all(deadline - env_.now()));
+  net::SaveAccessResponse response{.has_ledger = tree == tenant_root(caller.tenant())};
+  std::size_t bytes = 0;
+  for (net::SavedAccess& each : encode_saved_access(portable_access(std::move(records), tree))) {
+    if (each.name < request.from) continue;
+    if (bytes >= kAccountBytesAtOnce) {
+      response.next = each.name;
+      break;
+    }
+    bytes += encode(each).size();
+    response.records.push_back(std::move(each));
+  }
+  co_return response;
+}
+
+Task<Status> AccessService::answer(Rights caller, net::RestoreAccessRequest request, Instant deadline) {
+  CO_ASSIGN_OR_RETURN(const AccessRecords saved, decode_saved_access(request.records));
+  AccessRegistry::Change apply = [&saved](AccessChanges& changes) { return changes.restore(saved); };
+  co_return co_await change(std::move(caller), std::move(apply), deadline);
+}
+
 void AccessService::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::CreateKey, net::ListKeys, net::ChangeKey, net::RevokeKey, net::ChangeAccount, net::ListAccounts,
-                net::ChangeBucketAccess>([this](net::RequestContext context, auto request) {
-    return answer(rights_of_peer(*context.peer), std::move(request), context.deadline);
-  });
+                net::ChangeBucketAccess, net::SaveAccess, net::RestoreAccess>(
+      [this](net::RequestContext context, auto request) {
+        return answer(rights_of_peer(*context.peer), std::move(request), context.deadline);
+      });
   dispatcher.on<net::AnnounceAccess>(
       [this](net::RequestContext, net::AnnounceAccessRequest) { return monitor_.check(); });
 }

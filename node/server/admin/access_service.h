@@ -31,6 +31,8 @@ class AccessService {
   Task<Status> answer(Rights caller, net::RevokeKeyRequest request, Instant deadline);
   Task<Status> answer(Rights caller, net::ChangeAccountRequest request, Instant deadline);
   Task<Result<net::ListAccountsResponse>> answer(Rights caller, net::ListAccountsRequest request, Instant deadline);
+  Task<Result<net::SaveAccessResponse>> answer(Rights caller, net::SaveAccessRequest request, Instant deadline);
+  Task<Status> answer(Rights caller, net::RestoreAccessRequest request, Instant deadline);
   // Like change(), for a caller that need not manage any key.
   Task<Status> commit(Rights caller, AccessRegistry::Change apply, Instant deadline);
 

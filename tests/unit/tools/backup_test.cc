@@ -111,6 +111,16 @@ TEST_CASE("the policies of directories follow the fields of a summary") {
   EXPECT(decode_summary(content).is(Code::damaged));
 }
 
+TEST_CASE("accounts and the ledger follow the fields of a summary") {
+  const ByteVector without = ObjectCodec().decode(summary_name(7), golden_bytes(kGoldenSummary))->content;
+  Summary summary = decode_summary(without).value();
+  summary.administration = {.access = {{"a", ByteVector(1, 7)}}, .ledger = {Id()}, .checkpoint = "c"};
+  const ByteVector content = encode_summary(summary);
+  EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
+            "00000000023900000000010000000100000061010000000701000000" + Id().hex() + "010000006300");
+  EXPECT_EQ(encode(decode_summary(content)->administration), encode(summary.administration));
+}
+
 TEST_CASE("an object of a backup is refused if a byte, its name or the key differs") {
   const ByteVector content(300, 'x');
   const ObjectKey key = key_of_content(ObjectKind::chunk, content);
