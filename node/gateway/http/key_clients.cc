@@ -28,6 +28,11 @@ Error too_many_wrong_passwords() {
   return Error(Code::busy, "too many requests with a wrong secret key came from this address; try again in a minute");
 }
 
+Error wrong_login() { return Error(Code::unauthenticated, "the name or the password is wrong"); }
+
+// It takes as long to refuse as a real one, so the time does not tell which users and tenants exist.
+constexpr WrappedKey kNoPassword{.origin = {KeySource::passphrase, 15, 8, 1}};
+
 bool is_password_of(const WrappedKey& wrapped, const std::string& password) {
   const Result<UserKey> key = UserKey::from_passphrase(password, wrapped.origin);
   return key.ok() && unwrap(wrapped, *key).ok();
@@ -49,6 +54,7 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       known_(kKnownMax),
       guesses_(kGuessersMax),
       wrong_passwords_(kGuessersMax),
+      attempts_(kGuessersMax),
       salt_(env.random().id()),
       verified_(kKnownMax),
       verifying_(env.loop(), 1),
@@ -68,23 +74,37 @@ Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& 
 }
 
 Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::string password, std::string peer) {
-  // The password may just have been changed.
-  known_.erase(node::sign_in_name(name));
-  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await find(node::sign_in_name(name), peer));
+  if (!wrong_passwords_[peer].admit(env_.now(), 0)) co_return too_many_wrong_passwords();
+  const auto key = co_await look_up(node::sign_in_name(name));
+  if (!key.ok() && !key.is(Code::not_found)) co_return key;
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await verifying_.acquire(1));
   if (!wrong_passwords_[peer].admit(env_.now(), 0)) co_return too_many_wrong_passwords();
-  auto check = [wrapped = key.password, password] { return wrapped && is_password_of(*wrapped, password); };
+  const WrappedKey wrapped = key.ok() ? key->password.value_or(kNoPassword) : kNoPassword;
+  auto check = [wrapped, password] { return is_password_of(wrapped, password); };
   const bool right = co_await env_.pool().run(std::move(check));
   if (right) co_return key;
   wrong_passwords_[peer].admit(env_.now(), 1);
-  co_return Code::unauthenticated;
+  co_return wrong_login();
 }
 
+// A password that was verified before is accepted at once. So an attempt counts from its start, however it fails.
 Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string password, std::string peer,
                                                 DerivedSecrets derived) {
-  const Error wrong(Code::unauthenticated, "the name or the password is wrong");
-  if (password.empty() || name.find(':') != std::string::npos) co_return wrong;
+  if (password.empty() || name.find(':') != std::string::npos) co_return wrong_login();
   const Id credentials = hmac_sha256(salt_.bytes, as_bytes(name + ":" + password));
+  if (password.size() < kLongPasswordBytes) {
+    Attempts& recent = attempts_[peer];
+    if (recent.unproven.empty() || env_.now() - recent.since >= kGuessesWithin) recent = {.since = env_.now()};
+    if (recent.unproven.size() >= kGuessesMax) co_return too_many_wrong_passwords();
+    recent.unproven.insert(credentials);
+  }
+  auto key = co_await check_login(std::move(name), std::move(password), credentials, peer, derived);
+  if (Attempts* recent = attempts_.find(peer); recent && key.ok()) recent->unproven.erase(credentials);
+  co_return key;
+}
+
+Task<Result<net::AccessKey>> KeyClients::check_login(std::string name, std::string password, Id credentials,
+                                                     std::string peer, DerivedSecrets derived) {
   if (const std::string* id = verified_.find(credentials)) {
     auto known = co_await find(*id, peer);
     if (!known.is(Code::not_found)) co_return known;
@@ -103,14 +123,20 @@ Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string pa
     const std::string id = node::AccessKeyText::id_of(user->secret);
     verified_.put(credentials, id);
     known_[id] = Known{.key = *user, .found = env_.now()};
-    co_return user;
+    if (!key.ok()) forgive_guess(peer);
   }
-  if (key.ok()) co_return limit_attempts(*key, peer, wrong).error();
-  if (user.is(Code::not_found) || user.is(Code::unauthenticated)) co_return wrong;
-  co_return user;
+  if (user.ok() || user.is(Code::unauthenticated)) co_return user;
+  if (key.ok()) co_return limit_attempts(*key, peer, wrong_login()).error();
+  co_return user.is(Code::not_found) ? wrong_login() : user.error();
+}
+
+void KeyClients::forgive_guess(const std::string& peer) {
+  if (Guesses* guesses = guesses_.find(peer); guesses && guesses->count > 0) --guesses->count;
 }
 
 Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
+  // Such names contain that of a user, and would tell any client whether it exists.
+  if (id.find(':') != std::string::npos) co_return Code::not_found;
   // Many connections may begin with the same key. That is one guess.
   while (guessed_.contains(id)) {
     const bool woken = co_await guess_ended_.wait();
@@ -124,8 +150,7 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
   guessed_.insert(id);
   auto key = co_await look_up(id);
   guessed_.erase(id);
-  Guesses* guesses = guesses_.find(peer);
-  if (guesses && guesses->count > 0 && !key.is(Code::not_found)) --guesses->count;
+  if (!key.is(Code::not_found)) forgive_guess(peer);
   guess_ended_.notify_all();
   co_return key;
 }

@@ -73,6 +73,14 @@ class KeyClients {
     // Adds `more`, unless there were too many recently.
     bool admit(Instant now, unsigned more);
   };
+  struct Attempts {
+    std::set<Id> unproven;  // credentials that are wrong, or still being checked
+    Instant since;
+  };
+  // `credentials`: the salted hash of name and password.
+  Task<Result<net::AccessKey>> check_login(std::string name, std::string password, Id credentials, std::string peer,
+                                           DerivedSecrets derived);
+  void forgive_guess(const std::string& peer);
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
@@ -89,6 +97,7 @@ class KeyClients {
   LruCache<std::string, Known> known_;
   LruCache<std::string, Guesses> guesses_;          // by address: lookups of unknown ids, except those that were found
   LruCache<std::string, Guesses> wrong_passwords_;  // by address
+  LruCache<std::string, Attempts> attempts_;        // by address
   // Checking the password of a user is slow on purpose. The ids of their keys, by a salted hash of name and password.
   const Id salt_;
   LruCache<Id, std::string> verified_;
