@@ -474,6 +474,7 @@ void Node::Parts::serve_accounts() {
                                   [this](std::string text) { managers->events().add("tenant", std::move(text)); }};
   tenants =
       std::make_unique<TenantScheduler>(env, dispatcher, *membership, files->tree(), managers->free_space(), space);
+  accounts->monitor().report_to(status->problems_of("policies"));
 }
 
 void Node::Parts::serve_status() {
@@ -571,6 +572,7 @@ Task<Result<net::AccessKey>> Node::sign_in(ProviderUser person) {
 Task<Status> Node::sign_out(std::string key, std::uint64_t session) {
   return parts_->registry->access().sign_out(std::move(key), session, kLookupTimeout);
 }
+net::ReportProblems Node::problems_of(const std::string& source) { return parts_->status->problems_of(source); }
 bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);
@@ -578,8 +580,7 @@ Task<Result<Inode>> Node::find_file(std::string path) {
 Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::string after) {
   constexpr std::size_t kPage = 1000;
   Namespace& names = parts_->files->service().names();
-  CO_ASSIGN_OR_RETURN(Listing listing,
-                      co_await names.list(Caller::root(), std::move(path), std::move(after), kPage, kLookupTimeout));
+  CO_ASSIGN_OR_RETURN(Listing listing, co_await names.list(Caller::root(), path, after, kPage, kLookupTimeout));
   std::vector<std::string> found;
   for (Listed& listed : listing.entries) found.push_back(std::move(listed.name));
   co_return found;
@@ -596,9 +597,8 @@ Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::
   // Revoking a key closes its connections.
   const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
   if (!client) co_return Code::unreachable;
-  ChunkService& service = parts_->files->chunk_service();
-  const net::RequestContext context(nullptr, &*client, service.env().now() + timeout, 0, Buffer());
-  auto read = co_await with_deadline(service.env(), context.deadline, service.read(context, std::move(request)));
+  const net::RequestContext context(nullptr, &*client, parts_->env.now() + timeout, 0, Buffer());
+  auto read = co_await with_timeout(parts_->env, timeout, parts_->files->chunk_service().read(context, request));
   if (read.ok()) parts_->tenants->count(*client, 0, read->payload.size());
   co_return read;
 }

@@ -7,6 +7,7 @@
 
 #include "base/env.h"
 #include "net/credentials.h"
+#include "net/messages/problem.h"
 #include "node/options.h"
 
 namespace vnetfs::net {
@@ -66,6 +67,8 @@ class Node {
   Task<Result<net::AccessKey>> sign_in(ProviderUser person);
   // Ends a session of the console at all nodes.
   Task<Status> sign_out(std::string key, std::uint64_t session);
+  // For problems that `status` and `doctor` shall show. Those of the first `source` by name come first.
+  net::ReportProblems problems_of(const std::string& source);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.

@@ -86,7 +86,9 @@ struct AccountChange {
   std::optional<WrappedKey> password;  // any key, wrapped with the password
   bool removes_password = false;
   std::optional<std::uint64_t> requests_per_s, bytes_per_s;  // 0: no limit
-  VORTEX_FIELDS(id, rules, groups, home, disabled, password, removes_password, kExtensions, requests_per_s, bytes_per_s)
+  bool adds_lifecycle_key = false;  // to a user who has none; the other fields are ignored then
+  VORTEX_FIELDS(id, rules, groups, home, disabled, password, removes_password, kExtensions, requests_per_s, bytes_per_s,
+                adds_lifecycle_key)
 };
 struct ChangeAccountRequest {
   AccountKind kind = AccountKind::user;
@@ -104,8 +106,9 @@ struct AccountReport {
   bool disabled = false, has_password = false;
   std::int64_t created_ns = 0;
   std::uint64_t requests_per_s = 0, bytes_per_s = 0;
+  bool of_provider = false;  // the user signs in by OpenID Connect
   VORTEX_FIELDS(name, id, gid, rules, memberships, home, disabled, has_password, created_ns, kExtensions,
-                requests_per_s, bytes_per_s)
+                requests_per_s, bytes_per_s, of_provider)
 };
 struct ListAccountsRequest {
   AccountKind kind = AccountKind::user;

@@ -5,6 +5,7 @@
 #include "net/messages/manager_reports.h"
 #include "net/messages/message_row.h"
 #include "net/messages/old_disks.h"
+#include "net/messages/problem.h"
 
 namespace vnetfs::net {
 
@@ -154,9 +155,10 @@ struct StatusReport {
   std::string metrics;  // of the receiver, in Prometheus' text format
   TrashTotals trash;
   HistoryReport history;
-  LedgerReport ledger;  // kMaintenance
+  LedgerReport ledger;            // kMaintenance
+  std::vector<Problem> problems;  // kMaintenance
   VORTEX_FIELDS(nodes, partitions_total, partitions, damaged, waiting, disks, maintenance, events, replication, metrics,
-                trash, history, ledger)
+                trash, history, ledger, problems)
 };
 
 // Sent to all members, every few seconds while less than a fifth is free, and before the sender ends because of its

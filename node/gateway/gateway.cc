@@ -78,6 +78,10 @@ NodeAccounts Gateway::accounts() {
   return accounts;
 }
 
+net::ReportProblems Gateway::problems_of(const std::string& source) {
+  return [=, this](std::vector<net::Problem> now) { post_to_node([=, this] { node_.problems_of(source)(now); }); };
+}
+
 Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   Env& env = thread_.env();
   node::SessionOptions cluster;
@@ -99,11 +103,12 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   };
   LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_names, options_.lifecycle_day);
   TaskGroup background(env.loop());
-  background.spawn(lifecycle.run());
+  background.spawn(lifecycle.run(problems_of("lifecycle")));
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
-  if (options_.pages) service.add_pages(options_.pages(accounts()), env, keys);
+  if (options_.pages)
+    background.spawn(service.add_pages(options_.pages(accounts()), env, keys).watch(problems_of("console")));
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));

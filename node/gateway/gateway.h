@@ -53,6 +53,7 @@ class Gateway {
   Result<std::shared_ptr<const TlsCertificate>> load_certificate() const;
   node::OwnNode own_node(const std::string& key);
   NodeAccounts accounts();
+  net::ReportProblems problems_of(const std::string& source);
   Task<int> run(std::shared_ptr<const TlsCertificate> certificate);
   // Asks the node, from the gateway's thread.
   template <class T>

@@ -64,14 +64,18 @@ Task<void> HttpService::serve(HttpConnection& http) {
       is_signed(request) || in_host || !request.header("amz-sdk-invocation-id").empty() || s3_.is_form(request);
   http.set_interface(of_s3 ? "s3" : is_webdav(request.method) ? "webdav" : "rest");
   const auto question = cors_question(request);
+  // A browser also asks before it uses a presigned URL.
+  const bool preflight = request.method == "OPTIONS" && no_password && !name.bucket.empty() && (question || of_s3);
   HttpFields permission;
   if (question && !name.bucket.empty()) {
     const std::string bucket = co_await s3_.claimed_bucket(http);
     const auto settings = co_await buckets_.find(bucket);
-    if (settings.ok()) permission = cors_answer((*settings)->cors, *question);
+    if (settings.ok() && !(*settings)->is_concealed(bucket)) {
+      permission = cors_answer((*settings)->cors, *question);
+    } else if (settings.ok() && preflight) {
+      permission = cors_answer_for_all(*question);
+    }
   }
-  // A browser also asks before it uses a presigned URL.
-  const bool preflight = request.method == "OPTIONS" && no_password && !name.bucket.empty() && (question || of_s3);
   if (preflight) co_return co_await answer_preflight(http, std::move(permission));
   http.add_response_headers(std::move(permission));
   // A page of another origin cannot have its reader asked for a password.

@@ -16,7 +16,10 @@ class HttpService {
               std::string website_domain = std::string());
   Task<void> serve(HttpConnection& http);
   // They get all requests below /_/ but those for health and metrics.
-  void add_pages(const MakePages& make, Env& env, KeyClients& keys) { pages_ = make(env, keys, limits_, rest_); }
+  NodePages& add_pages(const MakePages& make, Env& env, KeyClients& keys) {
+    pages_ = make(env, keys, limits_, rest_);
+    return *pages_;
+  }
   void serve_metrics_from(std::function<std::string()> text) { metrics_text_ = std::move(text); }
   void stop_pages() {
     if (pages_) pages_->stop();

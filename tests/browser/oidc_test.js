@@ -68,6 +68,7 @@ const STEPS = {
     await shows('This directory is empty.');
     assert.equal(page.url(), `${origin}/_/#/files/home/ada`);
     assert.deepEqual(user('ada').groups, ['staff']);
+    assert(user('ada').provider);
     await page.locator('#picker').setInputFiles(`${process.env.FOLDER}/moon.png`);
     await button('moon.png').waitFor();
     assert.equal(vortex('stat', '/home/ada/moon.png').uid, user('ada').uid);
@@ -193,6 +194,16 @@ const STEPS = {
     provider.people['subject-3'] = {preferred_username: 'eve', groups: ['acme/admins']};
     assert.equal(await finish(await attempt(page)), 'accepted');
     assert.deepEqual(names('/home'), ['ada', 'grace']);
+  },
+
+  async 'doctor shows that the provider refuses the client, until that has ended'(page) {
+    const findings = () => JSON.stringify(vortex('doctor').findings), begun = await attempt(page);
+    const working = provider.serve;
+    await provider.restart(provider.signer, {clients: []});
+    assert.match(await finish(begun), /invalid_client/);
+    await until('the warning', () => /OpenID Connect fails.*invalid_client/.test(findings()));
+    provider.serve = working;
+    await until('its end', () => !/OpenID/.test(findings()));
   },
 
   async 'an unknown certificate, and one for another host, are refused'(page) {

@@ -35,7 +35,7 @@ def statement(effect, principal, actions, resources, **conditions):
 
 
 def set_policy(holder, bucket, *statements, status=204):
-    ask(holder, status, "PUT", "/" + bucket, {"policy": ""}, body=json.dumps({"Statement": statements}).encode())
+    return ask(holder, status, "PUT", "/" + bucket, {"policy": ""}, body=json.dumps({"Statement": statements}).encode())
 
 
 def fill(holder, bucket, *keys):
@@ -56,6 +56,10 @@ def refused_in_mount(call, *arguments):
     except PermissionError:
         return
     raise AssertionError(f"{call.__name__}{arguments} succeeds in a mount")
+
+
+def warns(cluster, text):
+    return all(text.encode() in cluster.start(command).communicate()[0] for command in ("status", "doctor"))
 
 
 def denials(cluster, boss):
@@ -134,6 +138,10 @@ def grants(cluster, boss):
     cluster.run("user", "set", "boss", "--disable")
     ada.refused("cat", "/shared/ada/x")
     ask(ada, 403, "GET", "/shared/x.pdf")
+    until("the policy is reported", lambda: warns(cluster, "the policy of /shared grants less than it says: its author, the user boss"))
+    expect(b"/shared" not in ada.run("status"), "but not to a limited key")
+    cluster.run("user", "set", "boss", "--enable")
+    until("the warning ends", lambda: not warns(cluster, "/shared"))
 
 
 def tenants(cluster, acme, rival, admin):
@@ -159,9 +167,27 @@ def tenants(cluster, acme, rival, admin):
     cors = b"<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"
     ask(acme, 200, "PUT", "/data", {"cors": ""}, body=cors)
     expect("access-control-allow-origin" in ask(acme, 200, "GET", "/data/a/x", headers={"origin": "http://a"}).headers, "CORS")
+    preflight = {"origin": "http://a", "access-control-request-method": "GET"}
+    methods = {anonymous(rival, 200, f"/{name}/x", "OPTIONS", **preflight).headers["access-control-allow-methods"] for name in ("acme:data", "none:none")}
+    expect(len(methods) == 1, f"preflights reveal what exists: {methods}")
+    for answer in (ask(rival, 403, "GET", "/acme:data/a/x", headers={"origin": "http://a"}), anonymous(rival, 403, "/acme:data/a/x", origin="http://a")):
+        expect("access-control-allow-origin" not in answer.headers, "nor does a refusal")
+    set_policy(acme, "vault", statement("Allow", "*", "PutObject", "vault/*", IpAddress={"aws:SourceIp": "127.0.0.0/8"}))
+    anonymous(acme, 200, "/acme:vault/y", "PUT", b"1")
+    anonymous(acme, 403, "/acme:vault/y", "PUT", b"1", origin="http://a")
+    expect(b"as in arn:aws:iam:::user/bob" in set_policy(acme, "data", statement("Allow", "user/acme/bob", "*", "data"), status=400).body, "the hint")
+    session = Holder(cluster, "--user", "acme/boss")
     rule = b"<Rule><Status>Enabled</Status><Prefix></Prefix><Expiration><Days>1</Days></Expiration></Rule>"
-    ask(acme, 200, "PUT", "/data", {"lifecycle": ""}, body=b"<LifecycleConfiguration>" + rule + b"</LifecycleConfiguration>")
-    until("the object expires", lambda: not ask(acme, 200, "GET", "/data").texts("Key"))
+    ask(session, 200, "PUT", "/data", {"lifecycle": ""}, body=b"<LifecycleConfiguration>" + rule + b"</LifecycleConfiguration>")
+    cluster.run("key", "revoke", session.id)
+    ask(acme, 200, "PUT", "/data/later")
+    until("the objects expire", lambda: not ask(acme, 200, "GET", "/data").texts("Key"))
+    key, = (key["id"] for key in acme.json("key", "list")["keys"] if key["label"] == "lifecycle rules")
+    expect(not acme.json("key", "show", key)["s3_secret_access_key"], "the key of the rules is not handed out")
+    acme.run("key", "revoke", key)
+    until("the rules are reported", lambda: warns(cluster, "the lifecycle rules of /tenants/acme/data are not applied"))
+    ask(acme, 204, "DELETE", "/data", {"lifecycle": ""})
+    until("the warning ends", lambda: not warns(cluster, "lifecycle"))
 
 
 def websites(cluster, acme, rival):
@@ -180,6 +206,7 @@ def websites(cluster, acme, rival):
         expect((page.body, page.headers["content-type"]) == (body, "text/html"), f"the page for {path}")
     for path, status, location in (("/docs", 302, "/docs/"), ("/old/a", 301, "/a"), ("/old//evil.test", 301, "/%2Fevil.test")):
         expect(anonymous(acme, status, path, **host).headers["location"] == location, f"the redirect of {path}")
+    anonymous(acme, 404, "/_/", host="acme_www.sites.test.")
     sandbox = anonymous(acme, 200, "/_/sites/acme:www/").headers["content-security-policy"].split()
     expect(sandbox[0] == "sandbox" and "allow-same-origin" not in sandbox, "a page does not get the origin of the console")
     ask(rival, 200, "GET", "/acme:www/index.html")
@@ -188,7 +215,8 @@ def websites(cluster, acme, rival):
     anonymous(acme, 401, "/acme:www/inbox/y", "PUT", **{"x-amz-copy-source": "acme:www/private"})
     block = b"<BlockPublicPolicy>true</BlockPublicPolicy><RestrictPublicBuckets>true</RestrictPublicBuckets>"
     ask(acme, 200, "PUT", "/www", {"publicAccessBlock": ""}, body=b"<PublicAccessBlockConfiguration>" + block + b"</PublicAccessBlockConfiguration>")
-    anonymous(acme, 403, "/", **host)
+    for path in ("/", "/old/a"):
+        anonymous(acme, 404, path, **host)
     set_policy(acme, "www", *public, status=403)
     ask(acme, 204, "DELETE", "/www", {"publicAccessBlock": ""})
     expect(ask(acme, 200, "GET", "/www", {"policyStatus": ""}).texts("IsPublic") == ["true"], "public again")

@@ -10,6 +10,7 @@ import json
 import os
 import re
 import sys
+import time
 import urllib.parse
 
 from cluster import WAIT_SECONDS, Cluster, until
@@ -17,6 +18,8 @@ from cluster import WAIT_SECONDS, Cluster, until
 OWN = {"X-Vortex-Console": "1"}
 PAGE_BYTES_MAX = 200_000
 STREAMS_OF_KEY = 128
+GUESSES_MAX = 32
+SCRYPT_SECONDS_MIN = 0.01
 WEB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "console", "web")
 
 
@@ -130,6 +133,50 @@ def check_sessions(cluster, node, root, admin):
         until("the stream ends", lambda: next_event(stream, "overview") is None)
 
 
+def check_passwords(cluster, node, admin):
+    def set_password(password):
+        expect(admin.status("POST", "user/set", {**OWN, "X-Vortex-Password": base64.b64encode(password)}, arg="ada") == 200, "the password is set")
+
+    def log_in(credentials, source="127.0.0.1"):
+        connection = http.client.HTTPConnection(node.address, timeout=WAIT_SECONDS, source_address=(source, 0))
+        connection.request("POST", "/_/api/session", None, {"Authorization": b"Login " + base64.b64encode(credentials)})
+        return connection.getresponse()
+
+    cluster.run("user", "create", "ada")
+    set_password(b"password 1")
+    planted = log_in(b"ada:password 1").getheader("Set-Cookie").split(";")[0]
+    expect(node.status("GET", "session", {"Cookie": f"{planted}; {admin.headers['Cookie']}"}) == 403, "a session that another site has added")
+    set_password(b"password 2")
+    expect([log_in(b"ada:password %d" % number).status for number in (1, 2)] == [401, 200], "only the new password is accepted")
+    expect(b"InvalidAccessKeyId" in node.ask("GET", "/docs?AWSAccessKeyId=user:ada&Expires=1&Signature=x").body, "S3 does not tell who exists")
+    begun = time.monotonic()
+    expect(log_in(b"eve:password 2").status == 401 and time.monotonic() - begun > SCRYPT_SECONDS_MIN, "nor does the time of a refusal")
+
+    def is_locked_out():
+        # No user can have this name, so the guesses are fast.
+        for number in range(GUESSES_MAX):
+            log_in(b"?:guess %d" % number, "127.0.0.2")
+        return log_in(b"ada:password 2", "127.0.0.2").status == 503
+
+    until("guessing does not find a password that the node has verified before", is_locked_out)
+    expect(log_in(b"ada:password 2").status == 200, "other addresses can sign in")
+
+
+def check_without_majority(cluster, root):
+    """The first node is stopped."""
+    second, last = (Api(node["http"]) for node in cluster.json("dev", "status")["nodes"][1:])
+    earlier = last.sign_in(root)
+    Api(second.address, earlier.headers).json("DELETE", "session")
+    unverified = last.sign_in(root)
+    cluster.run("dev", "kill", "2")
+    until("the node cannot know of a sign-out", lambda: b"cannot verify the session" in unverified.begin("GET", "overview").read())
+    expect(earlier.begin("GET", "overview").status in (401, 503), "a session that has ended at another node")
+    local = last.sign_in(root)
+    expect(local.json("GET", "overview")["nodes"], "a new session shows the overview")
+    local.json("DELETE", "session")
+    expect(local.status("GET", "overview") == 401, "and can be ended")
+
+
 def check_files(node, admin):
     admin.json("POST", "mkdir", arg="/docs/deep", parents="true")
     script = b"<script>fetch('/_/api/key/list')</script>"
@@ -213,7 +260,9 @@ def main(programs):
         check_trash(admin)
         check_sessions(cluster, node, root, admin)
         check_limited_key(cluster, node, admin)
+        check_passwords(cluster, node, admin)
         check_streams(cluster, node, admin)
+        check_without_majority(cluster, root)
     print("the API of the console works")
 
 

@@ -151,7 +151,7 @@ def limits(cluster, boss):
 
 def ending(cluster, rival):
     cluster.run("tenant", "set", "rival", "--disable", "--files", "1")
-    until("doctor names a full tenant", lambda: b"tenant rival has used" in cluster.run("doctor"))
+    until("doctor names a full tenant", lambda: b"tenant rival has used" in cluster.start("doctor").communicate()[0])
     rival.refused("ls", RIVAL, because="disabled")
     cluster.run("tenant", "set", "rival", "--enable")
     rival.run("ls", RIVAL)

@@ -35,6 +35,7 @@ nlohmann::json account_json(AccountKind kind, const net::AccountReport& account)
   fields["uid"] = account.id;
   fields["home"] = account.home.empty() ? nlohmann::json() : nlohmann::json(account.home);
   fields["disabled"] = account.disabled;
+  fields["provider"] = account.of_provider;
   fields["password"] = account.has_password;
   return fields;
 }
@@ -44,7 +45,9 @@ std::string accounts_table(AccountKind kind, const std::vector<net::AccountRepor
       groups{"NAME", ">GID", "USERS", "RULES"};
   for (const net::AccountReport& each : accounts) {
     const std::string gid = std::to_string(each.gid), members = words_or_dash(each.memberships);
-    const char* sign_in = each.disabled ? "disabled" : each.has_password ? "password" : "keys";
+    const char* sign_in = each.has_password ? "password" : "keys";
+    if (each.of_provider) sign_in = each.has_password ? "provider,password" : "provider";
+    if (each.disabled) sign_in = "disabled";
     groups.row({each.name, gid, members, words_or_dash(each.rules)});
     users.row({each.name, std::to_string(each.id), gid, members, each.home.empty() ? "-" : remote::printable(each.home),
                sign_in, words_or_dash(each.rules)});

@@ -83,6 +83,7 @@ class Doctor {
     check_old_disks();
     check_addresses();
     check_size();
+    for (const net::Problem& each : state_.problems) find(Severity::warning, remote::printable(each.text), each.fix);
     check_placement();
     check_tolerance();
     for (auto check : {diagnose_metadata, diagnose_layout, compare_disks})

@@ -19,6 +19,10 @@ constexpr Duration kLookupPause = milliseconds(100);
 
 Error unknown_key() { return Error(Code::unauthenticated, "this access key is not valid in this cluster"); }
 Error no_session() { return Error(Code::unauthenticated, "sign in, or send an access key as Bearer credentials"); }
+// A site at another port or subdomain can add the cookie of its own session, to receive what the viewer uploads.
+Error several_sessions() {
+  return Error(Code::permission_denied, "the browser has sent several sessions; delete its cookies for this domain");
+}
 
 std::uint64_t wall_ms(WallTime time) { return static_cast<std::uint64_t>(time.time_since_epoch() / milliseconds(1)); }
 
@@ -48,12 +52,17 @@ Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& req
     co_return viewer_with(std::move(key), std::nullopt);
   }
   const std::vector<std::string_view> cookies = cookies_named(request.header("cookie"), cookie_);
-  for (std::size_t i = 0; i < cookies.size() && i < kCookiesTriedMax; ++i) {
+  if (cookies.size() > kCookiesTriedMax) co_return several_sessions();
+  Result<Viewer> found = no_session();
+  for (const std::string_view cookie : cookies) {
     CO_RETURN_IF_ERROR(check_from_console(request));
-    auto viewer = co_await check_cookie(cookies[i], peer);
-    if (!viewer.is(Code::unauthenticated)) co_return viewer;
+    auto viewer = co_await check_cookie(cookie, peer);
+    if (viewer.is(Code::unauthenticated)) continue;
+    if (!viewer.ok()) co_return viewer;
+    if (found.ok()) co_return several_sessions();
+    found = std::move(viewer);
   }
-  co_return no_session();
+  co_return found;
 }
 
 // A derived S3 secret is no password: it must not give more than access to files.
@@ -63,17 +72,24 @@ Task<Result<Viewer>> Authenticator::check_login(std::string_view credentials, st
   const std::string name(gateway::take_until(password, ':'));
   CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await keys_.log_in(name, std::string(password), peer,
                                                                       gateway::KeyClients::DerivedSecrets::refuse));
-  co_return viewer_with(key, std::nullopt);
+  // The password may just have been changed.
+  auto present = co_await keys_.look_up(node::AccessKeyText::id_of(key.secret));
+  co_return viewer_with(std::move(present), std::nullopt);
 }
 
 Task<Result<Viewer>> Authenticator::check_cookie(std::string_view text, std::string peer) {
   const std::optional<SessionToken> session = SessionToken::parse(text);
   if (!session || !node::is_credential_id(session->key)) co_return no_session();
   auto key = co_await keys_.find(session->key, std::move(peer));
-  if (key.ok() && !equal_constant_time(as_bytes(text), as_bytes(session->sign(key->secret)))) co_return no_session();
+  const bool local = local_.contains(session->id);
+  if (key.ok() &&
+      !equal_constant_time(as_bytes(text), as_bytes(session->sign(local ? *local_.find(session->id) : key->secret))))
+    co_return no_session();
   // The session may just have been ended at another node. Without a majority, asking again would only take time.
   if (key.ok() && !key->unconfirmed) key = co_await keys_.look_up(session->key);
-  co_return viewer_with(std::move(key), session);
+  CO_ASSIGN_OR_RETURN(Viewer viewer, viewer_with(std::move(key), session));
+  viewer.local = local;
+  co_return viewer;
 }
 
 Result<Viewer> Authenticator::viewer_with(Result<net::AccessKey> key, std::optional<SessionToken> session) const {
@@ -87,9 +103,11 @@ Result<Viewer> Authenticator::viewer_with(Result<net::AccessKey> key, std::optio
 }
 
 Task<Result<Viewer>> Authenticator::make_certain(Viewer viewer, Duration timeout) {
-  for (const Instant deadline = env_.now() + timeout; viewer.session && viewer.key.unconfirmed;) {
+  for (const Instant deadline = env_.now() + timeout; viewer.session && !viewer.local && viewer.key.unconfirmed;) {
     if (env_.now() >= deadline)
-      co_return Error(Code::busy, "cannot verify the session: the access keys cannot be read now; try again");
+      co_return Error(Code::busy,
+                      "cannot verify the session: the access keys cannot be read now; try again, or reload the page "
+                      "and sign in with a password or key");
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kLookupPause));
     auto key = co_await keys_.look_up(viewer.key_id);
     CO_ASSIGN_OR_RETURN(viewer, viewer_with(std::move(key), viewer.session));
@@ -98,6 +116,7 @@ Task<Result<Viewer>> Authenticator::make_certain(Viewer viewer, Duration timeout
 }
 
 Task<Status> Authenticator::confirm(const Viewer& viewer, std::string peer) {
+  if (viewer.local && !local_.contains(viewer.session->id)) co_return no_session();
   CO_ASSIGN_OR_RETURN(Permit permit, co_await confirming_.acquire(1));
   auto key = co_await keys_.find(viewer.key_id, std::move(peer));
   CO_ASSIGN_OR_RETURN(const Viewer now, viewer_with(std::move(key), viewer.session));
@@ -110,7 +129,7 @@ std::string Authenticator::open_session(const net::AccessKey& key, Duration life
                            .id = env_.random().next(),
                            .sign_outs = dynamic_cast<const node::Rights&>(*key.rights).identity().sign_outs.count,
                            .expires_ms = wall_ms(env_.clock().wall_now() + life)};
-  return token.sign(key.secret);
+  return token.sign(key.unconfirmed ? local_.put(token.id, net::Secret::random(env_.random())) : key.secret);
 }
 
 }  // namespace vnetfs::console

@@ -22,6 +22,7 @@ struct Viewer {
   net::AccessKey key;
   std::shared_ptr<const node::Rights> rights;  // not null
   std::optional<SessionToken> session;         // nothing if the request has the key itself
+  bool local = false;                          // see open_session()
 
   const std::string& tenant() const { return rights->identity().tenant; }
   bool reads_everything() const { return rights->allow(node::Permission::read, "/"); }
@@ -42,7 +43,10 @@ class Authenticator {
   Task<Status> confirm(const Viewer& viewer, std::string peer);
 
   // Returns the value for the cookie.
+  // While the key is unconfirmed, the session is a local one: only this object accepts it, and so knows of its end.
   std::string open_session(const net::AccessKey& key, Duration life);
+  // Returns false if the session is not a local one.
+  bool end_local_session(const Viewer& viewer) { return viewer.local && local_.take(viewer.session->id); }
 
  private:
   // `credentials`: NAME:PASSWORD in base64.
@@ -54,6 +58,8 @@ class Authenticator {
   Env& env_;
   gateway::KeyClients& keys_;
   const std::string cookie_;
+  static constexpr std::size_t kLocalSessionsMax = 1024;
+  LruCache<std::uint64_t, net::Secret> local_{kLocalSessionsMax};  // what their cookies are signed with, by id
   Semaphore confirming_;  // for one task, so that many viewers with one key cause one lookup
 };
 

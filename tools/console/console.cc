@@ -90,6 +90,7 @@ class Console final : public gateway::NodePages {
     if (!sent.ok()) http.close();
   }
 
+  Task<void> watch(net::ReportProblems report) override { return sessions_.watch_provider(std::move(report)); }
   void stop() override { reports_.stop(); }
 
  private:
@@ -99,16 +100,15 @@ class Console final : public gateway::NodePages {
     if (!viewer.ok()) co_return error_reply(viewer.error());
     http.set_authenticated(net::share_of(viewer->rights.get(), viewer->key_id), viewer->rights->administrator());
     http.set_user(viewer->key_id);
+    const std::string route = http.request().method + " " + name;
+    if (route != "DELETE session") viewer = co_await authenticator_.make_certain(std::move(*viewer), kApiTimeout);
+    if (!viewer.ok()) co_return error_reply(viewer.error());
     if (name == "session") co_return co_await sessions_.session(http.request(), *viewer);
     if (!viewer->tenant().empty() && !is_for_tenants(name))
       co_return error_reply(Error(Code::permission_denied, "the users of a tenant cannot see or manage the cluster"));
-    const std::string route = http.request().method + " " + name;
     if (route == "GET overview") co_return co_await reports_.overview(*viewer);
     if (route == "GET history") co_return co_await reports_.history(*viewer, http.request().parameter("day"));
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
-    // The reports above must work without a majority, too.
-    viewer = co_await authenticator_.make_certain(std::move(*viewer), kApiTimeout);
-    if (!viewer.ok()) co_return error_reply(viewer.error());
     const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
     if (!client.ok()) co_return error_reply(client.error());
     ApiRequest request{http, http.request(), *viewer, (*client)->parts};

@@ -17,6 +17,7 @@ namespace {
 // Clients need no credentials to make the node ask the provider.
 constexpr Duration kDiscoveryInterval = seconds(2);
 constexpr std::size_t kSignInsAtOnce = 32;
+constexpr Duration kProbeInterval = seconds(60), kSuspectInterval = seconds(5);
 
 std::string form_value(std::string_view text) { return gateway::uri_encode(text, gateway::Slashes::encode); }
 
@@ -53,8 +54,41 @@ Task<Result<std::string>> OidcClient::read_discovery() {
 
 Task<Result<nlohmann::json>> OidcClient::discover() {
   SharedReport::Read read = [this] { return read_discovery(); };
-  CO_ASSIGN_OR_RETURN(const SharedReport::Text text, co_await discovery_.get(std::move(read)));
-  co_return parse_object(*text);
+  const auto text = co_await discovery_.get(std::move(read));
+  if (text.ok()) co_return parse_object(**text);
+  suspect_ = true;
+  co_return text.error();
+}
+
+// Any client can make a sign-in fail, so only the node's own requests decide what is reported.
+Task<Status> OidcClient::probe() {
+  CO_ASSIGN_OR_RETURN(const std::string text, co_await read_discovery());
+  const nlohmann::json provider = parse_object(text);
+  const WebRequest for_keys{text_in(provider, "jwks_uri")};
+  CO_RETURN_IF_ERROR(co_await fetch_json(env_, *options_.trusted, for_keys));
+  // The provider checks the client before it refuses the code. It may log that, so this is not done regularly.
+  if (!suspect_) co_return Status();
+  gateway::HttpRequest invented;
+  invented.query.push_back({"code", "vortex-probe"});
+  const WebRequest for_tokens = token_request(provider, invented, new_attempt());
+  const auto tokens = co_await fetch_json(env_, *options_.trusted, for_tokens);
+  co_return tokens.ok() || tokens.is(Code::unauthenticated) ? Status() : tokens.error();
+}
+
+Task<void> OidcClient::watch(Address node, net::ReportProblems report) {
+  for (Instant due = env_.now(); !options_.issuer.empty();) {
+    Status done = co_await sleep_for(env_, kSuspectInterval);
+    if (done.ok() && !suspect_ && env_.now() < due) continue;
+    if (done.ok()) done = co_await probe();
+    if (done.is(Code::cancelled)) co_return;
+    due = env_.now() + kProbeInterval;
+    suspect_ = !done.ok();
+    std::vector<net::Problem> problems;
+    if (suspect_)
+      problems.push_back({"sign-in by OpenID Connect fails: " + std::string(done.error().message()),
+                          "check the provider, and the settings oidc-* of the node at " + node.to_string()});
+    report(std::move(problems));
+  }
 }
 
 Task<Result<std::string>> OidcClient::authorization_url(const gateway::HttpRequest& request, std::string attempt) {
@@ -129,6 +163,7 @@ Task<Result<node::ProviderUser>> OidcClient::finish(const gateway::HttpRequest& 
   const auto place = finishing_.insert(peer);
   const auto claims = co_await read_claims(request, attempt);
   finishing_.erase(place);
+  if (claims.is(Code::unreachable)) suspect_ = true;
   if (!claims.ok()) co_return claims.error();
   node::ProviderUser person{.subject = sha256(as_bytes(options_.issuer + " " + text_in(*claims, "sub"))),
                             .name = text_in(*claims, options_.user_claim),

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 
+#include "net/messages/problem.h"
 #include "node/gateway/http/http_message.h"
 #include "node/model/access/sign_in.h"
 #include "tools/console/oidc_options.h"
@@ -26,8 +27,11 @@ class OidcClient {
   Task<Result<std::string>> authorization_url(const gateway::HttpRequest& request, std::string attempt);
   // `request` has the parameters with which the browser came back. `peer`: the client's host.
   Task<Result<node::ProviderUser>> finish(const gateway::HttpRequest& request, std::string attempt, std::string peer);
+  // Reports whether this `node` can use the provider, if there is one. Runs until it is cancelled.
+  Task<void> watch(Address node, net::ReportProblems report);
 
  private:
+  Task<Status> probe();
   std::string derive(const char* purpose, const std::string& attempt) const;
   Task<Result<nlohmann::json>> discover();
   Task<Result<std::string>> read_discovery();
@@ -38,6 +42,7 @@ class OidcClient {
   Env& env_;
   const OidcOptions options_;
   SharedReport discovery_;
+  bool suspect_ = true;                   // no probe has succeeded since the start, or since the last failure
   std::multiset<std::string> finishing_;  // the hosts of the clients
 };
 

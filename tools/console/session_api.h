@@ -14,6 +14,7 @@ class SessionApi {
   Task<gateway::Reply> session(const gateway::HttpRequest& request, const Viewer& viewer);
   // Needs no credentials. GET names the provider, POST begins a sign-in, and PUT finishes it.
   Task<gateway::Reply> provider(const gateway::HttpRequest& request, std::string peer);
+  Task<void> watch_provider(net::ReportProblems report) { return oidc_.watch(options_.address, std::move(report)); }
 
  private:
   Task<Result<gateway::Reply>> begin(const gateway::HttpRequest& request);

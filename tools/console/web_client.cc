@@ -73,7 +73,9 @@ Task<Result<nlohmann::json>> fetch_json(Env& env, const gateway::TlsCertificate&
   if (!response.ok()) co_return Error(Code::unreachable, failed + std::string(response.error().message()));
   nlohmann::json object = parse_object(response->text);
   if (response->status == 200 && object.is_object()) co_return object;
-  if (const std::string code = oauth_error_code(text_in(object, "error")); !code.empty() && response->status < 500)
+  const std::string code = oauth_error_code(text_in(object, "error"));
+  if (code == "invalid_client" || code == "unauthorized_client") co_return Error(Code::unreachable, failed + code);
+  if (!code.empty() && response->status < 500)
     co_return Error(Code::unauthenticated, "the identity provider has refused the sign-in: " + code);
   co_return Error(Code::unreachable, failed + "unexpected response with status " + std::to_string(response->status));
 }

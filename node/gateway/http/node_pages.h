@@ -7,6 +7,7 @@
 
 #include "base/env.h"
 #include "net/credentials.h"
+#include "net/messages/problem.h"
 #include "node/model/access/sign_in.h"
 
 namespace vnetfs::gateway {
@@ -22,6 +23,8 @@ class NodePages {
   virtual ~NodePages() = default;
   // Answers the current request. `page`: its path without "/_/".
   virtual Task<void> serve(HttpConnection& http, std::string page) = 0;
+  // Looks for problems until it is cancelled.
+  virtual Task<void> watch(net::ReportProblems report) = 0;
   // The server is about to stop: responses that would never end must end now.
   virtual void stop() = 0;
 };

@@ -30,6 +30,11 @@ struct BucketSettings {
   node::PublicGrants public_grants() const {
     return node::PublicGrants(access && access->record.directory == directory.id);
   }
+  // Whether clients must not learn of the bucket, or of its CORS rules, before they have proven rights for it.
+  bool is_concealed(const std::string& bucket) const {
+    return !node::tenant_of_path("/" + bucket).empty() &&
+           !(public_grants() == node::PublicGrants::yes && access->is_public());
+  }
 };
 
 class BucketCache {

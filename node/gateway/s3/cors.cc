@@ -117,4 +117,9 @@ HttpFields cors_answer(const std::vector<CorsRule>& rules, const CorsQuestion& q
   return fields;
 }
 
+HttpFields cors_answer_for_all(const CorsQuestion& question) {
+  const CorsRule all{.origins = {"*"}, .methods = {kCorsMethods.begin(), kCorsMethods.end()}, .headers = {"*"}};
+  return cors_answer({all}, question);
+}
+
 }  // namespace vnetfs::gateway

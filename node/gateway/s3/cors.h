@@ -35,5 +35,7 @@ struct CorsQuestion {
 std::optional<CorsQuestion> cors_question(const HttpRequest& request);
 // The headers of the response by the first rule that allows the request; empty if there is none.
 HttpFields cors_answer(const std::vector<CorsRule>& rules, const CorsQuestion& question);
+// For a preflight: permits to send any request, without cookies or remembered passwords, but not to read its response.
+HttpFields cors_answer_for_all(const CorsQuestion& question);
 
 }  // namespace vnetfs::gateway

@@ -271,7 +271,10 @@ Task<Result<Versioning>> LifecycleManager::confirm(Visit& visit) {
 
 Task<Status> LifecycleManager::visit(std::string bucket) {
   Visit visit{.bucket = std::move(bucket)};
-  CO_ASSIGN_OR_RETURN(visit.settings, co_await buckets_.find(visit.bucket));
+  auto settings = co_await buckets_.find(visit.bucket);
+  // A symbolic link that must not be followed has no rules.
+  if (settings.is(Code::permission_denied)) co_return Status();
+  CO_ASSIGN_OR_RETURN(visit.settings, std::move(settings));
   const node::Inode& directory = visit.settings->directory;
   const auto now = static_cast<std::uint64_t>(env_.clock().wall_now().time_since_epoch().count());
   // The first pass waits as long as any other, which leaves time to correct the rules.
@@ -284,12 +287,15 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   const LifecycleText text = split_lifecycle(lifecycle_in(directory));
   const std::string id(text.key);
   auto key = co_await keys_.find(id, "lifecycle of " + visit.bucket);
-  if (key.is(Code::not_found))
-    co_return Error(Code::unauthenticated, "the key that set them is revoked; set them again");
+  if (key.is(Code::not_found)) co_return Error(Code::unauthenticated, "their key is revoked");
   if (!key.ok()) co_return key.error();
   const std::string genuine = join_lifecycle(id, key->secret, directory.id, text.xml);
   if (!equal_constant_time(as_bytes(genuine), as_bytes(lifecycle_in(directory))))
-    co_return Error(Code::unauthenticated, "they were not set over S3 for this bucket; set them again");
+    co_return Error(Code::unauthenticated, "they were not set over S3 for this bucket");
+  const node::Rights& rights = rights_of(*key).own();
+  if (key->expired) co_return Error(Code::unauthenticated, "their key has expired, or its user or tenant is disabled");
+  if (!rights.allow(node::Permission::manage, "/" + visit.bucket))
+    co_return Error(Code::permission_denied, "their author has lost the right m for the bucket");
   // As with AWS, the policy of the bucket does not apply to its lifecycle rules.
   CO_ASSIGN_OR_RETURN(visit.client, co_await client_for(keys_, id, *key, visit.settings->access != nullptr, 0));
   CO_RETURN_IF_ERROR(co_await record_pass(visit, directory));
@@ -319,13 +325,18 @@ Task<Status> LifecycleManager::visit_all(std::string directory) {
       // Another gateway was first, or the rules have changed.
       if (visited.ok() || visited.is(Code::precondition_failed)) continue;
       failures_.add();
+      if ((visited.is(Code::unauthenticated) || visited.is(Code::permission_denied)) &&
+          problems_.size() < net::kProblemsMax)
+        problems_.push_back(
+            {"the lifecycle rules of " + path + " are not applied: " + std::string(visited.error().message()),
+             "set them again, or remove them, with a key that has the rights rwm for the bucket"});
       env_.log().warn("http", "cannot apply the lifecycle rules of a bucket", Field("bucket", bucket),
                       Field("error", visited.error()));
     }
   }
 }
 
-Task<void> LifecycleManager::run() {
+Task<void> LifecycleManager::run(net::ReportProblems report) {
   if (day_ != kDay) env_.log().warn("http", "lifecycle rules expire objects early", Field("day", day_));
   Status status;
   while (!status.is(Code::cancelled)) {
@@ -333,6 +344,8 @@ Task<void> LifecycleManager::run() {
     const auto spread = static_cast<std::uint64_t>((2 * period_ / kLooksInPeriod).count());
     status = co_await sleep_for(env_, Duration(static_cast<std::int64_t>(env_.random().next() % spread)));
     if (status.ok()) status = co_await visit_all("/");
+    if (status.ok()) report(problems_);
+    problems_.clear();
   }
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/metrics.h"
+#include "net/messages/problem.h"
 #include "node/gateway/http/key_clients.h"
 #include "node/gateway/s3/bucket_cache.h"
 
@@ -17,8 +18,8 @@ class LifecycleManager {
   using ListNames = std::function<Task<Result<std::vector<std::string>>>(std::string directory, std::string after)>;
   // The arguments must outlive it. `day`: the length of one, which is shorter in tests.
   LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListNames list, Duration day);
-  // Until it is cancelled.
-  Task<void> run();
+  // Until it is cancelled. Reports the buckets whose rules have lost their key or its rights.
+  Task<void> run(net::ReportProblems report);
 
  private:
   struct Visit;
@@ -36,6 +37,7 @@ class LifecycleManager {
   const ListNames list_;
   const Duration day_, period_;
   Counter& failures_;
+  std::vector<net::Problem> problems_;  // of the present round
 };
 
 }  // namespace vnetfs::gateway

@@ -30,6 +30,7 @@ struct S3Request {
   HttpConnection& http;
   const HttpRequest& head;
   node::ClientParts& client;  // with the rights of the key that signed the request
+  KeyClients& keys;
   TransferLimits& limits;
   BucketCache& buckets;
   SyncMetadata& sync_metadata;

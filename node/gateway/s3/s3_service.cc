@@ -71,6 +71,17 @@ Task<Reply> prepare_request(S3Request& request, const HttpRequest& headers, bool
   co_return Reply();
 }
 
+// The preflight has permitted everything. What a policy grants to a network is not for any page that is read there.
+Reply apply_concealed_cors(HttpConnection& http, const std::string& bucket, const BucketSettings& settings,
+                           Verdict verdict) {
+  const auto question = cors_question(http.request());
+  if (!question || !settings.is_concealed(bucket)) return Reply();
+  HttpFields permission = cors_answer(settings.cors, *question);
+  if (permission.empty() && verdict == Verdict::as_anonymous) return refuse(s3::kAccessDenied);
+  http.add_response_headers(std::move(permission));
+  return Reply();
+}
+
 Reply refuse_bucket_name(bool creates) {
   return creates ? refuse(s3::kInvalidBucketName, "this name is reserved, or cannot be that of a bucket")
                  : refuse(s3::kNoSuchBucket);
@@ -84,6 +95,7 @@ struct S3Service::Call {
   ObjectName name;
   Operation operation;
   Handler handler = operation;
+  bool of_website = false;
   std::string signer;
   std::optional<net::AccessKey> key;  // nothing without credentials
   std::string bucket;
@@ -131,10 +143,13 @@ Task<Reply> S3Service::perform(Call call) {
     authorization.add(std::move(act), std::move(settings));
   }
   const Verdict verdict = authorization.decide(call.key);
+  const bool knows_bucket = rights && rights->allow_traversal("/" + call.bucket);
+  const bool of_tenant = rights && !call.key->expired && tenant == node::tenant_of_path("/" + call.bucket);
+  if (!call.of_website && (knows_bucket || of_tenant || verdict == Verdict::as_anonymous))
+    CO_RETURN_IF_REFUSED(apply_concealed_cors(call.http, call.bucket, *authorization.settings(), verdict));
   if (verdict == Verdict::as_key) co_return co_await run(call, authorization, limits_);
   if (verdict == Verdict::as_anonymous) co_return co_await run_anonymously(call, authorization);
   if (verdict == Verdict::denied) denials_.add();
-  const bool knows_bucket = rights && rights->allow_traversal("/" + call.bucket);
   if (verdict == Verdict::denied && knows_bucket)
     co_return refuse(s3::kAccessDenied, "the bucket policy denies this request");
   co_return refuse(s3::kAccessDenied);
@@ -154,6 +169,7 @@ Task<Reply> S3Service::run(Call& call, const Authorization& authorization, Trans
   S3Request request{.http = http,
                     .head = http.request(),
                     .client = client->parts,
+                    .keys = keys_,
                     .limits = limits,
                     .buckets = buckets_,
                     .sync_metadata = sync_metadata_,
@@ -276,7 +292,8 @@ Task<void> S3Service::serve_website(HttpConnection& http, WebsiteAddress address
   // The query belongs to the page, and must not select versions.
   const HttpRequest headers{.method = "GET", .headers = http.request().headers};
   WithPublicObject with_object = [&](std::string key, Handler handler) {
-    return perform(Call{http, headers, ObjectName{address.bucket, std::move(key)}, get_object, std::move(handler)});
+    return perform(
+        Call{http, headers, ObjectName{address.bucket, std::move(key)}, get_object, std::move(handler), true});
   };
   Reply reply = co_await answer_website(http, buckets_, address, std::move(with_object));
   co_await send(http, std::move(reply));

@@ -124,10 +124,23 @@ Task<Reply> put_cors(S3Request& request, ObjectFile bucket, std::string text) {
   co_return co_await set_attribute_of(request, std::move(bucket), kCorsAttribute, std::move(xml), 200);
 }
 
+// Rules belong to the user, and outlast sessions and passwords. A key with rules of its own must keep limiting them.
+Task<Result<net::AccessKey>> key_for_lifecycle(S3Request& request) {
+  const node::KeyIdentity& author = request.rights()->identity();
+  if (!author.stands_for_user()) co_return request.access;
+  const auto existing = co_await request.keys.look_up(node::lifecycle_key_name(author.user));
+  if (!existing.is(Code::not_found)) co_return existing;
+  net::ChangeAccountRequest add{.name = author.user};
+  add.change.adds_lifecycle_key = true;
+  CO_RETURN_IF_ERROR(co_await request.client.session.ask<net::ChangeAccount>(add, request.client.timeout));
+  co_return co_await request.keys.look_up(node::lifecycle_key_name(author.user));
+}
+
 Task<Reply> put_lifecycle(S3Request& request, ObjectFile bucket, std::string text) {
   auto rules = read_lifecycle_rules(text);
   if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidArgument);
-  std::string value = join_lifecycle(request.signer, request.access.secret, bucket.inode.id, lifecycle_xml(*rules));
+  CO_ASSIGN_OR_EXPLAIN(const auto key, co_await key_for_lifecycle(request), s3::kAccessDenied);
+  std::string value = join_lifecycle(rights_of(key).identity().key, key.secret, bucket.inode.id, lifecycle_xml(*rules));
   if (value.size() > kLifecycleTextMax) co_return refuse(s3::kEntityTooLarge);
   co_return co_await set_attribute_of(request, std::move(bucket), kLifecycleAttribute, std::move(value), 200);
 }

@@ -1,5 +1,7 @@
 #include "node/gateway/s3/website.h"
 
+#include <algorithm>
+
 #include "node/gateway/http/uri.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -79,7 +81,8 @@ Task<Reply> answer_website(HttpConnection& http, BucketCache& buckets, WebsiteAd
   if (request.path == site.root) co_return redirect_to(page_path(site, std::string()), 302);
   CO_ASSIGN_OR_EXPLAIN(const auto bucket, co_await buckets.find(bucket_named(site.bucket, "")), kNoWebsite);
   const auto rules = read_website_rules(text_in(bucket->directory.attributes.xattrs, kWebsiteAttribute));
-  if (!rules.ok() || bucket->public_grants() == node::PublicGrants::no || !bucket->access->public_key)
+  if (!rules.ok() || bucket->public_grants() == node::PublicGrants::no || !bucket->access->public_key ||
+      std::ranges::none_of(bucket->access->statements, &node::PolicyStatement::allows_everyone))
     co_return refuse(kNoWebsite);
   if (const auto question = cors_question(request)) http.add_response_headers(cors_answer(bucket->cors, *question));
   const std::string key = request.path.substr(site.root.size() + 1);

@@ -240,6 +240,22 @@ void AccessChanges::set_password(const std::string& user, const std::optional<Wr
   records_.keys[id] = std::move(key);
 }
 
+Status AccessChanges::add_lifecycle_key(const std::string& user) {
+  if (!manages(caller_, user)) return not_managed_by(caller_, user);
+  if (!records_.users.contains(user)) return no_such_account(net::AccountKind::user, user);
+  KeyRecord key{.secret = net::Secret::random(random_),
+                .label = "lifecycle rules",
+                .created_ns = now_ns_,
+                .handle_secret = random_.id(),
+                .user = user};
+  key.login.name = lifecycle_key_name(user);
+  auto same = [&key](const auto& other) { return other.second.login.name == key.login.name; };
+  if (std::ranges::any_of(records_.keys, same)) return Status();
+  ASSIGN_OR_RETURN(key.rules.emplace_back(), parse_access_rule("rwm:" + tenant_root(tenant_of_account(user))));
+  records_.keys[AccessKeyText::id_of(key.secret)] = key;
+  return check_size_of(tenant_of_account(user));
+}
+
 Status AccessChanges::apply(const net::ChangeAccountRequest& request, AccountRecord& account) {
   const net::AccountChange& change = request.change;
   account.disabled = request.kind != net::AccountKind::group && change.disabled.value_or(account.disabled);
@@ -290,6 +306,7 @@ void AccessChanges::remove_account(net::AccountKind kind, const std::string& nam
 
 Status AccessChanges::change_account(const net::ChangeAccountRequest& request) {
   const net::AccountChange& change = request.change;
+  if (change.adds_lifecycle_key) return add_lifecycle_key(request.name);
   const bool only_password = request.kind == net::AccountKind::user && request.action == net::AccountAction::set &&
                              !change.id && !change.rules && !change.groups && !change.home && !change.disabled;
   // With a password, a key would outlive its expiry.

@@ -58,6 +58,7 @@ class AccessChanges {
   Status set_id(const net::ChangeAccountRequest& request, AccountRecord& account);
   Status set_groups(const net::ChangeAccountRequest& request, AccountRecord& user) const;
   void set_password(const std::string& user, const std::optional<WrappedKey>& password);
+  Status add_lifecycle_key(const std::string& user);
   void remove_account(net::AccountKind kind, const std::string& name);
 
   AccessRecords& records_;

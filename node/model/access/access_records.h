@@ -53,6 +53,8 @@ struct AccountRecord {
 // The name of the login with which a user signs in. No other login can have it.
 inline constexpr std::string_view kSignInPrefix = "user:";
 inline std::string sign_in_name(std::string_view user) { return std::string(kSignInPrefix).append(user); }
+// The same for the key with which the user's lifecycle rules run. It does not expire, so no client gets its secrets.
+inline std::string lifecycle_key_name(const std::string& user) { return "rule:" + user; }
 // As AccessKeyText::id_of() and JoinToken::id_of() make them.
 bool is_credential_id(std::string_view name);
 

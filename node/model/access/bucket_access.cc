@@ -72,6 +72,16 @@ Rights rights_of_author(const AccessRecords& records, const AuthoredText& text, 
   return static_cast<const Rights&>(*records.resolve(key, now_ns).rights);
 }
 
+bool exceeds(const PolicyStatement& statement, ActionSet grantable) {
+  return !statement.denies && (statement.actions & ~actions_that_need('a') & ~grantable) != 0;
+}
+
+net::Problem lost_author(const std::string& what, const AuthoredText& text) {
+  const std::string author = text.user.empty() ? "key " + text.key : "user " + text.user;
+  return {what + " grants less than it says: its author, the " + author + ", has lost rights for the bucket",
+          "set it again, or remove it, with a key that has the rights rwm for the bucket"};
+}
+
 // The rules of a user's key limit all that the user may do.
 std::vector<AccessRule> within_key(const KeyIdentity* who, std::vector<AccessRule> rules) {
   return who && !who->user.empty() && !who->rules.empty() ? common_rules(who->rules, rules) : rules;
@@ -82,7 +92,7 @@ Result<AuthoredText> authored(const Rights& caller, const std::string& bucket, c
   for (const PolicyStatement& each : statements) {
     if (blocks_public && each.is_public())
       return Error(Code::permission_denied, "the public access block of the bucket forbids to make it public");
-    if (!each.denies && (each.actions & ~actions_that_need('a') & ~grantable_with(caller.own(), bucket)) != 0)
+    if (exceeds(each, grantable_with(caller.own(), bucket)))
       return Error(Code::permission_denied,
                    "granting access requires the right r for the bucket, and w to permit changes");
   }
@@ -139,9 +149,12 @@ bool allow_each(const Rights& rights, std::uint8_t permissions, std::string_view
 
 BucketAccess::BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns)
     : path(bucket), record(records.buckets.at(bucket)) {
-  auto add = [&](std::vector<PolicyStatement> all, const AuthoredText& source, bool without_public) {
+  const auto tenant = records.tenants.find(std::string(tenant_of_path(path)));
+  const bool disabled = tenant != records.tenants.end() && tenant->second.disabled;
+  auto add = [&](const char* what, std::vector<PolicyStatement> all, const AuthoredText& source, bool without_public) {
     const ActionSet grantable = grantable_with(rights_of_author(records, source, now_ns), path);
     for (PolicyStatement& each : all) {
+      if (!disabled && exceeds(each, grantable)) problem = lost_author(what + path, source);
       if (!each.denies) each.actions &= grantable;
       if (each.actions != 0 && !(without_public && each.is_public())) statements.push_back(std::move(each));
     }
@@ -150,8 +163,9 @@ BucketAccess::BucketAccess(const AccessRecords& records, const std::string& buck
   const auto key = records.keys.find(record.public_key);
   if (key != records.keys.end()) public_key = records.resolve(key->second, now_ns);
   if (public_key && public_key->expired) public_key.reset();
-  add(statements_of_policy(record.policy.text, path), record.policy, block.restrict_buckets || !public_key);
-  add(statements_of_acl(record.acl.text), record.acl, block.ignore_acls || !public_key);
+  add("the policy of ", statements_of_policy(record.policy.text, path), record.policy,
+      block.restrict_buckets || !public_key);
+  add("the access control list of ", statements_of_acl(record.acl.text), record.acl, block.ignore_acls || !public_key);
 }
 
 Applies BucketAccess::denies(PolicyQuestion question) const {

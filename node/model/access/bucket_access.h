@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/random.h"
+#include "net/messages/problem.h"
 #include "node/model/access/access_records.h"
 #include "node/model/access/policy_statement.h"
 
@@ -25,6 +26,7 @@ struct BucketAccess {
   BucketRecord record;
   std::vector<PolicyStatement> statements;
   std::optional<net::AccessKey> public_key;  // nothing if it was revoked
+  std::optional<net::Problem> problem;       // an author may no longer grant all that it has granted
 
   BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns);
 

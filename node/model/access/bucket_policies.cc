@@ -35,6 +35,13 @@ const BucketAccess* BucketPolicies::find(std::string_view bucket) const {
   return found == buckets_.end() ? nullptr : found->second.get();
 }
 
+std::vector<net::Problem> BucketPolicies::problems() const {
+  std::vector<net::Problem> found;
+  for (const auto& each : buckets_)
+    if (each.second->problem && found.size() < net::kProblemsMax) found.push_back(*each.second->problem);
+  return found;
+}
+
 std::string BucketPolicies::user_with(std::uint32_t uid, std::string_view tenant) const {
   const auto found = users_.find({std::string(tenant), uid});
   return found != users_.end() ? found->second : std::string();

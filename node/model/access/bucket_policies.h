@@ -28,6 +28,7 @@ class BucketPolicies {
   dht::Version version() const { return version_; }
   // Null if nothing is set for the bucket with this path.
   const BucketAccess* find(std::string_view bucket) const;
+  std::vector<net::Problem> problems() const;
   // The name of the tenant's user with this id; empty if there is none.
   std::string user_with(std::uint32_t uid, std::string_view tenant) const;
   // `key`: as AccessRecords::resolve() returns it. `credential`: its id, or that of a GatewayCredential for it.

@@ -27,6 +27,7 @@ Task<Status> KeyMonitor::check(std::string spared) {
   CO_ASSIGN_OR_RETURN(AccessRecords current, co_await registry_.read_all(kKeyLookupTimeout));
   const std::int64_t now = registry_.wall_now();
   const SharedPolicies policies = registry_.renew_policies(current);
+  if (report_) report_(policies->problems());
   for (const std::string& id : here) {
     const auto found = current.keys.find(GatewayCredential::key_of(id));
     Result<net::AccessKey> key = Code::not_found;

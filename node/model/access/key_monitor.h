@@ -9,6 +9,7 @@
 #include "base/env.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
+#include "net/messages/problem.h"
 #include "node/model/access/access_registry.h"
 #include "node/model/access/known_keys.h"
 
@@ -40,6 +41,8 @@ class KeyMonitor {
         checking_(env.loop(), 1),
         tasks_(env.loop()) {}
 
+  // Each check reports the bucket policies that are not in force.
+  void report_to(net::ReportProblems report) { report_ = std::move(report); }
   void start() {
     tasks_.spawn(run());
     tasks_.spawn(confirm());
@@ -60,6 +63,7 @@ class KeyMonitor {
   AccessRegistry& registry_;
   KnownKeys& known_;
   ConnectedKeys& connected_;
+  net::ReportProblems report_;  // may be empty
   std::optional<Instant> due_;  // of a check before the regular one
   Semaphore checking_;          // for one task, so that older rights do not replace newer ones
   TaskGroup tasks_;

@@ -164,6 +164,11 @@ Status StatementReader::read_principals(const PolicyJson& value, PolicyStatement
     const bool named =
         cut_prefix(rest, "user/") || cut_prefix(rest, "group/") ||
         (cut_prefix(rest, "key/") && rest.size() == 32 && rest.find_first_not_of("0123456789abcdef") == rest.npos);
+    if (named && rest.find('/') != rest.npos)
+      return wrong_policy("the principal " + text +
+                          " has a slash in its name; a policy names only users and groups of the bucket's tenant, "
+                          "without the tenant, as in arn:aws:iam:::" +
+                          name.substr(0, name.find('/')) + rest.substr(rest.rfind('/')));
     if (text != "*" && (!arn || !(named || name == "root") || rest.empty() || rest.find_first_of("*?/:") != rest.npos))
       return wrong_policy("the principal " + text +
                           " is neither * nor arn:aws:iam::: with user/NAME, group/NAME, key/ID or root");

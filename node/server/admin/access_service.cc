@@ -29,6 +29,7 @@ net::AccountReport account_report(const AccessRecords& records, net::AccountKind
   report.bytes_per_s = account.bytes_per_s;
   if (kind == net::AccountKind::user) {
     auto signs_in = [&name](const auto& key) { return key.second.password && key.second.user == name; };
+    report.of_provider = account.provider.has_value();
     report.has_password = std::ranges::any_of(records.keys, signs_in);
     return report;
   }
@@ -82,6 +83,7 @@ Task<Result<net::ListKeysResponse>> AccessService::answer(Rights caller, net::Li
     response.keys.push_back({id, key.label, to_strings(key.rules), key.created_ns, key.user, key.expires_ns});
     // The secret of another key would outlive the caller's.
     if (!request.only || (!AccessChanges::administers(caller, key.user) && caller.identity().expires_ns != 0)) continue;
+    if (key.login.name == lifecycle_key_name(key.user)) continue;
     response.s3_secret = s3_secret_of(records.resolve(key, 0));
     response.s3_id = key.login.name.empty() ? id : key.login.name;
   }

@@ -59,6 +59,7 @@ void limit(net::StatusReport& report) {
     return std::ranges::find(kNodeEvents, event.kind) == kNodeEvents.end();
   });
   report.ledger = net::LedgerReport();
+  report.problems.clear();
   report.metrics = limited_metrics(report.metrics);
 }
 

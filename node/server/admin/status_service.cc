@@ -25,6 +25,13 @@ void drop_known_events(const std::vector<net::EventReport>& known, std::vector<n
   }
 }
 
+void add_problems(net::StatusReport& all, const std::vector<net::Problem>& more) {
+  for (const net::Problem& problem : more)
+    if (all.problems.size() < net::kProblemsMax &&
+        std::ranges::count(all.problems, problem.text, &net::Problem::text) == 0)
+      all.problems.push_back(problem);
+}
+
 void add_report(net::StatusReport& all, net::StatusReport one, std::size_t events_max) {
   auto append = [](auto& to, auto& from) { std::ranges::move(from, std::back_inserter(to)); };
   append(all.nodes, one.nodes);
@@ -48,6 +55,7 @@ void add_report(net::StatusReport& all, net::StatusReport one, std::size_t event
   all.ledger.partitions_full += one.ledger.partitions_full;
   all.ledger.stalled_s = std::max(all.ledger.stalled_s, one.ledger.stalled_s);
   if (all.ledger.failure.empty()) all.ledger.failure = std::move(one.ledger.failure);
+  add_problems(all, one.problems);
   add_history(all.history, one.history);
 }
 
@@ -64,6 +72,9 @@ StatusService::StatusService(Env& env, net::Dispatcher& dispatcher, dht::Members
     : env_(env), membership_(membership) {
   dispatcher.on<net::ReportStatus>(&StatusService::report, this);
   provide(net::status::kMetrics, [this](auto& report) { report.metrics = prometheus_text(env_.metrics()); });
+  provide(net::status::kMaintenance, [this](auto& report) {
+    for (const auto& source : problems_) add_problems(report, source.second);
+  });
 }
 
 Task<void> StatusService::ask_others(net::ReportStatusRequest request, Instant deadline, net::StatusReport& others) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include "dht/cluster/membership.h"
 #include "net/messages/status.h"
 
@@ -16,6 +17,9 @@ class StatusService {
   void provide(std::uint32_t section, std::function<void(net::StatusReport&)> fill) {
     sections_.emplace_back(section, std::move(fill));
   }
+  net::ReportProblems problems_of(const std::string& source) {
+    return [&known = problems_[source]](std::vector<net::Problem> now) { known = std::move(now); };
+  }
   // The section that takes time. Set before the first request.
   std::function<Task<net::ReplicationReport>()> count_replication;
 
@@ -26,6 +30,7 @@ class StatusService {
   Env& env_;
   dht::Membership& membership_;
   std::vector<std::pair<std::uint32_t, std::function<void(net::StatusReport&)>>> sections_;
+  std::map<std::string, std::vector<net::Problem>> problems_;
 };
 
 }  // namespace vnetfs::node

@@ -71,7 +71,7 @@ export const changePassword = () => dialog({
 function section(kind, title, explanation, accounts, reload) {
   const row = account => html`<tr>
     <th scope="row">${account.name} ${account.disabled ? html`<span class="pill warning">disabled</span>` : nothing}<br>
-      <small>id ${account.uid ?? account.gid}</small></th>
+      <small>id ${account.uid ?? account.gid}${account.provider ? ' · OpenID Connect' : ''}</small></th>
     <td>${[...(account.home ? [`rw:${account.home}`] : []), ...account.rules].map(ruleChip)}</td>
     <td class="wide">${(account.groups ?? account.users).join(', ')}</td>
     <td class="buttons">

@@ -1,8 +1,7 @@
 // The settings of a bucket, by their parameter in S3. `summary` and `fields` get the response ({} without the setting),
 // and `body` also the data of the form. An empty body deletes the setting.
-import {html, nothing} from './lib/lit-html.js';
+import {html} from './lib/lit-html.js';
 import {textOf, toXml} from './s3.js';
-import {state} from './state.js';
 import {counted, lastName} from './text.js';
 import {checkbox, field, select} from './widgets.js';
 
@@ -72,8 +71,7 @@ export const SETTINGS = {
       <h3>Add a rule</h3>${field('Prefix', 'prefix', '', 'all keys')}
       <div class="row">${days('Days for objects', 'current')}${days('Days for earlier versions', 'earlier')}
         ${days('Days for unfinished uploads', 'uploads')}</div>
-      <small>The rules run with the key of your session. Save them again if it is revoked or has expired${
-        state.session.user ? ', or after you change your password' : nothing}.</small>`,
+      <small>The rules run with your rights, and stop if you lose them.</small>`,
     body: lifecycleBody,
   },
   'object-lock': {
