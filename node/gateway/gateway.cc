@@ -9,6 +9,9 @@ namespace vnetfs::gateway {
 
 namespace {
 
+constexpr Duration kClockFollowedEvery = seconds(2);
+
+Task<Result<WallTime>> wall_time_of(Env& env) { co_return env.clock().wall_now(); }
 Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.requires_encryption(); }
 
 }  // namespace
@@ -82,8 +85,20 @@ net::ReportProblems Gateway::problems_of(const std::string& source) {
   return [=, this](std::vector<net::Problem> now) { post_to_node([=, this] { node_.problems_of(source)(now); }); };
 }
 
+Task<void> Gateway::follow_clock() {
+  CorrectedClock& clock = corrected_->clock();
+  auto read = [this] { return wall_time_of(node_.env()); };
+  for (Status slept; slept.ok();) {
+    const Result<WallTime> time = co_await ask_node<WallTime>(read);
+    if (!time.ok()) co_return;
+    const Duration origin = clock.origin_of(*time);
+    clock.confine(origin, origin);
+    slept = co_await sleep_for(*corrected_, kClockFollowedEvery);
+  }
+}
+
 Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
-  Env& env = thread_.env();
+  Env& env = corrected_.emplace(thread_.env());
   node::SessionOptions cluster;
   cluster.addresses.push_back(options_.node);
   cluster.key.cluster = node_.cluster();
@@ -103,6 +118,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   };
   LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_names, options_.lifecycle_day);
   TaskGroup background(env.loop());
+  background.spawn(follow_clock());
   background.spawn(lifecycle.run(problems_of("lifecycle")));
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 
+#include "base/corrected_clock.h"
 #include "base/pending_result.h"
 #include "base/real/loop_thread.h"
 #include "base/task_group.h"
@@ -54,6 +55,7 @@ class Gateway {
   node::OwnNode own_node(const std::string& key);
   NodeAccounts accounts();
   net::ReportProblems problems_of(const std::string& source);
+  Task<void> follow_clock();
   Task<int> run(std::shared_ptr<const TlsCertificate> certificate);
   // Asks the node, from the gateway's thread.
   template <class T>
@@ -74,6 +76,7 @@ class Gateway {
   bool stopping_ = false;
   WaitPoint* stop_ = nullptr;
   HttpServer* server_ = nullptr;
+  std::optional<CorrectedEnv> corrected_;
   LoopThread thread_;
   TaskGroup lookups_;
 };

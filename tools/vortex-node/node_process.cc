@@ -213,7 +213,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
     options.gateways = supervision->nodes;
   }
   options.pages = std::bind_front(console::pages, std::move(pages));
-  return std::make_unique<gateway::Gateway>(node.env(), node, std::move(options));
+  return std::make_unique<gateway::Gateway>(env, node, std::move(options));
 }
 
 // The configured token is usually the one that the machine has used up long ago, so the spare one goes first.

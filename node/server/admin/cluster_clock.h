@@ -3,10 +3,10 @@
 
 #include <functional>
 
+#include "base/corrected_clock.h"
 #include "base/semaphore.h"
 #include "dht/cluster/membership.h"
 #include "node/model/schema/object_lock.h"
-#include "node/server/admin/corrected_clock.h"
 
 namespace vnetfs::node {
 

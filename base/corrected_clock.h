@@ -7,7 +7,7 @@
 
 #include "base/delegating_env.h"
 
-namespace vnetfs::node {
+namespace vnetfs {
 
 // An origin is the wall time at which the monotonic clock was zero.
 class CorrectedClock final : public Clock {
@@ -52,4 +52,4 @@ class CorrectedEnv final : public DelegatingEnv {
   CorrectedClock clock_;
 };
 
-}  // namespace vnetfs::node
+}  // namespace vnetfs

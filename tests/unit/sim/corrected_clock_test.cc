@@ -1,9 +1,9 @@
-#include "node/server/admin/corrected_clock.h"
+#include "base/corrected_clock.h"
 
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 
-namespace vnetfs::node {
+namespace vnetfs {
 
 TEST_CASE("a node's clock follows its machine only as far as the others agree") {
   constexpr Duration kYearAhead = std::chrono::hours(24 * 365);
@@ -25,4 +25,4 @@ TEST_CASE("a node's clock follows its machine only as far as the others agree") 
   EXPECT(clock.wall_now() == right + kYearAhead);
 }
 
-}  // namespace vnetfs::node
+}  // namespace vnetfs
