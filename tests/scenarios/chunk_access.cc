@@ -35,7 +35,7 @@ constexpr const char *kHidden = "/hidden/file", *kLarge = "/open/large", *kSingl
 struct Attacks {
   ClusterPlan plan;
   node::AccessKeyText root, reader;
-  ByteVector hidden, large, single;  // the contents of the files
+  ByteVector hidden = ByteVector(10 * kKiB), large = ByteVector(3 * kMiB), single = ByteVector(kMiB);  // contents
   ByteVector cluster_secret;
   std::uint64_t refused = 0;
   std::string violation;  // the first one
@@ -577,12 +577,7 @@ void chunk_access(Run& run) {
   const auto member = dht::decode_state(*world.machine(1).drive().peek("data/identity"));
   attacks.cluster_secret = to_vector(member->keys.front().secret.view());
   Dice dice = world.dice("chunk-access");
-  attacks.hidden.resize(10 * kKiB);
-  attacks.large.resize(3 * kMiB);
-  dice.fill(attacks.hidden);
-  dice.fill(attacks.large);
-  attacks.single.resize(1 * kMiB);
-  dice.fill(attacks.single);
+  for (ByteVector* content : {&attacks.hidden, &attacks.large, &attacks.single}) dice.fill(*content);
   KilledAtEnd killed(world);
   Status done = world.run(world.add_machine("attackers"), attack, &attacks);
   // Clients begin with the member whose clock is the slowest.
