@@ -1,137 +1,34 @@
 #include "node/node.h"
 
 #include <algorithm>
-#include "node/model/schema/departure.h"
-#include "node/model/schema/summary.h"
 
 #include "base/deadline.h"
 #include "base/log.h"
-#include "dht/cluster/bootstrap.h"
 #include "net/basic_service.h"
 #include "node/join_setting.h"
-#include "node/managers/ledger/ledger_service.h"
-#include "node/managers/maintenance/managers.h"
-#include "node/managers/recovery/recovery.h"
-#include "node/managers/trash/retention.h"
-#include "node/model/access/access_key.h"
-#include "node/server/admin/access_service.h"
-#include "node/server/admin/administration.h"
-#include "node/server/admin/cluster_clock.h"
-#include "node/server/admin/founding.h"
-#include "node/server/admin/history_service.h"
-#include "node/server/admin/machine_keys.h"
+#include "node/model/schema/departure.h"
+#include "node/model/schema/summary.h"
+#include "node/node_parts.h"
 #include "node/server/admin/machine_tokens.h"
-#include "node/server/admin/node_reporter.h"
 #include "node/server/admin/provider_users.h"
-#include "node/server/disks/chunk_store.h"
-#include "node/server/disks/disk_monitor.h"
-#include "node/server/leases/client_leases.h"
-#include "node/server/leases/write_lease_service.h"
-#include "node/server/metadata/metadata.h"
-#include "node/server/quotas/known_leaders.h"
-#include "node/server/quotas/quota_service.h"
-#include "node/server/service/files_stack.h"
 #include "node/server/service/handlers.h"
-#include "node/server/sessions/mount_reports.h"
-#include "node/server/tenants/tenant_scheduler.h"
 #include "wal/device/binding.h"
 
 namespace vnetfs::node {
 
 namespace {
 
-constexpr Duration kJoinTimeout = seconds(30);
-// Timeout for each of the first records of a new cluster.
-constexpr Duration kFoundingTimeout = seconds(30);
 constexpr Duration kHandOverTimeout = seconds(3);
-constexpr std::size_t kTokenFileMax = 16 * kKiB;
 // Segments of the chunk store: at least this many fit its capacity, unless they would be smaller than the least size.
 constexpr std::uint64_t kSegmentsMin = 64, kSegmentBytesMin = 4 * kMiB;
 // For operations on behalf of programs that embed the node.
 constexpr Duration kLookupTimeout = seconds(10);
-constexpr std::uint32_t kFirstTokenUses = 10;
-constexpr Duration kFirstTokenLife = std::chrono::hours(1);
 
 // Files of the data directory.
 constexpr const char* kLock = "LOCK";
 constexpr const char* kMetaLock = "meta.lock";  // in the metadata directory, which may be a separate one
-constexpr const char* kFounding = "founding";   // exists until a new cluster has its first records
-constexpr const char* kRootKey = "root.key";
-constexpr const char* kRecoveryKey = "recovery.key";
-constexpr const char* kFirstToken = "join.token";
 
 }  // namespace
-
-struct Node::Parts {
-  Parts(Env& e, NodeOptions o) : env(e), options(std::move(o)) {}
-
-  Task<Status> open();
-  Task<Status> begin();
-  Task<Status> create();
-  Task<Status> found();
-  Task<Status> create_root_key();
-  Task<Status> provide_recovery_key();
-  void maintain_machine_keys();
-  std::uint64_t capacity() const;
-  Task<Status> open_directory();
-  Task<Status> open_device();
-  std::uint64_t metadata_bytes() const { return metadata ? metadata->stored_bytes() : 0; }
-  DiskMonitor& chunk_disk() const { return device ? *device_disk : *data_disk; }
-  Task<Status> open_membership();
-  Task<Status> open_chunks();
-  Task<Status> open_metadata();
-  Quotas* open_quotas();
-  void serve_sessions();
-  void watch_disks();
-  // Whether this node is far from refusing new files. The other nodes are assumed to be as full.
-  bool has_space() const;
-  void serve_status();
-  void serve_accounts();
-  void open_ledger();
-  std::string path(const std::string& name) const { return options.data + "/" + name; }
-  std::string credential_path(const std::string& name) const { return path(name) + (cipher ? kSealedSuffix : ""); }
-  Task<Status> write_credential(std::string name, std::string text);
-  Task<Result<std::string>> read_credential(std::string name);
-  Task<Result<bool>> is_there(std::string name);
-  Task<void> stop();
-
-  CorrectedEnv env;
-  const NodeOptions options;
-  bool founding = false;  // this start writes the first records of the cluster
-  std::unique_ptr<FileLock> lock, meta_lock;
-  std::unique_ptr<Cipher> cipher;                   // null unless the node is encrypted
-  std::unique_ptr<wal::device::DeviceDisk> device;  // only with a raw device, like device_disk
-  std::unique_ptr<DiskMonitor> data_disk, device_disk;
-  std::unique_ptr<DiskMonitor> meta_disk;  // only with a metadata directory elsewhere, which may be on another disk
-  net::Dispatcher dispatcher;
-  std::unique_ptr<dht::Membership> membership;
-  std::unique_ptr<dht::Bootstrap> bootstrap;  // only with a secret for peers
-  std::unique_ptr<ChunkStore> chunks;
-  std::unique_ptr<Metadata> metadata;
-  TaskGroup extension{env.loop()};  // see ProgramFormats
-  std::unique_ptr<AccessRegistryAdapter> registry;
-  std::unique_ptr<dht::DecisionStore> decisions;
-  std::unique_ptr<KnownLeaders> leaders;
-  std::unique_ptr<Quotas> quotas;
-  std::unique_ptr<WriteLeaseService> write_leases;
-  std::unique_ptr<FilesStack> files;
-  std::unique_ptr<QuotaService> quota_service;
-  std::unique_ptr<SessionService> sessions;
-  std::unique_ptr<MountReports> mount_reports;
-  std::unique_ptr<ClientLeases> client_leases;
-  std::unique_ptr<Managers> managers;
-  std::unique_ptr<Retention> retention;
-  std::unique_ptr<Recovery> recovery;
-  std::unique_ptr<LedgerKeeper> ledger;
-  std::unique_ptr<StatusService> status;
-  std::unique_ptr<NodeReporter> reporter;
-  std::unique_ptr<Administration> administration;
-  std::unique_ptr<HistoryService> history;
-  std::unique_ptr<AccessService> accounts;
-  std::unique_ptr<TenantScheduler> tenants;
-  std::unique_ptr<ClusterClock> clock;
-  TaskGroup providing{env.loop()};
-};
 
 Task<Status> Node::Parts::open_directory() {
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories(options.data));
@@ -316,153 +213,11 @@ void Node::Parts::watch_disks() {
   }
 }
 
-Task<Status> Node::Parts::begin() {
-  if (membership->has_cluster()) {
-    // If a join token is given, it must be for the cluster of the data directory.
-    auto meant = co_await read_join_token(env, options);
-    bool elsewhere = !options.join.empty() && meant.ok() && meant->cluster != membership->cluster();
-    if (elsewhere)
-      co_return Error(Code::wrong_cluster, options.data + " belongs to another cluster than the join token");
-    CO_RETURN_IF_ERROR(co_await membership->resume());
-    metadata->start();
-  } else if (options.create) {
-    CO_RETURN_IF_ERROR(co_await create());
-  } else if (bootstrap && !options.peers.list.empty() && options.join.empty()) {
-    const bool has_partitions = !metadata->host().groups().empty();
-    CO_RETURN_IF_ERROR(co_await bootstrap->find_cluster(has_partitions));
-    if (membership->has_cluster()) metadata->start();
-    if (!membership->has_cluster()) CO_RETURN_IF_ERROR(co_await create());
-  } else {
-    CO_ASSIGN_OR_RETURN(net::JoinToken join_token, co_await read_join_token(env, options));
-    CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinTimeout));
-    metadata->start();
-  }
-  membership->when_taking_part([this] { recovery->start(); });
-  // Also completes the creation of a cluster that was interrupted by a crash.
-  CO_ASSIGN_OR_RETURN(founding, co_await is_there(kFounding));
-  if (founding) CO_RETURN_IF_ERROR(co_await found());
-  membership->when_taking_part([this] {
-    providing.spawn(clock->watch([this](const std::string& error) {
-      managers->events().add("clock", "the clock of the machine " + options.location.machine + " is " + error);
-    }));
-    managers->start();
-    retention->start();
-    ledger->start();
-  });
-  if (bootstrap) bootstrap->admit_peers();
-  maintain_machine_keys();
-  accounts->monitor().start();
-  history->start();
-  // A node must be able to start on a full disk.
-  Status provided = co_await provide_recovery_key();
-  if (provided.is(Code::cancelled)) co_return provided;
-  if (!provided.ok()) env.log().warn("node", "cannot write the recovery key", Field("error", provided.error()));
-  if (!options.new_root_key || founding) co_return Status();
-  Status created = co_await create_root_key();
-  if (!created.ok())
-    co_return std::move(created).error().with_context("cannot create a new root key (are the other nodes running?)");
-  env.log().info("node", "created a new access key with all rights", Field("file", credential_path(kRootKey)));
-  co_return Status();
-}
-
-// Creates a cluster with this node as its only member. Its partitions exist before the membership is recorded, so that
-// an interrupted creation is repeated.
-Task<Status> Node::Parts::create() {
-  if (!options.contact.empty())
-    co_return Error(
-        Code::bad_config,
-        "setting \"contact\": names nodes of an existing cluster, so no other one is created. Use --join FILE "
-        "to join it, or remove the setting");
-  if (chunks->stats().values > 0)
-    co_return Error(Code::bad_config, options.data +
-                                          " contains file data of another cluster: create a new cluster in an "
-                                          "empty directory");
-  CO_RETURN_IF_ERROR(co_await metadata->create(options.partitions));
-  CO_RETURN_IF_ERROR(co_await save_founding(env, path(kFounding), cipher.get(), options.root_login, options.buckets));
-  net::ClusterSettings settings{.topology = options.topology,
-                                .heartbeat_ms = static_cast<std::uint32_t>(to_ms(options.heartbeat)),
-                                .metadata_replicas = options.replicas,
-                                .partitions = options.partitions,
-                                .replicas = options.replicas};
-  CO_RETURN_IF_ERROR(co_await membership->create(settings));
-  metadata->start();
-  co_return Status();
-}
-
-// Writes the first records of a cluster, its root access key and a join token. Can be repeated.
-Task<Status> Node::Parts::found() {
-  const Attributes attributes{.mode = 0755};
-  FilePolicy policy{.replicas = static_cast<std::uint8_t>(options.replicas),
-                    .replicas_min = static_cast<std::uint8_t>(options.min_replicas),
-                    .inline_max = static_cast<std::uint32_t>(options.inline_max)};
-  CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingTimeout));
-  CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingTimeout));
-  CO_ASSIGN_OR_RETURN(const Founding plan, co_await load_founding(env, path(kFounding), cipher.get()));
-  CO_RETURN_IF_ERROR(co_await apply_founding(plan, registry->access(), files->service().names(), kFoundingTimeout));
-  const AccessKeyText root{membership->cluster(), plan.root_secret};
-  CO_RETURN_IF_ERROR(co_await write_credential(kRootKey, root.to_text() + "\n"));
-  dht::TokenLimits limits;
-  limits.uses = kFirstTokenUses;
-  limits.lifetime = kFirstTokenLife;
-  CO_ASSIGN_OR_RETURN(net::JoinToken first, co_await membership->create_token(limits, kFoundingTimeout));
-  CO_RETURN_IF_ERROR(co_await write_credential(kFirstToken, first.to_text() + "\n"));
-  CO_RETURN_IF_ERROR(co_await env.disk().remove(path(kFounding)));
-  co_return co_await env.disk().sync_directory(options.data);
-}
-
-// Creates an access key with all rights and writes it to the data directory, which only the node's user can read.
-Task<Status> Node::Parts::create_root_key() {
-  AccessKeyText root{.cluster = membership->cluster()};
-  CO_ASSIGN_OR_RETURN(root.secret,
-                      co_await registry->access().create_key(Rights::everything().rules(), "root", kFoundingTimeout));
-  co_return co_await write_credential(kRootKey, root.to_text() + "\n");
-}
-
-void Node::Parts::maintain_machine_keys() {
-  auto in_charge = [this] { return metadata->duty() != dht::DecisionDuty::none; };
-  providing.spawn(revoke_keys_of_former_members(env, *membership, registry->access(), in_charge));
-  if (!options.keeps_root_key() || options.new_root_key) return;
-  const MachineKeyFile file{[this] { return read_credential(kRootKey); },
-                            [this](std::string text) { return write_credential(kRootKey, std::move(text)); }};
-  providing.spawn(keep_machine_key(env, *membership, *registry, options.location.machine, file));
-}
-
-// An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.
-Task<Status> Node::Parts::provide_recovery_key() {
-  auto text = co_await read_credential(kRecoveryKey);
-  Result<AccessKeyText> key = Code::not_found;
-  if (text.ok()) key = AccessKeyText::parse(*text);
-  if (!key.ok() || key->cluster != membership->cluster()) {
-    key = AccessKeyText{.cluster = membership->cluster(), .secret = net::Secret::random(env.random())};
-    CO_RETURN_IF_ERROR(co_await write_credential(kRecoveryKey, key->to_text() + "\n"));
-  }
-  registry->set_recovery_key(key->secret);
-  co_return Status();
-}
-
 // The configured capacity, or else the size of the disk. A file system may grow, but a raw device cannot.
 std::uint64_t Node::Parts::capacity() const {
   const std::uint64_t size = std::max<std::uint64_t>(chunk_disk().space().total, 1);
   const bool given = options.capacity > 0 && (options.device.empty() || options.capacity < size);
   return given ? options.capacity : size;
-}
-
-Task<Status> Node::Parts::write_credential(std::string name, std::string text) {
-  ByteVector bytes = to_vector(as_bytes(text));
-  if (cipher) bytes = add_frame(kCredentialFrame, bytes, cipher.get());
-  co_return co_await replace_file(env.disk(), credential_path(name), std::move(bytes));
-}
-
-Task<Result<std::string>> Node::Parts::read_credential(std::string name) {
-  auto bytes = co_await read_file(env.disk(), credential_path(name), kTokenFileMax);
-  if (bytes.ok() && cipher) bytes = open_frame(kCredentialFrame, *bytes, cipher.get());
-  if (!bytes.ok()) co_return std::move(bytes).error();
-  co_return std::string(as_text(*bytes));
-}
-
-Task<Result<bool>> Node::Parts::is_there(std::string name) {
-  CO_ASSIGN_OR_RETURN(std::vector<DirectoryEntry> entries, co_await env.disk().list(options.data));
-  co_return std::ranges::any_of(entries, [&name](const DirectoryEntry& entry) { return entry.name == name; });
 }
 
 void Node::Parts::serve_accounts() {
@@ -552,7 +307,7 @@ bool Node::is_encrypted() const { return parts_->cipher != nullptr; }
 Task<Result<std::string>> Node::read_credential(std::string name) { return parts_->read_credential(std::move(name)); }
 Address Node::address() const { return parts_->membership->address(); }
 Task<Result<std::string>> Node::create_join_token() {
-  return create_machine_token(*parts_->membership, parts_->registry->access(), 10 * kJoinTimeout);
+  return create_machine_token(*parts_->membership, parts_->registry->access(), 10 * Parts::kJoinTimeout);
 }
 Task<Result<std::string>> Node::provide_spare_token(std::string old) {
   return keep_or_replace_spare(*parts_->membership, parts_->registry->access(), std::move(old));
