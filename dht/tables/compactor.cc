@@ -11,6 +11,8 @@ namespace {
 // A flush includes the newest tables as long as they have no more blocks than this together.
 constexpr std::size_t kAbsorbedBlocks = 16;
 constexpr std::size_t kLongMergeBlocks = 8192;
+// Deletions are worth a checkpoint if they are one part in so many of the records, and at least so many blocks.
+constexpr std::uint64_t kDeletedOneIn = 8, kDeletedBlocks = 64;
 constexpr Duration kMergeRetry = seconds(5);
 constexpr Duration kTableScrubPeriod = std::chrono::hours(7 * 24);
 
@@ -143,6 +145,10 @@ void Compactor::checkpointed(Flushed flushed) {
 void Compactor::maintain(Version horizon, bool eager) {
   horizon_ = horizon;
   eager_ = eager;
+  // Deleting large values adds little to the log, and merges see nothing of it before the next checkpoint.
+  const std::uint64_t deleted = saturating_minus(present_bytes_, tree_.totals().bytes);
+  if (deleted > std::max(present_bytes_ / kDeletedOneIn, kDeletedBlocks * files_.store().data_block_bytes))
+    obsolete_bytes_ = std::max(obsolete_bytes_, deleted);
   start_tasks();
   if (scrub_at_ == Instant::max()) return;
   const bool asked = std::exchange(scrubs_asked_, files_.store().scrubs_asked) != files_.store().scrubs_asked;

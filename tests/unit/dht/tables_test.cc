@@ -525,7 +525,12 @@ TEST_CASE("the space of replaced and deleted records returns") {
       CO_RETURN_IF_ERROR(co_await replica.settle());
       replica.machine().maintain(0, true);
       EXPECT_LT(replica.stored_bytes(), 1000 * size * 12 / 10);
-      CO_RETURN_IF_ERROR(co_await write_range(replica, 1, 2000, std::nullopt, 2));
+      // These add little to the log, which would not ask for a checkpoint.
+      for (std::uint32_t i = 1; i < 600; i += 2)
+        CO_RETURN_IF_ERROR(co_await replica.write(std::vector<Write>(1, numbered(i, std::nullopt))));
+      replica.machine().maintain(replica.applied(), true);
+      EXPECT_EQ(replica.machine().wants_checkpoint(), size > kTableValueMax);
+      CO_RETURN_IF_ERROR(co_await write_range(replica, 601, 2000, std::nullopt, 2));
       CO_RETURN_IF_ERROR(co_await replica.settle());
       CO_ASSIGN_OR_RETURN(const auto files, co_await replica.env().disk().list("replica"));
       EXPECT_EQ(files.size(), 1);
