@@ -129,7 +129,7 @@ struct PublicAccessBlock {
 // Needs the right m for the bucket. Only the fields that are set are changed.
 struct ChangeBucketAccessRequest {
   std::string bucket;                      // its path
-  Id directory;                            // what was set for another one is dropped
+  Id directory;                            // only this one can be public; zero drops all that was set
   std::optional<std::string> policy, acl;  // empty: none
   std::optional<PublicAccessBlock> block;
   bool removes_block = false;

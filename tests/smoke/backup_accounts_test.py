@@ -12,7 +12,7 @@ import os
 import sys
 
 from backup_test import ends_with
-from cluster import Cluster
+from cluster import Cluster, until
 from mounts import expect, read
 from people import Holder
 
@@ -88,6 +88,32 @@ def same_cluster(cluster, root, there):
     expect("what it denies" in str(cluster.json("restore", there, "/copy", "--only", "/site")["caveats"]), "a copy has no policy")
     cluster.run("rm", "-r", "/site")
     expect(cluster.json("restore", there, "/site", "--only", "/site")["bucket_policies"] == 1, "a bucket returns with its policy")
+    set_policy(root)
+    cluster.run("rm", "-r", "/site")
+    cluster.run("restore", there, "/site", "--only", "/site")
+    expect(root.s3.ask("PUT", "/site", {"publicAccessBlock": ""}, body=b"<PublicAccessBlockConfiguration/>").status == 200, "a block")
+    Holder(cluster, "--user", "ada").refused("cat", "/site/secret")
+    expect(not is_public(root), "another setting neither drops the policy nor publishes the new directory")
+
+
+def bucket_of_tenant(cluster):
+    boss, site, there = Holder(cluster, "--user", "acme/boss"), "/tenants/acme/site", cluster.file("acme-site")
+    boss.s3.ask("PUT", "/site")
+    set_policy(boss)
+    boss.run("backup", "create", site, there)
+    expect(boss.s3.ask("DELETE", "/site").status == 204, "the bucket is deleted")
+    boss.run("restore", there, site)
+    until("a tenant restores its own policy", lambda: boss.s3.ask("GET", "/site", {"policy": ""}).body == POLICY)
+    expect(boss.s3.ask("GET", "/site", {"policyStatus": ""}).texts("IsPublic") == ["false"], "without publishing")
+
+
+def clashes(new, there):
+    for group, why in ("other", "has the id of other"), ("staff", "other rules"):
+        new.run("group", "create", group, "rwa:/", "--gid", "10000")
+        restore = new.start("restore", there, "/")
+        errors = restore.communicate()[1].decode()
+        expect(restore.returncode != 0 and why in errors and new.json("user", "list")["users"] == [], f"a clash: {errors}")
+        new.run("group", "remove", group)
 
 
 def new_cluster(new, there, wanted, retired):
@@ -115,9 +141,11 @@ def main(programs):
         retired, root, there = fill(cluster), Holder(cluster, "rwa:/"), cluster.file("backup")
         set_policy(root)
         ledger(cluster, there)
+        clashes(new, there)
         new_cluster(new, there, accounts(cluster), retired)
         limited_keys(cluster)
         same_cluster(cluster, root, there)
+        bucket_of_tenant(cluster)
     print("accounts, bucket policies and the ledger are backed up")
 
 

@@ -184,6 +184,7 @@ def tenants(cluster, acme, rival, admin):
     until("the objects expire", lambda: not ask(acme, 200, "GET", "/data").texts("Key"))
     key, = (key["id"] for key in acme.json("key", "list")["keys"] if key["label"] == "lifecycle rules")
     expect(not acme.json("key", "show", key)["s3_secret_access_key"], "the key of the rules is not handed out")
+    acme.refused("key", "set", key, "--expires", "1s", status=2)
     acme.run("key", "revoke", key)
     until("the rules are reported", lambda: warns(cluster, "the lifecycle rules of /tenants/acme/data are not applied"))
     ask(acme, 204, "DELETE", "/data", {"lifecycle": ""})

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/model/access/policy_document.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/backup/entry_reader.h"
@@ -34,6 +35,28 @@ std::vector<std::string> caveats_of(const std::string& path, const node::BucketR
   return caveats;
 }
 
+// Restored files must not belong to other accounts, and restored users must not get the rights of other groups.
+Status check_no_clash(net::AccountKind kind, node::AccessRecords& saved, node::AccessRecords& present) {
+  for (const auto& [name, account] : saved.accounts(kind)) {
+    auto clash = [subject = std::string(name_of(kind)) + " " + name](const std::string& why) {
+      return Error(Code::precondition_failed, "the " + subject + " of the backup " + why +
+                                                  "; remove that account first, or restore to another path");
+    };
+    for (const auto& [other, there] : present.accounts(kind)) {
+      if ((other == name) == (there.id == account.id)) continue;
+      if (other == name) return clash("exists with another id");
+      if (node::tenant_of_account(other) == node::tenant_of_account(name)) return clash("has the id of " + other);
+    }
+    if (present.accounts(kind).contains(name)) continue;
+    for (const std::string& group : account.groups) {
+      const auto before = saved.groups.find(group), now = present.groups.find(group);
+      if (now != present.groups.end() && (before == saved.groups.end() || before->second.rules != now->second.rules))
+        return clash("would join " + group + ", which has other rules here");
+    }
+  }
+  return Status();
+}
+
 }  // namespace
 
 Task<Result<net::SaveAccessResponse>> read_access(remote::Remote& from, std::string path) {
@@ -52,9 +75,23 @@ void AccessRestorer::warn(const std::string& subject, std::string text) {
   restored_.caveats.add(subject, Error(Code::failed, std::move(text)));
 }
 
+Task<Status> AccessRestorer::set_anew(std::string path, node::BucketRecord bucket) {
+  net::ChangeBucketAccessRequest request{
+      .bucket = std::move(path), .directory = no_directory(), .policy = bucket.policy.text};
+  CO_RETURN_IF_ERROR(co_await to_.session.ask<net::ChangeBucketAccess>(request, to_.timeout));
+  // The block may refuse a policy that is older than it.
+  request.policy.reset();
+  request.block = bucket.block;
+  if (request.block) CO_RETURN_IF_ERROR(co_await to_.session.ask<net::ChangeBucketAccess>(request, to_.timeout));
+  co_return Status();
+}
+
 Task<Result<bool>> AccessRestorer::send(std::string subject, node::AccessRecords records) {
   const net::RestoreAccessRequest request{node::encode_saved_access(records)};
-  const auto sent = co_await to_.session.ask<net::RestoreAccess>(request, to_.timeout);
+  const auto answer = co_await to_.session.ask<net::RestoreAccess>(request, to_.timeout);
+  Status sent = answer.ok() ? Status() : answer.error();
+  if (sent.is(Code::permission_denied) && knows_present_ && !records.buckets.empty())
+    sent = co_await set_anew(subject, records.buckets.begin()->second);
   if (sent.ok()) co_return true;
   if (sent.is(Code::cancelled) || code_info(sent.error().code()).retry_may_help) co_return sent.error();
   const char* what = records.buckets.empty() ? "cannot restore it" : "cannot restore its bucket policy";
@@ -83,14 +120,22 @@ Task<Status> AccessRestorer::begin(const Summary& summary, const RestoreOptions&
                                                all.ids_from != node::kFirstAccountId);
   if (has_accounts && source != options.target)
     warn(source, "its users, groups and tenants are restored only at the same path");
-  if (source != options.target || (!has_accounts && saved_.buckets.empty())) co_return Status();
+  if (source != options.target || (!has_accounts && saved_.buckets.empty() && all.tenants.empty())) co_return Status();
   const auto present = co_await read_access(to_, source);
   if (!present.ok() && !present.is(Code::permission_denied)) co_return present.error();
+  knows_present_ = present.ok();
   if (present.ok()) {
     CO_ASSIGN_OR_RETURN(present_, node::decode_saved_access(present->records));
   }
+  for (const auto& tenant : all.tenants)
+    if (same_cluster_ && knows_present_ && !present_.tenants.contains(tenant.first))
+      warn("tenant " + tenant.first,
+           "it was removed, and gets only its files back; 'vortex tenant create' adopts them");
   if (!has_accounts) co_return Status();
   saved_ = std::move(all);
+  resumes_ = options.existing != Existing::refuse;
+  CO_RETURN_IF_ERROR(check_no_clash(net::AccountKind::group, saved_, present_));
+  CO_RETURN_IF_ERROR(check_no_clash(net::AccountKind::user, saved_, present_));
   const node::AccessRecords counter{.ids_from = saved_.ids_from};
   CO_ASSIGN_OR_RETURN(const bool permitted, co_await send("the list of accounts", counter));
   static constexpr std::array kKinds{net::AccountKind::tenant, net::AccountKind::group, net::AccountKind::user};
@@ -110,6 +155,8 @@ Task<Status> AccessRestorer::restore_accounts(net::AccountKind kind) {
     one.accounts(kind)[name] = account;
     CO_ASSIGN_OR_RETURN(const bool sent, co_await send(subject, std::move(one)));
     restored_.accounts += sent && !exists;
+    if (sent && !exists && resumes_)
+      warn(subject, "it was missing, and is restored; remove it again if that was on purpose");
   }
   co_return Status();
 }
@@ -135,7 +182,7 @@ Task<Status> AccessRestorer::restore_bucket(std::string path, Id directory, bool
 
 Task<Status> AccessRestorer::finish() {
   while (!saved_.buckets.empty())
-    CO_RETURN_IF_ERROR(co_await restore_bucket(saved_.buckets.begin()->first, Id(), false));
+    CO_RETURN_IF_ERROR(co_await restore_bucket(saved_.buckets.begin()->first, no_directory(), false));
   co_return Status();
 }
 

@@ -27,12 +27,18 @@ class AccessRestorer {
   Task<Status> restore_accounts(net::AccountKind kind);
   // False if the cluster refuses them.
   Task<Result<bool>> send(std::string subject, node::AccessRecords records);
+  // For the administrator of a tenant, who becomes the author of the policy.
+  Task<Status> set_anew(std::string path, node::BucketRecord bucket);
+  // What is set for it is in force by its path, and is not public.
+  Id no_directory() const { return to_.env.random().id(); }
   void warn(const std::string& subject, std::string text);
 
   remote::Remote& to_;
   Restored& restored_;
   node::AccessRecords saved_, present_;  // a bucket leaves `saved_` when it is restored
-  bool same_cluster_ = false;            // then what is missing was removed on purpose
+  bool knows_present_ = false;
+  bool resumes_ = false;
+  bool same_cluster_ = false;  // then what is missing was removed on purpose
 };
 
 }  // namespace vnetfs::backup

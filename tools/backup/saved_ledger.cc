@@ -73,8 +73,9 @@ Task<Status> save_ledger(remote::Remote& from, const Repository& repository, Add
 
 Status export_saved_ledger(const Repository& repository, const Summary& summary, const std::string& path) {
   if (summary.administration.checkpoint.empty())
-    return Error(Code::not_found, "backup " + std::to_string(summary.number) +
-                                      " has no ledger: an administrator must back up the whole cluster or tenant");
+    return Error(Code::not_found,
+                 "backup " + std::to_string(summary.number) +
+                     " has no ledger: back up /, or a tenant's tree with a key of its own administrator");
   std::error_code ignored;
   if (std::filesystem::exists(path, ignored)) return Error(Code::exists, path + " exists; choose another name");
   std::ofstream file(path, std::ios::binary);

@@ -59,7 +59,8 @@ Result<std::vector<AccessRule>> rules_in(const std::vector<std::string>& texts, 
 Status check_imported(const net::Login& login) {
   if (const Status name = check_login_name(login.name); !name.ok())
     return wrong_access("the S3 access key id " + std::string(name.error().message()));
-  if (is_credential_id(login.name)) return wrong_access("the S3 access key id must not be 32 hexadecimal digits");
+  if (is_credential_id(login.name))
+    return wrong_access("the S3 access key id must not be 32 hexadecimal digits, like a generated one");
   if (const Status secret = check_password(login.password); !secret.ok())
     return wrong_access("the S3 secret " + std::string(secret.error().message()));
   return Status();
@@ -161,6 +162,8 @@ Status AccessChanges::change_key(const std::string& id, const net::KeyChange& ch
   ASSIGN_OR_RETURN(KeyRecord * key, find_key(id));
   if (!administers(caller_, key->user)) return for_administrators();
   if (key->holder) return wrong_access("the key of a machine cannot be changed");
+  if (key->login.name == lifecycle_key_name(key->user))
+    return wrong_access("the key of lifecycle rules can only be revoked");
   RETURN_IF_ERROR(apply(change, *key));
   return check_size_of(tenant_of_account(key->user));
 }
@@ -336,6 +339,9 @@ Status AccessChanges::change_account(const net::ChangeAccountRequest& request) {
 }
 
 Status AccessChanges::restore_account(net::AccountKind kind, const std::string& name, const AccountRecord& saved) {
+  for (const auto& [other, user] : records_.users)
+    if (saved.provider && user.provider && user.provider->subject == saved.provider->subject)
+      return wrong_access("the same person of the identity provider is the user " + other);
   const net::AccountChange change{.id = saved.id,
                                   .rules = to_strings(saved.rules),
                                   .groups = saved.groups,

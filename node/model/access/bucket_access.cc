@@ -103,7 +103,6 @@ Result<AuthoredText> authored(const Rights& caller, const std::string& bucket, c
 }
 
 Status change_bucket_record(const Rights& caller, const net::ChangeBucketAccessRequest& request, BucketRecord& record) {
-  if (record.directory != request.directory) record = {.directory = request.directory, .public_key = record.public_key};
   if (request.block || request.removes_block) record.block = request.block;
   const net::PublicAccessBlock block = record.block.value_or(net::PublicAccessBlock());
   const std::string& bucket = request.bucket;
@@ -241,6 +240,12 @@ Status change_bucket_access(AccessRecords& records, const Rights& caller, const 
   const std::string& bucket = request.bucket;
   RETURN_IF_ERROR(check_manages_bucket(caller, bucket));
   BucketRecord& record = records.buckets[bucket];
+  // Another directory at this path is not public, but a Deny stays in force for it.
+  if (std::exchange(record.directory, request.directory) != request.directory) {
+    records.keys.erase(std::exchange(record.public_key, std::string()));
+    record.acl = {};
+    if (request.directory.is_zero()) record = BucketRecord();
+  }
   RETURN_IF_ERROR(change_bucket_record(caller, request, record));
   const bool open = !record.acl.text.empty() || std::ranges::any_of(statements_of_policy(record.policy.text, bucket),
                                                                     &PolicyStatement::allows_everyone);
