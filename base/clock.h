@@ -21,6 +21,9 @@ class Clock {
   virtual TimerId call_at(Instant at, UniqueFunction<void()> action) = 0;
   // Destroys the action without running it. No effect if it has run already.
   virtual void cancel(TimerId timer) = 0;
+
+  // For what must not expire early: the wall time that has been reached even if this clock is wrong.
+  virtual WallTime wall_at_least() const { return wall_now(); }
 };
 
 }  // namespace vnetfs

@@ -26,6 +26,9 @@ class CorrectedClock final : public Clock {
     return machine_.call_at(at, std::move(action));
   }
   void cancel(TimerId timer) override { machine_.cancel(timer); }
+  WallTime wall_at_least() const override {
+    return origin_ ? std::min(wall_now(), WallTime(earliest_ + now().time_since_epoch())) : WallTime();
+  }
 
   WallTime machine_time() const { return machine_.wall_now(); }
   // How far the machine is ahead.
@@ -34,6 +37,7 @@ class CorrectedClock final : public Clock {
   // A majority puts the origin between these. They are far apart if it needs a wrong clock, so what was known stays.
   void confine(Duration earliest, Duration latest) {
     origin_ = std::clamp(origin_.value_or(origin_of(machine_time())), earliest, latest);
+    earliest_ = earliest;
   }
 
  private:
@@ -41,6 +45,7 @@ class CorrectedClock final : public Clock {
 
   Clock& machine_;
   std::optional<Duration> origin_;
+  Duration earliest_{};
 };
 
 class CorrectedEnv final : public DelegatingEnv {

@@ -14,6 +14,14 @@ constexpr Duration kClockFollowedEvery = seconds(2);
 Task<Result<WallTime>> wall_time_of(Env& env) { co_return env.clock().wall_now(); }
 Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.requires_encryption(); }
 
+// Objects must not expire by a clock that is not corrected yet.
+Task<Result<std::vector<std::string>>> list_for_lifecycle(node::Node& node, WallTime now, std::string path,
+                                                          std::string after) {
+  if (now - node.env().clock().wall_at_least() > CorrectedClock::kErrorTolerated)
+    co_return Error(Code::busy, "the other machines do not confirm the time of this one");
+  co_return co_await node.list_names(std::move(path), std::move(after));
+}
+
 }  // namespace
 
 Gateway::Gateway(Env& env, node::Node& node, GatewayOptions options)
@@ -114,7 +122,8 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   auto policies = [this] { return ask_node<node::SharedPolicies>([this] { return node_.bucket_policies(); }); };
   BucketCache buckets(env, find_file, policies, is_encrypted);
   auto list_names = [this](std::string path, std::string after) {
-    return ask_node<std::vector<std::string>>([=, this] { return node_.list_names(path, after); });
+    const WallTime now = corrected_->clock().wall_now();
+    return ask_node<std::vector<std::string>>([=, this] { return list_for_lifecycle(node_, now, path, after); });
   };
   LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_names, options_.lifecycle_day);
   TaskGroup background(env.loop());

@@ -79,28 +79,24 @@ Task<void> TrashExpiry::run() {
 
 // The age of a version does not depend on wall clocks, but is known only for what was removed while this node has led
 // the partition. For the rest, the time of the removal decides, too.
-bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bin& bin, FileTime now) const {
+bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const {
   // Mounts count on the shortest time, however scarce space is, and whatever the clocks say.
   const Duration least = seconds(std::min(label.retention_s, tree_.trash().departed_s()));
   if (least > Duration(0) && version > bin.history.unchanged_for(least, env_.now())) return false;
   const Duration kept = Duration(seconds(label.retention_s)) / 1000 * kept_permille_;
   if (version <= bin.history.unchanged_for(kept, env_.now())) return true;
   const bool young = version > bin.first && version > bin.history.unchanged_for(std::min(kept, kAgeKnown), env_.now());
-  return !young && label.removed <= now - kept.count();
+  return !young && label.removed <= env_.clock().wall_at_least().time_since_epoch().count() - kept.count();
 }
 
 Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
   Bin& bin = bins_[partition];
   const dht::Partition* state = records_.state(partition);
   if (state == nullptr) co_return Code::not_leader;
-  FileTime now = tree_.wall_now();
-  auto may_be_due = [&](const auto& each) { return is_due(each.second.second, each.second.first, bin, now); };
+  auto may_be_due = [&](const auto& each) { return is_due(each.second.second, each.second.first, bin); };
   if (state->changed(section_of(RecordKind::trash)) <= bin.walked && std::ranges::none_of(bin.oldest, may_be_due))
     co_return false;
   const dht::Version applied = state->applied();
-  // The clock of a node that has just started may not be corrected yet.
-  CO_ASSIGN_OR_RETURN(const ClusterTime time, co_await tree_.cluster_time());
-  now = time.agreed ? std::min(now, time.earliest) : 0;
   decltype(bin.oldest) oldest;
   const dht::RecordRange range = all_of_kind(tree_.trash().bins()[partition], RecordKind::trash);
   std::uint64_t items = 0, bytes = 0;
@@ -114,7 +110,7 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
     auto& [version, earliest] = oldest.try_emplace(label->retention_s, record.version(), *label).first->second;
     version = std::min(version, record.version());
     earliest.removed = std::min(earliest.removed, label->removed);
-    if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin, now)) due.push_back(key.copy());
+    if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin)) due.push_back(key.copy());
     return true;
   };
   const Instant begun = env_.now();

@@ -48,7 +48,7 @@ class TrashExpiry {
   // Returns whether more is due than it has purged.
   Task<Result<bool>> expire(dht::PartitionNumber partition);
   Task<Status> purge(dht::PartitionNumber partition, std::vector<dht::Key> due);
-  bool is_due(const TrashLabel& label, dht::Version version, const Bin& bin, FileTime now) const;
+  bool is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const;
 
   Env& env_;
   const LedRecords& records_;

@@ -115,7 +115,7 @@ bool ChunkTokenSealer::valid_for_layout(ByteView encoded, const net::ChunkToken&
 }
 
 bool ChunkTokenSealer::is_signed(const Id& id, const net::ChunkToken& token, const std::string& access_key) const {
-  if (clock_.wall_now().time_since_epoch().count() >= token.expires) return false;
+  if (clock_.wall_at_least().time_since_epoch().count() >= token.expires) return false;
   const ChunkGrant grant = ChunkGrant::of(token);
   auto fits = [&](const Id& key) {
     return equal_constant_time(seal_of(id, grant, token.level, token.expires, access_key, key), token.seal);

@@ -51,7 +51,7 @@ Result<FileHandle> FileHandles::take(std::string_view& path, const Id& key) cons
   FileHandle handle;
   decoder(seal, handle);
   const bool valid = decoder.ok() && clock_ != nullptr && equal_constant_time(seal_of(handle, key), seal);
-  if (!valid || clock_->wall_now().time_since_epoch().count() >= handle.expires)
+  if (!valid || clock_->wall_at_least().time_since_epoch().count() >= handle.expires)
     return Error(Code::expired, "the file handle is not valid any more");
   path.remove_prefix(path.size() - decoder.left());
   return handle;

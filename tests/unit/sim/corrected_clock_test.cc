@@ -21,6 +21,10 @@ TEST_CASE("a node's clock follows its machine only as far as the others agree") 
   // One of three machines is down, so the majority includes this one.
   clock.confine(origin, origin + kYearAhead);
   EXPECT(clock.wall_now() == right);
+  CorrectedClock restarted(machine.env().clock());
+  EXPECT(restarted.wall_at_least() < right);
+  restarted.confine(origin, origin + kYearAhead);
+  EXPECT(restarted.wall_at_least() == right);
   clock.confine(origin + kYearAhead, origin + kYearAhead);
   EXPECT(clock.wall_now() == right + kYearAhead);
 }
