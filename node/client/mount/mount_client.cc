@@ -78,8 +78,9 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
     inode.handle.clear();
     co_return co_await at(inode, asking(&inode, content));
   }
-  if (is_pinned(inode)) {
-    auto found = co_await ask(inode.file->handle, content, own_lease(&inode));
+  const std::string pinned = is_pinned(inode) ? inode.file->handle : std::string();
+  if (!pinned.empty()) {
+    auto found = co_await ask(pinned, content, own_lease(&inode));
     if (!found.is(Code::expired)) co_return found;
   }
   while (inode.names != nullptr) {
@@ -89,6 +90,8 @@ Task<Result<LookedUp>> MountClient::find(MountedInode& inode, bool content) {
     auto found = co_await look_up(directory, name, content);
     if (found.ok() && found->inode.id == inode.id) {
       if (table_.find(directory, name) == &inode) table_.add(directory, name, inode);
+      // The directory of the refused handle was moved out of reach, but this name is not.
+      if (is_pinned(inode) && inode.file->handle == pinned) inode.file->handle = found->handle;
       co_return found;
     }
     if (!found.ok() && !found.is(Code::not_found) && !found.is(Code::stale)) co_return found;
