@@ -81,14 +81,14 @@ Task<Result<Viewer>> Authenticator::check_cookie(std::string_view text, std::str
   const std::optional<SessionToken> session = SessionToken::parse(text);
   if (!session || !node::is_credential_id(session->key)) co_return no_session();
   auto key = co_await keys_.find(session->key, std::move(peer));
-  const bool local = local_.contains(session->id);
-  if (key.ok() &&
-      !equal_constant_time(as_bytes(text), as_bytes(session->sign(local ? *local_.find(session->id) : key->secret))))
-    co_return no_session();
+  if (key.ok() && !equal_constant_time(as_bytes(text), as_bytes(session->sign(key->secret)))) co_return no_session();
   // The session may just have been ended at another node. Without a majority, asking again would only take time.
   if (key.ok() && !key->unconfirmed) key = co_await keys_.look_up(session->key);
   CO_ASSIGN_OR_RETURN(Viewer viewer, viewer_with(std::move(key), session));
-  viewer.local = local;
+  // With a majority, it can be ended at other nodes.
+  if (!viewer.key.unconfirmed) end_local_session(viewer);
+  const std::string* opened_with = local_.find(session->id);
+  viewer.local = opened_with != nullptr && *opened_with == session->key;
   co_return viewer;
 }
 
@@ -116,7 +116,6 @@ Task<Result<Viewer>> Authenticator::make_certain(Viewer viewer, Duration timeout
 }
 
 Task<Status> Authenticator::confirm(const Viewer& viewer, std::string peer) {
-  if (viewer.local && !local_.contains(viewer.session->id)) co_return no_session();
   CO_ASSIGN_OR_RETURN(Permit permit, co_await confirming_.acquire(1));
   auto key = co_await keys_.find(viewer.key_id, std::move(peer));
   CO_ASSIGN_OR_RETURN(const Viewer now, viewer_with(std::move(key), viewer.session));
@@ -129,7 +128,8 @@ std::string Authenticator::open_session(const net::AccessKey& key, Duration life
                            .id = env_.random().next(),
                            .sign_outs = dynamic_cast<const node::Rights&>(*key.rights).identity().sign_outs.count,
                            .expires_ms = wall_ms(env_.clock().wall_now() + life)};
-  return token.sign(key.unconfirmed ? local_.put(token.id, net::Secret::random(env_.random())) : key.secret);
+  if (key.unconfirmed) local_.put(token.id, token.key);
+  return token.sign(key.secret);
 }
 
 }  // namespace vnetfs::console

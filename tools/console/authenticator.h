@@ -43,10 +43,9 @@ class Authenticator {
   Task<Status> confirm(const Viewer& viewer, std::string peer);
 
   // Returns the value for the cookie.
-  // While the key is unconfirmed, the session is a local one: only this object accepts it, and so knows of its end.
+  // While the key is unconfirmed, the session is a local one: this object accepts it without a majority.
   std::string open_session(const net::AccessKey& key, Duration life);
-  // Returns false if the session is not a local one.
-  bool end_local_session(const Viewer& viewer) { return viewer.local && local_.take(viewer.session->id); }
+  void end_local_session(const Viewer& viewer) { local_.take(viewer.session->id); }
 
  private:
   // `credentials`: NAME:PASSWORD in base64.
@@ -59,7 +58,7 @@ class Authenticator {
   gateway::KeyClients& keys_;
   const std::string cookie_;
   static constexpr std::size_t kLocalSessionsMax = 1024;
-  LruCache<std::uint64_t, net::Secret> local_{kLocalSessionsMax};  // what their cookies are signed with, by id
+  LruCache<std::uint64_t, std::string> local_{kLocalSessionsMax};  // the ids of their keys, by their own
   Semaphore confirming_;  // for one task, so that many viewers with one key cause one lookup
 };
 

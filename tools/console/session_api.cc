@@ -37,7 +37,7 @@ void SessionApi::set_cookie(Reply& reply, const HttpRequest& request, const std:
 }
 
 Task<Status> SessionApi::sign_out(const Viewer& viewer) {
-  if (authenticator_.end_local_session(viewer)) co_return Status();
+  authenticator_.end_local_session(viewer);
   const Instant turn = std::max(env_.now(), sign_outs_[viewer.key_id]);
   if (turn - env_.now() > kApiTimeout) co_return Code::busy;
   sign_outs_[viewer.key_id] = turn + kSignOutInterval;
