@@ -18,13 +18,14 @@ from native_client import OK, Fields, NativeClient, sized
 
 NODES = 3
 CLIENTS, FILE_BYTES = 2, 160 << 20
-AT_REST_KIB = 32 * 1024  # including caches for the next clients a node uses 50 to 125 MiB
+# Without the pages of the program, which the nodes share and the kernel maps as it likes.
+AT_REST_KIB = 20 * 1024  # usual: 8 to 14 MiB, and 30 to 40 MiB right after the stores
 FILES, CLIENT_KIB = 40_000, 320 * 1024  # usual: 175 MiB, however many files there are
 READ_CHUNK, LOOK_UP_FILE = 161, 163
 READS, READS_KIB = 400, 640 * 1024  # of 4 MiB each; the limits for one access key and connection add up to 205 MiB
 
 
-def memory_kib(pid, kind="VmRSS"):
+def memory_kib(pid, kind="RssAnon"):
     with open(f"/proc/{pid}/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith(kind))
 
