@@ -173,6 +173,7 @@ def check_without_majority(cluster, root):
     expect(earlier.begin("GET", "overview").status in (401, 503), "a session that has ended at another node")
     local = last.sign_in(root)
     expect(local.json("GET", "overview")["nodes"], "a new session shows the overview")
+    expect(b"cannot verify the session" in local.begin("GET", "list").read(), "but no files: it may have ended elsewhere")
     cluster.run("dev", "start", "2")
     until("and becomes valid at the other nodes", lambda: Api(second.address, local.headers).begin("GET", "session").status == 200)
 

@@ -103,7 +103,7 @@ Result<Viewer> Authenticator::viewer_with(Result<net::AccessKey> key, std::optio
 }
 
 Task<Result<Viewer>> Authenticator::make_certain(Viewer viewer, Duration timeout) {
-  for (const Instant deadline = env_.now() + timeout; viewer.session && !viewer.local && viewer.key.unconfirmed;) {
+  for (const Instant deadline = env_.now() + timeout; viewer.session && viewer.key.unconfirmed;) {
     if (env_.now() >= deadline)
       co_return Error(Code::busy,
                       "cannot verify the session: the access keys cannot be read now; try again, or reload the page "

@@ -43,7 +43,7 @@ class Authenticator {
   Task<Status> confirm(const Viewer& viewer, std::string peer);
 
   // Returns the value for the cookie.
-  // While the key is unconfirmed, the session is a local one: this object accepts it without a majority.
+  // While the key is unconfirmed, the session is a local one: without a majority, it may see reports here.
   std::string open_session(const net::AccessKey& key, Duration life);
   void end_local_session(const Viewer& viewer) { local_.take(viewer.session->id); }
 

@@ -56,6 +56,13 @@ Reply asset_reply(const HttpRequest& request, std::string_view name) {
   return reply;
 }
 
+// What a local session may do although it may have been ended at another node.
+bool is_diagnostic(std::string_view name) {
+  constexpr std::string_view kNames[] = {"session", "overview",   "history", "stream", "status",
+                                         "nodes",   "partitions", "ring",    "events", "doctor"};
+  return std::ranges::count(kNames, name) > 0;
+}
+
 // The nodes check each request, but reports are shared between keys, and some commands show what every client knows.
 bool is_for_tenants(std::string_view name) {
   constexpr std::string_view kFamilies[] = {"content", "du",       "group",   "key",   "ledger",    "list", "mkdir",
@@ -101,7 +108,8 @@ class Console final : public gateway::NodePages {
     http.set_authenticated(net::share_of(viewer->rights.get(), viewer->key_id), viewer->rights->administrator());
     http.set_user(viewer->key_id);
     const std::string route = http.request().method + " " + name;
-    if (route != "DELETE session") viewer = co_await authenticator_.make_certain(std::move(*viewer), kApiTimeout);
+    const bool exempt = route == "DELETE session" || (viewer->local && is_diagnostic(name));
+    if (!exempt) viewer = co_await authenticator_.make_certain(std::move(*viewer), kApiTimeout);
     if (!viewer.ok()) co_return error_reply(viewer.error());
     if (name == "session") co_return co_await sessions_.session(http.request(), *viewer);
     if (!viewer->tenant().empty() && !is_for_tenants(name))
