@@ -61,10 +61,6 @@ std::string TextTable::to_text() const {
   return text;
 }
 
-std::string counted(std::uint64_t count, const std::string& one, const std::string& many) {
-  return std::to_string(count) + " " + (count == 1 ? one : many);
-}
-
 std::string human_size(std::uint64_t bytes) {
   constexpr std::array<const char*, 7> kUnits = {" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"};
   auto value = static_cast<double>(bytes);

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/counted.h"
+
 namespace vnetfs {
 
 // The width of a text on a terminal: one column per code point, none for control characters.
@@ -31,8 +33,6 @@ class TextTable {
   std::vector<std::vector<std::string>> rows_;
 };
 
-// "1 node", "5 nodes".
-std::string counted(std::uint64_t count, const std::string& one, const std::string& many);
 // "1.5 TiB", "312 B".
 std::string human_size(std::uint64_t bytes);
 // "3.4%".
