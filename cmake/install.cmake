@@ -21,7 +21,7 @@ install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAK
 install(PROGRAMS ${CMAKE_SOURCE_DIR}/tools/mount/mount.vortex DESTINATION ${CMAKE_INSTALL_SBINDIR} RENAME mount.fuse.vortex)
 install(TARGETS libvortex EXPORT vortex ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 install(TARGETS vortex-preload LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
-install(FILES ${CMAKE_SOURCE_DIR}/node/api/vortex.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/vortex)
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/node/api/vortex DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 
 set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/vortex)
 install(EXPORT vortex NAMESPACE vortex:: FILE vortex-targets.cmake DESTINATION ${package_dir})

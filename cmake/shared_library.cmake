@@ -9,9 +9,12 @@ target_link_libraries(libvortex_shared PRIVATE ssl crypto xxhash lz4)
 
 # Hidden visibility leaves the templates of the standard library and the nested private classes. These patterns of
 # mangled names match only what is public: constructors, destructors, operators, and names in lower case.
-set(header ${CMAKE_SOURCE_DIR}/node/api/vortex.h)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${header})
-file(STRINGS ${header} classes REGEX "^class [A-Za-z]+ {")
+file(GLOB headers CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/api/vortex/*.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${headers})
+foreach(header ${headers})
+  file(STRINGS ${header} declared REGEX "^class [A-Za-z]+ {")
+  list(APPEND classes ${declared})
+endforeach()
 list(TRANSFORM classes REPLACE "^class ([A-Za-z]+) .*" "\\1")
 set(scopes _ZN6vortex)
 foreach(class ${classes})

@@ -1,6 +1,6 @@
 #include <cstdio>
 
-#include "node/api/vortex.h"
+#include "node/api/vortex/vortex.h"
 
 namespace vortex {
 

@@ -1,5 +1,6 @@
 // The operations of Client on files and directories.
 #include "node/api/core.h"
+#include "node/api/operations.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/client/transfer/storer.h"
 
@@ -38,17 +39,18 @@ Task<vnetfs::Result<Inode>> store_bytes(ClientParts& parts, std::string path, By
   co_return co_await storer.store(std::move(path), source, store_options(parts, options));
 }
 
-Task<vnetfs::Result<Inode>> write_bytes(ClientParts& parts, std::string path, std::uint64_t offset, ByteView bytes) {
+Task<vnetfs::Result<Inode>> write_bytes(ClientParts& parts, std::string path, std::uint64_t offset, ByteView bytes,
+                                        Condition only_if) {
   node::MemorySource source(bytes);
   node::Storer storer(parts.env, parts.files, parts.holders);
-  const StoreOptions defaults;
-  co_return co_await storer.write(std::move(path), offset, source, store_options(parts, defaults));
+  const StoreOptions options{.if_version = only_if.if_version};
+  co_return co_await storer.write(std::move(path), offset, source, store_options(parts, options));
 }
 
-Task<vnetfs::Result<Inode>> apply_edit(ClientParts& parts, std::string path, node::FileEdit edit) {
+Task<vnetfs::Result<Inode>> apply_edit(ClientParts& parts, std::string path, node::FileEdit edit, Condition only_if) {
   node::Storer storer(parts.env, parts.files, parts.holders);
-  const StoreOptions defaults;
-  co_return co_await storer.apply(std::move(path), std::move(edit), store_options(parts, defaults));
+  const StoreOptions options{.if_version = only_if.if_version};
+  co_return co_await storer.apply(std::move(path), std::move(edit), store_options(parts, options));
 }
 
 class VectorSink final : public node::ByteSink {
@@ -81,6 +83,21 @@ Task<vnetfs::Result<Bytes>> fetch_bytes(ClientParts& parts, std::string path, Fe
   co_return sink.take();
 }
 
+Listing listing_of(node::DetailedListing found) {
+  Listing listing{.more = found.more};
+  for (node::ListedInode& named : found.entries)
+    listing.entries.push_back({std::move(named.name), info_of(named.inode)});
+  return listing;
+}
+
+}  // namespace
+
+Task<vnetfs::Status> apply_if(ClientParts& parts, std::string path, node::FileOperation operation, Condition only_if) {
+  node::Change change = parts.names.change(parts.timeout);
+  change.only_if.version = only_if.if_version;
+  return parts.files.apply_for_status(std::move(path), std::move(operation), std::move(change));
+}
+
 Task<vnetfs::Result<Offset>> seek_in(node::ClientParts& parts, std::string path, std::uint64_t offset, Seek what) {
   CO_ASSIGN_OR_RETURN(node::OpenedFile file, co_await parts.files.open(std::move(path), parts.timeout));
   if (file.inode.type == node::FileType::directory) co_return vnetfs::Code::is_directory;
@@ -91,15 +108,6 @@ Task<vnetfs::Result<Offset>> seek_in(node::ClientParts& parts, std::string path,
   if (!found.ok()) co_return found.error();
   co_return Offset(*found);
 }
-
-Listing listing_of(node::DetailedListing found) {
-  Listing listing{.more = found.more};
-  for (node::ListedInode& named : found.entries)
-    listing.entries.push_back({std::move(named.name), info_of(named.inode)});
-  return listing;
-}
-
-}  // namespace
 
 Result<Client> Client::connect(ConnectOptions options) {
   auto session = session_options(options);
@@ -135,21 +143,23 @@ void Client::store_async(std::string path, Bytes bytes, StoreOptions options, Do
   core_->start(std::move(done), make, version_of);
 }
 
-Result<Version> Client::write_at(std::string path, std::uint64_t offset, std::span<const std::byte> bytes) {
-  auto make = [=](ClientParts& parts) { return write_bytes(parts, path, offset, view_of(bytes)); };
+Result<Version> Client::write_at(std::string path, std::uint64_t offset, std::span<const std::byte> bytes,
+                                 Condition only_if) {
+  auto make = [=](ClientParts& parts) { return write_bytes(parts, path, offset, view_of(bytes), only_if); };
   return public_result<Version>(core_->engine->run<Inode>(make), version_of);
 }
-void Client::write_at_async(std::string path, std::uint64_t offset, Bytes bytes, Done<Version> done) {
+void Client::write_at_async(std::string path, std::uint64_t offset, Bytes bytes, Done<Version> done,
+                            Condition only_if) {
   auto shared = std::make_shared<Bytes>(std::move(bytes));
-  auto make = [=](ClientParts& parts) { return write_bytes(parts, path, offset, view_of(*shared)); };
+  auto make = [=](ClientParts& parts) { return write_bytes(parts, path, offset, view_of(*shared), only_if); };
   core_->start(std::move(done), make, version_of);
 }
 
-Result<Version> Client::append(std::string path, std::span<const std::byte> bytes) {
-  return write_at(std::move(path), node::Storer::kAtEnd, bytes);
+Result<Version> Client::append(std::string path, std::span<const std::byte> bytes, Condition only_if) {
+  return write_at(std::move(path), node::Storer::kAtEnd, bytes, only_if);
 }
-void Client::append_async(std::string path, Bytes bytes, Done<Version> done) {
-  write_at_async(std::move(path), node::Storer::kAtEnd, std::move(bytes), std::move(done));
+void Client::append_async(std::string path, Bytes bytes, Done<Version> done, Condition only_if) {
+  write_at_async(std::move(path), node::Storer::kAtEnd, std::move(bytes), std::move(done), only_if);
 }
 
 Result<Bytes> Client::fetch(std::string path, FetchOptions options) {
@@ -159,24 +169,26 @@ void Client::fetch_async(std::string path, FetchOptions options, Done<Bytes> don
   core_->start(std::move(done), [=](ClientParts& parts) { return fetch_bytes(parts, path, options); });
 }
 
-Result<Version> Client::resize(std::string path, std::uint64_t size, bool only_extend) {
-  return core_->wait<Version>([&](auto done) { resize_async(path, size, only_extend, done); });
+Result<Version> Client::resize(std::string path, std::uint64_t size, bool only_extend, Condition only_if) {
+  return core_->wait<Version>([&](auto done) { resize_async(path, size, only_extend, done, only_if); });
 }
-void Client::resize_async(std::string path, std::uint64_t size, bool only_extend, Done<Version> done) {
+void Client::resize_async(std::string path, std::uint64_t size, bool only_extend, Done<Version> done,
+                          Condition only_if) {
   node::FileEdit edit{.size_min = size};
   if (!only_extend) edit.size = size;
   core_->start(
-      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit); }, version_of);
+      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit, only_if); }, version_of);
 }
 
-Result<Version> Client::punch_hole(std::string path, std::uint64_t offset, std::uint64_t length) {
-  return core_->wait<Version>([&](auto done) { punch_hole_async(path, offset, length, done); });
+Result<Version> Client::punch_hole(std::string path, std::uint64_t offset, std::uint64_t length, Condition only_if) {
+  return core_->wait<Version>([&](auto done) { punch_hole_async(path, offset, length, done, only_if); });
 }
-void Client::punch_hole_async(std::string path, std::uint64_t offset, std::uint64_t length, Done<Version> done) {
+void Client::punch_hole_async(std::string path, std::uint64_t offset, std::uint64_t length, Done<Version> done,
+                              Condition only_if) {
   node::FileEdit edit;
   if (length > 0) edit.holes.push_back({offset, length});
   core_->start(
-      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit); }, version_of);
+      std::move(done), [=](ClientParts& parts) { return apply_edit(parts, path, edit, only_if); }, version_of);
 }
 
 Result<Offset> Client::seek(std::string path, std::uint64_t offset, Seek what) {
@@ -202,11 +214,13 @@ void Client::list_async(std::string path, std::string after, std::uint32_t max, 
   core_->start(std::move(done), make, listing_of);
 }
 
-Status Client::set_attributes(std::string path, AttributeChange change) {
-  return core_->wait<void>([&](auto done) { set_attributes_async(path, change, done); });
+Status Client::set_attributes(std::string path, AttributeChange change, Condition only_if) {
+  return core_->wait<void>([&](auto done) { set_attributes_async(path, change, done, only_if); });
 }
-void Client::set_attributes_async(std::string path, AttributeChange change, Done<void> done) {
-  auto make = [=](ClientParts& parts) { return parts.names.set(path, true, change_of(change), parts.timeout); };
+void Client::set_attributes_async(std::string path, AttributeChange change, Done<void> done, Condition only_if) {
+  auto make = [=](ClientParts& parts) {
+    return apply_if(parts, path, node::op::SetAttributes{change_of(change)}, only_if);
+  };
   core_->start(std::move(done), make);
 }
 
@@ -256,11 +270,13 @@ void Client::copy_async(std::string path, std::string to, Done<Version> done) {
   core_->start(std::move(done), make, version_of);
 }
 
-Status Client::rename(std::string path, std::string to, bool no_replace) {
-  return core_->wait<void>([&](auto done) { rename_async(path, to, no_replace, done); });
+Status Client::rename(std::string path, std::string to, bool no_replace, Condition only_if) {
+  return core_->wait<void>([&](auto done) { rename_async(path, to, no_replace, done, only_if); });
 }
-void Client::rename_async(std::string path, std::string to, bool no_replace, Done<void> done) {
-  auto make = [=](ClientParts& parts) { return parts.names.rename(path, to, no_replace, parts.timeout); };
+void Client::rename_async(std::string path, std::string to, bool no_replace, Done<void> done, Condition only_if) {
+  const node::op::Rename operation{std::move(to),
+                                   no_replace ? node::RenameMode::no_replace : node::RenameMode::replace};
+  auto make = [=](ClientParts& parts) { return apply_if(parts, path, operation, only_if); };
   core_->start(std::move(done), make);
 }
 
@@ -271,11 +287,11 @@ void Client::exchange_async(std::string path, std::string to, Done<void> done) {
   core_->start(std::move(done), [=](ClientParts& parts) { return parts.names.exchange(path, to, parts.timeout); });
 }
 
-Status Client::remove(std::string path) {
-  return core_->wait<void>([&](auto done) { remove_async(path, done); });
+Status Client::remove(std::string path, Condition only_if) {
+  return core_->wait<void>([&](auto done) { remove_async(path, done, only_if); });
 }
-void Client::remove_async(std::string path, Done<void> done) {
-  auto make = [=](ClientParts& parts) { return parts.names.remove(path, node::RemoveWhat::file, parts.timeout); };
+void Client::remove_async(std::string path, Done<void> done, Condition only_if) {
+  auto make = [=](ClientParts& parts) { return apply_if(parts, path, node::op::Remove(), only_if); };
   core_->start(std::move(done), make);
 }
 

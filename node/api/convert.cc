@@ -31,7 +31,7 @@ FileInfo info_of(const node::Inode& inode) {
                 .uid = inode.attributes.uid,
                 .gid = inode.attributes.gid,
                 .links = inode.links,
-                .modified = Time(std::chrono::nanoseconds(inode.attributes.modified)),
+                .modified = time_of(inode.attributes.modified),
                 .target = inode.target,
                 .device = inode.device.value_or(0)};
   for (const node::Xattr& xattr : inode.attributes.xattrs) {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/result.h"
-#include "node/api/vortex.h"
+#include "node/api/vortex/vortex.h"
 #include "node/client/remote/client_parts.h"
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/storer.h"
@@ -21,6 +21,7 @@ node::StoreOptions store_options(node::ClientParts& parts, const StoreOptions& o
 node::FetchOptions fetch_options(node::ClientParts& parts, const FetchOptions& range);
 node::AttributeChange change_of(AttributeChange change);
 
+inline Time time_of(node::FileTime time) { return Time(std::chrono::nanoseconds(time)); }
 inline ByteView view_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()};
 }

@@ -1,4 +1,4 @@
-// Shared by a Client and its Readers and Writers.
+// Shared by a Client and the objects that use its connection.
 #pragma once
 
 #include "node/api/convert.h"
@@ -29,6 +29,12 @@ class Client::Core {
     auto future = answer->get_future();
     begin([answer](Result<T> result) { answer->set_value(std::move(result)); });
     return future.get();
+  }
+
+  // Like start(), and waits for the result.
+  template <class T, class Make, class Convert = std::identity>
+  Result<T> run(Make make, Convert convert = Convert()) {
+    return wait<T>([&](Done<T> done) { start(std::move(done), make, convert); });
   }
 };
 

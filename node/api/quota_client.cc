@@ -1,6 +1,7 @@
 // The calls of the public API for quotas and space.
 #include "net/messages/admin.h"
 #include "node/api/core.h"
+#include "node/api/operations.h"
 #include "node/client/remote/remote_quotas.h"
 #include "node/client/remote/space_left.h"
 
@@ -10,6 +11,8 @@ namespace {
 
 using node::ClientParts;
 using QuotaReports = std::vector<net::QuotaReport>;
+
+}  // namespace
 
 std::vector<Quota> quotas_of(QuotaReports reports) {
   std::vector<Quota> quotas;
@@ -42,8 +45,6 @@ Task<vnetfs::Result<Space>> space_in(node::ClientParts& parts, std::string path)
   if (headroom.limit.files != node::kUnlimited) space.files_available = headroom.left.files;
   co_return space;
 }
-
-}  // namespace
 
 Status Client::set_quota(std::string path, QuotaLimits limits) {
   return core_->wait<void>([&](auto done) { set_quota_async(path, limits, done); });

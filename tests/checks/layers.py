@@ -57,7 +57,10 @@ def check(path, text, table):
     for match in INCLUDE.finditer(text):
         line, target = line_of(match.start()), match.group(2)
         first = target.split("/")[0]
-        if match.group(1) == '"':
+        if match.group(1) == '"' and path.startswith("node/api/vortex/"):
+            if "/" in target:
+                yield line, f'installed headers may include only each other, by name:  "{target}"'
+        elif match.group(1) == '"':
             if "/" not in target or ".." in posixpath.normpath(target):
                 yield line, f'include files by their path from the root:  "{target}"'
             elif first not in table:

@@ -11,10 +11,6 @@ FUNCTION_LINES_MAX = 70
 CLASS_METHODS_MAX = 45
 BYTES_MAX = 400_000
 
-# Exceptions, with their reason.
-ALLOWED = {
-    "node/api/vortex.h": "the public API is a single header",
-}
 # Classes that exceed the limit, and must not grow.
 LARGE_CLASSES = {("dht/raft", "Raft"): 64, ("node/api", "Client"): 53, ("tests/unit/dht", "Cluster"): 47}
 
@@ -64,8 +60,5 @@ def run(tree):
         size = os.path.getsize(tree.absolute(path))
         if size > BYTES_MAX:
             yield f"{path}: {size} bytes; the limit for a file is {BYTES_MAX}"
-        elif path not in ALLOWED and (path.endswith((".cc", ".h", ".py")) or path.startswith("scripts/")):
+        elif path.endswith((".cc", ".h", ".py")) or path.startswith("scripts/"):
             yield from check(path, tree.read(path))
-    for path in ALLOWED:
-        if path not in tree.paths:
-            yield f"{path}: is listed as an exception, but does not exist"

@@ -160,7 +160,9 @@ def library(scratch):
     def symbols(*words):
         return re.findall(r"^\w+ (\w) (.*)", run("nm", "--demangle", "--defined-only", *words).decode(), re.MULTILINE)
 
-    public = re.compile(r"vortex::(?:(Client|Session|File|Reader|Writer|Node)::(?:~?\1|[a-z][\w=]*)|abort_with)[(\[]")
+    headers = "".join(path.read_text() for path in (prefix / "include/vortex").iterdir())
+    classes = "|".join(re.findall(r"^class (\w+) {", headers, re.MULTILINE))
+    public = re.compile(rf"vortex::(?:({classes})::(?:~?\1|[a-z][\w=]*)|abort_with)[(\[]")
     exported = {name for _, name in symbols("--dynamic", f"{prefix}/lib/libvortex.so")}
     private = [name for name in exported if not public.match(name)]
     expect(not private, f"no export of {private}")

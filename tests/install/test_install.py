@@ -100,7 +100,7 @@ def main(build, source):
         os.makedirs(scratch)
         run("cmake", "--install", build, "--prefix", prefix, "--strip")
         headers = [name for _, _, files in os.walk(f"{prefix}/include") for name in files]
-        expect(headers == ["vortex.h"], f"one header, not {headers}")
+        expect(sorted(headers) == sorted(os.listdir(f"{source}/node/api/vortex")), f"the public headers, not {headers}")
         build_with_pkg_config(source, prefix, scratch, ("hello", "pipe", "journal", "embedded"))
         configure_with_cmake(source, prefix, scratch)
         check_pages(prefix)

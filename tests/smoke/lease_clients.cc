@@ -4,7 +4,7 @@
 #include <iostream>
 #include <thread>
 
-#include "node/api/vortex.h"
+#include "node/api/vortex/vortex.h"
 
 namespace {
 

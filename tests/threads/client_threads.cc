@@ -7,7 +7,7 @@
 #include <set>
 #include <thread>
 
-#include "node/api/vortex.h"
+#include "node/api/vortex/vortex.h"
 #include "tests/unit/test.h"
 
 using vortex::Bytes;

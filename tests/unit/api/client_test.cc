@@ -1,5 +1,5 @@
 // Tests the public API as programs use it: this file includes no internal headers. The nodes run in this process.
-#include "node/api/vortex.h"
+#include "node/api/vortex/vortex.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,6 +13,7 @@
 #include <random>
 #include <thread>
 
+#include "tests/unit/api/single_node_cluster.h"
 #include "tests/unit/test.h"
 
 using vortex::Bytes;
@@ -39,41 +40,6 @@ std::string text_of(vortex::File& file) {
   room.resize(*file.read_at(0, room));
   return std::string(vortex::as_text(room));
 }
-
-// A cluster of one node.
-struct SingleNodeCluster {
-  SingleNodeCluster() {
-    std::string name = std::filesystem::temp_directory_path() / "vortex-api-XXXXXX";
-    directory = ::mkdtemp(name.data());
-    vortex::NodeOptions options;
-    options.data = directory + "/node";
-    options.listen = "127.0.0.1:0";
-    options.create = true;
-    options.settings = {{"partitions", "4"}, {"transport", "plain"}};
-    auto started = Node::start(options);
-    REQUIRE(started.ok());
-    node.emplace(std::move(*started));
-  }
-  ~SingleNodeCluster() {
-    node.reset();
-    std::filesystem::remove_all(directory);
-  }
-  vortex::ConnectOptions way() const {
-    vortex::ConnectOptions options;
-    options.addresses = {node->address()};
-    options.key_file = directory + "/node/root.key";
-    options.transport = vortex::Transport::plain;
-    return options;
-  }
-  Client connect() const {
-    auto client = Client::connect(way());
-    REQUIRE(client.ok());
-    return std::move(*client);
-  }
-
-  std::string directory;
-  std::optional<Node> node;
-};
 
 }  // namespace
 
