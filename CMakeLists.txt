@@ -36,27 +36,19 @@ vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::XXHAS
 set_source_files_properties(chunker/galois.cc PROPERTIES COMPILE_OPTIONS "-O2;-fno-sanitize=undefined"
                             SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 vortex_module(dht PUBLIC vortex_net vortex_wal PRIVATE PkgConfig::LZ4)
-vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE nlohmann_json::nlohmann_json
+vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE OpenSSL::SSL nlohmann_json::nlohmann_json
               EXCEPT gateway
-              UNITS "api mount remote transfer" "namespace quotas references metadata scan"
+              UNITS "api mount remote transfer" "namespace quotas references metadata scan" "http s3_client"
                     "service sessions leases throttle access protocol schema"
                     "node admin disks inventory maintenance recovery removal replication tenants trash")
 foreach(module wal dht node)
   vortex_compile_O1_inline(vortex_${module})
 endforeach()
 
-# The part of the gateway that a client of S3 needs, too.
-set(signing_sources http/dates.cc http/http_message.cc http/uri.cc s3/signature.cc)
-list(TRANSFORM signing_sources PREPEND ${CMAKE_SOURCE_DIR}/node/gateway/)
-add_library(vortex_signing STATIC EXCLUDE_FROM_ALL ${signing_sources})
-target_link_libraries(vortex_signing PUBLIC vortex_base)
-vortex_precompile(vortex_signing)
-
 # The gateway is a library of its own, so that programs that embed a client need no XML parser.
 file(GLOB_RECURSE gateway_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/node/gateway/*.cc)
-list(REMOVE_ITEM gateway_sources ${signing_sources})
 add_library(vortex_gateway STATIC EXCLUDE_FROM_ALL ${gateway_sources})
-target_link_libraries(vortex_gateway PUBLIC vortex_node vortex_signing nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ZLIB)
+target_link_libraries(vortex_gateway PUBLIC vortex_node nlohmann_json::nlohmann_json OpenSSL::SSL OpenSSL::Crypto PkgConfig::PUGIXML PkgConfig::ZLIB)
 # The parser of Boost.Beast is slow to compile.
 set_source_files_properties(node/gateway/http/http_parser.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 vortex_precompile(vortex_gateway)

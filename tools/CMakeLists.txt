@@ -15,12 +15,9 @@ endfunction()
 vortex_tool(common FOLDERS cli remote commands)
 target_compile_definitions(vortex_tools_common PRIVATE VORTEX_VERSION="${PROJECT_VERSION}" VORTEX_BUILD_TYPE="${CMAKE_BUILD_TYPE}")
 
-vortex_tool(s3_client FOLDERS s3_client LIBRARIES vortex_tools_common vortex_signing)
-vortex_compile_O1_inline(vortex_tools_s3_client)
-
 # Commands that process much data. The benches set our code beside the bare libraries.
 vortex_tool(data FOLDERS backup bench salvage
-            LIBRARIES vortex_tools_s3_client OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4)
+            LIBRARIES vortex_tools_common OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4)
 vortex_compile_O1_inline(vortex_tools_data)
 
 vortex_tool(vortex FOLDERS dev mount vortex LIBRARIES vortex_tools_data PkgConfig::FUSE3)
@@ -49,7 +46,7 @@ add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.
 add_library(vortex_console_assets STATIC console_assets.cc)
 target_include_directories(vortex_console_assets PRIVATE ${CMAKE_SOURCE_DIR})
 
-vortex_tool(vortex-node FOLDERS console vortex-node LIBRARIES vortex_tools_s3_client vortex_gateway vortex_console_assets)
+vortex_tool(vortex-node FOLDERS console vortex-node LIBRARIES vortex_tools_common vortex_gateway vortex_console_assets)
 add_executable(vortex-node vortex-node/main.cc)
 target_link_libraries(vortex-node PRIVATE vortex_tools_vortex-node)
 vortex_use_jemalloc(vortex-node)

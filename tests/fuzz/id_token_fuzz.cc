@@ -4,10 +4,10 @@
 #include <nlohmann/json.hpp>
 
 #include "base/check.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
+#include "node/http/url.h"
 #include "tools/console/id_token.h"
 #include "tools/console/session_token.h"
-#include "tools/console/web_url.h"
 
 using namespace vnetfs;
 using namespace vnetfs::console;
@@ -22,7 +22,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   CHECK(claims.ok() ? text_in(*claims, "sub") == "the subject of the seeds" : claims.is(Code::unauthenticated));
   if (check_claims(object, expected).ok()) CHECK(object.at("nonce") == "n" && object.at("exp").get<double>() > 900);
   CHECK(texts_in(object, "realm.groups").size() <= size);
-  if (const auto url = WebUrl::parse(line); url.ok()) {
+  if (const auto url = http::Url::parse_secure(line); url.ok()) {
     CHECK(url->encrypted || url->server.is_loopback());
     CHECK((url->authority + url->target).find_first_of(" \r\n") == std::string::npos);
   }

@@ -4,14 +4,15 @@
 #include <optional>
 
 #include "base/check.h"
-#include "tools/s3_client/response.h"
+#include "node/http/response.h"
+#include "node/s3_client/listing.h"
 
 namespace {
 
 using namespace vnetfs;
 
-std::optional<s3_client::Response> parsed(ByteView all, std::size_t piece, bool answers_head) {
-  s3_client::ResponseParser parser(answers_head);
+std::optional<http::Response> parsed(ByteView all, std::size_t piece, bool answers_head) {
+  http::ResponseParser parser(answers_head);
   while (!all.empty() && !parser.ended()) {
     const std::size_t offered = std::min(piece, all.size());
     ByteView bytes = all.first(offered);
@@ -42,5 +43,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     CHECK(content.find("</Key>") == std::string_view::npos);
     CHECK(s3_client::xml_unescaped(content).size() <= content.size());
   }
+  if (const auto listing = s3_client::read_listing(as_text(bytes), ""); listing.ok())
+    for (const s3_client::ListedObject& object : listing->objects) CHECK(object.modified_ns >= 0);
   return 0;
 }

@@ -1,9 +1,9 @@
 #include "tests/scenarios/features_http.h"
 
-#include "node/gateway/http/dates.h"
-#include "node/gateway/http/digest.h"
-#include "node/gateway/http/uri.h"
-#include "node/gateway/s3/signature.h"
+#include "node/http/dates.h"
+#include "node/http/digest.h"
+#include "node/http/signature.h"
+#include "node/http/uri.h"
 #include "node/model/access/access_key.h"
 
 namespace vnetfs::sim::features {

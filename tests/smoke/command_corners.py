@@ -89,7 +89,7 @@ def s3_failures(cluster):
     cluster.run("rm", "-r", "/vortex-bench")
 
     fails("SignatureDoesNotMatch", "s3-put", AWS_SECRET_ACCESS_KEY="wrong")
-    fails("expected http://", "s3-put", "--endpoint", "https://localhost")
+    fails("expected http://", "s3-put", "--endpoint", "ftp://localhost")
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"

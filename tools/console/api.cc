@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::console {
 

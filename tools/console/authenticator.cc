@@ -1,7 +1,7 @@
 #include "tools/console/authenticator.h"
 
-#include "node/gateway/http/digest.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/digest.h"
+#include "node/http/uri.h"
 #include "node/model/access/access_records.h"
 #include "tools/console/cookie.h"
 

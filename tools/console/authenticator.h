@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "base/env.h"
-#include "node/gateway/http/http_message.h"
 #include "node/gateway/http/key_clients.h"
+#include "node/http/http_message.h"
 #include "node/model/access/rights.h"
 #include "tools/console/session_token.h"
 

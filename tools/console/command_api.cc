@@ -4,7 +4,7 @@
 #include <sstream>
 
 #include "base/deadline.h"
-#include "node/gateway/http/digest.h"
+#include "node/http/digest.h"
 #include "tools/cli/output.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/commands/shared_commands.h"

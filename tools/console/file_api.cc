@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "node/client/remote/directory_cursor.h"
-#include "node/gateway/http/dates.h"
-#include "node/gateway/http/uri.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/gateway/s3/signature.h"
+#include "node/http/dates.h"
+#include "node/http/signature.h"
+#include "node/http/uri.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/tenant_names.h"
 #include "node/model/schema/file_description.h"

@@ -10,8 +10,8 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "node/gateway/http/digest.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/digest.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::console {
 

@@ -3,12 +3,12 @@
 #include <nlohmann/json.hpp>
 
 #include "base/hash.h"
-#include "node/gateway/http/digest.h"
 #include "node/gateway/http/transfer_limits.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/digest.h"
+#include "node/http/uri.h"
+#include "node/http/url.h"
 #include "tools/console/api.h"
 #include "tools/console/id_token.h"
-#include "tools/console/web_url.h"
 
 namespace vnetfs::console {
 
@@ -40,12 +40,12 @@ std::string OidcClient::derive(const char* purpose, const std::string& attempt) 
 Task<Result<std::string>> OidcClient::read_discovery() {
   const std::string& issuer = options_.issuer;
   const WebRequest request{issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/openid-configuration"};
-  CO_ASSIGN_OR_RETURN(const nlohmann::json provider, co_await fetch_json(env_, *options_.trusted, request));
+  CO_ASSIGN_OR_RETURN(const nlohmann::json provider, co_await fetch_json(env_, options_.trusted, request));
   if (text_in(provider, "issuer") != issuer)
     co_return Error(Code::unreachable, "the setting \"oidc-issuer\" differs from the issuer in " + request.url);
   for (const std::string name : {"authorization_endpoint", "token_endpoint", "jwks_uri", "userinfo_endpoint"}) {
     if (name == "userinfo_endpoint" && !provider.contains(name)) continue;
-    const auto url = WebUrl::parse(text_in(provider, name));
+    const auto url = http::Url::parse_secure(text_in(provider, name));
     if (!url.ok() || (!url->encrypted && issuer.starts_with("https:")))
       co_return Error(Code::unreachable, request.url + " has no " + name + " with HTTPS");
   }
@@ -65,13 +65,13 @@ Task<Status> OidcClient::probe() {
   CO_ASSIGN_OR_RETURN(const std::string text, co_await read_discovery());
   const nlohmann::json provider = parse_object(text);
   const WebRequest for_keys{text_in(provider, "jwks_uri")};
-  CO_RETURN_IF_ERROR(co_await fetch_json(env_, *options_.trusted, for_keys));
+  CO_RETURN_IF_ERROR(co_await fetch_json(env_, options_.trusted, for_keys));
   // The provider checks the client before it refuses the code. It may log that, so this is not done regularly.
   if (!suspect_) co_return Status();
   gateway::HttpRequest invented;
   invented.query.push_back({"code", "vortex-probe"});
   const WebRequest for_tokens = token_request(provider, invented, new_attempt());
-  const auto tokens = co_await fetch_json(env_, *options_.trusted, for_tokens);
+  const auto tokens = co_await fetch_json(env_, options_.trusted, for_tokens);
   co_return tokens.ok() || tokens.is(Code::unauthenticated) ? Status() : tokens.error();
 }
 
@@ -128,9 +128,9 @@ WebRequest OidcClient::token_request(const nlohmann::json& provider, const gatew
 Task<Result<nlohmann::json>> OidcClient::read_claims(const gateway::HttpRequest& request, std::string attempt) {
   CO_ASSIGN_OR_RETURN(const nlohmann::json provider, co_await discover());
   const WebRequest for_tokens = token_request(provider, request, attempt), for_keys{text_in(provider, "jwks_uri")};
-  CO_ASSIGN_OR_RETURN(const nlohmann::json tokens, co_await fetch_json(env_, *options_.trusted, for_tokens));
+  CO_ASSIGN_OR_RETURN(const nlohmann::json tokens, co_await fetch_json(env_, options_.trusted, for_tokens));
   // The keys are not cached, so new ones are accepted, and withdrawn ones refused, at once.
-  CO_ASSIGN_OR_RETURN(const nlohmann::json keys, co_await fetch_json(env_, *options_.trusted, for_keys));
+  CO_ASSIGN_OR_RETURN(const nlohmann::json keys, co_await fetch_json(env_, options_.trusted, for_keys));
   const ExpectedClaims expected{options_.issuer, options_.client_id, derive("nonce", attempt),
                                 env_.clock().wall_now().time_since_epoch() / seconds(1)};
   CO_ASSIGN_OR_RETURN(nlohmann::json claims, verify_id_token(text_in(tokens, "id_token"), keys, expected));
@@ -138,7 +138,7 @@ Task<Result<nlohmann::json>> OidcClient::read_claims(const gateway::HttpRequest&
   const bool lacks =
       member_of(claims, options_.user_claim).is_null() || member_of(claims, options_.groups_claim).is_null();
   if (!lacks || for_more.url.empty()) co_return claims;
-  CO_ASSIGN_OR_RETURN(nlohmann::json more, co_await fetch_json(env_, *options_.trusted, for_more));
+  CO_ASSIGN_OR_RETURN(nlohmann::json more, co_await fetch_json(env_, options_.trusted, for_more));
   if (text_in(more, "sub") != text_in(claims, "sub"))
     co_return Error(Code::unauthenticated, "the identity provider has sent the claims of another subject");
   more.update(claims);

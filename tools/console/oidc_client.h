@@ -7,7 +7,7 @@
 #include <string>
 
 #include "net/messages/problem.h"
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 #include "node/model/access/sign_in.h"
 #include "tools/console/oidc_options.h"
 #include "tools/console/shared_report.h"

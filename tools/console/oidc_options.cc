@@ -1,9 +1,9 @@
 #include "tools/console/oidc_options.h"
 
-#include "node/gateway/http/https_stream.h"
+#include "node/http/https_stream.h"
+#include "node/http/url.h"
 #include "node/model/schema/path.h"
 #include "tools/cli/text.h"
-#include "tools/console/web_url.h"
 
 namespace vnetfs::console {
 
@@ -35,7 +35,7 @@ void OidcOptions::declare(Settings& settings) {
 Status OidcOptions::validate() const {
   if (issuer.empty() != client_id.empty())
     return Error(Code::bad_config, "settings \"oidc-issuer\" and \"oidc-client-id\" must be given together");
-  if (const auto url = WebUrl::parse(issuer); !issuer.empty() && !url.ok())
+  if (const auto url = http::Url::parse_secure(issuer); !issuer.empty() && !url.ok())
     return bad_oidc_setting("oidc-issuer", url.error().message());
   if (const auto path = node::Path::parse(homes);
       !homes.empty() && (!path.ok() || path->to_string() != homes || homes == "/"))

@@ -1,7 +1,7 @@
 #include "tools/console/session_token.h"
 
 #include "base/hash.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::console {
 

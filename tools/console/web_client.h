@@ -5,9 +5,11 @@
 #include <string>
 
 #include "base/env.h"
-#include "node/gateway/http/https_stream.h"
+#include "node/http/https_stream.h"
 
 namespace vnetfs::console {
+
+using TrustedCertificates = std::shared_ptr<const gateway::TlsCertificate>;
 
 struct WebRequest {
   std::string url;
@@ -17,7 +19,7 @@ struct WebRequest {
 
 // Returns the object in the response. Fails with `unauthenticated` if the server sends an error of OAuth, and otherwise
 // with `unreachable`. Of the request, errors contain only the URL.
-Task<Result<nlohmann::json>> fetch_json(Env& env, const gateway::TlsCertificate& trusted, WebRequest request);
+Task<Result<nlohmann::json>> fetch_json(Env& env, TrustedCertificates trusted, WebRequest request);
 
 // The code of an error of OAuth, such as "access_denied", as far as it is safe to show.
 std::string oauth_error_code(std::string_view text);

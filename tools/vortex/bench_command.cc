@@ -6,13 +6,14 @@
 
 #include "base/units.h"
 #include "tools/bench/bench.h"
+#include "tools/bench/s3_workload.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
+#include "tools/cli/s3_options.h"
 #include "tools/cli/text_table.h"
 #include "tools/dev/cluster.h"
 #include "tools/remote/workload.h"
-#include "tools/s3_client/workload.h"
 #include "tools/vortex/commands.h"
 
 namespace vnetfs {
@@ -76,7 +77,7 @@ Result<remote::LoadOptions> load_options(const cli::Invocation& invocation) {
   return options;
 }
 
-Result<s3_client::WorkloadOptions> s3_options(const cli::Invocation& invocation) {
+Result<s3_client::WorkloadOptions> s3_workload_options(const cli::Invocation& invocation) {
   ASSIGN_OR_RETURN(remote::LoadOptions load, load_options(invocation));
   s3_client::WorkloadOptions options{std::move(load)};
   const cli::Environment variable = cli::process_environment();
@@ -86,11 +87,7 @@ Result<s3_client::WorkloadOptions> s3_options(const cli::Invocation& invocation)
   for (const std::string& url : urls) {
     ASSIGN_OR_RETURN(options.endpoints.emplace_back(), s3_client::parse_endpoint(url));
   }
-  const auto key = variable("AWS_ACCESS_KEY_ID"), secret = variable("AWS_SECRET_ACCESS_KEY");
-  if (!key || !secret)
-    return Error(Code::bad_config, "no S3 credentials given (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY)");
-  const std::string region = variable("AWS_REGION").value_or(variable("AWS_DEFAULT_REGION").value_or("us-east-1"));
-  options.credentials = {*key, *secret, region};
+  ASSIGN_OR_RETURN(options.credentials, cli::s3_credentials());
   ASSIGN_OR_RETURN(options.timeout, cli::timeout_of(invocation));
   ASSIGN_OR_RETURN(options.shape, s3_client::parse_key_shape(invocation.text("--keys").value_or("flat")));
   options.versioned = invocation.has("--versioned");
@@ -128,7 +125,7 @@ Status run_cluster_workloads(const cli::Invocation& invocation, cli::Output& out
 }
 
 Status run_s3_workloads(const cli::Invocation& invocation, const std::vector<std::string>& names, Runs& runs) {
-  ASSIGN_OR_RETURN(const s3_client::WorkloadOptions options, s3_options(invocation));
+  ASSIGN_OR_RETURN(const s3_client::WorkloadOptions options, s3_workload_options(invocation));
   return cli::run_in_event_loop([&](Env& env) { return run_on(env, options, names, &runs); });
 }
 
@@ -236,7 +233,7 @@ cli::Command bench_command() {
           "cluster:" +
           names +
           " (default: all).\nThey are compared with equivalent system calls and library functions.\n\n"
-          "These workloads run on any S3 server, over plain HTTP, with AWS_ACCESS_KEY_ID and "
+          "These workloads run on any S3 server, with AWS_ACCESS_KEY_ID and "
           "AWS_SECRET_ACCESS_KEY:\n " +
           s3_loads +
           "\ns3-multipart uploads 64 MiB in parts of 8 MiB. s3-mixed has 60% GET, 20% HEAD and 20% PUT, with sizes up "

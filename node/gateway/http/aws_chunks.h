@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "base/result.h"
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 
 namespace vnetfs::gateway {
 

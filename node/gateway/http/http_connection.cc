@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "node/gateway/http/dates.h"
+#include "node/http/dates.h"
 
 namespace vnetfs::gateway {
 

@@ -7,7 +7,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <string>
 
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
 namespace {
 

@@ -10,9 +10,9 @@
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 #include "base/time.h"
-#include "node/gateway/http/dates.h"
-#include "node/gateway/http/http_message.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/dates.h"
+#include "node/http/http_message.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

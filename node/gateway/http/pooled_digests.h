@@ -6,7 +6,7 @@
 
 #include "base/env.h"
 #include "base/limits.h"
-#include "node/gateway/http/digest.h"
+#include "node/http/digest.h"
 
 namespace vnetfs::gateway {
 

@@ -9,9 +9,9 @@
 #include "base/limits.h"
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/stream.h"
-#include "node/gateway/http/dates.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/objects/object_metadata.h"
+#include "node/http/dates.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

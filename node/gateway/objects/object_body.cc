@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -1,6 +1,6 @@
 #include "node/gateway/objects/object_checksum.h"
 
-#include "node/gateway/http/digest.h"
+#include "node/http/digest.h"
 
 namespace vnetfs::gateway {
 

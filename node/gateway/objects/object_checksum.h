@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 
 namespace vnetfs::gateway {
 

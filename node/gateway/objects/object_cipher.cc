@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "node/gateway/http/digest.h"
+#include "node/http/digest.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "node/gateway/http/dates.h"
+#include "node/http/dates.h"
 
 namespace vnetfs::gateway {
 

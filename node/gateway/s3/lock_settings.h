@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 #include "node/model/protocol/change.h"
 
 namespace vnetfs::gateway {

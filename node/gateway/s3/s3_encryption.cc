@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "node/gateway/http/digest.h"
-#include "node/gateway/http/uri.h"
 #include "node/gateway/objects/object_metadata.h"
+#include "node/http/digest.h"
+#include "node/http/uri.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

@@ -1,13 +1,13 @@
 // Listing objects and versions.
 #include <algorithm>
 
-#include "node/gateway/http/dates.h"
-#include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_versions.h"
 #include "node/gateway/s3/s3_request.h"
+#include "node/http/dates.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -4,9 +4,9 @@
 #include <map>
 
 #include "base/hash.h"
-#include "node/gateway/http/dates.h"
-#include "node/gateway/http/digest.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/dates.h"
+#include "node/http/digest.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "node/gateway/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -11,7 +10,8 @@
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/gateway/s3/signature.h"
+#include "node/http/signature.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

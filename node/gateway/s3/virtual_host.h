@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 
 namespace vnetfs::gateway {
 

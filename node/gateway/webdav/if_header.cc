@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

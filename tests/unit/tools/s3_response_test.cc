@@ -1,17 +1,17 @@
 #include <algorithm>
 #include <string>
 
+#include "node/http/response.h"
+#include "node/s3_client/listing.h"
 #include "tests/unit/test.h"
-#include "tools/s3_client/response.h"
 
 using namespace vnetfs;
 
 namespace {
 
 // Passes the text in pieces of this size, and then closes the connection. `closed` if the response has not ended.
-Result<s3_client::Response> s3_response_of(std::string_view text, std::size_t piece = SIZE_MAX,
-                                           bool answers_head = false) {
-  s3_client::ResponseParser parser(answers_head);
+Result<http::Response> s3_response_of(std::string_view text, std::size_t piece = SIZE_MAX, bool answers_head = false) {
+  http::ResponseParser parser(answers_head);
   for (; !text.empty(); text.remove_prefix(std::min(piece, text.size()))) {
     for (ByteView bytes = as_bytes(text.substr(0, piece)); !bytes.empty() && !parser.ended();) {
       ASSIGN_OR_RETURN(const ByteView data, parser.parse(bytes));
@@ -58,7 +58,7 @@ TEST_CASE("malformed and incomplete S3 responses are refused") {
   for (const std::string& text :
        {std::string("SSH-2.0-OpenSSH\r\n"), std::string("HTTP/1.1 4294967496 OK\r\n"), ok + "no colon\r\n",
         ok + "Content-Length: -1\r\n", ok + "Content-Length: 1\r\nContent-Length: 2\r\n",
-        ok + "Transfer-Encoding: gzip\r\n", ok + std::string(s3_client::kResponseLinesMax, 'a'), chunked + "\r\n",
+        ok + "Transfer-Encoding: gzip\r\n", ok + std::string(http::kResponseLinesMax, 'a'), chunked + "\r\n",
         chunked + "1x\r\n", chunked + "10000000000000000\r\n", chunked + "1\r\nab\r\n"})
     EXPECT(s3_response_of(text).is(Code::bad_message));
   for (const std::string& text : {ok, ok + "Content-Length: 2\r\n\r\na", chunked + "1\r\na\r\n", chunked + "0\r\n"})

@@ -1,4 +1,4 @@
-#include "node/gateway/http/digest.h"
+#include "node/http/digest.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>

@@ -1,9 +1,10 @@
-#include "tools/s3_client/workload.h"
+#include "tools/bench/s3_workload.h"
 
 #include <algorithm>
 #include <deque>
 
 #include "base/codec.h"
+#include "node/s3_client/listing.h"
 
 namespace vnetfs::s3_client {
 
@@ -58,7 +59,7 @@ class S3Run {
         objects_(options_.filled) {
     for (std::size_t i = 0; i < std::max(load_.clients(), kPreparingClients); ++i)
       clients_.emplace_back(env, options_.endpoints[i % options_.endpoints.size()], options_.credentials,
-                            options_.timeout);
+                            ClientOptions{{options_.timeout}, Duration(0)});
   }
 
   Task<Result<WorkloadRun>> run();
@@ -68,10 +69,10 @@ class S3Run {
     return [this, what](std::uint64_t index, std::size_t client) { return (this->*what)(clients_[client], index); };
   }
   Request for_bucket(std::string method, gateway::HttpFields query) const {
-    return {std::move(method), "/" + options_.bucket, std::move(query)};
+    return {{}, std::move(method), "/" + options_.bucket, std::move(query)};
   }
   Request for_object(std::string method, std::uint64_t object) const {
-    return {std::move(method), "/" + options_.bucket + "/" + prefix_ + key_of(options_.shape, object)};
+    return {{}, std::move(method), "/" + options_.bucket + "/" + prefix_ + key_of(options_.shape, object)};
   }
   Request put_request(std::uint64_t object, std::uint64_t start, std::uint64_t length);
   std::uint64_t size_of(std::uint64_t object) const;
@@ -283,7 +284,7 @@ Task<Status> S3Run::open_bucket() {
   if (options_.versioned && !versioned_)
     co_return Error(Code::invalid_argument, "the bucket " + options_.bucket + " has no versioning (use a new one)");
   if (found.ok()) co_return Status();
-  if (!found.is(Code::not_found)) co_return found.error();
+  if (!found.is(Code::bad_config) && !found.is(Code::not_found)) co_return found.error();
   const Request create = for_bucket("PUT", {});
   CO_RETURN_IF_ERROR(co_await client.send(create));
   created_bucket_ = true;

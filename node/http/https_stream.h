@@ -19,6 +19,8 @@ class TlsCertificate {
   static Result<std::shared_ptr<const TlsCertificate>> load(const std::string& chain, const std::string& key);
   // For a client: the authorities in this file, or those of the system if the name is empty. Fails with `bad_config`.
   static Result<std::shared_ptr<const TlsCertificate>> trust(const std::string& authorities);
+  // The same with the content of such a file.
+  static Result<std::shared_ptr<const TlsCertificate>> trust_pem(const std::string& text);
   ssl_ctx_st* context() const { return context_.get(); }
 
  private:

@@ -10,7 +10,7 @@
 
 #include "base/id.h"
 #include "base/result.h"
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 
 namespace vnetfs::gateway {
 

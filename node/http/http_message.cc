@@ -1,4 +1,4 @@
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-// Parses the responses of an S3 server: HTTP/1.1, and the few elements of XML that a client needs.
+// Parses the responses of an HTTP/1.1 server.
 #pragma once
 
 #include <cstdint>
@@ -10,9 +10,9 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/result.h"
-#include "node/gateway/http/http_message.h"
+#include "node/http/http_message.h"
 
-namespace vnetfs::s3_client {
+namespace vnetfs::http {
 
 // All lines before, between or behind the data of a response.
 inline constexpr std::size_t kResponseLinesMax = 64 * kKiB;
@@ -39,6 +39,7 @@ class ResponseParser {
   Result<ByteView> parse(ByteView& bytes);
   // The server has closed the connection. That ends a body without a length.
   void close();
+  bool has_header() const { return state_ != State::status && state_ != State::headers; }
   bool ended() const { return state_ == State::ended; }
   Response& response() { return response_; }
 
@@ -59,11 +60,4 @@ class ResponseParser {
   std::size_t line_bytes_ = 0;  // since the last data
 };
 
-// The contents of all elements <name> without attributes, as they are written.
-std::vector<std::string_view> xml_elements(std::string_view xml, std::string_view name);
-// Replaces the references to the five characters that XML reserves.
-std::string xml_unescaped(std::string_view text);
-// The text of the first element <name>; empty if there is none.
-std::string xml_text(std::string_view xml, std::string_view name);
-
-}  // namespace vnetfs::s3_client
+}  // namespace vnetfs::http

@@ -1,4 +1,4 @@
-// The addresses of an identity provider.
+// The address of a resource on another HTTP server.
 #pragma once
 
 #include <algorithm>
@@ -7,17 +7,17 @@
 
 #include "base/network.h"
 
-namespace vnetfs::console {
+namespace vnetfs::http {
 
-struct WebUrl {
+struct Url {
   bool encrypted = true;
   Address server;
   std::string authority, target;  // for the request
 
-  // Accepts http:// only for this machine.
-  static Result<WebUrl> parse(std::string_view text) {
-    const Error invalid(Code::invalid_argument, "expected https://HOST/PATH (http:// only for localhost)");
-    WebUrl url{.encrypted = text.starts_with("https://")};
+  // The error does not repeat the text, which may contain a password.
+  static Result<Url> parse(std::string_view text) {
+    const Error invalid(Code::invalid_argument, "expected http[s]://HOST[:PORT]/PATH");
+    Url url{.encrypted = text.starts_with("https://")};
     auto unsafe = [](unsigned char c) { return c <= ' ' || c > '~' || c == '#' || c == '\\'; };
     if ((!url.encrypted && !text.starts_with("http://")) || std::any_of(text.begin(), text.end(), unsafe))
       return invalid;
@@ -29,10 +29,18 @@ struct WebUrl {
     const auto server = Address::parse(url.authority + (has_port ? "" : url.encrypted ? ":443" : ":80"));
     if (!server.ok() || url.authority.find('@') != std::string::npos) return invalid;
     url.server = *server;
-    const bool local = server->host == "localhost" || server->host == "127.0.0.1" || server->host == "::1";
-    if (!url.encrypted && !local) return invalid;
     return url;
   }
+
+  // Accepts http:// only for this machine.
+  static Result<Url> parse_secure(std::string_view text) {
+    Result<Url> url = parse(text);
+    const std::string host = url.ok() ? url->server.host : "";
+    if (url.ok() && (url->encrypted || host == "localhost" || host == "127.0.0.1" || host == "::1")) return url;
+    return Error(Code::invalid_argument, "expected https://HOST/PATH (http:// only for localhost)");
+  }
+
+  std::string origin() const { return (encrypted ? "https://" : "http://") + authority; }
 };
 
-}  // namespace vnetfs::console
+}  // namespace vnetfs::http

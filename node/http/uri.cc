@@ -1,4 +1,4 @@
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
 #include <algorithm>
 #include <charconv>

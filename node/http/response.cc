@@ -1,12 +1,12 @@
-#include "tools/s3_client/response.h"
+#include "node/http/response.h"
 
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
-#include "node/gateway/http/uri.h"
+#include "node/http/uri.h"
 
-namespace vnetfs::s3_client {
+namespace vnetfs::http {
 
 namespace {
 
@@ -110,38 +110,4 @@ Status ResponseParser::read_chunk_size(std::string_view line) {
   return Status();
 }
 
-std::vector<std::string_view> xml_elements(std::string_view xml, std::string_view name) {
-  const std::string start_tag = "<" + std::string(name) + ">", end_tag = "</" + std::string(name) + ">";
-  std::vector<std::string_view> contents;
-  for (std::size_t start = xml.find(start_tag); start != std::string_view::npos; start = xml.find(start_tag)) {
-    xml.remove_prefix(start + start_tag.size());
-    const std::size_t end = xml.find(end_tag);
-    if (end == std::string_view::npos) break;
-    contents.push_back(xml.substr(0, end));
-    xml.remove_prefix(end);
-  }
-  return contents;
-}
-
-std::string xml_unescaped(std::string_view text) {
-  static constexpr std::pair<std::string_view, char> kReferences[] = {
-      {"amp;", '&'}, {"lt;", '<'}, {"gt;", '>'}, {"quot;", '"'}, {"apos;", '\''}, {"#34;", '"'}, {"#39;", '\''}};
-  std::string plain;
-  while (text.find('&') != std::string_view::npos) {
-    plain.append(gateway::take_until(text, '&')).push_back('&');
-    for (const auto& [reference, character] : kReferences) {
-      if (!text.starts_with(reference)) continue;
-      plain.back() = character;
-      text.remove_prefix(reference.size());
-      break;
-    }
-  }
-  return plain.append(text);
-}
-
-std::string xml_text(std::string_view xml, std::string_view name) {
-  const std::vector<std::string_view> contents = xml_elements(xml, name);
-  return contents.empty() ? std::string() : xml_unescaped(contents.front());
-}
-
-}  // namespace vnetfs::s3_client
+}  // namespace vnetfs::http

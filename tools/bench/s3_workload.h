@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
+#include "node/s3_client/client.h"
 #include "tools/remote/load.h"
-#include "tools/s3_client/client.h"
 
 namespace vnetfs::s3_client {
 
@@ -15,7 +15,7 @@ enum class KeyShape { flat, tens, own, deep };
 Result<KeyShape> parse_key_shape(std::string_view name);
 
 struct WorkloadOptions : remote::LoadOptions {
-  std::vector<Address> endpoints;  // at least one; the clients use them in turn
+  std::vector<http::Url> endpoints;  // at least one; the clients use them in turn
   Credentials credentials;
   Duration timeout{};
   std::string bucket;

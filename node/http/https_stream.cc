@@ -1,4 +1,4 @@
-#include "node/gateway/http/https_stream.h"
+#include "node/http/https_stream.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -60,6 +60,21 @@ Result<std::shared_ptr<const TlsCertificate>> TlsCertificate::trust(const std::s
   return std::shared_ptr<const TlsCertificate>(std::move(trusted));
 }
 
+Result<std::shared_ptr<const TlsCertificate>> TlsCertificate::trust_pem(const std::string& text) {
+  std::shared_ptr<TlsCertificate> trusted(new TlsCertificate());
+  const std::unique_ptr<BIO, int (*)(BIO*)> input(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())),
+                                                  BIO_free);
+  int added = 0;
+  char no_password[] = "";
+  while (X509* certificate = PEM_read_bio_X509(input.get(), nullptr, nullptr, no_password)) {
+    added += X509_STORE_add_cert(SSL_CTX_get_cert_store(trusted->context()), certificate);
+    X509_free(certificate);
+  }
+  ERR_clear_error();
+  if (added == 0) return Error(Code::bad_config, "the file of trusted certificates contains none in the format PEM");
+  return std::shared_ptr<const TlsCertificate>(std::move(trusted));
+}
+
 HttpsStream::HttpsStream(Loop& loop, const TlsCertificate& certificate, std::unique_ptr<Connection> inner)
     : inner_(std::move(inner)),
       ssl_(SSL_new(certificate.context()), SSL_free),
@@ -84,7 +99,7 @@ Task<Status> HttpsStream::connect(std::string host) {
     ERR_clear_error();
     const int reason = SSL_get_error(ssl, SSL_do_handshake(ssl));
     if (const long verdict = SSL_get_verify_result(ssl); verdict != X509_V_OK)
-      co_return Error(Code::closed,
+      co_return Error(Code::unauthenticated,
                       std::string("its certificate is not trusted: ") + X509_verify_cert_error_string(verdict));
     if (reason != SSL_ERROR_NONE && reason != SSL_ERROR_WANT_READ)
       co_return Error(Code::closed, "the TLS handshake has failed: " + tls_error());

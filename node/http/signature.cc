@@ -1,12 +1,12 @@
-#include "node/gateway/s3/signature.h"
+#include "node/http/signature.h"
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "base/hash.h"
-#include "node/gateway/http/dates.h"
-#include "node/gateway/http/uri.h"
+#include "node/http/dates.h"
+#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -1,4 +1,4 @@
-#include "node/gateway/http/dates.h"
+#include "node/http/dates.h"
 
 #include <array>
 #include <cstdio>

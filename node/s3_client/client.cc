@@ -1,0 +1,120 @@
+#include "node/s3_client/client.h"
+
+#include <algorithm>
+
+#include "node/http/dates.h"
+#include "node/http/uri.h"
+#include "node/s3_client/listing.h"
+
+namespace vnetfs::s3_client {
+
+namespace {
+
+constexpr Duration kFirstRetryPause = milliseconds(100), kRetryPauseMax = seconds(5);
+constexpr std::uint64_t kRetryAfterSecondsMax = 60;
+constexpr std::size_t kServerMessageMax = 200;
+
+Code code_of_refusal(unsigned status, std::string_view name) {
+  if (name == "NoSuchBucket") return Code::bad_config;
+  if (status == 401 || status == 403) return Code::permission_denied;
+  if (status == 404) return Code::not_found;
+  if (status == 405 || status == 501) return Code::unsupported;
+  if (status == 412) return Code::precondition_failed;
+  if (status == 416) return Code::damaged;
+  if (status == 507) return Code::no_space;
+  if (status == 408 || status == 429 || status >= 500 || name == "RequestTimeout") return Code::busy;
+  return Code::failed;
+}
+
+Error refusal_of(const Response& response) {
+  std::string text = "status " + std::to_string(response.status);
+  for (const char* name : {"Code", "Message"})
+    if (const std::string part = xml_text(response.text, name); !part.empty())
+      text += ": " + part.substr(0, kServerMessageMax);
+  std::replace_if(
+      text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
+  const std::uint64_t wait_s = gateway::parse_number(response.header("retry-after")).value_or(0);
+  return Error(code_of_refusal(response.status, xml_text(response.text, "Code")), text)
+      .with_retry_after(static_cast<std::uint32_t>(1000 * std::min(wait_s, kRetryAfterSecondsMax)));
+}
+
+}  // namespace
+
+Result<http::Url> parse_endpoint(std::string_view url) {
+  Result<http::Url> endpoint = http::Url::parse(url);
+  if (endpoint.ok() && endpoint->target == "/") return endpoint;
+  return Error(Code::invalid_argument, "invalid endpoint: expected http://HOST[:PORT] or https://HOST[:PORT]");
+}
+
+Client::Client(Env& env, http::Url endpoint, Credentials credentials, ClientOptions options)
+    : env_(env),
+      credentials_(std::move(credentials)),
+      retry_for_(options.retry_for),
+      http_(env, std::move(endpoint), options),
+      signature_{.payload = "UNSIGNED-PAYLOAD"} {}
+
+http::Request Client::signed_request(const Request& request) {
+  http::Request sent{request, request.method, gateway::uri_encode(request.path, gateway::Slashes::keep),
+                     request.headers};
+  for (const gateway::HttpField& field : request.query)
+    sent.target += (&field == &request.query.front() ? "?" : "&") + field.name + "=" +
+                   gateway::uri_encode(field.value, gateway::Slashes::encode);
+  if (credentials_.key.empty()) return sent;
+
+  const Duration now = env_.clock().wall_now().time_since_epoch();
+  if (std::exchange(signed_s_, now / seconds(1)) != now / seconds(1)) {
+    signature_.time = gateway::basic_date(now.count());
+    const std::string scope = signature_.time.substr(0, 8) + "/" + credentials_.region + "/s3/aws4_request";
+    if (std::exchange(signature_.scope, scope) != scope) key_ = gateway::signing_key(credentials_.secret, scope);
+  }
+  gateway::HttpRequest parts{
+      .method = request.method, .headers = std::move(sent.headers), .path = request.path, .query = request.query};
+  parts.headers.push_back({"x-amz-content-sha256", signature_.payload});
+  parts.headers.push_back({"x-amz-date", signature_.time});
+  if (!credentials_.session_token.empty())
+    parts.headers.push_back({"x-amz-security-token", credentials_.session_token});
+  parts.headers.push_back({"host", http_.server().authority});
+  signature_.headers.clear();
+  for (const gateway::HttpField& field : parts.headers) signature_.headers.push_back(field.name);
+  std::sort(signature_.headers.begin(), signature_.headers.end());
+  std::string proof = "AWS4-HMAC-SHA256 Credential=" + credentials_.key + "/" + signature_.scope + ", SignedHeaders=";
+  for (const std::string& name : signature_.headers) proof.append(name).push_back(';');
+  proof.back() = ',';
+  proof += " Signature=" + gateway::sign(parts, signature_, key_);
+  sent.headers = std::move(parts.headers);
+  sent.headers.back() = {"authorization", std::move(proof)};
+  return sent;
+}
+
+Task<Result<http::Exchange>> Client::attempt(const Request& request, bool with_body) {
+  const http::Request sent = signed_request(request);
+  CO_ASSIGN_OR_RETURN(http::Exchange exchange, co_await http_.open(sent));
+  const bool refused = exchange.response().status >= 300;
+  if (with_body || refused) CO_RETURN_IF_ERROR(co_await exchange.read_all(request));
+  if (refused) co_return refusal_of(exchange.response());
+  co_return std::move(exchange);
+}
+
+Task<Result<http::Exchange>> Client::with_retries(const Request& request, bool with_body) {
+  Backoff backoff(env_, env_.now() + retry_for_, kFirstRetryPause, kRetryPauseMax);
+  while (true) {
+    if (env_.now() < paused_until_)
+      CO_RETURN_IF_ERROR(co_await sleep_until(env_, std::min(paused_until_, backoff.deadline())));
+    Result<http::Exchange> exchange = co_await attempt(request, with_body);
+    if (exchange.ok()) co_return std::move(exchange);
+    Error error = exchange.error();
+    paused_until_ = std::max(paused_until_, env_.now() + milliseconds(error.retry_after_ms()));
+    if (!code_info(error.code()).retry_may_help || paused_until_ >= backoff.deadline())
+      co_return std::move(error).with_context(request.method + " " + http_.server().origin() + request.path);
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+  }
+}
+
+Task<Result<http::Exchange>> Client::open(const Request& request) { return with_retries(request, false); }
+
+Task<Result<Response>> Client::send(const Request& request) {
+  CO_ASSIGN_OR_RETURN(http::Exchange exchange, co_await with_retries(request, true));
+  co_return std::move(exchange.response());
+}
+
+}  // namespace vnetfs::s3_client

@@ -1,0 +1,58 @@
+// A client of any S3 server: buckets in the path, and Signature Version 4.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/backoff.h"
+#include "node/http/client.h"
+#include "node/http/signature.h"
+#include "node/s3_client/location.h"
+
+namespace vnetfs::s3_client {
+
+using http::Response;
+
+// Reads "http[s]://HOST[:PORT]". Fails with `invalid_argument`.
+Result<http::Url> parse_endpoint(std::string_view url);
+
+struct Request : http::Payload {
+  std::string method;
+  std::string path;  // "/bucket/key", not encoded
+  gateway::HttpFields query;
+  gateway::HttpFields headers;  // names in lower case
+};
+
+struct ClientOptions : http::ClientOptions {
+  // For so long, a request is repeated after a failure of the connection or the server.
+  Duration retry_for = seconds(60);
+};
+
+// Calls may overlap. When the server asks one of them to wait, all do.
+//
+// A status from 300 on is an error: `not_found`, `bad_config` (no such bucket), `permission_denied`, `busy`, and so on.
+// Errors name the request, but no credentials.
+class Client {
+ public:
+  Client(Env& env, http::Url endpoint, Credentials credentials, ClientOptions options);
+
+  Task<Result<Response>> send(const Request& request);
+  // Returns when the header of the response has arrived.
+  Task<Result<http::Exchange>> open(const Request& request);
+
+ private:
+  http::Request signed_request(const Request& request);
+  Task<Result<http::Exchange>> attempt(const Request& request, bool with_body);
+  Task<Result<http::Exchange>> with_retries(const Request& request, bool with_body);
+
+  Env& env_;
+  const Credentials credentials_;
+  const Duration retry_for_;
+  http::Client http_;
+  gateway::Signature signature_;  // its time is `signed_s_`, and `key_` belongs to its scope
+  std::int64_t signed_s_ = 0;
+  Id key_;
+  Instant paused_until_;
+};
+
+}  // namespace vnetfs::s3_client
