@@ -23,6 +23,7 @@
 #include "tools/backup/verify.h"
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
+#include "tools/cli/s3_options.h"
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
@@ -131,7 +132,11 @@ Result<std::unique_ptr<Repository>> open_repository(Env& env, const cli::Invocat
   if (const auto file = invocation.text("--passphrase-file")) {
     ASSIGN_OR_RETURN(passphrase, read_passphrase(*file));
   }
-  return Repository::open(directory, use, passphrase, env.random());
+  if (!cli::is_s3_url(directory)) return Repository::open(local_storage(directory), use, passphrase, env.random());
+  ASSIGN_OR_RETURN(const s3_client::Location location, cli::s3_location(invocation, directory));
+  ASSIGN_OR_RETURN(const Duration timeout, cli::timeout_of(invocation));
+  ASSIGN_OR_RETURN(std::unique_ptr<Storage> storage, s3_storage(location, timeout));
+  return Repository::open(std::move(storage), use, passphrase, env.random());
 }
 
 Result<std::string> normal_path(const std::string& text) {
@@ -438,8 +443,9 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
 cli::Command backup_command(std::string name, std::string arguments, std::string summary, cli::Command::Run run,
                             std::vector<cli::Flag> flags, std::string details) {
   flags.push_back({"--passphrase-file", "FILE", "encrypt or decrypt with the first line of FILE"});
+  details += "\n\nDIR can be s3://BUCKET/PREFIX, with credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.";
   return cli::declare("Disaster", std::move(name), std::move(arguments), std::move(summary), std::move(run),
-                      std::move(flags), std::move(details));
+                      cli::s3_options(std::move(flags)), std::move(details));
 }
 
 }  // namespace
@@ -447,7 +453,7 @@ cli::Command backup_command(std::string name, std::string arguments, std::string
 std::vector<cli::Command> backup_commands() {
   return {
       backup_command(
-          "backup create", "PATH DIR", "back up a directory tree to a local directory",
+          "backup create", "PATH DIR", "back up a directory tree to a local directory or an S3 store",
           remote::with_cluster(run_create, remote::Subject::files),
           {{"--no-snapshot", "", "read the files as they change, without a snapshot"},
            {"--rate", "SIZE", "read at most SIZE per second, such as 50MiB (default: no limit)"}},
@@ -459,8 +465,8 @@ std::vector<cli::Command> backup_commands() {
           "It then has the tenants and bucket policies of PATH, and for / also the users, groups and the ledger.\n"
           "It never has access keys or passwords.\n"
           "Files that cannot be read are listed and left out; then the exit status is 7."),
-      backup_command("backup list", "DIR", "list the backups in a local directory", cli::with_event_loop(run_list), {},
-                     "This needs no cluster. Times are in UTC."),
+      backup_command("backup list", "DIR", "list the backups in a local directory or an S3 store",
+                     cli::with_event_loop(run_list), {}, "This needs no cluster. Times are in UTC."),
       backup_command("backup verify", "DIR", "check that backups can be restored", cli::with_event_loop(run_verify),
                      {{"--remove-damaged", "", "remove damaged objects, so that the next backup saves them again"}},
                      "Reads everything in DIR and needs no cluster. The exit status is 7 if something is damaged."),
@@ -485,7 +491,7 @@ std::vector<cli::Command> backup_commands() {
            {"--only", "SOURCE", "restore only this file or directory, by the path that it had in the cluster"},
            {"--resume", "", "keep files that exist, and add the missing ones"},
            {"--overwrite", "", "replace files that exist"}},
-          "Restores a backup from the local directory DIR to PATH, with owners, modes, times, links, holes, extended\n"
+          "Restores a backup from the directory DIR to PATH, with owners, modes, times, links, holes, extended\n"
           "attributes and policies. With --only, PATH is the new path of SOURCE, not the directory to put it in.\n"
           "Without --resume or --overwrite, PATH must be missing or an empty directory. Files that are not in the\n"
           "backup are never removed. Quotas and schedules of snapshots are set last, and need an administration key.\n"

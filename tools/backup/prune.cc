@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <ctime>
+#include <mutex>
 #include <optional>
 #include <set>
 
@@ -57,6 +58,24 @@ Status mark_needed(const Repository& repository, std::uint32_t number, const std
   }
 }
 
+Status remove_unneeded(const Repository& repository, const std::vector<Id>& names, const std::vector<bool>& needed,
+                       Pruned& pruned) {
+  std::mutex mutex;
+  Status status;
+  repository.for_each(names.size(), [&](std::size_t i) {
+    std::unique_lock lock(mutex);
+    if (needed[i] || !status.ok()) return;
+    lock.unlock();
+    const Result<std::uint64_t> size = repository.remove(names[i]);
+    lock.lock();
+    if (!size.ok()) status = size.error();
+    if (!size.ok()) return;
+    ++pruned.objects;
+    pruned.bytes += *size;
+  });
+  return status;
+}
+
 }  // namespace
 
 std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const Retention& retention) {
@@ -106,12 +125,7 @@ Result<Pruned> prune_backups(const Repository& repository, const std::vector<std
       if (!marked.ok()) return remote::about("cannot read backup " + std::to_string(number), marked.error());
     }
     if (first) RETURN_IF_ERROR(repository.remove_backups(expired));
-    for (std::size_t i = 0; i < names.size(); ++i) {
-      if (needed[i]) continue;
-      ASSIGN_OR_RETURN(const std::uint64_t size, repository.remove(names[i]));
-      ++pruned.objects;
-      pruned.bytes += size;
-    }
+    RETURN_IF_ERROR(remove_unneeded(repository, names, needed, pruned));
   }
   return pruned;
 }

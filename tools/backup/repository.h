@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tools/backup/format.h"
+#include "tools/backup/storage.h"
 #include "tools/remote/local_io.h"
 
 namespace vnetfs::backup {
@@ -14,24 +15,23 @@ namespace vnetfs::backup {
 // All calls block. Several threads may call the const ones at once.
 class Repository {
  public:
-  enum class Use {
-    read,    // beside other readers and one command that adds
-    add,     // creates the directory if it does not exist
-    remove,  // alone
-  };
+  using Use = Storage::Use;
   // `in_use` if another command is in the way. `permission_denied` for a wrong or missing passphrase.
-  static Result<std::unique_ptr<Repository>> open(std::string directory, Use use,
+  static Result<std::unique_ptr<Repository>> open(std::unique_ptr<Storage> storage, Use use,
                                                   const std::optional<std::string>& passphrase, Random& random);
 
-  const std::string& directory() const { return directory_; }
+  const std::string& directory() const { return storage_->directory(); }
   bool encrypted() const { return encrypted_; }
+  // Calls `work` with each number below `count`, on as many threads as suit the storage.
+  void for_each(std::size_t count, const std::function<void(std::size_t)>& work) const;
 
   // --- objects ---
-  // They are kept in groups, by the first byte of their names.
-  static constexpr unsigned kGroups = 256;
+  static constexpr unsigned kGroups = Storage::kGroups;
   Id name_of(const ObjectKey& key) const { return codec_.name_of(key); }
-  std::string path_of(const Id& name) const;
-  bool has(const Id& name) const;
+  std::string path_of(const Id& name) const { return storage_->path(Storage::object_file(name)); }
+  Result<std::uint64_t> size_of(const Id& name) const { return storage_->size_of(name); }
+  // False also if the storage cannot tell.
+  bool has(const Id& name) const { return size_of(name).ok(); }
   // `damaged` if the object is missing, unreadable or invalid.
   Result<Object> read(const Id& name) const;
   Result<ByteVector> read(const ObjectKey& key) const;
@@ -39,11 +39,12 @@ class Repository {
   // Returns the size of the file.
   Result<std::uint64_t> remove(const Id& name) const;
 
-  // Writes an object, which exists only after publish(). Returns the size of its file. `salt` must be random.
+  // Writes an object, which is certain to exist only after publish(). Returns the size of its file. `salt` must be
+  // random.
   Result<std::uint64_t> stage(const Id& name, ObjectKind kind, ByteView content, const Id& salt,
                               std::uint64_t id_salt = 0) const;
   // Gives staged objects their names when their content is durable.
-  Status publish(const std::vector<Id>& names) const;
+  Status publish(const std::vector<Id>& names) const { return storage_->publish(names); }
   // Publishes what an interrupted command has staged completely, and removes the rest.
   Status adopt_staged() const;
 
@@ -57,20 +58,11 @@ class Repository {
   Status remove_backups(const std::vector<std::uint32_t>& numbers) const;
 
  private:
-  explicit Repository(std::string directory) : directory_(std::move(directory)) {}
-  Status lock_for_changes(Use use);
-  Status initialize(const std::optional<std::string>& passphrase, Random& random);
+  explicit Repository(std::unique_ptr<Storage> storage) : storage_(std::move(storage)) {}
   Status unlock(const std::optional<std::string>& passphrase);
-  Status make_directories() const;
-  Result<Object> read_file(const std::string& path, const Id& name, std::size_t content_max) const;
-  Status write_durably(const std::string& path, ByteView bytes) const;
-  std::string path(const std::string& name) const { return directory_ + "/" + name; }
-  std::string group_path(unsigned group) const;
-  std::string staged_path(const Id& name) const { return path("incoming/" + name.hex()); }
-  std::string summary_path(std::uint32_t number) const { return path("backups/" + std::to_string(number)); }
+  Result<Object> read_file(const std::string& from, const Id& name, std::size_t content_max) const;
 
-  const std::string directory_;
-  std::optional<remote::Descriptor> lock_, settings_file_;  // both are locked
+  const std::unique_ptr<Storage> storage_;
   ObjectCodec codec_;
   bool encrypted_ = false;
 };

@@ -272,8 +272,8 @@ Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std:
 Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await requests_.acquire(1));
   auto read_all = [this, &files] {
-    std::vector<Result<ByteVector>> all;
-    for (const FileToRestore& file : files) all.push_back(small_content(repository_, file.entry));
+    std::vector<Result<ByteVector>> all(files.size(), ByteVector());
+    repository_.for_each(files.size(), [&](std::size_t i) { all[i] = small_content(repository_, files[i].entry); });
     return all;
   };
   std::vector<Result<ByteVector>> contents = co_await to_.env.pool().run(read_all);

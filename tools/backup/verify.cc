@@ -70,10 +70,13 @@ class Verifier {
     Status whole;
     auto check = [this, &whole](const ObjectKey& key) {
       const Id name = repository_.name_of(key);
-      if (damaged_.contains(name) || !repository_.has(name))
+      const Result<std::uint64_t> size = repository_.size_of(name);
+      if (!size.ok()) whole = size.error();
+      if (damaged_.contains(name) || size.is(Code::not_found))
         whole = Error(Code::damaged, repository_.path_of(name) + " is damaged or missing");
     };
     for (const Id& chunk : summary.administration.ledger) check({ObjectKind::chunk, chunk});
+    if (!whole.ok() && !whole.is(Code::damaged)) return whole;
     if (!whole.ok()) result_.damaged_files.add(std::to_string(number) + ":ledger", whole.error());
     EntryReader entries(repository_, summary);
     while (true) {
@@ -82,6 +85,7 @@ class Verifier {
       whole = Status();
       const Status visited = visit_objects(repository_, found->entry, check);
       if (whole.ok()) whole = visited;
+      if (!whole.ok() && !whole.is(Code::damaged)) return whole;
       if (!whole.ok())
         result_.damaged_files.add(std::to_string(number) + ":" + path_below(summary.path, found->path), whole.error());
     }

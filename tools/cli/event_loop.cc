@@ -3,11 +3,13 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <iostream>
 
 #include "base/real/runner.h"
 #include "base/real/signals.h"
 #include "base/task_group.h"
+#include "tools/cli/s3_options.h"
 #include "tools/cli/text.h"
 
 namespace vnetfs::cli {
@@ -48,9 +50,14 @@ Result<LogLevel> log_level_of(const Invocation& invocation) {
   return *known;
 }
 
-Status run_in_event_loop(const std::function<Task<Status>(Env&)>& task, LogLevel level) {
+std::size_t pool_threads_for(const Invocation& invocation) {
+  return std::ranges::any_of(invocation.arguments, is_s3_url) ? kS3RequestsAtOnce : 0;
+}
+
+Status run_in_event_loop(const std::function<Task<Status>(Env&)>& task, LogLevel level, std::size_t pool_threads) {
   RealOptions options;
   options.log_level = level;
+  options.pool_threads = pool_threads;
   Runner runner(options);
   Status result;
   runner.run_without_signals(run_until_signal(runner.env(), task(runner.env()), result));
@@ -60,7 +67,7 @@ Status run_in_event_loop(const std::function<Task<Status>(Env&)>& task, LogLevel
 Command::Run with_event_loop(Task<Status> (*body)(Env&, const Invocation&, Output&)) {
   return [body](const Invocation& invocation, Output& out) -> Status {
     ASSIGN_OR_RETURN(const LogLevel level, log_level_of(invocation));
-    return run_in_event_loop([&](Env& env) { return body(env, invocation, out); }, level);
+    return run_in_event_loop([&](Env& env) { return body(env, invocation, out); }, level, pool_threads_for(invocation));
   };
 }
 

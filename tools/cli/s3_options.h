@@ -10,6 +10,8 @@
 
 namespace vnetfs::cli {
 
+inline constexpr std::size_t kS3RequestsAtOnce = 32;
+
 // The flags for an S3 store, behind `others`.
 std::vector<Flag> s3_options(std::vector<Flag> others = std::vector<Flag>());
 

@@ -40,7 +40,7 @@ Status run_session(const cli::Invocation& invocation, cli::Output& out, const Bo
   ASSIGN_OR_RETURN(cli::ConnectionSettings settings,
                    cli::connection_settings(invocation, cli::process_environment(), out));
   auto task = [&](Env& env) { return run_body(env, settings, invocation, out, body, subject); };
-  return cli::run_in_event_loop(task, settings.log_level);
+  return cli::run_in_event_loop(task, settings.log_level, cli::pool_threads_for(invocation));
 }
 
 // Has a name, so that its body can be found in a command.

@@ -175,7 +175,8 @@ TEST_CASE("the time of a backup to restore includes the whole day, minute or sec
 TEST_CASE("pruning backups in many passes removes exactly what is not needed") {
   TestDirectory directory(std::filesystem::exists("/dev/shm") ? "/dev/shm" : "/tmp");
   OsRandom random;
-  const auto repository = Repository::open(directory / "backup", Repository::Use::add, std::nullopt, random).value();
+  const auto repository =
+      Repository::open(local_storage(directory / "backup"), Repository::Use::add, std::nullopt, random).value();
   auto add = [&repository](ObjectKind kind, ByteView content) {
     const ObjectKey key = key_of_content(kind, content);
     REQUIRE(repository->stage(repository->name_of(key), kind, content, Id()).ok());
