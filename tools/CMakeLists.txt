@@ -20,7 +20,10 @@ vortex_tool(data FOLDERS backup bench salvage
             LIBRARIES vortex_tools_common OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH PkgConfig::LZ4)
 vortex_compile_O1_inline(vortex_tools_data)
 
-vortex_tool(vortex FOLDERS dev mount vortex LIBRARIES vortex_tools_data PkgConfig::FUSE3)
+vortex_tool(import FOLDERS import LIBRARIES vortex_tools_common vortex_gateway)
+vortex_compile_O1_inline(vortex_tools_import)
+
+vortex_tool(vortex FOLDERS dev mount vortex LIBRARIES vortex_tools_import vortex_tools_data PkgConfig::FUSE3)
 add_executable(vortex vortex/main.cc)
 target_link_libraries(vortex PRIVATE vortex_tools_vortex)
 vortex_use_jemalloc(vortex)

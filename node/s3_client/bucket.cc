@@ -100,8 +100,8 @@ Task<Result<Listing>> Bucket::list(std::string prefix, std::string token) {
   return list_page(std::move(request), std::move(token), "");
 }
 
-Task<Result<Listing>> Bucket::list_versions(std::string key_marker, std::string version_marker) {
-  Request request = for_bucket("GET", {{"versions", ""}, {"prefix", prefix_}});
+Task<Result<Listing>> Bucket::list_versions(std::string prefix, std::string key_marker, std::string version_marker) {
+  Request request = for_bucket("GET", {{"versions", ""}, {"prefix", prefix_ + prefix}});
   if (!key_marker.empty()) request.query.push_back({"key-marker", key_marker});
   if (!version_marker.empty()) request.query.push_back({"version-id-marker", version_marker});
   return list_page(std::move(request), std::move(key_marker), std::move(version_marker));

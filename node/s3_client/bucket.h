@@ -25,8 +25,8 @@ class Bucket {
   Task<Status> erase(std::string key);
   // A page of the keys that begin with `prefix`. `token` is empty, or `next` of the page before.
   Task<Result<Listing>> list(std::string prefix, std::string token);
-  // A page of all versions and delete markers. The markers are empty, or `next` and `next_version` of the page before.
-  Task<Result<Listing>> list_versions(std::string key_marker, std::string version_marker);
+  // The same for versions and delete markers. The markers are empty, or `next` and `next_version` of the page before.
+  Task<Result<Listing>> list_versions(std::string prefix, std::string key_marker, std::string version_marker);
 
   // For other requests.
   Client& client() { return client_; }

@@ -9,6 +9,7 @@
 #include "tools/cli/output.h"
 #include "tools/cli/version.h"
 #include "tools/commands/quota_commands.h"
+#include "tools/import/import_command.h"
 #include "tools/salvage/salvage_command.h"
 
 namespace vnetfs {
@@ -56,6 +57,7 @@ std::vector<cli::Command> commands() {
                              "For zsh, save the output as _vortex in a directory of fpath. Packages install both."));
   all.push_back(cli::declare("Other", "version", "", "show version and build information", show_version));
   all.push_back(recover_command());
+  all.push_back(importer::import_command());
   add_deep_check(all);
   return all;
 }

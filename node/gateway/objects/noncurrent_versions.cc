@@ -78,6 +78,7 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::latest(const node
 
 Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::find(std::string id, std::string after) const {
   if (!is_version_id(id)) co_return std::nullopt;
+  if (node::is_imported_version_id(id)) co_return co_await find_imported(std::move(id));
   if (id != kNullVersion) {
     std::string path = directory_ + "/" + id;
     auto inode = co_await client_.names.stat(path, false, client_.timeout);
@@ -89,6 +90,20 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::find(std::string 
   while (true) {
     CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
     if (!version || version->label.null) co_return version;
+  }
+}
+
+// Such an id is no name, so a client could give it to a second file, which must not pass for a locked version.
+Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::find_imported(std::string id) const {
+  std::optional<StoredVersion> found;
+  for (Reader reader(*this, std::string(), kVersionsPageMax);;) {
+    CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
+    if (!version) co_return found;
+    if (version->label.id() != id) continue;
+    if (found)
+      co_return Error(Code::invalid_argument,
+                      "several versions have this id; use " + found->label.name() + " or " + version->label.name());
+    found = std::move(version);
   }
 }
 
@@ -152,8 +167,8 @@ Task<Status> NoncurrentVersions::keep(const ObjectFile& file, VersionLabel label
   co_return Code::precondition_failed;
 }
 
-Task<Status> NoncurrentVersions::add_marker(VersionLabel label) const {
-  node::Attributes attributes;
+Task<Status> NoncurrentVersions::add_marker(VersionLabel label, node::FileTime time) const {
+  node::Attributes attributes{.modified = time};
   attributes.xattrs.push_back(label.attribute());
   for (ConflictLoop loop(client_.env);;) {
     CO_RETURN_IF_ERROR(co_await loop.next());

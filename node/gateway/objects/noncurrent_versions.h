@@ -61,7 +61,7 @@ class NoncurrentVersions {
   // Makes sure that there is a copy of the file, which has this label, with its content and attributes. Fails with
   // `precondition_failed` if the caller has to read the file again, and with `exists` if other content has this label.
   Task<Status> keep(const ObjectFile& file, VersionLabel label) const;
-  Task<Status> add_marker(VersionLabel label) const;
+  Task<Status> add_marker(VersionLabel label, node::FileTime time = 0) const;
   // Removes the null versions that are earlier than this one, if the client may.
   Task<Status> remove_nulls_before(VersionLabel label) const;
   // Removes the directory if no version is left in it.
@@ -69,6 +69,7 @@ class NoncurrentVersions {
 
  private:
   std::string path_of(const VersionLabel& label) const { return directory_ + "/" + label.name(); }
+  Task<Result<std::optional<StoredVersion>>> find_imported(std::string id) const;
   Task<Status> make_directory() const;
   Task<Status> copy_attributes(const ObjectFile& file, const ObjectFile& copy) const;
 

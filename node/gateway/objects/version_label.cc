@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "node/gateway/objects/object_metadata.h"
+#include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
 
@@ -17,7 +18,10 @@ std::string label_digits(std::uint64_t number) {
   return digits;
 }
 
-std::string label_text(const VersionLabel& label) { return label.name().append(label.marker ? kMarkerEnding : ""); }
+std::string label_text(const VersionLabel& label) {
+  std::string text = label.name().append(label.marker ? kMarkerEnding : "");
+  return label.imported_id.empty() ? text : text.append(node::kImportedIdMark).append(label.imported_id);
+}
 
 }  // namespace
 
@@ -35,7 +39,12 @@ std::optional<VersionLabel> parse_version_label(std::string_view text) {
   std::from_chars(digits + kLabelDigits, digits + 2 * kLabelDigits, label.random, 16);
   label.sequence = ~label.sequence;
   label.null = text.substr(2 * kLabelDigits).starts_with(kNullEnding);
-  label.marker = text.ends_with(kMarkerEnding);
+  const std::size_t mark = text.find(node::kImportedIdMark);
+  label.marker = text.substr(0, mark).ends_with(kMarkerEnding);
+  if (mark != text.npos) {
+    label.imported_id = text.substr(mark + node::kImportedIdMark.size());
+    if (label.null || !node::is_imported_version_id(label.imported_id)) return std::nullopt;
+  }
   return label_text(label) == text ? std::optional(label) : std::nullopt;
 }
 
@@ -57,7 +66,7 @@ bool is_same_version(const node::Inode& a, const node::Inode& b) {
 
 bool is_version_id(std::string_view text) {
   const auto label = parse_version_label(text);
-  return text == kNullVersion || (label && label->id() == text);
+  return text == kNullVersion || (label && label->id() == text) || node::is_imported_version_id(text);
 }
 
 }  // namespace vnetfs::gateway

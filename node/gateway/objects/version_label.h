@@ -21,11 +21,12 @@ struct VersionLabel {
   std::uint64_t sequence = 0;  // greater for later versions of a key
   std::uint64_t random = 0;
   bool null = false;
-  bool marker = false;  // a delete marker
+  bool marker = false;      // a delete marker
+  std::string imported_id;  // that it had in another store; empty for the null version
 
   // Names of later versions are less.
   std::string name() const;
-  std::string id() const { return null ? std::string(kNullVersion) : name(); }
+  std::string id() const { return null ? std::string(kNullVersion) : imported_id.empty() ? name() : imported_id; }
   node::Xattr attribute() const;
   bool operator==(const VersionLabel&) const = default;
 };

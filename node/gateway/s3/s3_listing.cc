@@ -8,6 +8,7 @@
 #include "node/gateway/s3/s3_request.h"
 #include "node/http/dates.h"
 #include "node/http/uri.h"
+#include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
 
@@ -172,9 +173,9 @@ Task<Status> KeyPage::resume_versions() {
   if (found.inode) CO_RETURN_IF_ERROR(co_await unlabel_changed_copy(versions.noncurrent(), *found.inode));
   std::string after = query_.after_version;
   if (found.inode && version_id_of(*found.inode) == after) co_return co_await add_versions(found, std::string(), false);
-  if (after == kNullVersion) {
-    CO_ASSIGN_OR_RETURN(const auto null, co_await versions.noncurrent().find(after, std::string()));
-    after = null ? null->label.name() : std::string();
+  if (after == kNullVersion || node::is_imported_version_id(after)) {
+    CO_ASSIGN_OR_RETURN(const auto last, co_await versions.noncurrent().find(after, std::string()));
+    after = last ? last->label.name() : std::string();
   }
   const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
   const bool is_earlier = current && current->name() > after;

@@ -8,6 +8,10 @@
 
 namespace vnetfs::node {
 
+namespace {
+constexpr std::size_t kVersionDigits = 32;
+}  // namespace
+
 std::string_view version_name_of(const Inode& file) {
   const auto label = std::ranges::find(file.attributes.xattrs, kVersionAttribute, &Xattr::name);
   if (label == file.attributes.xattrs.end()) return std::string_view();
@@ -15,12 +19,24 @@ std::string_view version_name_of(const Inode& file) {
   return text.substr(0, text.find(' '));
 }
 
+bool is_imported_version_id(std::string_view text) {
+  constexpr std::size_t kLengthMin = 16, kLengthMax = 128;
+  constexpr std::string_view kAllowed = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-._=";
+  // A name begins with the complement of a time or of a small number.
+  const bool is_name =
+      text.size() == kVersionDigits && text.find_first_not_of("0123456789abcdef") == text.npos && text[0] >= '8';
+  return text.size() >= kLengthMin && text.size() <= kLengthMax && text.find_first_not_of(kAllowed) == text.npos &&
+         !is_name && !text.ends_with("-null");
+}
+
 bool is_labelled_as_version(const Inode& file) {
-  constexpr std::size_t kDigits = 32;
   const auto label = std::ranges::find(file.attributes.xattrs, kVersionAttribute, &Xattr::name);
-  if (label == file.attributes.xattrs.end() || label->value.size() < kDigits) return false;
-  const std::string_view text = as_text(label->value), ending = text.substr(kDigits);
-  return text.find_first_not_of("0123456789abcdef") >= kDigits && (ending.empty() || ending == "-null");
+  if (label == file.attributes.xattrs.end() || label->value.size() < kVersionDigits) return false;
+  const std::string_view text = as_text(label->value), ending = text.substr(kVersionDigits);
+  const bool imported =
+      ending.starts_with(kImportedIdMark) && is_imported_version_id(ending.substr(kImportedIdMark.size()));
+  return text.find_first_not_of("0123456789abcdef") >= kVersionDigits &&
+         (ending.empty() || ending == "-null" || imported);
 }
 
 bool have_same_description(const Inode& file, const Inode& copy) {

@@ -8,6 +8,10 @@ namespace vnetfs::node {
 
 // The name that the file has as a noncurrent version; empty if it has no label.
 std::string_view version_name_of(const Inode& file);
+// A label may end with this, and the id that the version had in another S3 store.
+inline constexpr std::string_view kImportedIdMark = " id=";
+// Whether the text can be such an id. Those of this cluster cannot.
+bool is_imported_version_id(std::string_view text);
 // Whether its label is one that S3 lists as a version with a content.
 bool is_labelled_as_version(const Inode& file);
 // Whether the labels and what describes the contents are equal, apart from the inner ETags.
