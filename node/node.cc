@@ -78,19 +78,17 @@ Task<Status> Node::Parts::open() {
   quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
   quota_service->serve(dispatcher);
   serve_sessions();
-  ManagersOptions manager_options{.directory = options.data, .cipher = cipher.get()};
+  ManagersOptions manager_options{.directory = options.data, .cipher = cipher.get(), .backends = options.backends};
   manager_options.disks.data = &chunk_disk();
   manager_options.disks.metadata = meta_disk ? meta_disk.get() : data_disk.get();
   manager_options.disks.capacity = options.capacity;
+  manager_options.disks.location = options.location;
   manager_options.set_reclaim_grace(options.reclaim_grace);
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, manager_options);
   retention = std::make_unique<Retention>(env, dispatcher, *metadata, *files, *managers);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
-  auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
-  recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
-                                        managers->placement(), managers->copies(), note);
-  recovery->on_checked = [this] { managers->inventory().schedule(); };
+  open_recovery();
   administration = std::make_unique<Administration>(env, *membership, *metadata, registry->access());
   administration->serve(dispatcher);
   serve_status();
@@ -178,6 +176,16 @@ Task<Status> Node::Parts::open_metadata() {
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   if (options.formats.extend) extension.spawn(options.formats.extend(env, dispatcher, *membership, *metadata));
   co_return Status();
+}
+
+void Node::Parts::open_recovery() {
+  auto note = [this](std::string text) { managers->events().add("recovery", std::move(text)); };
+  recovery = std::make_unique<Recovery>(env, dispatcher, *membership, *metadata, *registry, *files,
+                                        managers->placement(), managers->copies(), note);
+  recovery->on_checked = [this] {
+    managers->inventory().schedule();
+    managers->tiering().scrub(TierScrub::Depth::regular);
+  };
 }
 
 void Node::Parts::serve_sessions() {

@@ -47,6 +47,7 @@ struct Node::Parts {
   Task<Status> open_chunks();
   Task<Status> open_metadata();
   Quotas* open_quotas();
+  void open_recovery();
   void serve_sessions();
   void watch_disks();
   // Whether this node is far from refusing new files. The other nodes are assumed to be as full.

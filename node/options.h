@@ -18,6 +18,7 @@
 #include "node/model/schema/policy.h"
 #include "node/server/admin/program_formats.h"
 #include "node/server/disks/node_cipher.h"
+#include "node/server/tiers/backend.h"
 
 namespace vnetfs::node {
 
@@ -35,6 +36,7 @@ struct PeerOptions {
 struct NodeOptions {
   std::string version;  // the program's version, for display
   ProgramFormats formats;
+  BackendPlugins backends;
 
   std::string data;      // data directory, created if it does not exist
   std::string meta_dir;  // empty: in `data`

@@ -44,4 +44,18 @@ Result<DiskHardware> hardware_below(const std::string& path, const std::string& 
   return DiskHardware{boot.empty() ? 0 : xxh3(as_bytes(boot)), {names.begin(), names.end()}};
 }
 
+std::string detect_disk_class(const std::string& path, const std::string& sys) {
+  std::error_code failed;
+  std::filesystem::path existing = std::filesystem::absolute(path, failed);
+  while (existing.has_relative_path() && !std::filesystem::exists(existing, failed)) existing = existing.parent_path();
+  const Result<DiskHardware> hardware = hardware_below(existing, sys + "/dev/block");
+  if (!hardware.ok()) return "";
+  for (const std::string& device : hardware->devices) {
+    bool rotates = false;
+    if (!(std::ifstream(sys + "/block/" + device + "/queue/rotational") >> rotates)) return "";
+    if (rotates) return "hdd";
+  }
+  return "ssd";
+}
+
 }  // namespace vnetfs

@@ -49,6 +49,10 @@ Ring::Ring(std::vector<RingNode> nodes) : nodes_(std::move(nodes)) {
     lanes_.add(xxh3(node.id.bytes), static_cast<std::uint64_t>(std::min<unsigned __int128>(scale, kScaleMax)));
     const net::FailureDomains at = domains_of(node.id, node.location);
     digest_ += xxh3(node.id.bytes, node.weight + at.zone + at.machine + at.disk);
+    const std::string& name = node.location.disk_class;
+    if (!name.empty() && !has_class(name)) classes_.insert(std::ranges::lower_bound(classes_, name), name);
+    if (!name.empty()) digest_ += xxh3(as_bytes(name), node.id.prefix());
+    uniform_ = uniform_ && name == nodes_.front().location.disk_class && !node.location.read_only;
     domains_.push_back({number(zones, at.zone), number(machines, at.machine), number(disks, at.disk)});
   }
   counts_ = {zones.size(), machines.size(), disks.size()};
@@ -116,8 +120,10 @@ std::size_t Ring::best(const Position& position, std::size_t count, Candidate* c
 }
 
 // Each copy goes to the machine with the fewest copies so far, then to the zone with the fewest, then to the best
-// score.
-std::size_t Ring::best_spread(const Position& position, std::size_t count, std::span<std::uint32_t> indices) const {
+// rank, then to the best score.
+template <class Rank>
+std::size_t Ring::best_spread(const Position& position, std::size_t count, std::span<std::uint32_t> indices,
+                              Rank rank) const {
   std::vector<Candidate> draws;
   draws.reserve(nodes_.size());
   for (std::uint32_t i = 0; i < nodes_.size(); ++i)
@@ -128,7 +134,8 @@ std::size_t Ring::best_spread(const Position& position, std::size_t count, std::
     std::size_t least = std::numeric_limits<std::size_t>::max();
     for (const Candidate& draw : draws) {
       const net::FailureDomains& at = domains_[draw.index];
-      const std::size_t crowding = on_machine[at.machine] * kOwnersMax + in_zone[at.zone];
+      const std::size_t crowding = (on_machine[at.machine] * kOwnersMax + in_zone[at.zone]) * kOwnersMax +
+                                   static_cast<std::size_t>(rank(nodes_[draw.index].location));
       if (crowding > least || (crowding == least && next < draw)) continue;
       least = crowding;
       next = draw;
@@ -147,7 +154,8 @@ std::size_t Ring::owners(const Id& position, std::size_t count, std::span<std::u
   count = std::min(count, disks());
   if (count == 0) return 0;
   Position prepared(position.prefix());
-  if (zones() > 1 || machines() < size()) return best_spread(prepared, count, indices);
+  if (zones() > 1 || machines() < size())
+    return best_spread(prepared, count, indices, [](const net::NodeLocation&) { return 0; });
   std::array<Candidate, kOwnersMax> candidates;
   std::size_t found = best(prepared, count, candidates.data());
   for (std::size_t i = 0; i < found; ++i) indices[i] = candidates[i].index;
@@ -156,10 +164,46 @@ std::size_t Ring::owners(const Id& position, std::size_t count, std::span<std::u
 
 std::vector<NodeId> Ring::owners(const Id& position, std::size_t count) const {
   std::array<std::uint32_t, kOwnersMax> indices;
-  std::size_t found = owners(position, count, indices);
+  return ids_of(std::span(indices).first(owners(position, count, indices)));
+}
+
+std::vector<NodeId> Ring::ids_of(std::span<const std::uint32_t> indices) const {
   std::vector<NodeId> ids;
-  for (std::size_t i = 0; i < found; ++i) ids.push_back(nodes_[indices[i]].id);
+  for (const std::uint32_t index : indices) ids.push_back(nodes_[index].id);
   return ids;
+}
+
+template <class Rank>
+void Ring::add_owners(const Id& position, std::size_t count, Rank rank, std::vector<std::uint32_t>& chosen) const {
+  CHECK(count <= kOwnersMax);
+  std::vector<std::uint32_t> best(std::min(count, disks()));
+  best_spread(Position(position.prefix()), best.size(), best, rank);
+  for (const std::uint32_t index : best) {
+    auto same_disk = [&](std::uint32_t other) { return domains_[other].disk == domains_[index].disk; };
+    if (std::ranges::none_of(chosen, same_disk)) chosen.push_back(index);
+  }
+}
+
+bool Ring::has_class(const std::string& disk_class) const { return std::ranges::binary_search(classes_, disk_class); }
+
+std::vector<NodeId> Ring::owners_in(const std::string& disk_class, const Id& position, std::size_t count) const {
+  if (uniform_ || !has_class(disk_class)) return owners(position, count);
+  std::vector<std::uint32_t> chosen;
+  for (const bool inside : {true, false}) {
+    auto rank = [&](const net::NodeLocation& at) { return (at.disk_class == disk_class) != inside; };
+    add_owners(position, count, rank, chosen);
+  }
+  return ids_of(chosen);
+}
+
+std::vector<NodeId> Ring::metadata_owners(const Id& position, std::size_t count) const {
+  if (uniform_) return owners(position, count);
+  auto rank = [](const net::NodeLocation& at) {
+    return at.read_only ? int(kOwnersMax) - 1 : net::speed_rank(at.disk_class);
+  };
+  std::vector<std::uint32_t> chosen;
+  add_owners(position, count, rank, chosen);
+  return ids_of(chosen);
 }
 
 bool Ring::zones_too_few(std::size_t count) const {

@@ -45,6 +45,14 @@ class Ring {
   // written to `indices`.
   std::size_t owners(const Id& position, std::size_t count, std::span<std::uint32_t> indices) const;
   std::vector<NodeId> owners(const Id& position, std::size_t count) const;
+  // The same spread, on disks of this class wherever the spread leaves a choice. Up to `count` more nodes follow, to
+  // which the class overflows. Like owners() if no disk has the class.
+  std::vector<NodeId> owners_in(const std::string& disk_class, const Id& position, std::size_t count) const;
+  // The same spread, on the fastest disks that are not read-only.
+  std::vector<NodeId> metadata_owners(const Id& position, std::size_t count) const;
+  // Sorted.
+  const std::vector<std::string>& classes() const { return classes_; }
+  bool has_class(const std::string& disk_class) const;
 
   // Must `count` copies share a zone, although zones are configured?
   bool zones_too_few(std::size_t count) const;
@@ -67,12 +75,21 @@ class Ring {
   std::size_t best(const Position& position, std::size_t count, Candidate* candidates) const;
   std::uint64_t first_limit(const Position& position, std::size_t count, std::uint64_t* bounds,
                             std::size_t nodes) const;
-  std::size_t best_spread(const Position& position, std::size_t count, std::span<std::uint32_t> indices) const;
+  // `rank` of a node's location is below kOwnersMax, and lower for preferred nodes.
+  template <class Rank>
+  std::size_t best_spread(const Position& position, std::size_t count, std::span<std::uint32_t> indices,
+                          Rank rank) const;
+  // Appends the owners whose disks are not in `chosen` yet.
+  template <class Rank>
+  void add_owners(const Id& position, std::size_t count, Rank rank, std::vector<std::uint32_t>& chosen) const;
+  std::vector<NodeId> ids_of(std::span<const std::uint32_t> indices) const;
 
   std::vector<RingNode> nodes_;               // sorted by id, so that equal directories produce equal rings
   Lanes lanes_;                               // in the order of nodes_
   std::vector<net::FailureDomains> domains_;  // of nodes_[i], numbered from 0
   net::FailureDomains counts_;                // how many there are
+  std::vector<std::string> classes_;
+  bool uniform_ = true;  // all nodes have one class, and none is read-only
   std::uint64_t digest_ = 0;
 };
 

@@ -16,17 +16,21 @@ struct NodeLocation {
   std::string zone;        // nodes without one count as one zone
   std::string machine;     // empty: the node is a machine of its own
   std::string disk;        // names the node within its machine
-  std::string disk_class;  // a label such as "ssd"
+  std::string disk_class;  // such as "ssd"; policies choose disks by it
   // Equal for the nodes of a machine that divide one disk; 0: the node has a disk of its own. Names cannot tell that,
   // since unrelated directories may have the same one.
   std::uint64_t shared_disk = 0;
   bool encrypted = false;  // never changes for a node
+  bool read_only = false;  // it serves its chunks, and takes no more
 
   // Whether no name is longer than kNameMax.
   bool valid() const;
   auto operator<=>(const NodeLocation&) const = default;
-  VORTEX_FIELDS(zone, machine, disk, disk_class, shared_disk, kExtensions, encrypted)
+  VORTEX_FIELDS(zone, machine, disk, disk_class, shared_disk, kExtensions, encrypted, read_only)
 };
+
+// Lower for faster disk classes.
+inline int speed_rank(const std::string& disk_class) { return disk_class == "nvme" ? 0 : disk_class == "ssd" ? 1 : 2; }
 
 // "alpha/disk2", or the beginning of the id for a node without names.
 std::string node_name(const NodeId& id, const NodeLocation& location);

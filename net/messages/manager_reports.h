@@ -7,14 +7,33 @@
 
 namespace vnetfs::net {
 
+struct TierCounts {
+  std::string tier;
+  std::uint64_t chunks = 0, bytes = 0;
+  VORTEX_FIELDS(tier, chunks, bytes, kExtensions)
+};
+
 struct ChunkCounts {
   std::uint64_t chunks = 0, condemned = 0, lost = 0, endangered = 0, under = 0, misplaced = 0, bytes = 0;
   std::uint64_t coded = 0;        // stored as shards alone
-  std::uint64_t converting = 0;   // to be changed from copies to shards or back; possible now
+  std::uint64_t converting = 0;   // to be changed between copies, shards and a tier; possible now
   std::uint64_t uncodable = 0;    // keep their copies until there are enough available disks for their code
   std::uint64_t bytes_saved = 0;  // by coded chunks, against their number of copies
+  std::vector<TierCounts> tiers;  // by name
+
+  std::uint64_t bytes_tiered() const {
+    std::uint64_t sum = 0;
+    for (const TierCounts& one : tiers) sum += one.bytes;
+    return sum;
+  }
+  void add_tiered(const TierCounts& more) {
+    auto at = std::ranges::lower_bound(tiers, more.tier, {}, &TierCounts::tier);
+    if (at == tiers.end() || at->tier != more.tier) at = tiers.insert(at, {more.tier});
+    at->chunks += more.chunks;
+    at->bytes += more.bytes;
+  }
   VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes, coded, converting, uncodable, bytes_saved,
-                kExtensions)
+                kExtensions, tiers)
 };
 
 struct WorkReport {
@@ -43,9 +62,10 @@ struct MaintenanceReport {
   std::uint64_t under_peak = 0;
   WorkReport repair, rebalance, conversion;
   ScrubWork scrub;
-  std::uint64_t ring = 0;  // the digest of the ring by which the chunks were counted
+  std::uint64_t ring = 0;                  // the digest of the ring by which the chunks were counted
+  std::vector<std::string> failing_tiers;  // for this node
   VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, conversion, scrub, ring,
-                kExtensions)
+                kExtensions, failing_tiers)
 };
 
 struct EventReport {

@@ -24,6 +24,7 @@
 #include "net/messages/repair.h"
 #include "net/messages/status.h"
 #include "net/messages/tenants.h"
+#include "net/messages/tiers.h"
 
 #define VORTEX_MESSAGES(X)         \
   VORTEX_BASIC_MESSAGES(X)         \
@@ -44,6 +45,7 @@
   VORTEX_RECOVERY_MESSAGES(X)      \
   VORTEX_QUOTAS_MESSAGES(X)        \
   VORTEX_TENANTS_MESSAGES(X)       \
+  VORTEX_TIERS_MESSAGES(X)         \
   VORTEX_LEDGER_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \

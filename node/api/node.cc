@@ -3,10 +3,12 @@
 #include <future>
 
 #include "base/log.h"
+#include "base/real/disk_hardware.h"
 #include "base/real/host.h"
 #include "base/real/key_sources.h"
 #include "base/real/loop_thread.h"
 #include "node/api/convert.h"
+#include "node/api/plugin_backend.h"
 
 namespace vortex {
 
@@ -32,6 +34,8 @@ RealOptions real_options(CallbackSink& sink) {
 vnetfs::Result<node::NodeOptions> options_of(const NodeOptions& from) {
   node::NodeOptions options;
   options.data = from.data;
+  options.backends = plugins_of(from.backends);
+  options.location.disk_class = vnetfs::detect_disk_class(from.data);
   options.location.machine = node::to_name(vnetfs::host_name());
   options.location.disk = node::default_disk_name(from.data);
   Settings settings;

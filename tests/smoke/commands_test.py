@@ -515,7 +515,7 @@ def fields(cluster):
         ("mounts",): {"mounts"},
     }
     lists = {
-        ("nodes",): {"id", "name", "machine", "class", "maintenance", "address", "zone", "health",
+        ("nodes",): {"id", "name", "machine", "class", "read_only", "maintenance", "address", "zone", "health",
                      "state", "capacity", "used", "leads", "uptime_s", "version"},
         ("partitions",): {"id", "leader", "term", "members", "applied", "lag", "records", "bytes"},
         ("events",): {"time", "node", "name", "kind", "text"},

@@ -70,9 +70,10 @@ struct SavedPolicy : node::FilePolicy {
 struct SavedInode : node::Inode {
   static constexpr std::uint8_t kFormat = 3;
   std::optional<SavedPolicy> saved_policy;
+  node::ClassPolicy classes;
   VORTEX_FIELDS(id, type, version, links, attributes.mode, attributes.uid, attributes.gid, attributes.accessed,
                 attributes.modified, attributes.changed, attributes.born, attributes.xattrs, size, etag, target,
-                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking)
+                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking, classes)
 };
 
 bool valid_extent(const Extent& extent) {
@@ -184,6 +185,7 @@ node::Inode portable(node::Inode inode) {
 void append_entry(const Entry& entry, ByteVector& page) {
   SavedInode saved{entry.inode};
   if (saved.policy) saved.saved_policy = SavedPolicy{*saved.policy};
+  if (saved.policy) saved.classes = saved.policy->classes;
   Encoder encoder(page);
   encoder(entry.depth, entry.name, node::encode_record(saved), entry.extent_lists, entry.extents, entry.patches);
 }
@@ -195,6 +197,7 @@ Result<Entry> take_entry(Decoder& page) {
   if (!page.ok()) return invalid("truncated entry");
   ASSIGN_OR_RETURN(SavedInode saved, node::decode_record<SavedInode>(inode));
   saved.policy = saved.saved_policy;
+  if (saved.policy) saved.policy->classes = saved.classes;
   entry.inode = std::move(saved);
   RETURN_IF_ERROR(check_entry(entry));
   return entry;

@@ -94,6 +94,7 @@ constexpr std::array kTotals = {"chunks",
                                 "chunks_converting",
                                 "chunks_uncodable",
                                 "bytes_saved",
+                                "bytes_tiered",
                                 "conversion",
                                 "bytes_logical",
                                 "bytes_stored",
@@ -152,6 +153,7 @@ json status_with_totals(const ClusterState& state) {
           {"chunks_converting", state.counts.converting},
           {"chunks_uncodable", state.counts.uncodable},
           {"bytes_saved", state.counts.bytes_saved},
+          {"bytes_tiered", state.counts.bytes_tiered()},
           {"conversion", work_json(state.conversion)},
           {"partitions_not_counted", state.partitions_unscanned},
           {"chunks_counted_s", state.counted_s},
@@ -180,9 +182,16 @@ std::string chunks_text(const ClusterState& state) {
 }
 
 std::string coding_text(const net::ChunkCounts& counts) {
-  if (counts.coded + counts.converting + counts.uncodable == 0) return "";
+  if (counts.coded + (counts.tiers.empty() ? counts.converting : 0) + counts.uncodable == 0) return "";
   return "coding      " + counted(counts.coded, "chunk", "chunks") + " coded, " + std::to_string(counts.converting) +
          " to convert; " + human_size(counts.bytes_saved) + " saved\n";
+}
+
+std::string tiers_text(const std::string& title, const net::ChunkCounts& counts) {
+  std::string text;
+  for (const net::TierCounts& one : counts.tiers)
+    text += title + one.tier + ": " + counted(one.chunks, "chunk", "chunks") + " with " + human_size(one.bytes) + "\n";
+  return text;
 }
 
 std::ptrdiff_t encrypted_nodes(const ClusterState& state) {
@@ -212,7 +221,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
              "; chunks and used space are only shown to keys with r:/\n");
   } else {
     out.text(chunks_text(state));
-    out.text(coding_text(state.counts));
+    out.text(coding_text(state.counts) + tiers_text("tier        ", state.counts));
     out.text("may fail    " + tolerance_text(state.tolerates(), state.members) + "\n");
     out.text("space       " + human_size(state.bytes_stored + state.bytes_metadata) + " of " +
              human_size(state.bytes_capacity) + " used, including all copies; " + human_size(state.bytes_left) +
@@ -306,6 +315,8 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   out.put("bytes_for_files", left.for_files);
   out.put("bytes_saved", state.counts.bytes_saved);
   if (state.counts.bytes_saved > 0) out.text("erasure coding saves " + human_size(state.counts.bytes_saved) + "\n");
+  out.put("bytes_tiered", state.counts.bytes_tiered());
+  out.text(tiers_text("tier ", state.counts));
   out.put("bytes_reclaimable", state.bytes_reclaimable);
   if (state.nodes.size() < state.nodes_total)
     out.text("not included: " + counted(state.nodes_total - state.nodes.size(), "node that does", "nodes that do") +

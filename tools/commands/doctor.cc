@@ -308,7 +308,8 @@ class Doctor {
     if (counts.lost > 0)
       find(Severity::critical,
            counted(counts.lost, "chunk has", "chunks have") + " no known copy" +
-               (counts.coded > 0 ? ", or too few shards" : ""),
+               (counts.coded > 0 ? ", or too few shards" : "") +
+               (counts.tiers.empty() ? "" : ", and no intact object in a tier"),
            "'vortex doctor --deep' lists the damaged files; restart nodes that are down, or restore the files from a "
            "backup");
     if (counts.endangered > counts.lost)

@@ -32,6 +32,7 @@ nlohmann::json node_json(const NodeView& node) {
           {"machine", remote::machine_name(node.id, node.location)},
           {"class", node.location.disk_class},
           {"encrypted", node.location.encrypted},
+          {"read_only", node.location.read_only},
           {"zone", node.location.zone},
           {"maintenance", node.maintenance},
           {"health", node.health},
@@ -71,6 +72,7 @@ std::string nodes_text(std::vector<NodeView> nodes) {
     bool up = node.health != "dead";
     std::string state = node.state;
     if (node.maintenance) state = state == "active" ? "maintenance" : state + ",maintenance";
+    if (node.location.read_only) state += ",read-only";
     if (some_encrypted && !node.location.encrypted) state += ",unencrypted";
     table.row({node.name, node.address, cell(node.location.zone), cell(node.location.disk_class), node.health, state,
                human_size(node.capacity), up && !node.used_hidden ? used_text(node) : "-",

@@ -6,6 +6,7 @@
 #include "base/suggest.h"
 #include "base/units.h"
 #include "chunker/policy.h"
+#include "net/messages/tiers.h"
 #include "node/client/remote/remote_trash.h"
 #include "node/model/schema/trash.h"
 #include "tools/cli/output.h"
@@ -24,9 +25,9 @@ using node::FilePolicy;
 using remote::Attempt;
 using remote::Remote;
 
-const std::vector<std::string> kSettingNames = {"replicas", "min-replicas", "inline-max", "cut",
-                                                "chunk",    "chunk-min",    "chunk-max",  "compression",
-                                                "code",     "trash",        "snapshots",  "audit"};
+const std::vector<std::string> kSettingNames = {"replicas",  "min-replicas", "inline-max",  "cut",  "chunk",
+                                                "chunk-min", "chunk-max",    "compression", "code", "trash",
+                                                "snapshots", "audit",        "class",       "after"};
 
 // The settings `trash`, `snapshots` and `audit`.
 class RetentionSettings {
@@ -105,6 +106,8 @@ Status apply(FilePolicy& policy, const std::string& setting) {
     return Error(Code::bad_config,
                  "unknown setting '" + name + "'" + (suggestion ? " (did you mean '" + *suggestion + "'?)" : ""));
   }
+  if (name == "class") return policy.classes.set_class(value);
+  if (name == "after") return policy.classes.set_after(value);
   if (name == "replicas") {
     ASSIGN_OR_RETURN(policy.replicas, copies_in(name, value));
   } else if (name == "min-replicas") {
@@ -131,6 +134,32 @@ void show(const std::string& path, const FilePolicy& policy, bool own, cli::Outp
   out.put("chunks", chunks);
   out.text("replicas=" + std::to_string(policy.replicas) + " min-replicas=" + std::to_string(policy.replicas_min) +
            " inline-max=" + format_size(policy.inline_max) + " " + chunks + "\n");
+  const std::string first = policy.classes.at(0).empty() ? "any" : policy.classes.at(0);
+  out.put("class", first);
+  out.put("after", policy.classes.after_text());
+  if (!policy.classes.transitions.empty()) out.text("class=" + first + " after=" + policy.classes.after_text() + "\n");
+}
+
+Task<Status> check_new_classes(Remote& at, const FilePolicy& policy, cli::Output& out) {
+  const net::ListTiersRequest request;
+  CO_ASSIGN_OR_RETURN(const auto known, co_await at.session.ask<net::ListTiers>(request, at.timeout));
+  const dht::Ring ring = node::ring_of(at.session.members());
+  const std::size_t width = policy.chunks.code.coded() ? std::size_t(policy.chunks.code.shards()) : policy.copies();
+  for (const node::Transition& transition : policy.classes.transitions) {
+    const std::string& name = transition.storage_class;
+    if (std::ranges::count(known.tiers, name, &net::ListedTier::name) > 0) continue;
+    if (std::ranges::count(known.disk_classes, name) == 0) {
+      out.hint("'vortex nodes' and 'vortex tier list' show the names; with --force, any disks stand in for it");
+      co_return Error(Code::bad_config, "there is no disk class or tier '" + name + "'");
+    }
+    std::vector<dht::RingNode> nodes = ring.nodes();
+    std::erase_if(nodes, [&name](const dht::RingNode& one) { return one.location.disk_class != name; });
+    const dht::Ring own(std::move(nodes));
+    if (own.disks() < std::min(width, ring.disks()) || own.machines() < std::min(width, ring.machines()) ||
+        own.zones() < std::min(width, ring.zones()))
+      out.warn("class " + name + " has too few disks, machines or zones: some copies or shards go to other disks");
+  }
+  co_return Status();
 }
 
 // Says what the code costs and survives, or why it does not work in this cluster.
@@ -207,6 +236,8 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
     CO_RETURN_IF_ERROR(co_await at.session.refresh(at.timeout));
     CO_RETURN_IF_ERROR(check_new_code(policy, at.session.members(), invocation.has("--force"), out));
   }
+  const bool new_classes = policy.classes != inode.policy.value_or(FilePolicy()).classes;
+  if (new_classes && !invocation.has("--force")) CO_RETURN_IF_ERROR(co_await check_new_classes(at, policy, out));
   CO_RETURN_IF_ERROR(co_await retention.apply(at, path));
   if (!others) co_return co_await policy_get(at, invocation, out);
   node::AttributeChange change;
@@ -215,7 +246,7 @@ Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Outp
   show(path, policy, true, out);
   CO_RETURN_IF_ERROR(co_await RetentionSettings::show(at, path, out));
   show_code(policy, at.session.members(), out);
-  if (new_code)
+  if (new_code || new_classes)
     out.text("'vortex policy apply " + remote::printable(path) + "' converts existing files and subdirectories\n");
   const std::size_t nodes = node::ring_of(at.session.members()).size();
   out.put("nodes", nodes);
@@ -267,13 +298,16 @@ std::vector<cli::Command> policy_commands() {
                              remote::with_files(policy_get)));
   all.push_back(cli::declare(
       "Administration", "policy set", "PATH NAME=VALUE...", "change the storage policy of a directory",
-      remote::with_files(policy_set), {{"--force", "", "set a code even if it does not survive the failure of a zone"}},
+      remote::with_files(policy_set),
+      {{"--force", "", "accept an unknown class, or a code that does not survive the failure of a zone"}},
       "The policy applies to new files in the directory and is inherited by new subdirectories.\n"
       "\n"
       "replicas=3           number of copies\n"
       "min-replicas=2       durable copies required to acknowledge a store\n"
       "code=none            erasure code with K data and M parity shards, such as 4+2. Needs K+M disks (at most 16),\n"
       "                     takes (K+M)/K times the size of a file, and survives the failure of M disks\n"
+      "class=any            disk class or tier for new data, such as ssd\n"
+      "after=none           classes for older data, such as 30d:hdd,180d:cold\n"
       "inline-max=64KiB     largest file that is kept in its directory entry\n"
       "cut=fixed            split files at fixed offsets, or by content with cut=content\n"
       "chunk=4MiB           chunk size; the average with cut=content\n"

@@ -24,6 +24,7 @@ std::vector<cli::Command> removal_commands();
 std::vector<cli::Command> repair_commands();
 std::vector<cli::Command> retention_commands();
 std::vector<cli::Command> settings_commands();
+std::vector<cli::Command> tier_commands();
 std::vector<cli::Command> snapshot_commands();
 std::vector<cli::Command> upgrade_commands();
 cli::Command where_command();

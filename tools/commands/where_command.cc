@@ -81,11 +81,15 @@ std::string describe_holders(node::ChunkRecord record, const std::vector<net::Me
   entry["copies"] = record.holders.size();
   entry["shards"] = shards;
   entry["code"] = code;
+  entry["class"] = record.storage_class;
+  entry["tier"] = record.object_is(node::ObjectState::verified) ? json(record.object->tier) : json();
+  if (record.has_object()) text += " tier:" + record.object->tier + (entry["tier"].is_null() ? "(unverified)" : "");
   if (record.stripe) return code + ":" + text;
   return text.empty() ? "-" : text.substr(1);
 }
 
 std::size_t owners_wanted(const node::ChunkRecord& record) {
+  if (record.has_object() && record.object->tier == record.storage_class) return 0;
   return record.stripe ? static_cast<std::size_t>(record.stripe->layout.code.shards()) : record.replicas;
 }
 
@@ -118,7 +122,9 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
       }
       const node::ChunkRecord record = records[next++].value_or(node::ChunkRecord());
       const std::string holders = describe_holders(record, from.session.members().members, names, entry);
-      std::vector<NodeId> owners = from.session.ring().owners(placed.extent.chunk, owners_wanted(record));
+      std::vector<NodeId> owners =
+          from.session.ring().owners_in(record.storage_class, placed.extent.chunk, owners_wanted(record));
+      owners.resize(std::min(owners.size(), owners_wanted(record)));
       entry["chunk"] = placed.extent.chunk.hex();
       entry["owner_names"] = json_list(owners, std::cref(names));
       entry["owners"] = json_list(owners, &NodeId::hex);

@@ -60,24 +60,6 @@ struct ReadCopy {
   bool plain = false;  // the content follows the chunk's header as it is
 };
 
-// Empty unless it is the chunk.
-Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain) {
-  if (stored.size() <= chunker::kHeaderSize) return Buffer();
-  if (plain) {
-    const Buffer content = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
-    return chunker::is_id_of(chunk, sha256(content)) ? content : Buffer();
-  }
-  auto header = chunker::decode_header(stored);
-  if (!header.ok()) return Buffer();
-  chunker::FileExtent whole;
-  whole.extent.chunk = chunk;
-  whole.extent.length = header->plain_size;
-  whole.extent.stored_size = static_cast<std::uint32_t>(stored.size());
-  whole.extent.compressed = header->form().compressed;
-  auto content = chunker::unpack(whole, stored, chunker::AlreadyVerified::nothing);
-  return content.ok() ? *content : Buffer();
-}
-
 // The stored form of `model`, with each block from a copy in which it is intact. The others are zeros.
 Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std::vector<ByteRange>& missing) {
   const std::size_t size = model.stored.size();
@@ -152,6 +134,23 @@ bool improve_from_shards(ChunkContent& content, const ChunkId& chunk, const std:
 }
 
 }  // namespace
+
+Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain) {
+  if (stored.size() <= chunker::kHeaderSize) return Buffer();
+  if (plain) {
+    const Buffer content = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
+    return chunker::is_id_of(chunk, sha256(content)) ? content : Buffer();
+  }
+  auto header = chunker::decode_header(stored);
+  if (!header.ok()) return Buffer();
+  chunker::FileExtent whole;
+  whole.extent.chunk = chunk;
+  whole.extent.length = header->plain_size;
+  whole.extent.stored_size = static_cast<std::uint32_t>(stored.size());
+  whole.extent.compressed = header->form().compressed;
+  auto content = chunker::unpack(whole, stored, chunker::AlreadyVerified::nothing);
+  return content.ok() ? *content : Buffer();
+}
 
 Task<Status> ChunkCopies::load(Env& env, const Sources& sources, DamageList& damage) {
   using wal::device::DeviceDisk;

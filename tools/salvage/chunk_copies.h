@@ -22,6 +22,9 @@ struct ChunkContent {
   std::vector<Damage> damage;      // of the copies that were read
 };
 
+// Empty unless the stored form is that of the chunk. If it is known to be `plain`, its header may be damaged.
+Buffer verified_content(const ChunkId& chunk, const Buffer& stored, bool plain);
+
 // Finds the copies by the headers of their records, without an index. Copies that were erased, but are still on a
 // disk, count too.
 class ChunkCopies {

@@ -61,6 +61,10 @@ Task<ChunkContent> FileAssembler::read(ChunkId chunk) {
   auto work = [this, &chunk] { return chunks_.read(chunk); };
   ChunkContent content = co_await env_.pool().run(work);
   for (Damage& damage : content.damage) damage_.add(std::move(damage));
+  if (content.bytes.empty() || !content.missing.empty()) {
+    const Buffer stored = co_await tiers_.read(chunk, damage_);
+    if (!stored.empty()) content = ChunkContent{verified_content(chunk, stored, false)};
+  }
   progress_.moved(content.bytes.size());
   co_return content;
 }
@@ -183,7 +187,9 @@ Task<Status> FileAssembler::write_all(Job& job, std::vector<chunker::FileExtent>
 // Takes extents of the same chunk.
 Task<void> FileAssembler::write_extents(Job& job, std::vector<chunker::FileExtent> extents, Permit) {
   const ChunkId chunk = extents.front().extent.chunk;
-  if (job.to == nullptr && chunks_.has(chunk)) {
+  bool listed = job.to == nullptr && chunks_.has(chunk);
+  if (job.to == nullptr && !listed) listed = co_await tiers_.has(chunk);
+  if (listed) {
     job.has_data = true;
     co_return;
   }
@@ -199,6 +205,7 @@ Task<void> FileAssembler::write_extents(Job& job, std::vector<chunker::FileExten
       if (first < last) job.missing.push_back(ByteRange{placed.offset + first - from, last - first});
     }
     job.has_data = true;
+    if (job.to == nullptr) continue;
     const ByteView bytes = content.bytes.view().subspan(from, end - from);
     auto write = [&job, &placed, bytes] { return remote::write_all_at(*job.to, placed.offset, bytes); };
     const Status written = co_await env_.pool().run(write);

@@ -11,6 +11,7 @@
 #include "tools/remote/progress.h"
 #include "tools/salvage/chunk_copies.h"
 #include "tools/salvage/report.h"
+#include "tools/salvage/tiered_chunks.h"
 
 namespace vnetfs::salvage {
 
@@ -19,8 +20,14 @@ namespace vnetfs::salvage {
 class FileAssembler {
  public:
   // The arguments must outlive it.
-  FileAssembler(Env& env, const ChunkCopies& chunks, DamageList& damage, remote::Progress& progress)
-      : env_(env), chunks_(chunks), damage_(damage), progress_(progress), window_(env.loop(), kChunksAtOnce) {}
+  FileAssembler(Env& env, const ChunkCopies& chunks, TieredChunks& tiers, DamageList& damage,
+                remote::Progress& progress)
+      : env_(env),
+        chunks_(chunks),
+        tiers_(tiers),
+        damage_(damage),
+        progress_(progress),
+        window_(env.loop(), kChunksAtOnce) {}
 
   // `record`: the content record of the file, if it has one. The references must outlive the call.
   Task<Result<Outcome>> write_file(const node::Inode& inode, Result<ByteVector> record, const remote::Descriptor* to);
@@ -42,6 +49,7 @@ class FileAssembler {
 
   Env& env_;
   const ChunkCopies& chunks_;
+  TieredChunks& tiers_;
   DamageList& damage_;
   remote::Progress& progress_;
   std::unordered_set<ChunkId> used_;

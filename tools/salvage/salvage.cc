@@ -195,7 +195,7 @@ class Salvager {
         output_(output),
         report_(report),
         directories_(find_directories(remains.metadata)),
-        assembler_(env, remains.chunks, remains.damage, progress),
+        assembler_(env, remains.chunks, remains.tiers, remains.damage, progress),
         transfers_(env) {}
 
   Task<Status> run();

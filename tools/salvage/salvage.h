@@ -6,12 +6,14 @@
 #include "tools/salvage/metadata.h"
 #include "tools/salvage/output_tree.h"
 #include "tools/salvage/report.h"
+#include "tools/salvage/tiered_chunks.h"
 
 namespace vnetfs::salvage {
 
 struct Remains {
   Metadata& metadata;
   const ChunkCopies& chunks;
+  TieredChunks& tiers;
   DamageList& damage;
 };
 

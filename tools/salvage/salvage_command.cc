@@ -143,8 +143,10 @@ Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Outpu
   ChunkCopies chunks;
   CO_RETURN_IF_ERROR(co_await metadata.load(env, sources));
   CO_RETURN_IF_ERROR(co_await chunks.load(env, sources, damage));
+  TieredChunks tiers;
+  co_await tiers.load(env, sources, invocation.texts("--tier"), damage);
   remote::Progress progress(env.clock(), output && !out.json());
-  const Remains remains{metadata, chunks, damage};
+  const Remains remains{metadata, chunks, tiers, damage};
   OutputTree* const to = output ? &*output : nullptr;
   CO_RETURN_IF_ERROR(co_await salvage_files(env, remains, to, progress, report));
   progress.end();
@@ -174,6 +176,7 @@ cli::Command salvage_command() {
   command.flags = {{"--from", "", "precedes the data directories, raw devices, and directories given as --meta-dir"},
                    {"--to", "OUT", "write to this new or empty local directory"},
                    {"--encryption-key", "FILE", "decrypt with this key; can be repeated"},
+                   {"--tier", "DIR", "read a tier from this copy instead of its store; can be repeated"},
                    {"--list", "", "only list what the disks have, without verifying chunks"}};
   command.details =
       "Needs no running node and no access key, and never writes to the sources. Give as many disks as there are: "

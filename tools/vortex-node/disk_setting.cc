@@ -22,8 +22,10 @@ Status set_disk_option(DiskSetting& disk, const std::string& name, const std::st
     disk.meta_dir = normal_path(value);
   } else if (name == "mounted" && value == "no") {
     disk.check_mount = false;
+  } else if (name == "read-only" && (value == "yes" || value == "no")) {
+    disk.read_only = value == "yes";
   } else {
-    return Error(Code::bad_config, "expected name=, class=, capacity=, meta-dir= or mounted=no");
+    return Error(Code::bad_config, "expected name=, class=, capacity=, meta-dir=, read-only=yes or mounted=no");
   }
   return Status();
 }

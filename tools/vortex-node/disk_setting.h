@@ -1,4 +1,4 @@
-// One value of the setting "data": PATH[,name=,class=,capacity=,meta-dir=,mounted=no].
+// One value of the setting "data": PATH[,name=,class=,capacity=,meta-dir=,mounted=no,read-only=yes].
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@ struct DiskSetting {
   std::string disk_class, meta_dir;
   std::uint64_t capacity = 0;
   bool check_mount = true;
+  bool read_only = false;
 
   // Does not access the disk.
   static Result<DiskSetting> parse(const std::string& text);

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "base/real/disk_hardware.h"
 #include "base/real/host.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/text.h"
@@ -40,7 +41,7 @@ Status read_disks(const std::vector<std::string>& texts, NodeSettings& into) {
 void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unparsed) {
   settings.list("data", unparsed.data, "PATH",
                 "directory or raw device, once for each disk; may be followed by ,name= ,class= ,capacity= ,meta-dir= "
-                ",mounted=no");
+                ",mounted=no ,read-only=yes");
   settings.flag("standalone", into.standalone,
                 "serve S3 and the console; on empty disks, create a cluster unless there is one to join");
   settings.flag("local-admin", into.node.local_admin,
@@ -94,7 +95,8 @@ void NodeSettings::use_disk(const DiskSetting& disk) {
   node.meta_dir = disk.meta_dir;
   node.capacity = disk.capacity;
   node.location.disk = disk.name.empty() ? node::default_disk_name(disk.path) : disk.name;
-  node.location.disk_class = disk.disk_class;
+  node.location.disk_class = disk.disk_class.empty() ? detect_disk_class(disk.path) : disk.disk_class;
+  node.location.read_only = disk.read_only;
 }
 
 bool NodeSettings::is_on_disks(const std::string& path) const {

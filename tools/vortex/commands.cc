@@ -41,11 +41,11 @@ Status show_version(const cli::Invocation&, cli::Output& out) {
 std::vector<cli::Command> commands() {
   std::vector<cli::Command> all;
   for (auto family :
-       {transfer_commands, list_commands,    file_commands,         attribute_commands, mount_commands,
-        cluster_commands,  nodes_commands,   repair_commands,       policy_commands,    policy_apply_commands,
-        quota_commands,    removal_commands, settings_commands,     upgrade_commands,   access_commands,
-        account_commands,  ledger_commands,  ledger_proof_commands, snapshot_commands,  retention_commands,
-        trash_commands,    dev_commands})
+       {transfer_commands,  list_commands,    file_commands,     attribute_commands,    mount_commands,
+        cluster_commands,   nodes_commands,   repair_commands,   policy_commands,       policy_apply_commands,
+        quota_commands,     removal_commands, settings_commands, tier_commands,         upgrade_commands,
+        access_commands,    account_commands, ledger_commands,   ledger_proof_commands, snapshot_commands,
+        retention_commands, trash_commands,   dev_commands})
     std::ranges::move(family(), std::back_inserter(all));
   std::ranges::move(backup::backup_commands(), std::back_inserter(all));
   all.push_back(salvage::salvage_command());

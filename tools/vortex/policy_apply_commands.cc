@@ -36,6 +36,9 @@ Status conversion_obstacle(const AppliedPolicy& applied, const remote::ClusterSt
   if (applied.converting == 0)
     return obstacle(Code::precondition_failed, applied.shared,
                     "files elsewhere or in the trash, or unfinished uploads, have the same content and another policy");
+  for (const net::MaintenanceReport& node : state.maintenance)
+    if (!node.failing_tiers.empty())
+      return obstacle(Code::io_error, applied.converting, "tier " + node.failing_tiers.front() + " is failing");
   const chunker::CodePolicy code = applied.policy.chunks.code;
   const std::size_t disks = std::min(node::ring_of(state.members).disks(), state.nodes_alive);
   if (std::cmp_less(disks, code.shards()))
@@ -123,7 +126,7 @@ std::vector<cli::Command> policy_apply_commands() {
   return {cli::declare(
       "Administration", "policy apply", "PATH", "apply the storage policy to existing files",
       remote::with_files(policy_apply), {{"--wait", "", "wait until the chunks are converted; needs the right r:/"}},
-      "All directories below PATH get its storage policy, and all files its code and number of copies. Files remain\n"
+      "All directories below PATH get its storage policy, and all files its code, classes and copies. Files remain\n"
       "in use, and keep their times, ETags, chunk sizes and compression. A chunk is coded only if all files that\n"
       "contain it ask for a code. What only snapshots or the trash contain stays as it is.\n"
       "\n"

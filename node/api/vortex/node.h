@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "backends.h"
 #include "result.h"
 
 #pragma GCC visibility push(default)
@@ -20,6 +21,7 @@ struct NodeOptions {
   std::string join = {};       // or join a cluster: a token, or the name of a file that contains one
   std::map<std::string, std::string> settings = {};       // other settings, such as {"topology", "ring"}
   std::function<void(const std::string& line)> log = {};  // called on any thread; if not set, nothing is logged
+  std::map<std::string, OpenBackend> backends = {};       // for tiers, by the scheme of their URL
 };
 
 // A node that runs on its own thread. If the disk fails to sync, the whole process is aborted, since data may be lost.

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "admin.h"
+#include "backends.h"
 #include "client.h"
 #include "files.h"
 #include "node.h"

@@ -37,6 +37,7 @@ void add(net::ChunkCounts& sum, const net::ChunkCounts& one) {
   sum.converting += one.converting;
   sum.uncodable += one.uncodable;
   sum.bytes_saved += one.bytes_saved;
+  for (const net::TierCounts& tier : one.tiers) sum.add_tiered(tier);
 }
 
 void summarize_chunks(ClusterSummary& state) {
@@ -104,7 +105,7 @@ void summarize_placement(ClusterSummary& state) {
   const dht::Ring ring = ring_of(state.members);
   for (const net::PartitionReport& partition : state.partitions) {
     const std::vector<NodeId> owners =
-        ring.owners(dht::partition_id(partition.id, settings.partitions), settings.metadata_replicas);
+        ring.metadata_owners(dht::partition_id(partition.id, settings.partitions), settings.metadata_replicas);
     for (const NodeId& owner : owners) ++state.owned[owner];
     std::vector<NodeId> members;
     for (const net::PartitionReplica& replica : partition.members) members.push_back(replica.node);
@@ -217,6 +218,8 @@ std::string ClusterSummary::problem() const {
   if (unreadable_records > 0)
     return counted(unreadable_records, "metadata record", "metadata records") + " cannot be read";
   if (ledger.partitions_full > 0 || ledger_is_stalled()) return "events are waiting for the ledger";
+  for (const net::MaintenanceReport& node : maintenance)
+    if (!node.failing_tiers.empty()) return "tier " + node.failing_tiers.front() + " is failing";
   if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
   if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
   if (counts.converting > 0) return counted(counts.converting, "chunk is", "chunks are") + " being converted";

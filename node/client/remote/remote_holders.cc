@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "dht/ring/spread.h"
 #include "net/messages/tenants.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_messages.h"
@@ -13,6 +14,20 @@ std::vector<NodeId> RemoteHolders::owners(const ChunkId& chunk, std::size_t coun
   std::vector<NodeId> owners = view_.ring().owners(chunk, std::min(count, dht::kOwnersMax));
   std::stable_partition(owners.begin(), owners.end(), [this](const NodeId& node) { return !view_.dead(node); });
   return owners;
+}
+
+std::vector<NodeId> RemoteHolders::targets(const std::string& storage_class, const ChunkId& chunk, std::size_t count) {
+  const dht::Ring& ring = view_.ring();
+  std::vector<NodeId> nodes = ring.owners_in(storage_class, chunk, std::min(count, dht::kOwnersMax));
+  auto read_only = [&ring](const NodeId& node) {
+    return std::ranges::lower_bound(ring.nodes(), node, {}, &dht::RingNode::id)->location.read_only;
+  };
+  if (std::ranges::any_of(nodes, read_only)) {
+    nodes = ring.owners_in(storage_class, chunk, dht::kOwnersMax);
+    std::erase_if(nodes, read_only);
+    dht::spread_first(nodes, count, view_);
+  }
+  return nodes;
 }
 
 bool RemoteHolders::takes_data(const NodeId& node) {
@@ -86,6 +101,13 @@ Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, ChunkId chunk, std::uint
 Task<Result<HeldBytes>> RemoteHolders::get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
                                                  std::uint64_t length, Duration timeout) {
   net::ReadChunkRequest request{.id = chunk, .offset = offset, .length = length, .shard = shard};
+  if (tokens()) request.token = tokens()->find(chunk);
+  return get(node, request, timeout);
+}
+
+Task<Result<HeldBytes>> RemoteHolders::get_tiered(NodeId node, ChunkId chunk, std::uint64_t offset,
+                                                  std::uint64_t length, Duration timeout) {
+  net::ReadChunkRequest request{.id = chunk, .offset = offset, .length = length, .from_tier = true};
   if (tokens()) request.token = tokens()->find(chunk);
   return get(node, request, timeout);
 }

@@ -37,6 +37,7 @@ class RemoteHolders final : public ChunkHolders {
   RemoteHolders(Env& env, net::Peers& peers, ClusterView& view) : env_(env), peers_(peers), view_(view) {}
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
+  std::vector<NodeId> targets(const std::string& storage_class, const ChunkId& chunk, std::size_t count) override;
   bool dead(const NodeId& node) override { return view_.dead(node); }
   bool declared_dead(const NodeId& node) override { return view_.declared_dead(node); }
   net::FailureDomains domains(const NodeId& node) override { return view_.domains(node); }
@@ -55,6 +56,8 @@ class RemoteHolders final : public ChunkHolders {
                               Duration timeout) override;
   Task<Result<HeldBytes>> get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
                                     std::uint64_t length, Duration timeout) override;
+  Task<Result<HeldBytes>> get_tiered(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                                     Duration timeout) override;
   TokenCache* tokens() override { return view_.tokens(); }
   Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
                                    Duration timeout) override;

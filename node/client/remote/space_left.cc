@@ -11,7 +11,7 @@ ClusterSpace::ClusterSpace(const dht::Ring& ring, std::span<const net::NodeRepor
     const net::FailureDomains domains = net::domains_of(node->id, node->location);
     DiskBytes& disk = machines_[domains.machine][domains.disk];
     disk.capacity += report.capacity;
-    disk.left += space_left(report);
+    if (!node->location.read_only) disk.left += space_left(report);
   }
 }
 

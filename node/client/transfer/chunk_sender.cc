@@ -145,7 +145,7 @@ Task<Status> ChunkSender::stage_copies(PendingChunk& pending) {
 Task<Status> ChunkSender::ask_owners(Race& race) {
   PendingChunk& pending = *race.pending;
   TaskGroup group(env_.loop());
-  std::vector<NodeId> owners = holders_.owners(pending.chunk, options_.copies + options_.substitutes);
+  auto owners = holders_.targets(options_.storage_class, pending.chunk, options_.copies + options_.substitutes);
   std::size_t next = 0;
   // Nodes that seem dead are only the last resort: a machine without power does not even
   // refuse a connection, and would delay every store.

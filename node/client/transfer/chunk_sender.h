@@ -19,6 +19,7 @@ namespace vnetfs::node {
 struct SendOptions {
   std::size_t copies = 3;
   chunker::CodePolicy code;  // for large chunks, while all their owners respond
+  std::string storage_class;
   Redundancy required{2, 1};
   Duration put_timeout = seconds(20);
   // When an owner takes longer, a substitute is tried as well.

@@ -15,6 +15,9 @@ namespace {
 // How often a read follows a chunk whose holders have changed again.
 constexpr unsigned kMovesFollowedMax = 16;
 constexpr Duration kReconnectPause = milliseconds(200);
+// Longer than a member waits for a tier.
+constexpr Duration kTieredReadTimeout = seconds(30);
+constexpr std::size_t kTierReadersMax = 8;
 
 }  // namespace
 
@@ -24,15 +27,16 @@ struct ChunkSources::Race {
 
   const WantedBytes& wanted;
   std::vector<std::optional<NodeId>> sources;  // the one without a node is the chunk record
-  std::size_t running = 0;
+  std::size_t next = 0, running = 0;
   bool needs_whole = false;  // the chunk is stored in a form that does not have the range
   std::optional<StoredBytes> won;
   std::optional<ChunkRecord> record;  // read during this race
-  Status record_status, shards_status;
+  Status record_status, shards_status, tier_status;
   HolderErrors errors;
   Event changed;
 
   bool decided() const { return won || errors.denied || needs_whole; }
+  bool only_in_tier() const { return record && record->object_is(ObjectState::verified) && !record->on_nodes(); }
 
   Error error() const {
     const Error& reported = errors.reported;
@@ -40,6 +44,7 @@ struct ChunkSources::Race {
     // The chunk is only known to be missing if it has no record either. And its token may have to be renewed.
     if (!record_status.ok() && (reported.is(Code::not_found) || record_status.is(Code::expired)))
       return record_status.error();
+    if (!tier_status.ok()) return tier_status.error();
     if (!record || reported.is(Code::busy)) return reported;
     if (record->holders.empty() && !shards_status.ok()) return shards_status.error();
     if (!reported.is(Code::not_found)) return reported;
@@ -67,7 +72,7 @@ Task<void> ChunkSources::read_copy(Race& race, NodeId node) {
   }
   if (held.ok()) {
     times_.note(node, env_.now() - begun);
-    if (race.wanted.large) holders_.stripes.expects_shards = false;
+    if (race.wanted.large) holders_.stripes.expects_shards = race.record && !race.record->storage_class.empty();
     StoredBytes bytes{.buffers = Buffers(1, held->bytes), .compressed = compressed};
     if (!race.won) race.won = std::move(bytes);
   } else if (held.is(Code::invalid_argument) && !range.whole && !race.wanted.part_of) {
@@ -84,6 +89,27 @@ Task<void> ChunkSources::read_shards(Race& race, Stripe stripe) {
   if (bytes.is(Code::invalid_argument) && !race.wanted.range.whole) race.needs_whole = true;
   if (!bytes.ok()) race.shards_status = bytes.error();
   if (bytes.ok() && !race.won) race.won = std::move(*bytes);
+}
+
+// One member at a time, since each request to the store has a price. Always the same one first, for its cache.
+Task<void> ChunkSources::read_tier(Race& race) {
+  const StoredRange& range = race.wanted.range;
+  holders_.stripes.expects_shards = true;
+  if (race.only_in_tier()) race.errors = HolderErrors();
+  for (const NodeId& node : holders_.owners(range.chunk, kTierReadersMax)) {
+    auto held = co_await holders_.get_tiered(node, range.chunk, range.offset, range.length, kTieredReadTimeout);
+    if (held.ok()) {
+      race.won = StoredBytes{Buffers(1, held->bytes), (held->form & kFormCompressed) != 0};
+      co_return;
+    }
+    race.needs_whole = held.is(Code::invalid_argument) && !range.whole;
+    race.errors.add(holders_, node, held.error());
+    // The store may fail for one member only, so a second one tries.
+    const bool of_store = held.is(Code::io_error) || held.is(Code::damaged), again = !race.tier_status.ok();
+    if (of_store || held.is(Code::cancelled)) race.tier_status = held.error();
+    if (race.decided() || held.is(Code::not_found) || held.is(Code::expired) || held.is(Code::cancelled)) co_return;
+    if (of_store && again) co_return;
+  }
 }
 
 void ChunkSources::remember(const ChunkId& chunk, const std::optional<ChunkRecord>& record) {
@@ -108,6 +134,10 @@ Task<void> ChunkSources::follow_record(Race& race) {
   if (!race.record) co_return;
   for (const Holder& holder : race.record->holders)
     if (std::count(race.sources.begin(), race.sources.end(), holder.node) == 0) race.sources.emplace_back(holder.node);
+  // The owners of a class are not those of the ring.
+  auto holds = [&race](const std::optional<NodeId>& node) { return node && holder_of(*race.record, *node); };
+  if (!race.record->storage_class.empty())
+    std::stable_partition(race.sources.data() + race.next, race.sources.data() + race.sources.size(), holds);
   if (!race.record->stripe || race.record->stripe == tried) co_return;
   // During a conversion, the copies do not wait for the shards.
   if (!race.record->holders.empty()) race.changed.notify_all();
@@ -145,9 +175,9 @@ void ChunkSources::choose_sources(Race& race) {
 Task<Status> ChunkSources::run(Race& race) {
   choose_sources(race);
   TaskGroup group(env_.loop());
-  std::size_t next = 0;
+  std::size_t& next = race.next;
   Status status;
-  while (!race.decided() && status.ok() && (race.running > 0 || next < race.sources.size())) {
+  while (!race.decided() && !race.only_in_tier() && status.ok() && (race.running > 0 || next < race.sources.size())) {
     TimerId timer = kNoTimer;
     if (next < race.sources.size()) {
       const std::optional<NodeId> source = race.sources[next++];
@@ -162,6 +192,8 @@ Task<Status> ChunkSources::run(Race& race) {
     env_.clock().cancel(timer);
   }
   co_await group.stop();
+  if (status.ok() && !race.decided() && race.record && race.record->has_object() && options_.from_tiers)
+    co_await read_tier(race);
   co_return status;
 }
 
@@ -176,12 +208,14 @@ Task<Result<StoredBytes>> ChunkSources::read(WantedBytes wanted) {
     const Status ran = co_await run(race);
     if (race.won) co_return std::move(*race.won);
     if (!ran.ok()) co_return ran.error();
+    if (race.tier_status.is(Code::cancelled)) co_return Code::cancelled;
     if (race.needs_whole) co_return Code::invalid_argument;
     const Error error = race.error();
     if (race.errors.denied || error.is(Code::expired) || error.is(Code::busy)) co_return error;
     if (error.is(Code::damaged)) damage = error;
     // A value is only known to be missing if the record names the same holders before and after they were asked.
-    if (race.record && race.errors.missing && named != race.record->all_holders() && ++moves <= kMovesFollowedMax) {
+    if (race.record && race.errors.missing && (race.only_in_tier() || named != race.record->all_holders()) &&
+        ++moves <= kMovesFollowedMax) {
       named = race.record->all_holders();
       continue;
     }

@@ -1,5 +1,5 @@
-// Finds the copies or shards of a chunk and reads from them, also while they move or are converted. The sources are the
-// ring's owners and what the chunk record names. They are tried in turn, and a slow one is hedged by the next.
+// Finds the copies, shards or object of a chunk and reads them, also while they are moved or converted. The sources are
+// the ring's owners and what the chunk record names. They are tried in turn, and a slow one is hedged by the next.
 #pragma once
 
 #include "node/client/transfer/stripe_reader.h"
@@ -41,6 +41,7 @@ class ChunkSources {
   Task<void> read_copy(Race& race, NodeId node);
   Task<void> follow_record(Race& race);
   Task<void> read_shards(Race& race, Stripe stripe);
+  Task<void> read_tier(Race& race);
   void remember(const ChunkId& chunk, const std::optional<ChunkRecord>& record);
 
   Env& env_;

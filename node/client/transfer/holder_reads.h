@@ -19,6 +19,7 @@ struct ReadOptions {
   Duration hedge_min = milliseconds(20), hedge_max = seconds(1);
   // Reads all available shards of coded chunks, and fails with `damaged` if one differs from the encoded chunk.
   bool verify_shards = false;
+  bool from_tiers = true;
 
   ReadOptions() {}
 };

@@ -26,7 +26,8 @@ void StripeSender::pause() { holders_.copies_until = env_.now() + kCodingPause; 
 
 std::vector<NodeId> StripeSender::targets(const ChunkId& chunk) {
   const std::size_t shards = options_.shards(), fatal = options_.code.parity + 1u;
-  std::vector<NodeId> owners = holders_.owners(chunk, shards);
+  std::vector<NodeId> owners = holders_.targets(options_.storage_class, chunk, shards);
+  owners.resize(std::min(owners.size(), shards));
   const dht::Spread spread = dht::spread_of(owners, holders_);
   const bool usable = spread.distinct(dht::Spread::kDisk) == shards &&
                       std::ranges::none_of(owners, std::bind_front(&ChunkHolders::dead, &holders_)) &&

@@ -15,6 +15,7 @@ constexpr std::size_t kCopiesPerRequest = 64;
 SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
   options.copies = upload.policy.copies();
   options.code = upload.policy.chunks.code;
+  options.storage_class = upload.policy.classes.at(0);
   options.required = upload.required;
   return options;
 }

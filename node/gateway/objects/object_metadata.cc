@@ -73,6 +73,12 @@ std::string_view text_in(const std::vector<node::Xattr>& attributes, std::string
 
 bool is_stored_header(std::string_view name) { return std::ranges::find(kStoredHeaders, name) != kStoredHeaders.end(); }
 
+std::string storage_class_of(const node::Inode& file) {
+  const std::string name(text_in(file.attributes.xattrs, node::kStorageClassAttribute));
+  // Others can set any attribute of the file.
+  return name.empty() || !validate(node::ClassPolicy::always(name)).ok() ? std::string(kStandardClass) : name;
+}
+
 void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute) {
   auto place = std::ranges::lower_bound(attributes, attribute.name, {}, &node::Xattr::name);
   if (place != attributes.end() && place->name == attribute.name) {
@@ -101,6 +107,8 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
   }
   if (const std::string_view acl = request.header("x-amz-acl"); node::is_public_acl(acl))
     set_attribute(attributes, text_attribute(kAclAttribute, acl));
+  if (const std::string_view name = request.header(kStorageClassHeader); !name.empty() && name != kStandardClass)
+    set_attribute(attributes, text_attribute(node::kStorageClassAttribute, name));
   return attributes;
 }
 
@@ -174,6 +182,8 @@ void describe(const node::Inode& file, HttpResponse& response) {
     typed = typed || name == "content-type";
     response.add(name, std::string(as_text(xattr.value)));
   }
+  if (const std::string name = storage_class_of(file); name != kStandardClass)
+    response.add(std::string(kStorageClassHeader), name);
   if (!typed) response.add("Content-Type", "binary/octet-stream");
   if (const HttpFields tags = tags_of(file.attributes.xattrs); !tags.empty())
     response.add("x-amz-tagging-count", std::to_string(tags.size()));

@@ -11,6 +11,7 @@
 #include "node/gateway/objects/object_target.h"
 #include "node/gateway/s3/authorization.h"
 #include "node/gateway/s3/lifecycle_rules.h"
+#include "node/gateway/s3/storage_classes.h"
 #include "node/http/uri.h"
 #include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
@@ -36,7 +37,9 @@ constexpr std::uint32_t kExpiryPage = 256;
 std::optional<std::string> common_prefix(const std::vector<LifecycleRule>& rules) {
   std::optional<std::string> common;
   for (const LifecycleRule& rule : rules) {
-    if (!rule.enabled || !(rule.days || rule.date_s || rule.expires_markers || rule.noncurrent_days)) continue;
+    if (!rule.enabled ||
+        !(rule.days || rule.date_s || rule.expires_markers || rule.noncurrent_days || !rule.transitions.empty()))
+      continue;
     if (!common) common = rule.prefix;
     common->erase(std::ranges::mismatch(*common, rule.prefix).in1, common->end());
   }
@@ -82,6 +85,7 @@ class LifecyclePass {
   Task<Status> expire_key(const WalkedKey& found);
   Task<Status> expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions);
   Task<Status> remove_version(const ObjectFile& file);
+  Task<Status> transition(const std::string& key, const ObjectFile& file, std::optional<node::FileTime> replaced);
   // In the directory of this prefix of keys and in all below it.
   Task<Status> expire_uploads_below(std::string prefix);
   Task<Status> expire_uploads(std::string directory);
@@ -104,6 +108,15 @@ Task<Status> LifecyclePass::remove_version(const ObjectFile& file) {
   CO_RETURN_IF_ERROR(co_await remove_unchanged(client_, file));
   ++counts_.versions;
   co_return Status();
+}
+
+Task<Status> LifecyclePass::transition(const std::string& key, const ObjectFile& file,
+                                       std::optional<node::FileTime> replaced) {
+  const std::string name = due_class(rules_, key, file.inode, replaced, now_, day_);
+  if (name.empty()) co_return Status();
+  const Status moved = co_await transition_object(client_, file, name);
+  // If the tier was removed, other versions must still expire.
+  co_return moved.is(Code::invalid_argument) ? Status() : moved;
 }
 
 Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions) {
@@ -132,6 +145,7 @@ Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const Nonc
     ++newer;
     Status removed;
     if (due) removed = co_await remove_version(version->file);
+    if (!due && !version->label.marker) removed = co_await transition(found.key, version->file, since);
     if (!removed.ok() && !node::is_file_locked(removed.error())) co_return removed;
     if (!due || !removed.ok()) ++left;
   }
@@ -151,7 +165,12 @@ Task<Status> LifecyclePass::expire_key(const WalkedKey& found) {
   if (found.has_versions) CO_RETURN_IF_ERROR(co_await expire_noncurrent(found, versions.noncurrent()));
   if (!found.inode || found.inode->type != node::FileType::regular) co_return Status();
   const auto expiry = expiry_of(rules_, found.key, *found.inode, day_);
-  if (!expiry || expiry->at > now_) co_return Status();
+  if (!expiry || expiry->at > now_) {
+    if (due_class(rules_, found.key, *found.inode, std::nullopt, now_, day_).empty()) co_return Status();
+    CO_ASSIGN_OR_RETURN(const auto place, co_await locate_object(client_, paths, SymbolicLinks::refuse));
+    if (!place.file) co_return Status();
+    co_return co_await transition(found.key, *place.file, std::nullopt);
+  }
   CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await confirm_());
   ObjectConditions unchanged;
   unchanged.file_version = found.inode->version;

@@ -46,6 +46,32 @@ Status read_filter(const HttpField& field, LifecycleRule& rule) {
   return Status();
 }
 
+Status read_date(const HttpField& field, std::optional<std::uint64_t>& into) {
+  const auto date = parse_iso_date(field.value);
+  if (!date || *date < 0 || *date > kLastDateS || *date % (kDay / seconds(1)) != 0)
+    return impossible_rule("Date must be at midnight UTC, like 2030-01-01T00:00:00Z");
+  into = static_cast<std::uint64_t>(*date);
+  return Status();
+}
+
+bool is_whole_transition(const LifecycleTransition& one) {
+  return one.days.has_value() != one.date_s.has_value() && !one.storage_class.empty();
+}
+
+Status read_transition(const HttpField& field, std::vector<LifecycleTransition>& all) {
+  const bool noncurrent = field.name.starts_with("Noncurrent");
+  if (all.empty() || is_whole_transition(all.back()) || all.back().noncurrent != noncurrent)
+    all.push_back({noncurrent});
+  LifecycleTransition& last = all.back();
+  const std::string name = field.name.substr(field.name.find('/') + 1);
+  if (name == (noncurrent ? "NoncurrentDays" : "Days") && !last.days) return read_count(field, 0, kDaysMax, last.days);
+  if (name == "Date" && !noncurrent && !last.date_s) return read_date(field, last.date_s);
+  if (name != "StorageClass" || !last.storage_class.empty())
+    return impossible_rule(field.name + " is repeated, or not supported");
+  last.storage_class = field.value;
+  return Status();
+}
+
 Status read_rule_field(const HttpField& field, LifecycleRule& rule) {
   const std::string& name = field.name;
   if (name == "Filter" || name.starts_with("Filter/")) return read_filter(field, rule);
@@ -55,7 +81,8 @@ Status read_rule_field(const HttpField& field, LifecycleRule& rule) {
     return read_count(field, 1, INT32_MAX, rule.noncurrent_kept);
   if (name == "AbortIncompleteMultipartUpload/DaysAfterInitiation")
     return read_count(field, 1, kDaysMax, rule.upload_days);
-  if (name.find("Transition/") != std::string::npos) return impossible_rule("there is only one storage class");
+  if (name.starts_with("Transition/") || name.starts_with("NoncurrentVersionTransition/"))
+    return read_transition(field, rule.transitions);
   if (name == "ID") {
     rule.id = field.value;
   } else if (name == "Status" && (field.value == "Enabled" || field.value == "Disabled")) {
@@ -65,10 +92,7 @@ Status read_rule_field(const HttpField& field, LifecycleRule& rule) {
   } else if (name == "Expiration/ExpiredObjectDeleteMarker") {
     rule.expires_markers = field.value == "true";
   } else if (name == "Expiration/Date") {
-    const auto date = parse_iso_date(field.value);
-    if (!date || *date < 0 || *date > kLastDateS || *date % (kDay / seconds(1)) != 0)
-      return impossible_rule("Date must be at midnight UTC, like 2030-01-01T00:00:00Z");
-    rule.date_s = static_cast<std::uint64_t>(*date);
+    return read_date(field, rule.date_s);
   } else {
     return malformed_rule("unknown element or value of " + name);
   }
@@ -90,7 +114,10 @@ Result<LifecycleRule> read_rule(const HttpFields& fields) {
   const int expirations = rule.days.has_value() + rule.date_s.has_value() + rule.expires_markers;
   if (expirations > 1) return malformed_rule("Expiration has only one of Days, Date and ExpiredObjectDeleteMarker");
   if (rule.noncurrent_kept && !rule.noncurrent_days) return malformed_rule("NoncurrentDays is missing");
-  if (expirations == 0 && !rule.noncurrent_days && !rule.upload_days) return impossible_rule("nothing expires by it");
+  if (!std::ranges::all_of(rule.transitions, is_whole_transition))
+    return impossible_rule("a transition needs a StorageClass, and either days or a date");
+  if (expirations == 0 && rule.transitions.empty() && !rule.noncurrent_days && !rule.upload_days)
+    return impossible_rule("nothing expires by it");
   if (rule.upload_days && (!rule.tags.empty() || rule.larger_than || rule.smaller_than))
     return impossible_rule("unfinished uploads can be selected by a prefix only");
   return rule;
@@ -153,6 +180,12 @@ std::string lifecycle_xml(const std::vector<LifecycleRule>& rules) {
       add_count(xml, "NewerNoncurrentVersions", rule.noncurrent_kept);
       xml.close();
     }
+    for (const LifecycleTransition& one : rule.transitions) {
+      xml.open(one.noncurrent ? "NoncurrentVersionTransition" : "Transition");
+      add_count(xml, one.noncurrent ? "NoncurrentDays" : "Days", one.days);
+      if (one.date_s) xml.add("Date", iso_date(static_cast<std::int64_t>(*one.date_s) * kNanoseconds));
+      xml.add("StorageClass", one.storage_class).close();
+    }
     if (rule.upload_days)
       xml.open("AbortIncompleteMultipartUpload").add("DaysAfterInitiation", std::to_string(*rule.upload_days)).close();
     xml.close();
@@ -184,6 +217,22 @@ std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const s
     if (!earliest || at < earliest->at) earliest = Expiry{at, rule.id};
   }
   return earliest;
+}
+
+std::string due_class(const std::vector<LifecycleRule>& rules, const std::string& key, const node::Inode& file,
+                      std::optional<node::FileTime> noncurrent_since, node::FileTime now, Duration day) {
+  const std::string present = storage_class_of(file);
+  // Not stored_at(), which a transition may change.
+  const node::FileTime since = noncurrent_since.value_or(std::max(file.attributes.modified, file.attributes.born));
+  std::pair<node::FileTime, std::string> latest;
+  for (const LifecycleRule& rule : rules)
+    for (const LifecycleTransition& one : rule.transitions) {
+      if (one.noncurrent != noncurrent_since.has_value() || !rule.applies_to(key, file)) continue;
+      const node::FileTime at =
+          one.days ? days_after(since, *one.days, day) : static_cast<std::int64_t>(*one.date_s) * kNanoseconds;
+      if (at <= now || one.storage_class == present) latest = std::max(latest, std::pair(at, one.storage_class));
+    }
+  return latest.second == present ? std::string() : latest.second;
 }
 
 LifecycleText split_lifecycle(std::string_view attribute) {

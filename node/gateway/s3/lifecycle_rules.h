@@ -1,4 +1,4 @@
-// Lifecycle rules of a bucket: when objects, noncurrent versions and unfinished uploads expire.
+// Lifecycle rules of a bucket: when objects, noncurrent versions and unfinished uploads expire, or change their class.
 #pragma once
 
 #include <optional>
@@ -15,6 +15,13 @@ namespace vnetfs::gateway {
 
 inline constexpr Duration kDay = std::chrono::hours(24);
 
+struct LifecycleTransition {
+  bool noncurrent = false;
+  std::optional<std::uint64_t> days, date_s;  // one of them
+  std::string storage_class;
+  bool operator==(const LifecycleTransition&) const = default;
+};
+
 struct LifecycleRule {
   std::string id;
   bool enabled = false;
@@ -28,6 +35,7 @@ struct LifecycleRule {
   bool expires_markers = false;  // delete markers without a version behind them
   std::optional<std::uint64_t> noncurrent_days, noncurrent_kept;
   std::optional<std::uint64_t> upload_days;
+  std::vector<LifecycleTransition> transitions;
 
   bool applies_to(const std::string& key, const node::Inode& file) const;
   bool operator==(const LifecycleRule&) const = default;
@@ -50,6 +58,10 @@ struct Expiry {
 // When the current version of an object expires, by the earliest rule.
 std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const std::string& key,
                                 const node::Inode& file, Duration day);
+
+// The class that the object should get now; empty if it has that, or that of a later transition.
+std::string due_class(const std::vector<LifecycleRule>& rules, const std::string& key, const node::Inode& file,
+                      std::optional<node::FileTime> noncurrent_since, node::FileTime now, Duration day);
 
 // The attribute of the bucket. Rules are applied with the rights of the access key that has set them; the proof keeps
 // others who can set attributes from naming that key.

@@ -257,7 +257,7 @@ Task<Reply> get_object_attributes(S3Request& request) {
   if (const auto checksum = checksum_of(file.inode))
     xml.open("Checksum").add(checksum->element(), checksum->value).add("ChecksumType", checksum->type()).close();
   write_parts(xml, request.head, file.inode);
-  xml.add("ObjectSize", std::to_string(object_size(file.inode))).add("StorageClass", "STANDARD");
+  xml.add("ObjectSize", std::to_string(object_size(file.inode))).add("StorageClass", storage_class_of(file.inode));
   Reply reply = xml_reply(xml.finish());
   reply.head.add("Last-Modified", http_date(file.inode.attributes.modified));
   describe_version(request, file.inode, reply.head);

@@ -267,7 +267,7 @@ void write_key(XmlWriter& xml, const S3Request& request, const ListQuery& query,
   if (query.versions) xml.add("VersionId", version_id_of(inode)).add("IsLatest", found.latest ? "true" : "false");
   xml.add("LastModified", iso_date(inode.attributes.modified));
   if (!marker) {
-    xml.add("ETag", "\"" + etag_of(inode) + "\"").add("StorageClass", "STANDARD");
+    xml.add("ETag", "\"" + etag_of(inode) + "\"").add("StorageClass", storage_class_of(inode));
     xml.add("Size", std::to_string(inode.type == node::FileType::directory ? 0 : object_size(inode)));
   }
   if (query.owner) add_owner(xml.open("Owner"), request, inode.attributes.uid).close();

@@ -44,12 +44,12 @@ Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, con
   remove_labels(metadata);
   std::erase_if(metadata, [](const node::Xattr& one) {
     return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == kVersionAttribute ||
-           one.name == kSseS3Attribute;
+           one.name == kSseS3Attribute || one.name == node::kStorageClassAttribute;
   });
   const std::string_view tags = text_in(replaces_tags ? requested : source.attributes.xattrs, kTagsAttribute);
   if (!tags.empty()) set_attribute(metadata, text_attribute(kTagsAttribute, tags));
-  const std::string_view acl = text_in(requested, kAclAttribute);
-  if (!acl.empty()) set_attribute(metadata, text_attribute(kAclAttribute, acl));
+  for (const node::Xattr& one : requested)
+    if (one.name == kAclAttribute || one.name == node::kStorageClassAttribute) set_attribute(metadata, one);
   return metadata;
 }
 
@@ -131,7 +131,8 @@ Task<std::optional<Reply>> copy_once(S3Request& request, NamedObject name, KeyPa
     co_return refuse(s3::kPreconditionFailed);
   const bool itself = name.bucket == request.bucket && name.key == request.key && !name.version;
   const bool names_encryption = encryption.key || encryption.source_key || encryption.sse_s3;
-  if (itself && !names_encryption && request.head.header("x-amz-metadata-directive") != "REPLACE")
+  if (itself && !names_encryption && request.head.header(kStorageClassHeader).empty() &&
+      request.head.header("x-amz-metadata-directive") != "REPLACE")
     co_return refuse(s3::kInvalidRequest,
                      "an object can be copied to itself only to replace its metadata or encryption");
   auto metadata = copied_metadata(request.head, source.inode);

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_operations.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/signature_v2.h"
+#include "node/gateway/s3/storage_classes.h"
 #include "node/gateway/s3/upload_form.h"
 #include "node/gateway/s3/website.h"
 #include "node/http/signature.h"
@@ -65,6 +67,8 @@ Task<Reply> prepare_request(S3Request& request, const HttpRequest& headers, bool
       node::is_public_acl(headers.header("x-amz-acl")))
     co_return refuse(s3::kAccessDenied, "the public access block of the bucket forbids this access control list");
   if (!request.key.empty() && &headers == &request.head) CO_RETURN_IF_REFUSED(read_lock(request, headers));
+  if (const std::string name(headers.header(kStorageClassHeader)); !name.empty() && !is_class_of_aws(name))
+    CO_RETURN_IF_REFUSED(co_await check_storage_class(request.client, name));
   // Deletions check each of their keys. An upload can still be aborted.
   if (request.head.method != "DELETE")
     CO_EXPLAIN_IF_ERROR(co_await check_outside_snapshots(request, request.key), s3::kNoSuchBucket);

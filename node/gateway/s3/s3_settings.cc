@@ -1,6 +1,7 @@
 // Settings of buckets and objects, kept as attributes of the directory or file.
 #include <algorithm>
 #include <array>
+#include <set>
 
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_body.h"
@@ -10,6 +11,7 @@
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
+#include "node/gateway/s3/storage_classes.h"
 #include "node/gateway/s3/website_rules.h"
 #include "node/model/access/rights.h"
 
@@ -139,6 +141,10 @@ Task<Result<net::AccessKey>> key_for_lifecycle(S3Request& request) {
 Task<Reply> put_lifecycle(S3Request& request, ObjectFile bucket, std::string text) {
   auto rules = read_lifecycle_rules(text);
   if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidArgument);
+  std::set<std::string> classes;
+  for (const LifecycleRule& rule : *rules)
+    for (const LifecycleTransition& transition : rule.transitions) classes.insert(transition.storage_class);
+  for (const std::string& name : classes) CO_RETURN_IF_REFUSED(co_await check_storage_class(request.client, name));
   CO_ASSIGN_OR_EXPLAIN(const auto key, co_await key_for_lifecycle(request), s3::kAccessDenied);
   std::string value = join_lifecycle(rights_of(key).identity().key, key.secret, bucket.inode.id, lifecycle_xml(*rules));
   if (value.size() > kLifecycleTextMax) co_return refuse(s3::kEntityTooLarge);

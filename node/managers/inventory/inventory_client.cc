@@ -71,8 +71,14 @@ Task<Status> InventoryServer::restore_stripe(ChunkId chunk) {
 
 Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
   CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
-  if (known.record && known.record->unreferenced_since == 0) {
+  bool may_be_needed = known.record && known.record->unreferenced_since == 0;
+  if (may_be_needed && port_.tiers && placement_.in_tier(*known.record) && !known.record->on_nodes()) {
+    CO_ASSIGN_OR_RETURN(const bool intact, co_await port_.tiers->verify(copy.chunk, *known.record->object));
+    may_be_needed = !intact;
+  }
+  if (may_be_needed) {
     ChunkRecord good = *known.record;
+    good.object.reset();
     for (const Holder& other : good.all_holders())
       if (placement_.health(other.node) != HolderState::available) remove_copy(good, other);
     if (!good.readable()) {
@@ -85,8 +91,10 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
       co_return co_await chunks_.add_holders(std::move(receipts), kRecordTimeout);
     }
     // Keep it while copies are missing. A copy on an owner is recorded by repair.
+    std::vector<NodeId> owners = placement_.owners_in(good.storage_class, copy.chunk, good.replicas);
+    owners.resize(std::min<std::size_t>(owners.size(), good.replicas));
     const bool wanted = copy.shard == 0 && !good.wanted_code().coded() && !placement_.full(holder) &&
-                        std::ranges::count(placement_.owners(copy.chunk, good.replicas), holder) > 0;
+                        std::ranges::count(owners, holder) > 0;
     if (wanted || !is_complete(good) || holder_of(good, holder, copy.shard)) co_return Status();
     // The recorded copies may be damaged: verify enough of them before this one is erased.
     const std::vector<Holder> others = good.all_holders();

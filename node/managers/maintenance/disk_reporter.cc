@@ -1,6 +1,7 @@
 #include "node/managers/maintenance/disk_reporter.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/metrics.h"
 #include "net/typed_handlers.h"
@@ -15,6 +16,9 @@ static_assert(2 * kAnnounceEvery < FreeSpace::kValid, "one lost announcement doe
 constexpr Duration kAnnounceTimeout = seconds(4);
 constexpr Duration kCompareDevicesEvery = seconds(60);
 constexpr std::size_t kFailuresKept = 256, kFailureTextMax = 1000;
+// A fast disk overflows before its space is scarce: it has the metadata, and scarcity would shorten the trash.
+constexpr std::uint32_t kOverflowPermille = kScarcePermille + 50;
+constexpr std::size_t kOverflowMachinesMin = 3;
 
 // `free_permille`: of the space that this node may use for chunks.
 void publish_space(Metrics& metrics, const net::DiskReport& disks, const ChunkStore& chunks,
@@ -93,6 +97,22 @@ std::uint32_t DiskReporter::free_permille() const {
   return static_cast<std::uint32_t>(std::min(share, 1.0) * 1000);
 }
 
+Status DiskReporter::takes_chunks(const dht::Ring& ring) const {
+  const net::NodeLocation& own = disks_.location;
+  if (own.read_only) return Error(Code::no_space, "the disk is read-only");
+  // The copies must not lose a zone or a machine by it.
+  std::set<std::string> machines;
+  for (const dht::RingNode& other : ring.nodes())
+    if (net::speed_rank(other.location.disk_class) > net::speed_rank(own.disk_class) &&
+        other.location.zone == own.zone && !other.location.read_only &&
+        free_space_.permille(other.id) >= kScarcePermille &&
+        membership_.directory().health(other.id) != dht::Health::dead)
+      machines.insert(other.location.machine);
+  const bool can_overflow = machines.contains(own.machine) || machines.size() >= kOverflowMachinesMin;
+  if (!can_overflow || free_permille() >= kOverflowPermille) return Status();
+  return Error(Code::no_space, "the rest of this fast disk is kept for metadata");
+}
+
 Task<void> DiskReporter::announce() {
   while (true) {
     publish_space(env_.metrics(), report(), chunks_, free_permille());
@@ -100,7 +120,7 @@ Task<void> DiskReporter::announce() {
     if (!slept.ok()) co_return;
     chunk_syncs_.end_interval();
     metadata_syncs_.end_interval();
-    const std::uint32_t free = free_permille();
+    const std::uint32_t free = disks_.location.read_only ? kScarcePermille : free_permille();
     free_space_.note(membership_.id(), free);
     if (free >= kScarcePermille) continue;
     net::AnnounceSpaceRequest request{.disk_permille = free};

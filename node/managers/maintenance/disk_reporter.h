@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "dht/cluster/membership.h"
+#include "dht/ring/ring.h"
 #include "net/dispatcher.h"
 #include "net/messages/status.h"
 #include "node/managers/maintenance/events.h"
@@ -23,6 +24,7 @@ struct NodeDisks {
   const DiskMonitor* data = nullptr;
   const DiskMonitor* metadata = nullptr;
   std::uint64_t capacity = 0;  // as configured; 0: the whole disk
+  net::NodeLocation location;
 };
 
 class DiskReporter {
@@ -40,6 +42,8 @@ class DiskReporter {
   // Looks up the hardware below these paths, for the reports.
   Task<void> find_devices(std::string chunks, std::string metadata);
   net::DiskReport report() const;
+  // `no_space` if the disk is read-only, or slower ones should take its share.
+  Status takes_chunks(const dht::Ring& ring) const;
   // Whether another disk of this machine uses one of the same devices.
   bool shares_device() const { return shares_device_; }
 

@@ -142,7 +142,7 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
   auto of_chunk = [](const ChunkId& chunk) { return xxh3(chunk.bytes); };
   auto unreferenced = [this](ChunkId chunk) { return chunks_.mark_unreferenced(chunk, kStepTimeout); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.unreferenced), unreferenced, of_chunk));
-  auto overreplicated = [this](ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout); };
+  auto overreplicated = [this](ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout, true); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.overreplicated), overreplicated, of_chunk));
   auto reclaimable = [this](ReclaimableChunk chunk) { return end_chunk(chunk); };
   auto of_reclaimable = [](const ReclaimableChunk& chunk) { return xxh3(chunk.chunk.bytes); };

@@ -42,6 +42,7 @@ void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
 PartitionScanOptions MaintenanceScanner::scan_options(dht::PartitionNumber partition) const {
   PartitionScanOptions scan_options;
   scan_options.now = env_.now();
+  scan_options.wall_now = env_.clock().wall_now().time_since_epoch().count();
   auto ages = histories_.find(partition);
   if (ages != histories_.end()) scan_options.history = &ages->second;
   scan_options.upload_silence = options_.upload_silence;

@@ -104,7 +104,8 @@ void publish_replication(Metrics& metrics, const net::MaintenanceReport& report)
   leader_gauge("vortex_chunks_lost", "Chunks of which no remaining node has a copy", counts.lost);
   leader_gauge("vortex_chunks_misplaced", "Chunks with copies on other nodes than their owners", counts.misplaced);
   leader_gauge("vortex_chunks_coded", "Chunks that are stored as shards", counts.coded);
-  leader_gauge("vortex_chunks_converting", "Chunks to be converted to shards or to copies", counts.converting);
+  leader_gauge("vortex_chunks_converting", "Chunks to be converted between copies, shards and tiers",
+               counts.converting);
   leader_gauge("vortex_chunks_uncodable", "Chunks whose code needs more available disks", counts.uncodable);
   leader_gauge("vortex_coding_saved_bytes", "Space that erasure coding saves", counts.bytes_saved);
   publish_work(metrics, "conversion", report.conversion);
@@ -190,6 +191,8 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
           [&membership](const NodeId& node) { return membership.absent_since(node); }, &free_space_),
       copier_(env, chunks, files.chunk_service(), files.holders()),
       repair_client_(membership.id(), copier_, membership.peers(), view_, files.holders(), files.sealer()),
+      tiering_(env, membership, metadata, files, placement_, repair_client_, copier_,
+               {options.directory, options.cipher, options.backends}),
       repair_(env, files.chunk_records(), placement_, repair_client_),
       garbage_collector_(env, metadata.records(), files.chunk_records(), files.reader(), placement_,
                          std::bind_front(&RepairClient::erase, &repair_client_)),
@@ -217,6 +220,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
     repair_.keep_only(led);
     const ReplicationCounts counts = scanner_.counts();
     under_peak_ = std::max(under_peak_, counts.under);
+    tiering_.note_counts(counts);
     std::uint64_t capacity = 0;
     for (const dht::RingNode& node : placement_.ring().nodes()) capacity += node.weight;
     if (!led.empty()) repair_.set_backlog(counts.bytes_to_encode, capacity / leaders_.partitions() * led.size());
@@ -224,7 +228,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   scanner_.on_needs(std::bind_front(&RepairManager::needs, &repair_));
   repair_.on_event = [this](std::string kind, std::string text) { events_.add(std::move(kind), std::move(text)); };
   repair_.free_space = std::bind_front(&FreeSpace::permille, &free_space_);
-  removal_.on_event = repair_.on_event;
+  tiering_.on_event = removal_.on_event = repair_.on_event;
   removal_.is_full = [this](const NodeId& node) { return placement_.full(node) || free_space_.permille(node) == 0; };
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
   inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
@@ -234,6 +238,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   files_.chunk_service().drains = [&membership] {
     return membership.directory().membership_state(membership.id()) == dht::MembershipState::draining;
   };
+  files_.chunk_service().takes_chunks = [this] { return disk_reporter_.takes_chunks(placement_.ring()); };
   disk_reporter_.condemned_bytes = [this] { return scanner_.counts().bytes_condemned; };
   disk_reporter_.metadata_usage = [&metadata] { return metadata.usage(); };
   serve(dispatcher);
@@ -252,6 +257,7 @@ void Managers::start() {
   disk_reporter_.start();
   scanner_.start();
   session_watch_.start();
+  tiering_.start();
   repair_.start();
   files_.chunk_service().on_durable = [this](const ChunkId& chunk) { inventory_.expected(chunk); };
   inventory_.start();
@@ -282,6 +288,7 @@ Task<void> Managers::stop() {
   files_.chunk_service().on_durable = nullptr;
   co_await inventory_.stop();
   co_await repair_.stop();
+  co_await tiering_.stop();
   co_await session_watch_.stop();
   co_await scanner_.stop();
   co_await garbage_collector_.stop();
@@ -404,6 +411,7 @@ net::MaintenanceReport Managers::report() const {
   if (behind.empty() && report.rebalance.left > 0) behind = "waiting for rebalancing";
   report.conversion = repair_.conversion();
   report.conversion.waits = delay_reason(behind, report.conversion.left > 0);
+  tiering_.add_to(report);
   return report;
 }
 
@@ -446,6 +454,7 @@ Task<net::ReplicationReport> Managers::count_replication() {
 }
 
 void Managers::report_to(StatusService& status) {
+  tiering_.report_problems = status.problems_of("tiers");
   status.count_replication = [this] { return count_replication(); };
   status.provide(net::status::kMaintenance, [this](auto& all) { all.maintenance.push_back(report()); });
   status.provide(net::status::kDisks, [this](auto& all) { all.disks.push_back(disk_reporter_.report()); });
@@ -465,6 +474,7 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
     }
     scrub_.ask();
     metadata_.scrub();
+    tiering_.scrub(TierScrub::Depth::full);
   } else if (request.what == net::ManagerCommand::reset_peaks) {
     under_peak_ = 0;
   } else {
@@ -491,6 +501,7 @@ void Managers::serve(net::Dispatcher& dispatcher) {
   copier_.serve(dispatcher);
   inventory_server_.serve(dispatcher);
   removal_check_.serve(dispatcher);
+  tiering_.serve(dispatcher);
   removal_.serve(dispatcher);
   disk_reporter_.serve(dispatcher);
   dispatcher.on<net::ControlManagers>([this](net::RequestContext context, auto request) {

@@ -13,6 +13,7 @@
 #include "node/managers/replication/copier.h"
 #include "node/managers/replication/manager_settings.h"
 #include "node/managers/replication/repair_client.h"
+#include "node/managers/tiering/tiering.h"
 #include "node/server/admin/status_service.h"
 #include "node/server/disks/scrub_loop.h"
 #include "node/server/metadata/metadata.h"
@@ -25,6 +26,7 @@ namespace vnetfs::node {
 struct ManagersOptions {
   std::string directory;  // the node's data directory
   const Cipher* cipher = nullptr;
+  BackendPlugins backends;
   NodeDisks disks;
   MaintenanceScanOptions maintenance;
   InventoryOptions inventory;
@@ -65,6 +67,7 @@ class Managers {
   const FreeSpace& free_space() const { return free_space_; }
   Placement& placement() { return placement_; }
   RepairPort& copies() { return repair_client_; }
+  Tiering& tiering() { return tiering_; }
   EventLog& events() { return events_; }
   DiskReporter& disk_reporter() { return disk_reporter_; }
 
@@ -98,6 +101,7 @@ class Managers {
   MemberPlacement placement_;
   Copier copier_;
   RepairClient repair_client_;
+  Tiering tiering_;
   RepairManager repair_;
   GarbageCollector garbage_collector_;
   MaintenanceScanner scanner_;

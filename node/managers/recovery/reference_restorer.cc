@@ -114,6 +114,14 @@ Task<Status> ReferenceRestorer::find_copy(ChunkId chunk, ChunkRecord& record) {
   CO_ASSIGN_OR_RETURN(const std::vector<Receipt> shards, co_await shards_.find_stripe(chunk));
   if (record.stripe && !shards.empty() && shards.front().layout != record.stripe->layout) record.stripe.reset();
   for (const Receipt& shard : shards) add_copy(record, shard);
+  if (!record.readable() && copies_.tiers) {
+    CO_ASSIGN_OR_RETURN(const auto object, co_await copies_.tiers->find(chunk));
+    if (object) {
+      record.object = object;
+      record.stored_size = object->stored_size;
+      record.storage_class = object->tier;
+    }
+  }
   if (record.readable()) co_return Status();
   co_return trouble;
 }
@@ -161,6 +169,7 @@ Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::option
   Reference reference = wanted;
   reference.replicas = assumed.copies();
   reference.code = record.code;
+  reference.classes = ClassPolicy::always(record.storage_class);
   if (found) {
     CO_ASSIGN_OR_RETURN(reference, decode_record<Reference>(found->value));
   }

@@ -43,7 +43,8 @@ class ReferenceRestorer {
   Task<Status> restore_chunk(const dht::Record* file, const Inode* inode, ChunkId chunk, net::RestoredRecords* counts);
   // The reference of one of the inode's uploads, preferably a confirmed one.
   Task<Result<std::optional<dht::Record>>> find_reference(const Inode& inode, ChunkId chunk);
-  // Adds the first verified copy that a member has. Repair finds the others. Without a copy, adds the shards.
+  // Adds the first verified copy that a member has. Repair finds the others. Without a copy, adds the shards, or else
+  // the object in a tier.
   Task<Status> find_copy(ChunkId chunk, ChunkRecord& record);
 
   Env& env_;

@@ -24,7 +24,7 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   if (!decoded.ok()) ++found.unreadable;
   if (!decoded.ok() || !*decoded) return;
   const std::optional<ChunkRecord>& chunk = *decoded;
-  if (chunk->unreferenced_since != 0) return;
+  if (chunk->unreferenced_since != 0 || (placement.in_tier(*chunk) && !chunk->on_nodes())) return;
   found.replicas = std::max(found.replicas, chunk->replicas);
   found.bytes_once += chunk->stored_size;
   const std::uint64_t saved = bytes_saved(*chunk);
@@ -49,6 +49,7 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   }
   if (leaving.empty()) return;
   if (down.size() < leaving.size()) ++found.chunks;
+  if (placement.in_tier(*chunk)) return;
   if (!spare(*chunk, placement, leaving).readable()) ++found.last_copies;
   if (!down.empty() && !spare(*chunk, placement, down).readable()) ++found.unavailable;
 }
@@ -128,7 +129,7 @@ bool RemovalCheck::followers_need(dht::PartitionNumber partition, const net::Che
 bool RemovalCheck::owners_need(dht::PartitionNumber partition, const net::CheckRemovalRequest& request) const {
   const net::ClusterSettings& settings = membership_.settings();
   const std::vector<NodeId> owners =
-      placement_.owners(dht::partition_id(partition, settings.partitions), settings.metadata_replicas);
+      placement_.metadata_owners(dht::partition_id(partition, settings.partitions), settings.metadata_replicas);
   auto leaves = [&](const NodeId& node) { return is_among(request.nodes, node); };
   auto usable = [&](const NodeId& node) { return !leaves(node) && placement_.health(node) == HolderState::available; };
   return std::ranges::any_of(owners, leaves) && 2 * std::ranges::count_if(owners, usable) <= std::ssize(owners);

@@ -47,6 +47,8 @@ Task<Result<RepairOutcome>> ChunkRepair::run() {
       }
     } else if (!last.ok()) {
       co_return std::move(last).error();
+    } else if (need_.tier_step != TierStep::none && !context_.only_repairs) {
+      CO_RETURN_IF_ERROR(co_await take_tier_step());
     } else if (context_.only_repairs || (need_.encode.empty() && need_.drop.empty())) {
       outcome_.to_the_end = true;
     } else if (!need_.encode.empty()) {
@@ -54,7 +56,7 @@ Task<Result<RepairOutcome>> ChunkRepair::run() {
     } else {
       CO_ASSIGN_OR_RETURN(const bool dropped, co_await drop_surplus());
       // Another code may follow at once, so that only a few chunks at a time take the space of copies.
-      outcome_.to_the_end = dropped && !(record().stripe && need_.keep.front().shard == 0);
+      outcome_.to_the_end = dropped && !record().object && !(record().stripe && need_.keep.front().shard == 0);
     }
     if (outcome_.to_the_end) co_return outcome_;
   }
@@ -98,6 +100,7 @@ net::CopyChunkRequest ChunkRepair::request_for(const RepairTarget& target) {
   const std::uint64_t turn = context_.next_source++;
   if (!need_.good_shards.empty()) request.stripe = Stripe{*layout_, rotated(need_.good_shards, turn)};
   if (target.shard == 0) {
+    if (need_.in_tier) request.object = record().object;
     // Prefer sources that keep their copies: one that was just read need not be verified before others are dropped.
     const std::vector<NodeId> owners = context_.placement.owners(chunk_, need_.wanted);
     request.sources = rotated(need_.good, turn);
@@ -122,6 +125,7 @@ Task<Status> ChunkRepair::add(RepairTarget target) {
   }
   if (!made.ok()) co_return made.error();
   if (record().stripe) kill_point(context_.env, kill_points::kRebuilt);
+  if (need_.in_tier) kill_point(context_.env, kill_points::kObjectRecalled);
   const bool only_moved = target.shard != 0 && made->shards.empty();
   verified_.push_back({holder_in(made->receipt), context_.env.now(), only_moved});
   if (made->source) verified_.push_back({*made->source, context_.env.now(), only_moved});
@@ -209,10 +213,11 @@ Task<Status> ChunkRepair::erase_unrecorded(Holder shard) {
 }
 
 bool ChunkRepair::recently_verified(const Holder& holder) const {
-  // A shard that equals its source can replace that source, but no copy.
+  // A shard that equals its source can replace that source, but no copy or object.
   return std::ranges::any_of(verified_, [&](const Verified& one) {
     return one.holder.node == holder.node && one.holder.shard == holder.shard && one.holder.copy >= holder.copy &&
-           context_.env.now() - one.at < kVerificationValidFor && (!one.only_moved || record().holders.empty());
+           context_.env.now() - one.at < kVerificationValidFor &&
+           (!one.only_moved || (record().holders.empty() && !record().object));
   });
 }
 
@@ -231,7 +236,34 @@ Task<Status> ChunkRepair::verify(Holder holder) {
   co_return Error(Code::damaged, "the copy or shard on node " + context_.placement.name(holder.node) + " is damaged");
 }
 
-Task<Result<bool>> ChunkRepair::drop_surplus() {
+// Each drop is on condition that the record is still the one whose replacements were verified.
+Task<Status> ChunkRepair::take_tier_step() {
+  if (!context_.port.tiers) co_return Code::unsupported;
+  if (need_.tier_step == TierStep::upload) {
+    CO_ASSIGN_OR_RETURN(uploaded_, co_await context_.port.tiers->upload(chunk_));
+    outcome_.moved += uploaded_->stored_size;
+    co_return Status();
+  }
+  TierObject object = *record().object;
+  if (need_.tier_step == TierStep::drop_copies) {
+    if (uploaded_ != object) {
+      CO_ASSIGN_OR_RETURN(const bool intact, co_await context_.port.tiers->verify(chunk_, object));
+      if (!intact) co_return Status();
+    }
+    CO_RETURN_IF_ERROR(
+        co_await context_.records.begin_drops(chunk_, known_.version, record().all_holders(), context_.record_timeout));
+    kill_point(context_.env, kill_points::kCopiesReplaced);
+  } else {
+    CO_ASSIGN_OR_RETURN(const bool verified, co_await verify_kept());
+    if (!verified) co_return Status();
+    object.state = ObjectState::dropped;
+    CO_RETURN_IF_ERROR(co_await context_.records.put_object(chunk_, known_, object, context_.record_timeout));
+    kill_point(context_.env, kill_points::kObjectDropped);
+  }
+  co_return co_await erase_dropped();
+}
+
+Task<Result<bool>> ChunkRepair::verify_kept() {
   CHECK_MSG(!need_.keep.empty(), "nothing would replace what is dropped");
   for (const Holder& holder : rotated(need_.keep, context_.next_source)) {
     if (recently_verified(holder)) continue;
@@ -245,8 +277,14 @@ Task<Result<bool>> ChunkRepair::drop_surplus() {
   }
   // A holder may have died during the verification.
   const ReplicationAssessment now = assess_replication(chunk_, record(), context_.placement);
-  if (now.drop != need_.drop || now.keep != need_.keep)
+  if (now.drop != need_.drop || now.keep != need_.keep || now.tier_step != need_.tier_step)
     co_return Error(Code::busy, "the copies to remove have changed");
+  co_return true;
+}
+
+Task<Result<bool>> ChunkRepair::drop_surplus() {
+  CO_ASSIGN_OR_RETURN(const bool verified, co_await verify_kept());
+  if (!verified) co_return false;
   if (record().stripe) kill_point(context_.env, kill_points::kConversionDropping);
   CO_ASSIGN_OR_RETURN(const bool begun, co_await context_.records.begin_drops(chunk_, known_.version, need_.drop,
                                                                               context_.record_timeout));

@@ -57,7 +57,9 @@ class ChunkRepair {
   bool recently_verified(const Holder& holder) const;
   // Removes a holder from the record and fails with `damaged`, unless its copy or shard is intact.
   Task<Status> verify(Holder holder);
+  Task<Status> take_tier_step();
   // False if the record must be assessed again first.
+  Task<Result<bool>> verify_kept();
   Task<Result<bool>> drop_surplus();
   Task<Status> erase_dropped();
   Task<Status> erase(NodeId node, Id value, CopyNumber up_to);
@@ -73,7 +75,8 @@ class ChunkRepair {
   // By index, as encoded from the verified chunk; empty if not known. They and the verified shards belong to `layout_`.
   std::vector<net::Fingerprint> shard_fingerprints_;
   std::optional<chunker::StripeLayout> layout_;
-  bool stripe_is_broken_ = false;  // the shards do not yield the chunk, so its copies replace them
+  std::optional<TierObject> uploaded_;  // and read back
+  bool stripe_is_broken_ = false;       // the shards do not yield the chunk, so its copies replace them
 };
 
 }  // namespace vnetfs::node

@@ -234,8 +234,13 @@ Task<Result<HeldBytes>> Copier::rebuild(const net::CopyChunkRequest& request, ne
 
 Task<Result<HeldBytes>> Copier::obtain(const net::CopyChunkRequest& request, net::CopyResult& copied) {
   auto held = co_await fetch(request, copied);
-  if (held.ok() || held.is(Code::cancelled) || held.is(Code::busy) || !request.stripe) co_return held;
-  co_return co_await rebuild(request, copied);
+  if (held.ok() || held.is(Code::cancelled) || held.is(Code::busy)) co_return held;
+  if (request.stripe) held = co_await rebuild(request, copied);
+  if (held.ok() || held.is(Code::cancelled) || !request.object || request.shard != 0 || !read_object) co_return held;
+  HeldBytes recalled{.form = request.object->compressed ? kFormCompressed : ValueForm(0)};
+  CO_ASSIGN_OR_RETURN(recalled.bytes, co_await read_object(request.chunk, *request.object));
+  copied.moved = recalled.bytes.size();
+  co_return recalled;
 }
 
 Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory) {

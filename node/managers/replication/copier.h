@@ -33,6 +33,9 @@ class Copier {
   // Why copies to this node are slowed down. Empty if they are not.
   std::string limit_reason() const;
 
+  // Reads and verifies a whole chunk.
+  std::function<Task<Result<Buffer>>(ChunkId, TierObject)> read_object;
+
  private:
   // Limits for endangered chunks, and the same again for all others. Copies that are written but not durable yet have a
   // limit of their own, so that network and processors stay busy while the disk syncs.

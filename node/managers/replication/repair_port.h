@@ -6,6 +6,18 @@
 
 namespace vnetfs::node {
 
+// The same for objects in tiers.
+class TierPort {
+ public:
+  virtual ~TierPort() = default;
+  // Gives the record a verified object in the tier of its class, and returns that.
+  virtual Task<Result<TierObject>> upload(ChunkId chunk) = 0;
+  // Reads the recorded object completely, and notes in the record whether it is intact.
+  virtual Task<Result<bool>> verify(ChunkId chunk, TierObject object) = 0;
+  // Searches all tiers for a chunk whose record is lost.
+  virtual Task<Result<std::optional<TierObject>>> find(ChunkId chunk) = 0;
+};
+
 class RepairPort {
  public:
   virtual ~RepairPort() = default;
@@ -18,6 +30,9 @@ class RepairPort {
   // set, is the fingerprint of another copy, or the one that a shard must have.
   virtual Task<Result<bool>> prove(NodeId node, Id value, CopyNumber at_least, net::Fingerprint known) = 0;
   virtual Task<Status> erase(NodeId node, Id value, CopyNumber up_to) = 0;
+
+  // Null where there are no tiers.
+  TierPort* tiers = nullptr;
 
   // Without sources, the target only verifies and renews the value that it has, which may be a shard.
   Task<Result<net::CopyResult>> copy(NodeId target, Id value, std::uint32_t size, std::vector<NodeId> sources,

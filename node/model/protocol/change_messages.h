@@ -110,9 +110,10 @@ struct ChangeEntries {
   std::vector<NameChange> changes;  // before the entries; no name is in two of them
   VORTEX_FIELDS(session, hold, entries, modified, changes, kExtensions)
 };
-// Makes the references of a file ask for the code and the copies of its directory's policy. The inode does not change.
+// Makes the references of a file ask for what its directory's policy says. The inode does not change.
 struct ApplyPolicy {
-  VORTEX_FIELDS(kExtensions)
+  std::string storage_class;  // in place of the one that the file names itself
+  VORTEX_FIELDS(kExtensions, storage_class)
 };
 
 }  // namespace op

@@ -9,6 +9,10 @@ Task<Result<HeldBytes>> ChunkHolders::get_shard(NodeId node, ChunkId chunk, Valu
   return get(node, value_id(chunk, shard), offset, length, timeout);
 }
 
+Task<Result<HeldBytes>> ChunkHolders::get_tiered(NodeId, ChunkId, std::uint64_t, std::uint64_t, Duration) {
+  co_return Code::unsupported;
+}
+
 Task<Result<HeldBytes>> ChunkHolders::get_part(NodeId, ByteVector, std::uint64_t, std::uint64_t, Duration) {
   co_return Code::unsupported;
 }

@@ -38,6 +38,10 @@ class ChunkHolders {
   virtual ~ChunkHolders() = default;
   // The chunk's owners by the ring, preferred ones first. Fewer than `count` when there are fewer nodes.
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
+  // Where to store a chunk of this class, without read-only nodes. Nodes to which the class overflows may follow.
+  virtual std::vector<NodeId> targets(const std::string&, const ChunkId& chunk, std::size_t count) {
+    return owners(chunk, count);
+  }
   // As far as the caller knows; it may have returned.
   virtual bool dead(const NodeId&) { return false; }
   // By the cluster, rather than by the caller's own failed requests.
@@ -74,6 +78,9 @@ class ChunkHolders {
   // The same for a shard, including its header, with the token of its chunk.
   virtual Task<Result<HeldBytes>> get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,
                                             std::uint64_t length, Duration timeout);
+  // The same from the chunk's tier, through any member. `not_found` if its record names no object.
+  virtual Task<Result<HeldBytes>> get_tiered(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                                             Duration timeout);
   // The tokens that get() needs; null on members, which need none. Without a valid one, get() fails with `expired` or
   // `permission_denied`.
   virtual TokenCache* tokens() { return nullptr; }

@@ -89,10 +89,11 @@ struct CopyChunkRequest {
   ChunkId chunk;
   std::uint32_t size = 0;  // bytes to be fetched, according to the chunk record
   std::vector<NodeId> sources;
-  bool urgent = false;                 // one more failure may lose the chunk, so it has priority over clients
-  node::ValueForm shard = 0;           // the shard of `stripe` to be stored; zero for a copy
-  std::optional<node::Stripe> stripe;  // the available shards, in the order in which to try them
-  VORTEX_FIELDS(chunk, size, sources, urgent, shard, stripe)
+  bool urgent = false;                     // one more failure may lose the chunk, so it has priority over clients
+  node::ValueForm shard = 0;               // the shard of `stripe` to be stored; zero for a copy
+  std::optional<node::Stripe> stripe;      // the available shards, in the order in which to try them
+  std::optional<node::TierObject> object;  // for a copy, if no node provides the chunk
+  VORTEX_FIELDS(chunk, size, sources, urgent, shard, stripe, object)
 };
 
 struct CopyResult {

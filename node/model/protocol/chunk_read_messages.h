@@ -38,7 +38,8 @@ struct ReadChunkRequest {
   std::optional<ChunkToken> token;  // members and administrators need none
   bool background = false;          // from a member: the whole chunk, for a further copy, at low priority
   node::ValueForm shard = 0;        // reads the shard of this form, including its header, instead of a copy
-  VORTEX_FIELDS(id, offset, length, token, background, shard)
+  bool from_tier = false;           // the member reads the object that the chunk record names
+  VORTEX_FIELDS(id, offset, length, token, background, shard, from_tier)
 };
 struct ReadChunkResponse {
   std::uint32_t length = 0;  // size of the whole stored form, or shard

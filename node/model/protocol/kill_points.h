@@ -61,6 +61,19 @@ inline constexpr std::string_view kConversionDropped = "conversion: drops record
 inline constexpr std::array kConversion = {kConversionBegins,   kConversionStaged,   kConversionSynced,
                                            kConversionVerified, kConversionRecorded, kRebuilt,
                                            kConversionDropping, kConversionDropped};
+
+// On the leader that moves a chunk to a tier, or back.
+inline constexpr std::string_view kObjectNamed = "tier: object named";
+inline constexpr std::string_view kObjectUploaded = "tier: object uploaded";
+inline constexpr std::string_view kObjectVerified = "tier: object verified";
+inline constexpr std::string_view kObjectRecorded = "tier: object recorded";
+inline constexpr std::string_view kCopiesReplaced = "tier: copies dropped";
+inline constexpr std::string_view kObjectRecalled = "tier: copy made";
+inline constexpr std::string_view kObjectDropped = "tier: object dropped";
+inline constexpr std::string_view kObjectErased = "tier: object erased";
+
+inline constexpr std::array kTiering = {kObjectNamed,    kObjectUploaded, kObjectVerified, kObjectRecorded,
+                                        kCopiesReplaced, kObjectRecalled, kObjectDropped,  kObjectErased};
 }  // namespace kill_points
 
 inline void kill_point(Env& env, std::string_view name) {

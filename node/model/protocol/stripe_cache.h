@@ -28,7 +28,7 @@ class StripeCache {
     return until && now < *until;
   }
 
-  // The last large chunk was coded, so the next one probably is, too.
+  // The last large chunk was coded or had a storage class, so the next one probably needs its record, too.
   bool expects_shards = false;
 
  private:

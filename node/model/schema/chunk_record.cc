@@ -81,7 +81,8 @@ std::vector<Holder> ChunkRecord::all_holders() const {
 }
 
 bool ChunkRecord::readable() const {
-  return !holders.empty() || (stripe && stripe->distinct() >= stripe->layout.code.data);
+  return !holders.empty() || object_is(ObjectState::verified) ||
+         (stripe && stripe->distinct() >= stripe->layout.code.data);
 }
 
 std::uint64_t ChunkRecord::bytes_stored() const {
@@ -93,6 +94,7 @@ std::uint64_t ChunkRecord::bytes_stored() const {
 
 bool ChunkRecord::consistent() const {
   if (code.shards() > chunker::kShardsMax || code.coded() != (code.parity != 0)) return false;
+  if (stored_at < 0 || (object && object->stored_size > kChunkStoredMax)) return false;
   if (!stripe) return true;
   const std::vector<Holder>& shards = stripe->shards;
   return chunker::validate(stripe->layout).ok() && !shards.empty() &&
@@ -100,9 +102,11 @@ bool ChunkRecord::consistent() const {
          std::ranges::adjacent_find(shards, std::greater_equal(), kNodeAndShard) == shards.end();
 }
 
-void CodeOfReferences::add(const Reference& reference) {
+void DemandOfReferences::add(const Reference& reference, std::int64_t age_s, const IsClass& has_disks) {
   if (!reference.confirmed && epoch_of_upload(reference.upload)) return;
-  code_ = combine({.code = code_.value_or(reference.code)}, reference.protection()).code;
+  code_ = combine({.code = code_.value_or(reference.code)}, {.code = reference.code}).code;
+  const std::string wanted = reference.classes.at(age_s);
+  class_ = faster_class(class_.value_or(wanted), wanted, has_disks);
 }
 
 bool add_copy(ChunkRecord& record, const Receipt& receipt) {
@@ -133,6 +137,7 @@ Result<ChunkRecord> with_copies(std::optional<ChunkRecord> before, const StoredC
   // A record without references and holders only carries its drops over: the chunk is stored anew.
   if (before && before->unreferenced_since != 0 && !before->held()) {
     record.drops = std::move(before->drops);
+    record.object = std::move(before->object);
     before.reset();
   }
   const bool proven = std::ranges::all_of(stored.receipts, &Receipt::verified);
@@ -203,7 +208,8 @@ bool note_erased(ChunkRecord& record, const Drop& done) {
 }
 
 bool to_erase(const ChunkRecord& record) {
-  return std::ranges::any_of(record.drops, [](const Drop& drop) { return !drop.erased; });
+  return record.object_is(ObjectState::dropped) ||
+         std::ranges::any_of(record.drops, [](const Drop& drop) { return !drop.erased; });
 }
 
 const Holder* holder_of(const ChunkRecord& record, const NodeId& node, ValueForm shard) {

@@ -11,6 +11,7 @@
 #include "net/messages/location.h"
 #include "node/model/schema/policy.h"
 #include "node/model/schema/receipt.h"
+#include "node/model/schema/tier_object.h"
 #include "node/model/schema/upload.h"
 
 namespace vnetfs::node {
@@ -58,8 +59,15 @@ struct ChunkRecord {
   FileTime unreferenced_since = 0;  // when the last reference went; 0 while there are references
   std::vector<Holder> holders;      // of copies, by node
   std::optional<Stripe> stripe;
-  std::vector<Drop> drops;  // by node and shard
+  std::vector<Drop> drops;    // by node and shard
+  FileTime stored_at = 0;     // when its bytes were last written to a file
+  std::string storage_class;  // what the references ask for together, at its present age
+  std::optional<TierObject> object;
 
+  std::int64_t age_s(FileTime now) const { return now > stored_at ? (now - stored_at) / 1'000'000'000 : 0; }
+  bool object_is(ObjectState state) const { return object && object->state == state; }
+  bool has_object() const { return object && object->state != ObjectState::dropped; }
+  bool has_drops() const { return !drops.empty() || object_is(ObjectState::dropped); }
   // Not coded if the chunk should have copies.
   chunker::CodePolicy wanted_code() const {
     return (stripe ? stripe->layout.stored_size : stored_size) >= kCodedBytesMin ? code : chunker::CodePolicy();
@@ -70,16 +78,18 @@ struct ChunkRecord {
     code = wanted.code;
   }
   // Whether it names any copy or shard.
-  bool held() const { return !holders.empty() || stripe; }
+  bool on_nodes() const { return !holders.empty() || stripe; }
+  bool held() const { return on_nodes() || has_object(); }
   // The holders of copies, then those of shards.
   std::vector<Holder> all_holders() const;
-  // Whether it names a copy, or enough different shards.
+  // Whether it names a copy, enough different shards, or a verified object.
   bool readable() const;
   // What all copies and shards occupy.
   std::uint64_t bytes_stored() const;
   // Whether the code and the stripe are possible. Decoded records are.
   bool consistent() const;
-  VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops)
+  VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops,
+                kExtensions, stored_at, storage_class, object)
 };
 
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.
@@ -93,20 +103,23 @@ struct Reference {
   // The beginning of the hash of the access key that stored the chunk, or referred to it with the
   // permission to read it; 0 if a member did.
   std::uint64_t stored_by = 0;
+  ClassPolicy classes;
 
-  Protection protection() const { return {replicas, code}; }
-  VORTEX_FIELDS(upload, confirmed, inode, replicas, code, stored_by)
+  Protection protection() const { return {replicas, code, classes}; }
+  VORTEX_FIELDS(upload, confirmed, inode, replicas, code, stored_by, kExtensions, classes)
 };
 
-// The code that the references of a chunk ask for together. Those of snapshots accept any.
-class CodeOfReferences {
+// The code and the class that the references of a chunk ask for together. Those of snapshots accept any.
+class DemandOfReferences {
  public:
-  void add(const Reference& reference);
+  void add(const Reference& reference, std::int64_t age_s, const IsClass& has_disks);
   // Nothing while no reference has asked: then the chunk stays as it is.
   const std::optional<chunker::CodePolicy>& code() const { return code_; }
+  const std::optional<std::string>& storage_class() const { return class_; }
 
  private:
   std::optional<chunker::CodePolicy> code_;
+  std::optional<std::string> class_;
 };
 
 // The copies, or all shards, that a store has made of one chunk.
@@ -120,6 +133,7 @@ struct StoredCopies {
   std::vector<Receipt> receipts;  // durable copies; the seals have been verified
   // Stored by a member for a change of a file, from content that the client may not know. Not part of messages.
   bool by_member = false;
+  ClassPolicy classes;  // of the upload; not part of messages either
   VORTEX_FIELDS(chunk, stored_size, form, code, replicas, stored_by, receipts)
 };
 
@@ -152,7 +166,7 @@ bool begin_drop(ChunkRecord& record, const NodeId& node, ValueForm shard = 0);
 bool end_drop(ChunkRecord& record, const Drop& done);
 // Marks the drop as erased but keeps it: used while the chunk has no holders. False when nothing changes.
 bool note_erased(ChunkRecord& record, const Drop& drop);
-// True when a drop has copies that are not erased yet.
+// True when a drop has copies that are not erased yet, or the object is dropped.
 bool to_erase(const ChunkRecord& record);
 const Holder* holder_of(const ChunkRecord& record, const NodeId& node, ValueForm shard = 0);
 

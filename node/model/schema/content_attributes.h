@@ -16,13 +16,20 @@ inline constexpr std::string_view kEtagAttribute = "user.s3.etag";
 inline constexpr std::string_view kChecksumAttribute = "user.s3.checksum", kPartsAttribute = "user.s3.parts";
 // Of a content that is encrypted with the key of an S3 client (docs/formats/sse-c.md).
 inline constexpr std::string_view kSseCAttribute = "user.s3.sse-c";
+// As S3 writes it. If the cluster has this class, it applies instead of those of the directory.
+inline constexpr std::string_view kStorageClassAttribute = "user.s3.x-amz-storage-class";
 // In place of the inner ETag, which depends on the division into chunks: the content that is stored with the attribute.
 inline constexpr std::string_view kAccompanyingContent = "*";
 
 inline bool describes_content(const Xattr& xattr) {
   return xattr.name == kEtagAttribute || xattr.name == kChecksumAttribute || xattr.name == kPartsAttribute ||
-         xattr.name == kSseCAttribute || xattr.name == "user.s3.content-encoding" ||
-         xattr.name.starts_with("user.s3.x-amz-meta-");
+         xattr.name == kSseCAttribute || xattr.name == kStorageClassAttribute ||
+         xattr.name == "user.s3.content-encoding" || xattr.name.starts_with("user.s3.x-amz-meta-");
+}
+
+inline std::string own_class_of(const Inode& file) {
+  const auto found = std::ranges::find(file.attributes.xattrs, kStorageClassAttribute, &Xattr::name);
+  return found == file.attributes.xattrs.end() ? std::string() : class_of_s3(as_text(found->value));
 }
 
 inline bool needs_customer_key(const Inode& file) {

@@ -19,7 +19,7 @@ Status validate(const FilePolicy& policy) {
     return Error(Code::bad_config, "min-replicas must be from 1 to replicas");
   if (policy.inline_max > kInlineMax)
     return Error(Code::bad_config, "inline-max must be at most " + std::to_string(kInlineMax) + " bytes");
-  return Status();
+  return validate(policy.classes);
 }
 
 }  // namespace vnetfs::node

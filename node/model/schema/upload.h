@@ -25,7 +25,7 @@ struct UploadKey {
 };
 
 struct Upload {
-  static constexpr std::uint8_t kFormat = 2;
+  static constexpr std::uint8_t kFormat = 3;
   UploadState state = UploadState::open;
   FileTime opened = 0, renewed = 0;
   Protection wanted;    // for its chunks
@@ -36,7 +36,8 @@ struct Upload {
   std::optional<chunker::Manifest> manifest;
   // A part of the manifest is gone, so its references are confirmed when they are found.
   bool scattered = false;
-  VORTEX_FIELDS(state, opened, renewed, wanted, required, stored_by, inode, manifest, scattered)
+  std::string storage_class;  // that the file names itself; it replaces the classes of `wanted`
+  VORTEX_FIELDS(state, opened, renewed, wanted, required, stored_by, inode, manifest, scattered, storage_class)
 };
 
 // Written in the batch that replaces or removes content: the references of these uploads to the chunks of `manifest`

@@ -7,6 +7,7 @@
 #include "node/model/ledger/outbox.h"
 #include "node/server/admin/upgrades.h"
 #include "node/server/scan/led_records.h"
+#include "node/server/tiers/tier_list.h"
 
 namespace vnetfs::node {
 namespace {
@@ -30,7 +31,8 @@ bool gather(Gathered& into, const dht::PackedRecord& record) {
     response.next_name = std::move(key.name);
     return false;
   }
-  if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key)) return true;
+  if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key) || key == TierList::record_key())
+    return true;
   into.bytes += record.size() + key.name.size() + sizeof(Id);
   net::ReadRecord& read = response.records.emplace_back(net::ReadRecord{key.partition_key, std::move(key.name)});
   if (record.in_file()) {

@@ -35,6 +35,7 @@ void limit(net::StatusReport& report) {
   for (net::MaintenanceReport& node : report.maintenance) {
     node.counts = net::ChunkCounts();
     node.under_peak = 0;
+    node.failing_tiers.clear();
     node.repair = net::WorkReport{.paused = node.repair.paused};
     node.rebalance = net::WorkReport{.paused = node.rebalance.paused};
     node.conversion = net::WorkReport{.paused = node.conversion.paused};

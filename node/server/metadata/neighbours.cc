@@ -19,7 +19,7 @@ NodeAvailability Neighbours::state(const NodeId& node) const {
 std::vector<NodeId> Neighbours::owners(dht::groups::GroupId group, std::size_t count) const {
   if (std::exchange(owners_at_, directory_.placement_changes()) != directory_.placement_changes()) owners_.clear();
   auto [known, fresh] = owners_.try_emplace({group, count});
-  if (fresh) known->second = members_.ring().owners(dht::partition_id(group, partitions_), count);
+  if (fresh) known->second = members_.ring().metadata_owners(dht::partition_id(group, partitions_), count);
   return known->second;
 }
 

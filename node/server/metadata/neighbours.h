@@ -56,7 +56,7 @@ class NearestNodes final : public dht::NodeLookup {
       if (target.id != membership_.id() && std::ranges::count(targets, target.id, &net::Target::id) == 0)
         targets.push_back(std::move(target));
     };
-    for (const NodeId& owner : members_.ring().owners(id, membership_.settings().metadata_replicas))
+    for (const NodeId& owner : members_.ring().metadata_owners(id, membership_.settings().metadata_replicas))
       if (!members_.dead(owner)) add(members_.target(owner));
     if (found.ok())
       for (const dht::Contact& contact : found->nearest) add(net::Target(contact.id, contact.address));

@@ -98,6 +98,7 @@ Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewCont
   CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(tx.records(), *content.upload, tx.left()));
   upload.value.state = UploadState::committed;
   upload.value.inode = inode.id;
+  upload.value.storage_class = own_class_of(inode);
   upload.value.manifest = content.added ? content.added : content.manifest;
   plan.require_version(upload_key(*content.upload), upload.version);
   plan.write(upload_key(*content.upload), encode_record(upload.value));

@@ -24,6 +24,11 @@ Error contended() { return Error(Code::busy, "too many concurrent changes of the
 
 FileTime ChunkRecords::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
 
+void ChunkRecords::raise_to(ChunkRecord& record, const Protection& wanted) const {
+  record.protect(combine(record.protection(), wanted));
+  record.storage_class = faster_class(record.storage_class, wanted.classes.at(record.age_s(wall_now())), has_disks);
+}
+
 Task<Result<bool>> ChunkRecords::commit(BatchPlan plan, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const dht::Commit committed, co_await records_.commit(plan.take(), timeout));
   co_return committed.done;
@@ -145,10 +150,13 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, Cop
   Versioned known;
   dht::Version referred = 0;
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending{.upload = upload, .replicas = stored.replicas, .code = stored.code};
+  Reference pending{.upload = upload, .replicas = stored.replicas, .code = stored.code, .classes = stored.classes};
   if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, rule));
+    record.stored_at = std::max<FileTime>(wall_now(), 0);
+    if (!known.record || known.record->unreferenced_since != 0) record.storage_class = stored.classes.at(0);
+    raise_to(record, pending.protection());
     BatchPlan plan;
     plan.adds_data();
     plan.require_version(key, known.version);
@@ -169,15 +177,18 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, Cop
 Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by,
                                          Duration timeout) {
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
-  Reference pending{
-      .upload = upload, .replicas = wanted.replicas, .code = wanted.code, .stored_by = stored_by.prefix()};
+  Reference pending{.upload = upload,
+                    .replicas = wanted.replicas,
+                    .code = wanted.code,
+                    .stored_by = stored_by.prefix(),
+                    .classes = wanted.classes};
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     // An unreferenced chunk may lose its copies, so its bytes must be sent again.
     if (!known.record || !known.record->readable() || known.record->unreferenced_since != 0) co_return Code::not_found;
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference, timeout));
     if (found) co_return Status();
-    known.record->protect(combine(known.record->protection(), wanted));
+    raise_to(*known.record, wanted);
     BatchPlan plan;
     plan.adds_data();
     plan.require_version(key, known.version);

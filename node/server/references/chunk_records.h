@@ -26,6 +26,12 @@ class ChunkRecords {
  public:
   ChunkRecords(Env& env, dht::Records& records) : env_(env), records_(records) {}
 
+  // What the cluster has, as far as this node knows.
+  IsClass has_disks = [](const std::string&) { return false; }, has_tier = has_disks;
+  bool has_class(const std::string& name) const { return has_disks(name) || has_tier(name); }
+  std::function<Task<Status>(ChunkId, TierObject)> erase_object;
+  FileTime wall_now() const;
+
   // -- stores --
   // Takes the protection, the required copies and the access key from `upload_record`.
   Task<Result<UploadKey>> open_upload(Id partition_key, Upload upload_record, Duration timeout);
@@ -84,8 +90,9 @@ class ChunkRecords {
   Task<Result<DropProgress>> drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase, Duration timeout,
                                        bool keep_record = false);
   // Lowers the record's number of replicas to the highest that any reference asks for, unless a snapshot has references
-  // that were removed since. Sets its code to what the present references ask for, whatever snapshots there are.
-  Task<Status> lower_replicas(ChunkId chunk, Duration timeout);
+  // that were removed since. Sets its code and class to what the present references ask for, whatever snapshots there
+  // are. Only with `read_all` does it find every reference that has come to ask for a faster class.
+  Task<Status> lower_replicas(ChunkId chunk, Duration timeout, bool read_all = false);
   // Marks the chunk as verified. Holders of copies that are not in `proven` are removed from the record.
   Task<Status> mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout);
 
@@ -108,6 +115,11 @@ class ChunkRecords {
   };
   Task<Status> drop_orphan(ChunkId chunk, Versioned known, Holder up_to, Duration timeout);
 
+  // Gives an existing record this object. `stale` when the record has changed since `known` was read.
+  Task<Status> put_object(ChunkId chunk, Versioned known, TierObject object, Duration timeout);
+  // `stale` when the record does not name the object, or has dropped it.
+  Task<Status> set_object_state(ChunkId chunk, TierObject object, ObjectState state, Duration timeout);
+
   Task<Result<Versioned>> read(ChunkId chunk, Duration timeout);
 
  private:
@@ -121,9 +133,10 @@ class ChunkRecords {
   // Writes or erases a record. False if it does not have this version any more.
   Task<Result<bool>> replace(dht::Key key, dht::Version version, std::optional<ByteVector> value, Duration timeout);
   Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, bool overdue, Duration timeout);
-  Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, Id inode, Duration timeout);
+  Task<Status> confirm_reference(ChunkId chunk, UploadKey upload, const Upload& committed, Duration timeout);
   Task<Status> drop_references(ChunkId chunk, std::vector<Id> uploads, Duration timeout);
-  FileTime wall_now() const;
+  // Makes the record ask for at least as much as a new or changed reference.
+  void raise_to(ChunkRecord& record, const Protection& wanted) const;
 
   Env& env_;
   dht::Records& records_;

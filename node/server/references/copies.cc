@@ -55,6 +55,22 @@ Task<Result<bool>> ChunkRecords::begin_drops(ChunkId chunk, dht::Version version
   co_return co_await replace(chunk_key(chunk), version, encode_record(*known.record), timeout);
 }
 
+Task<Status> ChunkRecords::put_object(ChunkId chunk, Versioned known, TierObject object, Duration timeout) {
+  if (!known.record->on_nodes()) known.record->stored_size = object.stored_size;
+  known.record->object = std::move(object);
+  CO_ASSIGN_OR_RETURN(const bool done,
+                      co_await replace(chunk_key(chunk), known.version, encode_record(*known.record), timeout));
+  co_return done ? Status() : Status(Code::stale);
+}
+
+Task<Status> ChunkRecords::set_object_state(ChunkId chunk, TierObject object, ObjectState state, Duration timeout) {
+  Change set = [nonce = object.nonce, state](std::optional<ChunkRecord>& record) -> Result<bool> {
+    if (!record || !record->has_object() || record->object->nonce != nonce) return Code::stale;
+    return std::exchange(record->object->state, state) != state;
+  };
+  return change(chunk, std::move(set), timeout);
+}
+
 Task<Status> ChunkRecords::forget_nodes(ChunkId chunk, std::vector<NodeId> nodes, Duration timeout) {
   Change forget = [nodes = std::move(nodes)](std::optional<ChunkRecord>& record) -> Result<bool> {
     if (!record) return false;

@@ -1,4 +1,4 @@
-// Changes of the code and the number of copies that references and chunk records ask for.
+// Changes of the code, the class and the number of copies that references and chunk records ask for.
 #include <algorithm>
 
 #include "node/model/schema/upload_series.h"
@@ -41,6 +41,7 @@ Result<bool> rewrite_references(BatchPlan& plan, const std::vector<dht::Record>&
     if (reference.protection() == wanted) continue;
     reference.replicas = wanted.replicas;
     reference.code = wanted.code;
+    reference.classes = wanted.classes;
     plan.require_version(record.key, record.version);
     plan.write(record.key, encode_record(reference));
     if (++rewritten == kReferencesAtOnce) break;
@@ -59,11 +60,12 @@ Task<Result<std::optional<ChunkRecord>>> ChunkRecords::change_references(ChunkId
     BatchPlan plan;
     CO_ASSIGN_OR_RETURN(const bool changes, rewrite_references(plan, references, wanted));
     if (!changes) {
-      if (known.record->code == wanted.code) co_return std::move(known.record);
+      const bool same_class = known.record->storage_class == wanted.classes.at(known.record->age_s(wall_now()));
+      if (known.record->code == wanted.code && same_class) co_return std::move(known.record);
       CO_RETURN_IF_ERROR(co_await lower_replicas(chunk, timeout));
       co_return co_await get(chunk, timeout);
     }
-    known.record->protect(combine(known.record->protection(), wanted));
+    raise_to(*known.record, wanted);
     plan.require_version(chunk_key(chunk), known.version);
     plan.write(chunk_key(chunk), encode_record(*known.record));
     const auto done = co_await commit(std::move(plan), timeout);
@@ -72,7 +74,7 @@ Task<Result<std::optional<ChunkRecord>>> ChunkRecords::change_references(ChunkId
   co_return Error(Code::busy, "too many concurrent changes of the same chunk");
 }
 
-Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
+Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout, bool read_all) {
   CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
   if (!known.record) co_return Status();
   ChunkRecord& record = *known.record;
@@ -83,13 +85,14 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
   dht::Key unused{.partition_key = chunk, .name = begin_of(RecordKind::reference)};
   std::size_t references = 0;
   std::uint8_t most = 0;
-  CodeOfReferences wanted;
+  DemandOfReferences wanted;
+  const std::int64_t age_s = record.age_s(wall_now());
   for (ByteVector from = begin_of(RecordKind::reference); !from.empty();) {
     CO_ASSIGN_OR_RETURN(dht::Page page,
                         co_await records_.scan(chunk, from, end_of(RecordKind::reference), dht::ScanLimits(), timeout));
     for (const dht::Record& stored : page.records) {
       CO_ASSIGN_OR_RETURN(const Reference reference, decode_record<Reference>(stored.value));
-      wanted.add(reference);
+      wanted.add(reference, age_s, has_disks);
       most = ++references > kReferencesComparedMax ? record.replicas : std::max(most, reference.replicas);
       if (most >= record.replicas) continue;
       plan.require_unused(unused, stored.key.name);
@@ -97,10 +100,13 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
       unused.name.push_back(0);
     }
     // The record asks for as much as all references together, so further ones cannot change the result.
-    if (most >= record.replicas && wanted.code() == record.code) co_return Status();
+    const bool same_class = !read_all && wanted.storage_class() == record.storage_class;
+    if (most >= record.replicas && wanted.code() == record.code && same_class) co_return Status();
     from = std::move(page.next);
   }
-  const chunker::CodePolicy before = std::exchange(record.code, wanted.code().value_or(record.code));
+  const std::pair before(record.code, record.storage_class);
+  record.code = wanted.code().value_or(record.code);
+  record.storage_class = wanted.storage_class().value_or(record.storage_class);
   if (most != 0 && most < record.replicas) {
     ChunkRecord lowered = record;
     lowered.replicas = most;
@@ -109,7 +115,7 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout) {
     CO_ASSIGN_OR_RETURN(const bool done, co_await commit(std::move(plan), timeout));
     if (done) co_return Status();
   }
-  if (record.code != before)
+  if (std::pair(record.code, record.storage_class) != before)
     CO_RETURN_IF_ERROR(co_await replace(chunk_key(chunk), known.version, encode_record(record), timeout));
   co_return Status();
 }

@@ -15,7 +15,8 @@ void require_unreferenced(BatchPlan& plan, const ChunkId& chunk) {
 
 }  // namespace
 
-Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, Id inode, Duration timeout) {
+Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, const Upload& committed,
+                                             Duration timeout) {
   dht::Key key = reference_key(chunk, upload.id);
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await records_.get(key, timeout));
@@ -24,7 +25,8 @@ Task<Status> ChunkRecords::confirm_reference(ChunkId chunk, UploadKey upload, Id
     CO_ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record->value));
     if (reference.confirmed) co_return Status();
     reference.confirmed = true;
-    reference.inode = inode;
+    reference.inode = committed.inode;
+    if (has_class(committed.storage_class)) reference.classes = ClassPolicy::always(committed.storage_class);
     CO_ASSIGN_OR_RETURN(bool done, co_await replace(key, record->version, encode_record(reference), timeout));
     if (done) co_return Status();
   }
@@ -38,8 +40,7 @@ Task<Status> ChunkRecords::confirm(UploadKey name, chunker::NodeSource& nodes, b
   CO_ASSIGN_OR_RETURN(Upload upload, decode_record<Upload>(record->value));
   if (upload.state != UploadState::committed) co_return Error(Code::precondition_failed, "the upload is not committed");
   if (upload.manifest) {
-    ManifestWalk walk(env_, nodes,
-                      [&](ChunkId chunk) { return confirm_reference(chunk, name, upload.inode, timeout); });
+    ManifestWalk walk(env_, nodes, [&](ChunkId chunk) { return confirm_reference(chunk, name, upload, timeout); });
     CO_RETURN_IF_ERROR(co_await walk.run(*upload.manifest));
     // A later edit may have removed a manifest node while chunks below it are still in use. Keep the upload record:
     // references that are found later are confirmed by it, and `overdue` says that enough time has passed since.
@@ -69,7 +70,7 @@ Task<Status> ChunkRecords::resolve_reference(ChunkId chunk, Id upload_id, Durati
   // nodes of changes that had to be applied again.
   if (state == UploadState::committed && !upload.value.scattered) co_return Status();
   if (state == UploadState::committed)
-    co_return co_await confirm_reference(chunk, reference.upload, upload.value.inode, timeout);
+    co_return co_await confirm_reference(chunk, reference.upload, upload.value, timeout);
   // On condition that the reference has not changed since before the upload was read: a concurrent confirmation wins.
   CO_ASSIGN_OR_RETURN(bool done, co_await replace(key, record->version, std::nullopt, timeout));
   if (!done) co_return Status();
@@ -164,8 +165,9 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
   if (dead && record.held()) {
     require_unreferenced(plan, chunk);
     for (const Holder& holder : record.all_holders()) begin_drop(record, holder.node, holder.shard);
+    if (record.object) record.object->state = ObjectState::dropped;
     plan.write(chunk_key(chunk), encode_record(record));
-  } else if (bare ? to_erase(record) : !record.drops.empty()) {
+  } else if (bare ? to_erase(record) : record.has_drops()) {
     // The drops were recorded by an earlier step, so any newer copy has a higher number. An unreachable holder does not
     // keep the others from erasing.
     Status last;
@@ -176,6 +178,13 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
       // A store may be about to record a copy that was just erased: while the record stays, its drop rejects that
       // receipt.
       if (done.ok()) erased = (bare ? note_erased(record, drop) : end_drop(record, drop)) || erased;
+      if (!done.ok()) last = std::move(done);
+    }
+    if (record.object_is(ObjectState::dropped)) {
+      Status done = Code::unsupported;
+      if (erase_object) done = co_await erase_object(chunk, *record.object);
+      if (done.ok()) record.object.reset();
+      erased = erased || done.ok();
       if (!done.ok()) last = std::move(done);
     }
     if (!erased) co_return std::move(last).error();

@@ -31,6 +31,40 @@ class Assessor {
 
   ReplicationAssessment run() {
     survey();
+    const TierState tier = placement_.tier(record_.storage_class);
+    const bool stays = need_.in_tier && record_.object->tier == record_.storage_class && tier != TierState::removing;
+    if (stays && !record_.on_nodes()) return std::move(need_);
+    if (stays && tier == TierState::ready) {
+      need_.tier_step = TierStep::drop_copies;
+    } else {
+      plan_nodes();
+      if (!stays) plan_object(tier);
+    }
+    need_.converting = need_.converting || need_.tier_step != TierStep::none || (need_.in_tier && !stays);
+    need_.misplaced = need_.misplaced && !need_.in_tier;
+    return std::move(need_);
+  }
+
+ private:
+  // The way to another tier leads over the nodes.
+  void plan_object(TierState wanted) {
+    const bool vacant = !record_.object || (!need_.in_tier && record_.object->tier == record_.storage_class);
+    const bool large = record_.stored_size >= kTieredBytesMin, repairs = need_.under() && need_.adds();
+    if (wanted == TierState::ready && vacant && large && need_.spare.readable() && !repairs) {
+      need_.add.clear();
+      need_.add_shards.clear();
+      need_.encode.clear();
+      need_.drop.clear();
+      need_.misplaced = need_.uncodable = false;
+      need_.tier_step = TierStep::upload;
+    } else if (record_.has_object() && !need_.adds() && need_.drop.empty()) {
+      if (need_.whole_stripe) need_.keep = need_.good_shards;
+      const bool has_copies = !record_.stripe && need_.wanted > 0 && need_.keep.size() >= need_.wanted;
+      if (need_.whole_stripe || has_copies) need_.tier_step = TierStep::drop_object;
+    }
+  }
+
+  void plan_nodes() {
     const chunker::CodePolicy code = record_.wanted_code();
     const Owners owners = code.coded() ? owners_of_shards(code) : Owners();
     const bool codable = code.coded() && owners.nodes.size() == shard_count(code) && !waiting_ &&
@@ -42,7 +76,7 @@ class Assessor {
         record_.stripe && !stays_coded && !codable && !(same_code && need_.whole_stripe) && copies_lack_space();
     if (stays_coded) {
       plan_shards(owners);
-    } else if (held_back || (record_.stripe && !need_.spare.readable())) {
+    } else if (held_back || (record_.stripe && !need_.spare.readable() && !need_.in_tier)) {
       plan_shards(owners_of_shards(record_.stripe->layout.code));
     } else {
       plan_copies();
@@ -58,10 +92,8 @@ class Assessor {
     need_.converting = (returns || (codable && has_copies)) && (need_.adds() || !need_.drop.empty());
     need_.uncodable = held_back ? !same_code : code.coded() && has_copies && !codable && !need_.converting;
     need_.misplaced = need_.misplaced && !need_.under();
-    return std::move(need_);
   }
 
- private:
   struct Owners {
     std::vector<NodeId> nodes, substitutes;
   };
@@ -78,7 +110,9 @@ class Assessor {
   void survey() {
     need_.wanted = std::min<std::size_t>(record_.replicas, placement_.size());
     need_.spare = spare(record_, placement_);
-    need_.endangered = at_level(need_.spare) + 1 < static_cast<int>(std::min(kSafeCopies, need_.wanted));
+    need_.in_tier = placement_.in_tier(record_);
+    need_.endangered =
+        !need_.in_tier && at_level(need_.spare) + 1 < static_cast<int>(std::min(kSafeCopies, need_.wanted));
     auto forget = [this](const NodeId& node) {
       if (!among(need_.forget, node)) need_.forget.push_back(node);
     };
@@ -90,7 +124,7 @@ class Assessor {
       if (health == HolderState::unavailable) waiting_ = true;
       return health;
     };
-    need_.lost = true;
+    need_.lost = !need_.in_tier;
     for (const Holder& holder : record_.holders) {
       const HolderState health = note(holder.node);
       if (health != HolderState::gone) need_.lost = false;
@@ -118,12 +152,12 @@ class Assessor {
 
   // A full node is no owner unless it can keep what it has.
   Owners owners_with_space(std::size_t count, std::span<const Holder> holders, bool of_copies) const {
-    std::vector<NodeId> nodes = placement_.owners(chunk_, count + kSubstitutes);
+    std::vector<NodeId> nodes = placement_.owners_in(record_.storage_class, chunk_, count + kSubstitutes);
     auto cannot = [&](const NodeId& node) {
       return placement_.full(node) && std::ranges::count(holders, node, &Holder::node) == 0;
     };
     if (std::ranges::any_of(nodes, cannot)) {
-      nodes = placement_.owners(chunk_, dht::kOwnersMax);
+      nodes = placement_.owners_in(record_.storage_class, chunk_, dht::kOwnersMax);
       std::erase_if(nodes, cannot);
       dht::spread_first(nodes, count, placement_);
       // A second copy on another machine does not replace the one that a full machine should have.
@@ -166,14 +200,16 @@ class Assessor {
   // If stripes became copies until the disks are full, nothing could be stored any more, or be coded again.
   bool copies_lack_space() const {
     auto is_short = [this](const NodeId& node) { return placement_.short_of_space(node); };
-    return record_.holders.empty() && std::ranges::any_of(placement_.owners(chunk_, need_.wanted), is_short);
+    std::vector<NodeId> owners = placement_.owners_in(record_.storage_class, chunk_, need_.wanted);
+    owners.resize(std::min(owners.size(), need_.wanted));
+    return record_.holders.empty() && std::ranges::any_of(owners, is_short);
   }
 
   void plan_copies() {
     const Owners owners = owners_with_space(need_.wanted, record_.holders, true);
     dht::Spread copies = dht::spread_of(need_.good, placement_);
     auto add = [&](const NodeId& node) {
-      if (!need_.spare.readable() || !available(node)) return;
+      if (!(need_.spare.readable() || need_.in_tier) || !available(node)) return;
       need_.add.push_back(node);
       copies.add(placement_.domains(node));
     };

@@ -122,7 +122,7 @@ class PartitionScanner {
     in_snapshot_ = false;
     references_ = 0;
     replicas_ = 0;
-    wanted_ = CodeOfReferences();
+    wanted_ = DemandOfReferences();
   }
 
   void temporary_snapshot(const dht::KeyView& key) {
@@ -139,11 +139,20 @@ class PartitionScanner {
     if (open_) {
       ++references_;
       replicas_ = std::max(replicas_, readable ? reference->replicas : record_.replicas);
-      if (readable) wanted_.add(*reference);
+      if (readable) add_demand(*reference);
       slice_of(chunk_).counts.unreadable += readable ? 0 : 1;
     }
     if (!readable || reference->confirmed) return;
     note(Kind::reference, key, found_.garbage.references, PendingReference{key.partition_key, reference->upload});
+  }
+
+  void add_demand(const Reference& reference) {
+    const std::int64_t age_s = record_.age_s(options_.wall_now);
+    wanted_.add(reference, age_s, has_disks_);
+    const std::optional<std::uint32_t> next_s = reference.classes.next(age_s);
+    if (!next_s) return;
+    FileTime& next = slice_of(chunk_).next_transition;
+    next = std::min<FileTime>(next, options_.wall_now + Duration(seconds(*next_s - age_s)).count());
   }
 
   void count_tolerance(const ReplicationAssessment& need, bool coded, ReplicationCounts& totals) {
@@ -162,6 +171,12 @@ class PartitionScanner {
     totals.degraded.lower_to(tolerance);
   }
 
+  bool is_reclaimed_early() const {
+    if (record_.object && placement_.tier(record_.object->tier) == TierState::removing) return true;
+    return options_.free_space &&
+           unchanged_for(version_, options_.free_space->grace(record_.all_holders(), options_.reclaim_grace));
+  }
+
   void close() {
     open_ = false;
     ReplicationCounts& totals = slice_of(chunk_).counts;
@@ -174,15 +189,13 @@ class PartitionScanner {
     bool reclaimable = record_.unreferenced_since != 0 && references_ == 0;
     // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
     // arrive.
-    const bool bare = record_.unreferenced_since != 0 && record_.holders.empty() && !record_.stripe;
+    const bool bare = record_.unreferenced_since != 0 && !record_.held();
     bool due = reclaimable && ((bare && record_.drops.empty()) || unchanged_for(version_, options_.reclaim_grace));
-    const bool early =
-        reclaimable && !due && !bare && options_.free_space &&
-        unchanged_for(version_, options_.free_space->grace(record_.all_holders(), options_.reclaim_grace));
+    const bool early = reclaimable && !due && !bare && is_reclaimed_early();
     due = due || early;
     dht::Version& oldest = slice_of(chunk_).oldest_condemned;
     if (reclaimable && !due) oldest = std::min(oldest, version_);
-    if (due || (bare ? to_erase(record_) : !record_.drops.empty())) {
+    if (due || (bare ? to_erase(record_) : record_.has_drops())) {
       const ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
       note(Kind::reclaimable, key, found_.garbage.reclaimable, chunk);
     }
@@ -191,11 +204,14 @@ class PartitionScanner {
       totals.bytes_condemned += record_.bytes_stored();
       return;
     }
-    if ((replicas_ < record_.replicas && !kept) || wanted_.code().value_or(record_.code) != record_.code)
+    const bool other_class = wanted_.storage_class() && *wanted_.storage_class() != record_.storage_class;
+    if (other_class) record_.storage_class = *wanted_.storage_class();
+    if (other_class || (replicas_ < record_.replicas && !kept) || wanted_.code().value_or(record_.code) != record_.code)
       note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
     ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
     count(need);
-    if (!need.idle()) note_task(key, need);
+    // Moves wait until the record has its new class.
+    if (!need.idle() && (!other_class || need.under() || need.endangered)) note_task(key, need);
   }
 
   void count(const ReplicationAssessment& need) {
@@ -207,14 +223,16 @@ class PartitionScanner {
     totals.endangered += need.endangered ? 1 : 0;
     totals.under += need.under() ? 1 : 0;
     totals.misplaced += need.misplaced ? 1 : 0;
-    totals.below_policy += !record_.stripe && !need.under() && need.good.size() < record_.replicas ? 1 : 0;
+    totals.below_policy +=
+        !record_.stripe && !need.in_tier && !need.under() && need.good.size() < record_.replicas ? 1 : 0;
     totals.copies_wanted = std::max<std::size_t>(totals.copies_wanted, record_.replicas);
     totals.coded += coded ? 1 : 0;
     totals.converting += need.converting ? 1 : 0;
     totals.uncodable += need.uncodable ? 1 : 0;
     totals.bytes_saved += bytes_saved(record_);
     if (!need.encode.empty()) totals.bytes_to_encode += record_.bytes_stored();
-    count_tolerance(need, coded, totals);
+    if (need.in_tier) totals.add_tiered({record_.object->tier, 1, record_.object->stored_size});
+    if (!need.in_tier) count_tolerance(need, coded, totals);
   }
 
   void note_task(const dht::KeyView& key, const ReplicationAssessment& need) {
@@ -225,6 +243,7 @@ class PartitionScanner {
       task.size += moves ? record_.stripe->layout.shard_size(shard_index(target.shard)) : record_.stored_size;
     }
     if (!need.encode.empty()) task.size = need.encode.size() * record_.stored_size / record_.code.data;
+    if (need.tier_step == TierStep::upload) task.size = record_.stored_size;
     Kind kind = Kind::misplaced;
     if (need.adds() && need.encode.empty() && (need.endangered || need.under())) {
       kind = need.endangered ? Kind::endangered : Kind::missing;
@@ -299,7 +318,8 @@ class PartitionScanner {
   dht::Version version_ = 0;
   std::size_t references_ = 0;
   std::uint8_t replicas_ = 0;
-  CodeOfReferences wanted_;
+  DemandOfReferences wanted_;
+  const IsClass has_disks_ = std::bind_front(&Placement::has_class, &placement_);
 };
 
 // What a scan reads without a known reason, on average: of chunks, and of directories and files. A partition with a
@@ -401,7 +421,8 @@ class ScanPass {
       std::int64_t budget = kRevisitedPerScan;
       std::uint8_t next = cursor_.next_with_findings;
       rotate(next, [&](std::uint8_t number, const ScanCursor::Slice& slice) {
-        const bool due = slice.has_findings || scanner_.unchanged_for(slice.oldest_condemned, grace);
+        const bool due = slice.has_findings || slice.next_transition <= options_.wall_now ||
+                         scanner_.unchanged_for(slice.oldest_condemned, grace);
         if (!due || chosen[number] || (endangered && slice.counts.endangered == 0)) return true;
         left_out_ = left_out_ || budget <= 0;
         chosen[number] = budget > 0;
@@ -503,6 +524,7 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   converting += other.converting;
   uncodable += other.uncodable;
   bytes_saved += other.bytes_saved;
+  for (const net::TierCounts& tier : other.tiers) add_tiered(tier);
   bytes_to_encode += other.bytes_to_encode;
   below_policy += other.below_policy;
   copies_wanted = std::max(copies_wanted, other.copies_wanted);

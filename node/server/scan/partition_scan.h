@@ -21,6 +21,7 @@ namespace vnetfs::node {
 // How long records must be unchanged before the garbage collector processes them.
 struct PartitionScanOptions {
   Instant now{};
+  FileTime wall_now = 0;
   const VersionHistory* history = nullptr;          // of this partition; null if unknown
   Duration upload_silence = std::chrono::hours(1);  // open uploads, since they were last renewed
   Duration follow_up = seconds(30);                 // work after a commit, which the committing node does first
@@ -69,7 +70,7 @@ struct Garbage {
   std::vector<dht::Key> releases;
   std::vector<PendingReference> references;
   std::vector<ChunkId> unreferenced;          // and not marked for deletion yet
-  std::vector<ChunkId> overreplicated;        // with more replicas than any reference requires
+  std::vector<ChunkId> overreplicated;        // with other replicas, code or class than the references ask for
   std::vector<ReclaimableChunk> reclaimable;  // marked for deletion for long enough, or with drops
   std::vector<VersionedKey> operations;       // expired, and records of locks that were released long ago
   std::vector<SessionProperty> session_properties;
@@ -113,6 +114,7 @@ struct ScanCursor {
     std::int64_t records = 0;
     bool has_findings = false;
     dht::Version oldest_condemned = kNothingWaits;  // among those that wait for their grace period
+    FileTime next_transition = INT64_MAX;           // of a chunk to another class
   };
   // Limits what is read without a known reason: each scan adds to it, each record takes from it.
   using Credit = std::int64_t;

@@ -8,6 +8,20 @@ std::vector<NodeId> MemberPlacement::owners(const ChunkId& chunk, std::size_t co
   return view_.ring().owners(chunk, std::min(count, dht::kOwnersMax));
 }
 
+std::vector<NodeId> MemberPlacement::owners_in(const std::string& disk_class, const ChunkId& chunk, std::size_t count) {
+  return ring().owners_in(disk_class, chunk, std::min(count, dht::kOwnersMax));
+}
+
+TierState MemberPlacement::tier(const std::string& name) const {
+  const auto known = tiers_.find(name);
+  return known == tiers_.end() ? TierState::unknown : known->second;
+}
+
+bool MemberPlacement::full(const NodeId& node) const {
+  const auto known = std::ranges::lower_bound(ring().nodes(), node, {}, &dht::RingNode::id);
+  return full_.full(node) || (known != ring().nodes().end() && known->id == node && known->location.read_only);
+}
+
 HolderState MemberPlacement::health(const NodeId& node) const {
   // An unknown node may be a new member that this node has not heard of yet.
   if (!directory_.knows(node)) return HolderState::unavailable;

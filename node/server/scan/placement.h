@@ -59,15 +59,36 @@ enum class HolderState : std::uint8_t {
   gone,         // evicted: its copies no longer count
 };
 
+enum class TierState : std::uint8_t {
+  unknown,  // no tier has the name, or this node has not heard of it yet
+  ready,
+  failing,   // it keeps what it has, and gets no more
+  removing,  // its chunks return to the disks
+  removed,   // its objects no longer count
+};
+
 class Placement {
  public:
   virtual ~Placement() = default;
   // The first `count` owners, or fewer if there are fewer nodes. Unavailable nodes are included, lost ones are not.
   virtual std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) = 0;
+  // See the functions of dht::Ring.
+  virtual std::vector<NodeId> owners_in(const std::string&, const ChunkId& chunk, std::size_t count) {
+    return owners(chunk, count);
+  }
+  virtual std::vector<NodeId> metadata_owners(const Id& partition, std::size_t count) {
+    return owners(partition, count);
+  }
+  virtual bool has_class(const std::string&) const { return false; }
+  virtual TierState tier(const std::string&) const { return TierState::unknown; }
+  // Whether the record names an object that counts.
+  bool in_tier(const ChunkRecord& record) const {
+    return record.object_is(ObjectState::verified) && tier(record.object->tier) != TierState::removed;
+  }
   virtual HolderState health(const NodeId& node) const = 0;
   virtual net::FailureDomains domains(const NodeId& node) const { return net::domains_of(node, {}); }
   virtual std::string name(const NodeId& node) const { return node.short_hex(); }
-  // Whether the node has recently refused a copy for lack of space.
+  // Whether the node has recently refused a copy for lack of space, or is read-only.
   virtual bool full(const NodeId& node) const = 0;
   // Whether it has so little space left that it gives up deleted data early.
   virtual bool short_of_space(const NodeId&) const { return false; }
@@ -100,10 +121,17 @@ class MemberPlacement final : public Placement {
         view_(directory),
         full_(clock) {}
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override;
+  std::vector<NodeId> owners_in(const std::string& disk_class, const ChunkId& chunk, std::size_t count) override;
+  std::vector<NodeId> metadata_owners(const Id& partition, std::size_t count) override {
+    return ring().metadata_owners(partition, count);
+  }
+  bool has_class(const std::string& disk_class) const override { return ring().has_class(disk_class); }
+  TierState tier(const std::string& name) const override;
+  void set_tier(const std::string& name, TierState state) { changes_ += std::exchange(tiers_[name], state) != state; }
   HolderState health(const NodeId& node) const override;
   net::FailureDomains domains(const NodeId& node) const override { return directory_.domains(node); }
   std::string name(const NodeId& node) const override { return directory_.name(node); }
-  bool full(const NodeId& node) const override { return full_.full(node); }
+  bool full(const NodeId& node) const override;
   bool short_of_space(const NodeId& node) const override {
     return free_space_ && free_space_->permille(node) < kScarcePermille;
   }
@@ -130,6 +158,7 @@ class MemberPlacement final : public Placement {
   const FreeSpace* const free_space_;
   mutable MembersView view_;
   FullNodes full_;
+  std::map<std::string, TierState> tiers_;
   // Since when each member has been dead, by its index in the directory. `heard_` and `placed_` are the changes of the
   // directory that are included.
   mutable std::vector<std::optional<Instant>> dead_since_;

@@ -1,6 +1,7 @@
 // Gives the chunks of a file the policy of its directory. The references change in place, so writers are not disturbed.
 #include <algorithm>
 
+#include "node/model/schema/content_attributes.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {
@@ -10,9 +11,13 @@ namespace {
 // How often a file is visited whose manifest is replaced meanwhile.
 constexpr int kPolicyWalksMax = 8;
 
-bool is_converted(const ChunkRecord& record, const FileServiceOptions& options) {
+// The chunk is readable.
+bool is_converted(const ChunkRecord& record, const ChunkRecords& chunks, const FileServiceOptions& options) {
   auto due = [&options](const Drop& drop) { return !options.holders || !options.holders->dead(drop.node); };
   if (std::ranges::any_of(record.drops, due)) return false;
+  if (record.stored_size >= kTieredBytesMin && chunks.has_tier(record.storage_class))
+    return !record.on_nodes() && record.object->tier == record.storage_class;
+  if (record.object) return false;
   const chunker::CodePolicy code = record.wanted_code();
   if (code.coded()) return record.holders.empty() && record.stripe && record.stripe->layout.code == code;
   return !record.stripe && record.holders.size() >= options.required_for(record.replicas).disks;
@@ -26,9 +31,10 @@ Task<Status> apply_to_chunk(ChunkRecords& chunks, const FileServiceOptions& opti
   ++progress.chunks;
   if (!record->readable()) {
     ++progress.lost;
-  } else if (record->code != wanted.code && record->stored_size >= kCodedBytesMin) {
+  } else if ((record->code != wanted.code && record->stored_size >= kCodedBytesMin) ||
+             record->storage_class != wanted.classes.at(record->age_s(chunks.wall_now()))) {
     ++progress.shared;
-  } else if (!is_converted(*record, options)) {
+  } else if (!is_converted(*record, chunks, options)) {
     ++progress.converting;
   }
   co_return Status();
@@ -42,14 +48,19 @@ PolicyProgress as_told_to(const Caller& caller, const PolicyProgress& progress) 
 
 }  // namespace
 
-FilePolicy FileService::with_lock_of(const Inode& file, FilePolicy policy) const {
+FilePolicy FileService::policy_of_file(const Inode& file, FilePolicy policy) const {
   const bool locked = file.lock && (file.lock->legal_hold || file.lock->retention.mode != RetentionMode::none);
   if (locked && options_.replicas && options_.replicas() > 1)
     policy.replicas = std::max<std::uint8_t>(policy.replicas, 2);
+  if (const std::string own = own_class_of(file); chunks_.has_class(own)) policy.classes = ClassPolicy::always(own);
   return policy;
 }
 
-Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout) {
+Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout,
+                                                       std::string storage_class,
+                                                       std::optional<std::uint64_t> if_version) {
+  if (!storage_class.empty() && !chunks_.has_class(storage_class))
+    co_return Error(Code::invalid_argument, "the cluster has no such disk class or tier");
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::no, timeout));
   if (!caller.may(Permission::write, at.path)) co_return caller.denied("write", at.path);
@@ -61,13 +72,16 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
   for (int walks = 0; walks < kPolicyWalksMax; ++walks) {
     CO_ASSIGN_OR_RETURN(Inode now, co_await tree.lookup(at.directory.id, at.name, timeout, std::nullopt, at.file));
     if (at.file && now.id != *at.file) co_return Error(Code::not_found, "the file was moved, removed or replaced");
+    if (if_version && now.version != *if_version) co_return Code::precondition_failed;
     if (!now.manifest) co_return PolicyProgress();
     // An upload that was committed during the first walk may be older than the policy. Later ones hardly are.
     if (now.uploads == file.uploads || (complete && walks > 1)) co_return as_told_to(caller, progress);
     file = std::move(now);
     progress = PolicyProgress();
+    Protection wanted = policy_of_file(file, policy).protection();
+    if (!storage_class.empty()) wanted.classes = ClassPolicy::always(storage_class);
     ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) {
-      return apply_to_chunk(chunks_, options_, chunk, file, with_lock_of(file, policy).protection(), progress, timeout);
+      return apply_to_chunk(chunks_, options_, chunk, file, wanted, progress, timeout);
     });
     CO_RETURN_IF_ERROR(co_await walk.run(*file.manifest));
     progress.lost += walk.missing();

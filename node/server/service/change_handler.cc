@@ -146,8 +146,9 @@ Task<Status> ChangeExecutor::operator()(op::ChangeEntries& entries) {
   co_return Status();
 }
 
-Task<Status> ChangeExecutor::operator()(op::ApplyPolicy&) {
-  CO_ASSIGN_OR_RETURN(result_.applied, co_await service_.apply_policy(caller_, path_, options_.timeout));
+Task<Status> ChangeExecutor::operator()(op::ApplyPolicy& apply) {
+  CO_ASSIGN_OR_RETURN(result_.applied, co_await service_.apply_policy(caller_, path_, options_.timeout,
+                                                                      apply.storage_class, options_.only_if.version));
   co_return Status();
 }
 

@@ -88,13 +88,18 @@ Task<Result<net::SyncChunksResponse>> sync(ChunkService& service, net::RequestCo
   co_return response;
 }
 
+// The time of a tier says nothing about this disk.
+CopyThrottle* throttle_for(ChunkService& service, const net::ReadChunkRequest& request) {
+  return request.from_tier ? nullptr : &service.throttle();
+}
+
 net::Reply<net::ReadChunk> reply_with(Chunk chunk, net::ChunkTokens tokens) {
   return {{chunk.length, chunk.form, chunk.number, std::move(tokens)}, std::move(chunk.bytes)};
 }
 
 Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& store, net::RequestContext context,
                                              net::ReadChunkRequest request) {
-  CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
+  CopyThrottle::ClientRequest timed(throttle_for(service, request), RequestKind::get_chunk, context);
   if (needs_tokens(*context.peer))
     co_return Error(Code::permission_denied, "permission denied: the file of this chunk must be opened first");
   const Id value = value_id(request.id, request.shard);
@@ -102,6 +107,8 @@ Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& 
   // Only members replicate chunks; the flag is ignored for clients.
   if (request.background && context.peer->role == net::Role::member) {
     CO_ASSIGN_OR_RETURN(chunk, co_await service.get_to_copy(value));
+  } else if (request.from_tier) {
+    CO_ASSIGN_OR_RETURN(chunk, co_await service.get_tiered(request.id, request.offset, request.length));
   } else {
     CO_ASSIGN_OR_RETURN(chunk, co_await store.get(value, request.offset, request.length));
   }
@@ -125,7 +132,8 @@ Result<std::vector<chunker::Record>> records_of(const ChunkId& node, std::uint8_
   return chunker::decode_node(plain.view(), level);
 }
 
-static_assert(chunker::kHeaderSize + chunker::kNodeSizeMax < kCodedBytesMin, "only copies of nodes provide tokens");
+static_assert(chunker::kHeaderSize + chunker::kNodeSizeMax < std::min(kCodedBytesMin, kTieredBytesMin),
+              "only copies of nodes provide tokens");
 
 // A value belongs to the chunk only if it has the form from which its id was derived. Others seem not to exist.
 Task<Result<Chunk>> read_value(ChunkStore& store, const net::ReadChunkRequest& request) {
@@ -138,7 +146,7 @@ Task<Result<Chunk>> read_value(ChunkStore& store, const net::ReadChunkRequest& r
 
 Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore& store, ResponseMemory& memory,
                                               net::RequestContext context, net::ReadChunkRequest request) {
-  CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::get_chunk, context);
+  CopyThrottle::ClientRequest timed(throttle_for(service, request), RequestKind::get_chunk, context);
   const std::string& key = context.peer->credential;
   const net::ChunkToken& token = *request.token;
   if (!service.access().tokens || !service.access().tokens->valid(request.id, token, key))
@@ -147,8 +155,15 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   const bool has_header = request.offset == 0 && request.length >= chunker::kHeaderSize;
   if (ChunkGrant::withhold_data(token) || (grant.plain_size != 0 && !has_header)) co_return only_part_readable();
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
+  Chunk chunk;
+  // Before the reservation, which reads from the disk would wait for.
+  if (request.from_tier) {
+    CO_ASSIGN_OR_RETURN(chunk, co_await service.get_tiered(request.id, request.offset, request.length));
+  }
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(context.peer->share(), bytes_max));
-  CO_ASSIGN_OR_RETURN(Chunk chunk, co_await read_value(store, request));
+  if (!request.from_tier) {
+    CO_ASSIGN_OR_RETURN(chunk, co_await read_value(store, request));
+  }
   kill_point(service.env(), kill_points::kChunkRead);
   if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.form, chunk.bytes));
   net::ChunkTokens tokens;
@@ -193,6 +208,7 @@ Receipt ChunkService::receipt(const Id& value, const PutResult& result,
 }
 
 Task<Result<Receipt>> ChunkService::put(ChunkId chunk, Buffer stored, std::uint16_t form, bool& existed, bool matches) {
+  CO_RETURN_IF_ERROR(takes_chunks());
   if (is_shard(form)) co_return co_await put_shard(value_id(chunk, form), std::move(stored), form, existed);
   // Readers rely on the recorded form, so it must match the bytes.
   CO_ASSIGN_OR_RETURN(chunker::ChunkHeader header, chunker::decode_header(stored));
@@ -295,6 +311,11 @@ Task<Result<net::Reply<net::ReadChunk>>> ChunkService::read(net::RequestContext 
                                                             net::ReadChunkRequest request) {
   if (!request.token) return node::get(*this, store_, std::move(context), std::move(request));
   return node::read(*this, store_, responses_, std::move(context), std::move(request));
+}
+
+Task<Result<Chunk>> ChunkService::get_tiered(ChunkId chunk, std::uint64_t offset, std::uint64_t length) {
+  if (!read_tier) co_return Code::unsupported;
+  co_return co_await read_tier(chunk, offset, length);
 }
 
 Task<Result<Chunk>> ChunkService::get_to_copy(ChunkId chunk) {

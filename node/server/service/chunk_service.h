@@ -57,6 +57,12 @@ class ChunkService {
   // are waiting.
   Task<Result<Chunk>> get_to_copy(ChunkId chunk);
 
+  // See ChunkHolders::get_tiered().
+  Task<Result<Chunk>> get_tiered(ChunkId chunk, std::uint64_t offset, std::uint64_t length);
+  std::function<Task<Result<Chunk>>(ChunkId, std::uint64_t offset, std::uint64_t length)> read_tier;
+  // While it returns an error, all new copies and shards are refused with that.
+  std::function<Status()> takes_chunks = [] { return Status(); };
+
   // While it returns true, new chunks of clients are refused with `busy` and go to other nodes.
   std::function<bool()> drains;
 

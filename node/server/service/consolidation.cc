@@ -61,7 +61,9 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
     if (file.ok() && !file->inode.manifest) co_return Status();
     done = file.ok() ? Status() : Status(file.error());
     const std::uint64_t version = file.ok() ? file->inode.version : 0;
-    if (done.ok()) done = co_await refer(*file->inode.manifest, upload);
+    OpenedUpload own = upload;
+    if (done.ok()) own.policy = service_.policy_of_file(file->inode, upload.policy);
+    if (done.ok()) done = co_await refer(*file->inode.manifest, own);
     const bool referred = done.ok();
     if (done.ok()) done = co_await commit_under(std::move(*file), upload.upload);
     if (done.ok() || done.is(Code::cancelled) || done.is(Code::expired)) break;

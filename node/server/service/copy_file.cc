@@ -129,7 +129,7 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (!in_chunks) co_return stored;
   }
   CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await open_upload(caller, to, 0, change.timeout));
-  upload.policy = with_lock_of(source.inode, upload.policy);
+  upload.policy = policy_of_file(source.inode, upload.policy);
   auto manifest = co_await upload_copied(upload, source, change.timeout);
   Result<Inode> copied = Code::internal;
   if (manifest.ok()) {

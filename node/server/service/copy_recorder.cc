@@ -130,6 +130,7 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
     stored.stored_by = upload_record.stored_by;
     stored.replicas = upload_record.wanted.replicas;
     stored.code = upload_record.wanted.code;
+    stored.classes = upload_record.wanted.classes;
     co_await tasks.start(add_checked(env_, chunks_, options_, std::move(stored), upload, rule, timeout));
   }
   const Status status = co_await tasks.join();

@@ -113,6 +113,11 @@ Task<Status> check_whole(FileService& service, ChunkId chunk, net::ChunkToken to
       if (header.ok()) co_return check_plain_size(grant, header->form, header->bytes);
       moved = moved || header.is(Code::not_found);
     }
+    if (record && record->has_object()) {
+      auto header = co_await holders->get_tiered(holders->own.id, chunk, 0, chunker::kHeaderSize, timeout);
+      if (header.ok()) co_return check_plain_size(grant, header->form, header->bytes);
+      moved = moved || header.is(Code::not_found);
+    }
     if (!moved) break;
   }
   co_return only_part_readable();

@@ -83,7 +83,9 @@ class FileService {
   // moment.
   Task<Result<Inode>> copy(Caller caller, std::string path, std::string to, Change change, bool archive = false);
   // See op::ApplyPolicy. Requires write permission.
-  Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout);
+  Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout,
+                                            std::string storage_class = "",
+                                            std::optional<std::uint64_t> if_version = std::nullopt);
   // Set by the service that grants write leases.
   std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::ChangeEntries, Change)> change_entries;
 
@@ -146,8 +148,9 @@ class FileService {
   void follow(FollowUp work);
   Task<void> work();
   Task<Status> complete(FollowUp work);
-  // No policy leaves a locked file with a single copy, which one failed disk would destroy.
-  FilePolicy with_lock_of(const Inode& file, FilePolicy policy) const;
+  // No policy leaves a locked file with a single copy, which one failed disk would destroy. A file may name its own
+  // class.
+  FilePolicy policy_of_file(const Inode& file, FilePolicy policy) const;
   Task<Status> refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed, Duration timeout);
 
   Env& env_;

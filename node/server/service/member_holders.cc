@@ -49,6 +49,13 @@ Task<Result<HeldBytes>> MemberHolders::get(NodeId node, ChunkId chunk, std::uint
       .bytes = std::move(value.bytes), .length = value.length, .form = value.form, .number = value.number};
 }
 
+Task<Result<HeldBytes>> MemberHolders::get_tiered(NodeId node, ChunkId chunk, std::uint64_t offset,
+                                                  std::uint64_t length, Duration timeout) {
+  if (node != self_) co_return co_await others_.get_tiered(node, chunk, offset, length, timeout);
+  CO_ASSIGN_OR_RETURN(Chunk value, co_await service_.get_tiered(chunk, offset, length));
+  co_return HeldBytes{.bytes = std::move(value.bytes), .length = value.length, .form = value.form};
+}
+
 Task<Result<HeldBytes>> MemberHolders::get_to_copy(NodeId node, ChunkId chunk, Duration timeout) {
   if (node != self_) co_return co_await others_.get_to_copy(node, chunk, timeout);
   co_return co_await get(node, chunk, 0, kChunkStoredMax, timeout);

@@ -14,6 +14,9 @@ class MemberHolders final : public ChunkHolders {
   ChunkEncoder& encoder() { return encoder_; }
 
   std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override { return others_.owners(chunk, count); }
+  std::vector<NodeId> targets(const std::string& storage_class, const ChunkId& chunk, std::size_t count) override {
+    return others_.targets(storage_class, chunk, count);
+  }
   bool dead(const NodeId& node) override { return others_.dead(node); }
   net::FailureDomains domains(const NodeId& node) override { return others_.domains(node); }
   std::string name(const NodeId& node) override { return others_.name(node); }
@@ -27,6 +30,8 @@ class MemberHolders final : public ChunkHolders {
   Task<Result<std::vector<Receipt>>> sync(NodeId node, std::vector<Receipt> staged, Duration timeout) override;
   Task<Result<HeldBytes>> get(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
                               Duration timeout) override;
+  Task<Result<HeldBytes>> get_tiered(NodeId node, ChunkId chunk, std::uint64_t offset, std::uint64_t length,
+                                     Duration timeout) override;
   Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);
 

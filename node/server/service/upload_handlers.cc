@@ -49,6 +49,8 @@ Status check_tokens(const FileService& service, const net::PeerInfo& client, con
 ChunkRecord holders_only(const ChunkRecord& record) {
   ChunkRecord shown;
   for (const Holder& holder : record.holders) shown.holders.emplace_back().node = holder.node;
+  shown.storage_class = record.storage_class;
+  if (record.object) shown.object = TierObject{.tier = record.object->tier, .state = record.object->state};
   shown.stripe = record.stripe;
   if (shown.stripe)
     for (Holder& holder : shown.stripe->shards) holder.copy = CopyNumber();

@@ -47,6 +47,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} chunks have no copy, so some files are unreadable; run 'vortex doctor'"
+      - alert: VortexTierFailing
+        expr: max by (tier) (max_over_time(vortex_tier_failing[2m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The store of tier {{ $labels.tier }} cannot be used; run 'vortex doctor'"
       - alert: VortexMetadataUnreadable
         expr: sum(vortex_raft_groups_stopped) > 0 or sum(vortex_chunk_records_unreadable) > 0
         for: 5m

@@ -70,9 +70,12 @@ function redundancy(chunks) {
     const least = Math.min(...counts), most = Math.max(...counts);
     return least === most ? counted(most, one, many) : `${least} to ${most} ${many}`;
   };
-  const coded = chunks.filter(chunk => chunk.shards?.length), copied = chunks.filter(chunk => !chunk.shards?.length);
+  const coded = chunks.filter(chunk => chunk.shards?.length);
+  const copied = chunks.filter(chunk => !chunk.shards?.length && !chunk.tier);
+  const tiers = [...new Set(chunks.map(chunk => chunk.tier).filter(Boolean))].join(', ');
   const codes = [...new Set(coded.map(chunk => chunk.code))].join(', ');
   return [coded.length && `${range(coded.map(chunk => chunk.shards.length), 'shard', 'shards')} (${codes})`,
+    tiers && `an object in the tier ${tiers}`,
     copied.length && range(copied.map(chunk => chunk.holders.length), 'copy', 'copies')].filter(Boolean).join(' or ');
 }
 

@@ -40,6 +40,7 @@ function totals() {
     ${total(number(status.chunks), 'chunks')}
     ${status.chunks_coded ? total(size(status.bytes_saved), 'saved by coding')
       : total(`${replicas}×`, 'copies by default')}
+    ${status.bytes_tiered ? total(size(status.bytes_tiered), 'in tiers') : nothing}
     ${total(mayFail, 'may fail now')}
     ${total(size(room), status.chunks_coded ? 'room for data as copies' : 'room for more data')}</div>`;
 }

@@ -1,0 +1,53 @@
+// Uploads, verifies, reads and erases the objects that chunk records name.
+#pragma once
+
+#include "base/lru_cache.h"
+#include "node/managers/replication/repair_port.h"
+#include "node/server/service/files_stack.h"
+#include "node/server/tiers/tier_registry.h"
+
+namespace vnetfs::node {
+
+inline constexpr Duration kObjectRecordTimeout = seconds(20);
+
+class TierObjects final : public TierPort {
+ public:
+  // The arguments must outlive it.
+  TierObjects(Env& env, TierRegistry& registry, FilesStack& files)
+      : env_(env),
+        registry_(registry),
+        files_(files),
+        records_(files.chunk_records()),
+        uploads_(env.loop(), kUploadsAtOnce) {}
+
+  Task<Result<TierObject>> upload(ChunkId chunk) override;
+  Task<Result<bool>> verify(ChunkId chunk, TierObject object) override;
+  Task<Result<std::optional<TierObject>>> find(ChunkId chunk) override;
+
+  // For clients, who are not told where the store is. See ChunkHolders::get_tiered().
+  Task<Result<Chunk>> read(ChunkId chunk, std::uint64_t offset, std::uint64_t length);
+  // The whole chunk. Like verify(), it notes in the record whether the object is intact.
+  Task<Result<Buffer>> read_all(ChunkId chunk, TierObject object);
+  // `unreachable` while the store does not respond.
+  Task<Status> erase(ChunkId chunk, TierObject object);
+
+ private:
+  static constexpr std::size_t kUploadsAtOnce = 6, kCachedBytes = 32 * kMiB;
+  static constexpr Duration kReadTimeout = seconds(25);
+
+  Task<Result<StoredBytes>> read_from_nodes(ChunkId chunk);
+  // Erases what an earlier attempt has left. The chunk has just been read from the nodes of this record.
+  Task<Status> discard(ChunkId chunk, ChunkRecords::Versioned known);
+  Task<Status> put_and_record(ChunkId chunk, TierObject object, Buffer stored);
+  Task<Result<Buffer>> read_range(ChunkId chunk, TierObject object, std::size_t offset, std::size_t length);
+
+  Env& env_;
+  TierRegistry& registry_;
+  FilesStack& files_;
+  ChunkRecords& records_;
+  Semaphore uploads_;
+  // Compressed chunks, of which a reader asks for the index first, and then for blocks.
+  LruCache<decltype(TierObject::nonce), Buffer> cache_{kCachedBytes};
+};
+
+}  // namespace vnetfs::node
