@@ -24,7 +24,9 @@ bool is_snapshot(const std::string& path) {
 Change RemoteNamespace::change(Duration timeout) {
   Change change;
   change.timeout = timeout;
-  env_.random().fill(change.operation.emplace());
+  change.operation = operation_;
+  change.is_retry = operation_.has_value();
+  if (!operation_) env_.random().fill(change.operation.emplace());
   return change;
 }
 

@@ -10,7 +10,9 @@ namespace vnetfs::node {
 
 class RemoteNamespace {
  public:
-  RemoteNamespace(Env& env, RemoteMetadataClient& files) : env_(env), files_(files) {}
+  // `operation`: for a single change on behalf of a caller that has chosen its id, and may have used it before.
+  RemoteNamespace(Env& env, RemoteMetadataClient& files, std::optional<OperationId> operation = std::nullopt)
+      : env_(env), files_(files), operation_(operation) {}
 
   Task<Result<Inode>> stat(std::string path, bool follow, Duration timeout);
   // One page; see DirectoryCursor.
@@ -43,12 +45,13 @@ class RemoteNamespace {
   Task<Result<Inode>> create_snapshot(std::string directory, std::string name, Duration timeout);
   Task<Status> delete_snapshot(std::string directory, std::string name, Duration timeout);
 
-  // Options for a change, with a new operation id.
+  // Options for a change, with a new operation id, or that of the caller.
   Change change(Duration timeout);
 
  private:
   Env& env_;
   RemoteMetadataClient& files_;
+  const std::optional<OperationId> operation_;
 };
 
 }  // namespace vnetfs::node

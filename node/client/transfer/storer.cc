@@ -166,8 +166,9 @@ Task<Result<Inode>> Storer::write(std::string path, std::uint64_t offset, ByteSo
     co_return co_await files_.edit(std::move(path), std::move(request), std::move(options.change));
   }
   AddContent add = [&](UploadRun& run) { return run.add_all(std::move(prefix), source, range.offset); };
-  if (options.change.lease) co_return co_await upload(std::move(path), std::move(add), std::move(options), request);
-  // Without a write lease, what makes the change impossible is found out before all data is sent.
+  if (options.change.lease || options.change.is_retry)
+    co_return co_await upload(std::move(path), std::move(add), std::move(options), request);
+  // Otherwise, what makes the change impossible is found out before all data is sent.
   auto file = co_await files_.open(path, options.record_timeout);
   const bool creates = file.is(Code::not_found) && request.create.has_value();
   if (!file.ok() && !creates) co_return file.error();
