@@ -4,7 +4,7 @@ set(CPACK_PACKAGE_NAME vortexnetfs)
 set(CPACK_PACKAGE_VENDOR "VortexNetFS")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "distributed file system without central servers")
 set(CPACK_PACKAGE_DESCRIPTION "Every machine runs the same daemon, vortex-node. There is no master: any node serves any request,
-any node may fail, and each additional machine adds capacity and throughput. Includes the command line, vortex, and a C++ library.")
+any node may fail, and each additional machine adds capacity and throughput. Includes the command line, vortex, and a library for C and C++.")
 set(CPACK_RESOURCE_FILE_LICENSE ${CMAKE_SOURCE_DIR}/LICENSE)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)

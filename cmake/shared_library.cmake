@@ -1,8 +1,9 @@
 # libvortex.so. It uses the libraries of the system, so that a program has only one OpenSSL.
 add_library(libvortex_shared SHARED ${library_objects})
-# Before 1.0, every minor version may change the binary interface.
+# The name follows the binary interface of the C API, which is stable. That of C++ may change with every minor version,
+# so its symbols have that version, and the loader refuses a C++ program that was built for another one.
 set_target_properties(libvortex_shared PROPERTIES OUTPUT_NAME vortex EXPORT_NAME shared LINKER_LANGUAGE CXX
-  VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+  VERSION ${PROJECT_VERSION} SOVERSION 0)
 target_compile_features(libvortex_shared INTERFACE cxx_std_20)
 target_include_directories(libvortex_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_link_libraries(libvortex_shared PRIVATE ssl crypto xxhash lz4)
@@ -24,7 +25,8 @@ endforeach()
 foreach(scope ${scopes})
   string(APPEND exported "  ${scope}[CDa-z]*; ${scope}[1-9][a-z]*; ${scope}[1-9][0-9][a-z]*;\n")
 endforeach()
-file(CONFIGURE OUTPUT libvortex.map CONTENT "{\nglobal:\n${exported}local: *;\n};\n")
+file(CONFIGURE OUTPUT libvortex.map CONTENT "VORTEX_C {\nglobal: vortex_*;\n};
+VORTEX_CXX_${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR} {\nglobal:\n${exported}local: *;\n};\n")
 target_link_options(libvortex_shared PRIVATE LINKER:--no-undefined,--version-script=${CMAKE_BINARY_DIR}/libvortex.map)
 set_property(TARGET libvortex_shared PROPERTY LINK_DEPENDS ${CMAKE_BINARY_DIR}/libvortex.map)
 

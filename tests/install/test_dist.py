@@ -18,6 +18,7 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(SOURCE / "tests/smoke"))
 
+import test_abi
 import test_install  # noqa: E402
 import test_package  # noqa: E402
 from cluster import WAIT_SECONDS, Cluster, until  # noqa: E402
@@ -163,14 +164,17 @@ def library(scratch):
     headers = "".join(path.read_text() for path in (prefix / "include/vortex").iterdir())
     classes = "|".join(re.findall(r"^class (\w+) {", headers, re.MULTILINE))
     public = re.compile(rf"vortex::(?:({classes})::(?:~?\1|[a-z][\w=]*)|abort_with)[(\[]")
-    exported = {name for _, name in symbols("--dynamic", f"{prefix}/lib/libvortex.so")}
+    versioned = [name.split("@@") for kind, name in symbols("--dynamic", f"{prefix}/lib/libvortex.so") if kind != "A"]
+    stable = {name for name, version in versioned if version == "VORTEX_C"}
+    expect(stable == set(test_abi.recorded_functions()), f"the recorded functions of the C API, not {stable}")
+    exported = {name for name, _ in versioned} - stable
     private = [name for name in exported if not public.match(name)]
     expect(not private, f"no export of {private}")
     missing = {name for kind, name in symbols(f"{prefix}/lib/libvortex.a") if kind == "T" and public.match(name)} - exported
     expect(not missing, f"an export of {missing}")
     os.environ["LD_RUN_PATH"] = f"{prefix}/lib"
     try:
-        test_install.build_with_pkg_config(SOURCE, prefix, scratch, ("hello", "pipe", "journal", "embedded"))
+        test_install.build_with_pkg_config(SOURCE, prefix, scratch)
     finally:
         del os.environ["LD_RUN_PATH"]
     expect(b"libvortex.so" in run("readelf", "-d", f"{scratch}/hello"), "an example that uses the shared library")

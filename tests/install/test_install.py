@@ -11,6 +11,8 @@ import subprocess
 import sys
 import tempfile
 
+import test_abi
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "smoke"))
 from cluster import Cluster  # noqa: E402
 
@@ -28,13 +30,15 @@ def expect(what, wanted):
         raise SystemExit(f"wanted: {wanted}")
 
 
-def build_with_pkg_config(source, prefix, scratch, names):
+def build_with_pkg_config(source, prefix, scratch):
     # The library directory depends on GNUInstallDirs.
     found = [root for root, _, files in os.walk(prefix) if "vortex.pc" in files]
     expect(len(found) == 1, "one vortex.pc")
     environment = dict(os.environ, PKG_CONFIG_PATH=found[0])
     flags = run("pkg-config", "--cflags", "--libs", "vortex", env=environment).decode().split()
-    for name in names:
+    run("gcc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/publish.c", "-o",
+        f"{scratch}/publish", *flags, *(f"-Wl,--require-defined={name}" for name in test_abi.recorded_functions()))
+    for name in ("hello", "pipe", "journal", "embedded"):
         run("g++", "-std=c++20", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/{name}.cc", "-o",
             f"{scratch}/{name}", *flags)
 
@@ -75,6 +79,8 @@ def use_examples(prefix, scratch):
         said = run(f"{scratch}/hello", *where).decode()
         expect(said.startswith("moon of version") and "not_found" in said, "the two lines of hello")
         expect(cluster.run("cat", "/hello.txt") == b"Hello, moon!", "the file stored by hello")
+        expect(run(f"{scratch}/publish", *where, "in C") == b"today\n", "the listing of publish")
+        expect(cluster.run("cat", "/news/today") == b"in C", "the file renamed by publish")
         for text in ("one", "two"):
             run(f"{scratch}/journal", *where, text)
         expect(cluster.run("cat", "/journal.txt") == b"1 one\n2 two\n", "the lines added by journal")
@@ -101,7 +107,7 @@ def main(build, source):
         run("cmake", "--install", build, "--prefix", prefix, "--strip")
         headers = [name for _, _, files in os.walk(f"{prefix}/include") for name in files]
         expect(sorted(headers) == sorted(os.listdir(f"{source}/node/api/vortex")), f"the public headers, not {headers}")
-        build_with_pkg_config(source, prefix, scratch, ("hello", "pipe", "journal", "embedded"))
+        build_with_pkg_config(source, prefix, scratch)
         configure_with_cmake(source, prefix, scratch)
         check_pages(prefix)
         check_preload(prefix)

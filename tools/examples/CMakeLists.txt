@@ -1,8 +1,9 @@
 cmake_minimum_required(VERSION 3.25)
-project(vortex_examples LANGUAGES CXX)
+project(vortex_examples LANGUAGES C CXX)
 
 find_package(vortex REQUIRED)
-foreach(example hello pipe journal embedded backend)
-  add_executable(${example} ${example}.cc)
+foreach(source hello.cc pipe.cc journal.cc embedded.cc backend.cc publish.c)
+  cmake_path(GET source STEM example)
+  add_executable(${example} ${source})
   target_link_libraries(${example} PRIVATE vortex::vortex)
 endforeach()

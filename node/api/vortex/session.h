@@ -74,15 +74,19 @@ class File {
   Result<FileInfo> stat();
   // Returns the number of bytes, which is less than `into` has only at the end of the file.
   Result<std::size_t> read_at(std::uint64_t offset, std::span<std::byte> into);
+  // Overwrites the file from `offset` on, extending it if necessary.
   Status write_at(std::uint64_t offset, std::span<const std::byte> bytes);
   // Up to 8 MiB stay in one piece when other clients append, too.
   Status append(std::span<const std::byte> bytes);
+  // Truncates the file, or extends it with a hole.
   Status resize(std::uint64_t size);
   // Extends a shorter file with a hole. No space is reserved.
   Status allocate(std::uint64_t size);
+  // The range is read as zeros afterwards.
   Status punch_hole(Range range);
   // Like Client::seek().
   Result<std::optional<std::uint64_t>> seek(std::uint64_t offset, Seek what);
+  // Makes the changes durable.
   Status sync();
   // Also releases its locks.
   Status close();
@@ -93,6 +97,7 @@ class File {
   // False if another lock blocks it. If that is a shared lock of another session, this takes up to some seconds, until
   // its client is known to be alive.
   Result<bool> try_lock(LockMode mode, Range range = {});
+  // Releases the locks within the range.
   Status unlock(Range range = {});
 
  private:

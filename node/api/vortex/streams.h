@@ -40,6 +40,7 @@ class Writer {
   // After an error, all further calls fail. The error may concern earlier data.
   Status write(std::span<const std::byte> bytes);
   Status write(std::string_view text) { return write(as_bytes(text)); }
+  // Gives the file its new content, atomically and durably.
   Result<Version> commit();
 
  private:
