@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "net/basic_service.h"
 #include "node/join_setting.h"
+#include "node/managers/mirror/mirror_service.h"
 #include "node/model/schema/departure.h"
 #include "node/model/schema/summary.h"
 #include "node/node_parts.h"
@@ -94,6 +95,7 @@ Task<Status> Node::Parts::open() {
   serve_status();
   serve_accounts();
   open_ledger();
+  open_feed();
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
@@ -257,6 +259,16 @@ void Node::Parts::open_ledger() {
       std::make_unique<LedgerKeeper>(files->tree(), *membership, metadata->host(), *leaders, options.ledger_backlog);
   serve_ledger(dispatcher, files->service(), *ledger);
   status->provide(net::status::kMaintenance, [this](auto& report) { report.ledger = ledger->report(); });
+}
+
+void Node::Parts::open_feed() {
+  feed = std::make_unique<FeedService>(dispatcher, *membership, *metadata, files->service());
+  journals =
+      std::make_unique<JournalTrimmer>(std::make_unique<HostRecords>(metadata->host()), files->tree(), capacity());
+  mirrors =
+      std::make_unique<MirrorManager>(files->tree(), *membership, *metadata, *registry, *status, options.transport);
+  serve_mirror_sources(dispatcher, files->service(), *membership, options.transport == net::Transport::plain);
+  serve_mirror_targets(dispatcher, files->service());
 }
 
 // Also works after a start that failed halfway.

@@ -4,6 +4,7 @@
 #include "dht/cluster/bootstrap.h"
 #include "node/managers/ledger/ledger_service.h"
 #include "node/managers/maintenance/managers.h"
+#include "node/managers/mirror/mirror_manager.h"
 #include "node/managers/recovery/recovery.h"
 #include "node/managers/trash/retention.h"
 #include "node/node.h"
@@ -14,6 +15,8 @@
 #include "node/server/admin/node_reporter.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
+#include "node/server/feed/feed_service.h"
+#include "node/server/feed/journal_trimmer.h"
 #include "node/server/leases/client_leases.h"
 #include "node/server/leases/write_lease_service.h"
 #include "node/server/metadata/metadata.h"
@@ -55,6 +58,7 @@ struct Node::Parts {
   void serve_status();
   void serve_accounts();
   void open_ledger();
+  void open_feed();
   std::string path(const std::string& name) const { return options.data + "/" + name; }
   std::string credential_path(const std::string& name) const { return path(name) + (cipher ? kSealedSuffix : ""); }
   Task<Status> write_credential(std::string name, std::string text);
@@ -91,6 +95,9 @@ struct Node::Parts {
   std::unique_ptr<Recovery> recovery;
   std::unique_ptr<LedgerKeeper> ledger;
   std::unique_ptr<StatusService> status;
+  std::unique_ptr<FeedService> feed;
+  std::unique_ptr<JournalTrimmer> journals;
+  std::unique_ptr<MirrorManager> mirrors;
   std::unique_ptr<NodeReporter> reporter;
   std::unique_ptr<Administration> administration;
   std::unique_ptr<HistoryService> history;

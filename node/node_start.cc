@@ -57,6 +57,8 @@ Task<Status> Node::Parts::begin() {
     }));
     managers->start();
     retention->start();
+    providing.spawn(journals->run());
+    providing.spawn(mirrors->run());
     ledger->start();
   });
   if (bootstrap) bootstrap->admit_peers();

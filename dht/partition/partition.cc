@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "dht/partition/journal.h"
 #include "dht/partition/limits.h"
 #include "dht/partition/readers.h"
 
@@ -11,6 +12,18 @@ namespace vnetfs::dht {
 namespace {
 
 Outcome outcome(OutcomeKind kind, Version version = 0) { return {.kind = kind, .version = version}; }
+
+// The key under which one of the writes is appended to its journal.
+Key appended_key(const std::vector<Write>& writes, const Write& append, const Prior& prior) {
+  const Id& journal = append.key.partition_key;
+  const auto end = std::ranges::find(prior.derived, journal_end_key(journal), &DerivedChange::key);
+  CHECK(end != prior.derived.end());
+  const PackedRecordPtr& old = prior.replaced[writes.size() + static_cast<std::size_t>(end - prior.derived.begin())];
+  JournalPosition at = old ? journal_end_in(old->value()) : JournalPosition();
+  for (const Write* earlier = writes.data(); earlier != &append; ++earlier)
+    if (is_journal_append(*earlier) && earlier->key.partition_key == journal) at = at.after(*earlier->value);
+  return {journal, at.name()};
+}
 
 }  // namespace
 
@@ -158,7 +171,14 @@ std::optional<Outcome> Partition::check_batch(const Command& command, const Tran
 void Partition::write(Version version, const std::vector<Write>& writes, const Prior& prior) {
   CHECK(prior.replaced.size() == writes.size() + prior.derived.size());
   auto replaced = prior.replaced.begin();
-  for (const auto& [key, value] : writes) put(key, version, value, replaced++->get());
+  for (const Write& each : writes) {
+    const PackedRecord* old = replaced++->get();
+    if (is_journal_append(each)) {
+      put(appended_key(writes, each, prior), applied_, each.value, nullptr);
+    } else {
+      put(each.key, version, each.value, old);
+    }
+  }
   for (const DerivedChange& change : prior.derived) {
     const PackedRecord* old = replaced++->get();
     if (change.added != Sums()) put(change.key, applied_, change.value_after(old), old);

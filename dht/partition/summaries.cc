@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "dht/partition/journal.h"
+
 namespace vnetfs::dht {
 
 namespace {
@@ -45,6 +47,10 @@ std::optional<ByteVector> DerivedChange::value_after(const PackedRecord* old) co
 
 void derive(const Summarizer& summarizer, const Write& write, const PackedRecord* replaced,
             std::vector<DerivedChange>& changes) {
+  if (is_journal_append(write)) {
+    Summary appended = summarize_append(write);
+    return add_to_total(appended, false, changes);
+  }
   if (!summarizer.applies_to(write.key.name)) return;
   Summary before = replaced ? summarizer.summarize(write.key, replaced->value()) : Summary();
   Summary after = write.value ? summarizer.summarize(write.key, *write.value) : Summary();

@@ -6,6 +6,7 @@
 #include "net/messages/access.h"
 #include "net/messages/admin.h"
 #include "net/messages/basic.h"
+#include "net/messages/feed.h"
 #include "net/messages/file_records.h"
 #include "net/messages/file_system.h"
 #include "net/messages/kademlia.h"
@@ -47,6 +48,8 @@
   VORTEX_TENANTS_MESSAGES(X)       \
   VORTEX_TIERS_MESSAGES(X)         \
   VORTEX_LEDGER_MESSAGES(X)        \
+  VORTEX_FEED_MESSAGES(X)          \
+  VORTEX_MIRROR_MESSAGES(X)        \
   VORTEX_FILE_RECORDS_MESSAGES(X)  \
   VORTEX_MOUNT_REPORTS_MESSAGES(X) \
   VORTEX_CHANGE_MESSAGES(X)        \

@@ -4,6 +4,7 @@
 #include "net/messages/levels.h"
 #include "net/messages/manager_reports.h"
 #include "net/messages/message_row.h"
+#include "net/messages/mirror_report.h"
 #include "net/messages/old_disks.h"
 #include "net/messages/problem.h"
 
@@ -155,10 +156,11 @@ struct StatusReport {
   std::string metrics;  // of the receiver, in Prometheus' text format
   TrashTotals trash;
   HistoryReport history;
-  LedgerReport ledger;            // kMaintenance
-  std::vector<Problem> problems;  // kMaintenance
+  LedgerReport ledger;                // kMaintenance
+  std::vector<Problem> problems;      // kMaintenance
+  std::vector<MirrorReport> mirrors;  // kMaintenance
   VORTEX_FIELDS(nodes, partitions_total, partitions, damaged, waiting, disks, maintenance, events, replication, metrics,
-                trash, history, ledger, problems)
+                trash, history, ledger, problems, mirrors)
 };
 
 // Sent to all members, every few seconds while less than a fifth is free, and before the sender ends because of its

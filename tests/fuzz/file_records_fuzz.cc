@@ -4,6 +4,7 @@
 #include "node/model/protocol/edit_request.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/departure.h"
+#include "node/model/schema/journal_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/new_entry.h"
 #include "node/model/schema/patches.h"
@@ -103,6 +104,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<TrashRecord>(input);
   try_record<TrashedNames>(input);
   try_record<RetentionPolicy>(input);
+  try_record<JournalRecord>(input);
   try_trash(input);
   try_chunk(input);
   try_log(input);

@@ -50,6 +50,7 @@ Task<Status> Workload::start(std::string host) {
   }
   actors_.push_back(&public_.emplace(env_, address));
   CO_RETURN_IF_ERROR(co_await start_auditing(run_, admin_));
+  CO_RETURN_IF_ERROR(co_await feed_.start());
   CO_RETURN_IF_ERROR(co_await create_tree());
   for (MountActor& actor : mounts_) CO_RETURN_IF_ERROR(co_await actor.mount().start());
   co_return Status();
@@ -297,6 +298,7 @@ Task<Status> Workload::read_everything() {
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
   CO_RETURN_IF_ERROR(co_await tenants_.verify_all());
   CO_RETURN_IF_ERROR(co_await check_ledger(run_, admin_, model()));
+  CO_RETURN_IF_ERROR(co_await feed_.verify(model()));
   co_return co_await vault_.verify_all();
 }
 

@@ -4,6 +4,7 @@
 
 #include <list>
 
+#include "tests/scenarios/features_feed.h"
 #include "tests/scenarios/features_http.h"
 #include "tests/scenarios/features_open_file.h"
 #include "tests/scenarios/features_tenants.h"
@@ -79,6 +80,7 @@ class Workload {
   Checker checker_;
   Vault vault_{env_, run_, admin_, actors_};
   Tenants tenants_;
+  FeedCheck feed_{run_, admin_};
   std::vector<FileProgram> programs_;
   std::vector<std::pair<std::string, std::string>> snapshots_;  // directory and name, the oldest first
   std::uint64_t next_number_ = 0;

@@ -53,9 +53,9 @@ Task<Result<ByteVector>> read_credential_file(Env& env, std::string path, bool e
   co_return open_frame(kCredentialFrame, sealed, &cipher);
 }
 
-// A credential of the first node; empty if it does not exist.
-std::string text_of(World& world, const ClusterPlan& plan, const std::string& path) {
-  auto bytes = world.run(world.machine(1), read_credential_file, path, plan.encrypted);
+// A credential of a node; empty if it does not exist.
+std::string text_of(World& world, const ClusterPlan& plan, std::size_t number, const std::string& path) {
+  auto bytes = world.run(world.machine(number), read_credential_file, path, plan.encrypted);
   return bytes.ok() ? std::string(as_text(*bytes)) : std::string();
 }
 
@@ -131,19 +131,21 @@ Machine& start_copy(World& world, const ClusterPlan& plan, const Backup& drive) 
 
 node::AccessKeyText start_cluster(World& world, const ClusterPlan& plan) {
   node::AccessKeyText key;
-  for (std::size_t number = 1; number <= plan.nodes; ++number) {
-    if (number == 1) {
+  Machine& founder = world.add_machine();
+  const std::size_t first = founder.number();
+  for (std::size_t number = first; number < first + plan.nodes; ++number) {
+    if (number == first) {
       node::NodeOptions options = options_of(plan, number);
       options.create = true;
-      start_node(world.add_machine(), options, plan.wrap);
+      start_node(founder, options, plan.wrap);
     } else {
-      add_node(world, plan, text_of(world, plan, "data/join.token"));
+      add_node(world, plan, text_of(world, plan, first, "data/join.token"));
     }
     auto in = [&world, number] { return is_ready(world, number); };
     if (!world.run_until(in, seconds(60)))
       world.violation(FailureKind::liveness, "node " + std::to_string(number) + " did not become ready");
   }
-  auto parsed = node::AccessKeyText::parse(text_of(world, plan, "data/root.key"));
+  auto parsed = node::AccessKeyText::parse(text_of(world, plan, first, "data/root.key"));
   if (parsed.ok()) key = *parsed;
   return key;
 }

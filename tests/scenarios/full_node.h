@@ -69,7 +69,7 @@ struct ClusterPlan {
 // For ClusterPlan::encrypted: two seeds in seven. Draws no random number.
 bool encrypts_nodes(const World& world);
 
-// Starts a node on each of the machines m1, m2, …; the first one creates the cluster and the others join. Returns the
+// Starts a node on each of the next machines; the first one creates the cluster and the others join. Returns the
 // root key when all are members; reports a violation if that takes too long.
 node::AccessKeyText start_cluster(World& world, const ClusterPlan& plan);
 

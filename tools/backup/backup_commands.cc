@@ -10,6 +10,7 @@
 
 #include "base/task_group.h"
 #include "base/units.h"
+#include "node/client/remote/change_feed.h"
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
@@ -221,6 +222,9 @@ Task<Status> save_tree(Remote& at, const Repository& repository, TemporarySnapsh
   options.read_at = summary.path;
   summary.from_snapshot = node::snapshot_path_in(summary.path, 0).has_value();
   if (wants_snapshot && !summary.from_snapshot) {
+    // The first reader starts the journals, which must be older than the snapshot.
+    node::ChangeFeed feed(at.env, at.files, at.timeout);
+    (void)(co_await feed.read(summary.path, std::string())).ok();
     CO_ASSIGN_OR_RETURN(summary.from_snapshot, co_await take_snapshot(snapshot, summary.path, out));
     if (summary.from_snapshot) options.read_at = snapshot.path();
     if (!summary.from_snapshot)
@@ -239,7 +243,7 @@ Task<Status> save_tree(Remote& at, const Repository& repository, TemporarySnapsh
 
 Task<Status> run_create(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(const std::string path, normal_path(invocation.arguments[0]));
-  CreateOptions options;
+  CreateOptions options{.full = invocation.has("--full")};
   CO_ASSIGN_OR_RETURN(options.rate, parse_size(invocation.text("--rate").value_or("0")));
   auto top = co_await at.names.stat(path, true, at.timeout);
   if (top.ok() && top->type != node::FileType::directory) top = Error(Code::not_directory);
@@ -262,6 +266,7 @@ Task<Status> run_create(Remote& at, const cli::Invocation& invocation, cli::Outp
   for (const auto& field : fields.items()) out.put(field.key(), field.value());
   out.put("bytes_read", created.bytes_read);
   out.put("bytes_written", created.bytes_written);
+  out.put("entries_unchanged", created.unchanged);
   out.text("backup " + std::to_string(summary.number) + ": " +
            totals_text(summary.files, summary.directories, summary.bytes) + "; read " + human_size(created.bytes_read) +
            ", wrote " + human_size(created.bytes_written) + "\n");
@@ -456,6 +461,7 @@ std::vector<cli::Command> backup_commands() {
           "backup create", "PATH DIR", "back up a directory tree to a local directory or an S3 store",
           remote::with_cluster(run_create, remote::Subject::files),
           {{"--no-snapshot", "", "read the files as they change, without a snapshot"},
+           {"--full", "", "list the whole tree, instead of asking the change feed"},
            {"--rate", "SIZE", "read at most SIZE per second, such as 50MiB (default: no limit)"}},
           "DIR is created if it does not exist. Content that it has already is not read again, so later backups are\n"
           "incremental, and the same command continues an interrupted one. The first backup decides whether DIR is\n"

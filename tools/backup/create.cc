@@ -4,25 +4,17 @@
 #include <deque>
 #include <map>
 #include <memory>
-#include <set>
 #include <utility>
 #include <vector>
 
-#include "base/event.h"
-#include "base/hash.h"
-#include "base/join_or_cancel.h"
 #include "base/pending_result.h"
-#include "base/semaphore.h"
-#include "base/token_bucket.h"
-#include "chunker/salt.h"
 #include "node/client/remote/directory_cursor.h"
-#include "node/client/transfer/cached_nodes.h"
-#include "node/client/transfer/file_extents.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/protocol/trash_messages.h"
-#include "node/model/schema/patches.h"
 #include "tools/backup/accounts.h"
 #include "tools/backup/entry_reader.h"
+#include "tools/backup/file_saver.h"
+#include "tools/backup/previous_backup.h"
 #include "tools/backup/saved_ledger.h"
 #include "tools/remote/file_text.h"
 
@@ -30,314 +22,22 @@ namespace vnetfs::backup {
 namespace {
 
 constexpr std::size_t kSavedAtOnce = 64;
-// A page ends after one in so many names. So a change leaves the other pages as they are.
-constexpr std::uint64_t kPageEntriesMean = 128;
+// Of unchanged entries that wait for a file before them.
+constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
 constexpr std::size_t kPageBytesMax = 512 * kKiB;
 // So many files in a row that cannot be reached mean that the cluster has failed, not the files.
 constexpr unsigned kUnreachableInRowMax = 16;
 
-// Adds objects to a backup directory from coroutines. They are made durable in batches, with one sync for each.
-class ObjectWriter {
- public:
-  // The arguments must outlive it.
-  ObjectWriter(Env& env, const Repository& repository) : env_(env), repository_(repository), syncing_(env.loop(), 1) {}
-
-  // Whether the object exists, or will after finish().
-  Task<bool> has(ObjectKey key) {
-    const Id name = repository_.name_of(key);
-    if (pending_.contains(name)) co_return true;
-    auto look = [this, &name] { return repository_.has(name); };
-    co_return co_await env_.pool().run(look);
-  }
-
-  // `key` must be that of `content`, which must outlive the call.
-  Task<Status> add(ObjectKey key, ByteView content, std::uint64_t id_salt = 0) {
-    const Id name = repository_.name_of(key), salt = env_.random().id();
-    if (!status_.ok() || !pending_.insert(name).second) co_return status_;
-    auto stage = [&]() -> Result<std::uint64_t> {
-      if (repository_.has(name)) return std::uint64_t(0);
-      return repository_.stage(name, key.kind, content, salt, id_salt);
-    };
-    auto size = co_await env_.pool().run(stage);
-    if (!size.ok() && status_.ok()) status_ = size.error();
-    if (!size.ok() || *size == 0) {
-      pending_.erase(name);
-      co_return status_;
-    }
-    staged_.push_back(name);
-    staged_bytes_ += *size;
-    bytes_written_ += *size;
-    if (staged_.size() < kBatchObjects && staged_bytes_ < kBatchBytes) co_return status_;
-    co_return co_await finish();
-  }
-
-  // Publishes all objects. No other call may be in progress.
-  Task<Status> finish() {
-    const std::vector<Id> names = std::exchange(staged_, std::vector<Id>());
-    staged_bytes_ = 0;
-    CO_ASSIGN_OR_RETURN(const Permit lock, co_await syncing_.acquire(1));
-    auto publish = [this, &names] { return repository_.publish(names); };
-    const Status published = co_await env_.pool().run(publish);
-    if (status_.ok()) status_ = published;
-    for (const Id& name : names) pending_.erase(name);
-    co_return status_;
-  }
-
-  // The first failure to write. After it, objects that has() has promised may be missing.
-  const Status& status() const { return status_; }
-  const Repository& repository() const { return repository_; }
-  std::uint64_t bytes_written() const { return bytes_written_; }
-
- private:
-  // A power cut costs at most about so much work.
-  static constexpr std::size_t kBatchObjects = 16 * 1024, kBatchBytes = 256 * kMiB;
-
-  Env& env_;
-  const Repository& repository_;
-  std::set<Id> pending_;    // being written, or not published yet
-  std::vector<Id> staged_;  // written
-  std::uint64_t staged_bytes_ = 0, bytes_written_ = 0;
-  Semaphore syncing_;
-  Status status_;
-};
-
-// Copies the content of files from a cluster into a backup directory, except for what is there already.
-// Several files may be saved at once. They share one limit for the chunks in memory.
-class FileSaver {
- public:
-  // The references must outlive it. `rate`: bytes per second that are read; 0: no limit.
-  FileSaver(remote::Remote& from, ObjectWriter& objects, remote::Progress& progress, std::uint64_t rate);
-
-  // Takes an entry with the inode from a listing, and completes it for the backup. If the file has changed since, its
-  // present version is saved. `not_found` if it is gone.
-  Task<Status> save(std::string path, Entry& entry);
-  std::uint64_t bytes_read() const { return bytes_read_; }
-
- private:
-  static constexpr std::size_t kChunksAtOnce = 12;
-  static constexpr std::size_t kExtentsInList = 1024;
-  static constexpr unsigned kAttemptsMax = 5;
-  class Transfers;
-
-  // `stale` if the file must be opened (again).
-  Task<Status> save_version(node::OpenedFile& file, bool opened, Entry& entry);
-  Task<Status> save_small(node::OpenedFile& file, bool opened);
-  // Without `transfers`, only the bytes that the file uses are saved, for one extent after another.
-  Task<Status> save_extents(node::FileExtents& extents, std::uint64_t size, node::ChunkReader& reader,
-                            Transfers* transfers, Entry& entry);
-  Task<Result<Extent>> copy_extent(node::ChunkReader& reader, node::FilePart part);
-  Task<Status> add_extent(Extent extent, Entry& entry);
-  Task<Status> save_chunk(node::ChunkReader& reader, chunker::FileExtent placed);
-  Task<Status> copy_chunk(node::ChunkReader& reader, chunker::FileExtent placed);
-  Task<Status> count_read(std::size_t bytes);
-
-  remote::Remote& from_;
-  ObjectWriter& objects_;
-  remote::Progress& progress_;
-  Semaphore chunks_;
-  std::set<ChunkId> copying_;
-  Event copied_;
-  TokenBucket rate_;
-  std::uint64_t bytes_read_ = 0;
-};
-
-// The chunks of one file that are being saved.
-class FileSaver::Transfers {
- public:
-  explicit Transfers(Loop& loop) : tasks_(loop) {}
-  bool running(const ChunkId& chunk) const { return running_.contains(chunk); }
-  void start(const ChunkId& chunk, Task<Status> task, Permit permit) {
-    running_.insert(chunk);
-    tasks_.spawn(follow(chunk, std::move(task), std::move(permit)));
-  }
-  const Status& status() const { return status_; }
-  Task<void> join() { return join_or_cancel(tasks_); }
-
- private:
-  Task<void> follow(ChunkId chunk, Task<Status> task, Permit) {
-    const Status done = co_await std::move(task);
-    if (status_.ok()) status_ = done;
-    running_.erase(chunk);
-  }
-
-  std::set<ChunkId> running_;
-  Status status_;
-  TaskGroup tasks_;
-};
-
-FileSaver::FileSaver(remote::Remote& from, ObjectWriter& objects, remote::Progress& progress, std::uint64_t rate)
-    : from_(from),
-      objects_(objects),
-      progress_(progress),
-      chunks_(from.env.loop(), kChunksAtOnce),
-      copied_(from.env.loop()),
-      rate_(from.env, static_cast<double>(rate), std::max(static_cast<double>(rate), 1.0)) {}
-
-Task<Status> FileSaver::save(std::string path, Entry& entry) {
-  node::OpenedFile file{.inode = entry.inode, .path = path};
-  Status saved = co_await save_version(file, false, entry);
-  for (unsigned attempt = 1; saved.is(Code::stale) && attempt < kAttemptsMax; ++attempt) {
-    CO_ASSIGN_OR_RETURN(file, co_await from_.files.open(path, from_.timeout));
-    if (file.inode.type != node::FileType::regular) co_return Code::not_found;
-    saved = co_await save_version(file, true, entry);
-  }
-  if (saved.is(Code::stale)) co_return Error(Code::damaged, "its chunks are missing, or it is replaced all the time");
-  entry.inode = portable(std::move(file.inode));
-  co_return saved;
-}
-
-Task<Status> FileSaver::save_version(node::OpenedFile& file, bool opened, Entry& entry) {
-  entry.extent_lists.clear();
-  entry.extents.clear();
-  entry.patches.clear();
-  entry.first_chunk = ChunkId();
-  if (file.inode.size == 0) co_return Status();
-  if (file.inode.small()) co_return co_await save_small(file, opened);
-  if (file.inode.patched && !opened) co_return Code::stale;
-  if (file.inode.patched && !file.content) co_return Error(Code::internal, "the response lacks the file's patches");
-  // A backup has no write log: its extents are in their places.
-  std::optional<node::WriteLog> log;
-  if (file.inode.patched) {
-    CO_ASSIGN_OR_RETURN(node::Patches patches, node::Patches::decode(*file.content));
-    log.swap(patches.log);
-    entry.patches = patches.encode();
-  }
-  CO_RETURN_IF_ERROR(chunker::validate(*file.inode.manifest));
-  node::ChunkReader reader(from_.env, from_.files, from_.holders, node::ReadOptions(), node::ReadFile(file));
-  node::CachedNodes nodes(reader);
-  node::FileExtents extents(from_.env.loop(), reader, nodes, *file.inode.manifest, std::move(log));
-  Transfers transfers(from_.env.loop());
-  Status saved = co_await save_extents(extents, file.inode.size, reader, &transfers, entry);
-  co_await transfers.join();
-  if (saved.ok()) saved = transfers.status();
-  // A key that may not read everything gets no chunks of which the file uses only a part.
-  if (saved.is(Code::permission_denied)) {
-    entry.extent_lists.clear();
-    entry.extents.clear();
-    entry.first_chunk = ChunkId();
-    saved = co_await save_extents(extents, file.inode.size, reader, nullptr, entry);
-  }
-  // The content was replaced since the file was listed or opened.
-  if (saved.is(Code::not_found)) co_return Code::stale;
-  co_return saved;
-}
-
-Task<Status> FileSaver::save_small(node::OpenedFile& file, bool opened) {
-  if (!opened) {
-    const bool known = co_await objects_.has(key_of_small_file(file.inode.etag));
-    if (!known) co_return Code::stale;
-    co_return Status();
-  }
-  if (!file.content || file.content->size() != file.inode.size)
-    co_return Error(Code::damaged, "its content does not match its recorded size");
-  file.inode.etag = chunker::etag_of_inline(*file.content);
-  CO_RETURN_IF_ERROR(co_await objects_.add(key_of_small_file(file.inode.etag), *file.content));
-  co_return co_await count_read(file.content->size());
-}
-
-Task<Status> FileSaver::save_extents(node::FileExtents& extents, std::uint64_t size, node::ChunkReader& reader,
-                                     Transfers* transfers, Entry& entry) {
-  for (std::uint64_t at = 0; at < size;) {
-    CO_ASSIGN_OR_RETURN(const std::vector<node::FilePart> found, co_await extents.find(at, size, kExtentsInList));
-    for (const node::FilePart& placed : found) {
-      at += placed.length;
-      const chunker::Extent part = placed.extent();
-      Extent extent{part.chunk, part.chunk_offset, part.length};
-      const ObjectKey key{ObjectKind::chunk, part.chunk};
-      bool known = part.is_hole() || (transfers && transfers->running(part.chunk));
-      if (!known) known = co_await objects_.has(key);
-      if (!known && !transfers) {
-        CO_ASSIGN_OR_RETURN(extent, co_await copy_extent(reader, placed));
-      }
-      CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
-      if (known || !transfers) continue;
-      CO_ASSIGN_OR_RETURN(Permit permit, co_await chunks_.acquire(1));
-      CO_RETURN_IF_ERROR(transfers->status());
-      transfers->start(part.chunk, save_chunk(reader, placed.stored), std::move(permit));
-    }
-  }
-  co_return Status();
-}
-
-// Saves the bytes of an extent like a chunk of their own.
-Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, node::FilePart part) {
-  CO_ASSIGN_OR_RETURN(const Buffer bytes,
-                      co_await reader.read(part.stored.extent, part.stored.offset, part.from, part.length));
-  auto hash = [&bytes] { return sha256(bytes); };
-  const Id id = co_await from_.env.pool().run(hash);
-  const ObjectKey key{ObjectKind::chunk, id};
-  const bool known = co_await objects_.has(key);
-  if (!known) CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
-  CO_RETURN_IF_ERROR(co_await count_read(bytes.size()));
-  co_return Extent{id, 0, part.length};
-}
-
-Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {
-  entry.extents.push_back(extent);
-  if (entry.first_chunk.is_zero()) entry.first_chunk = extent.chunk;
-  if (entry.extents.size() < kExtentsInList) co_return Status();
-  const ByteVector list = encode(entry.extents);
-  const ObjectKey key = key_of_content(ObjectKind::extents, list);
-  entry.extents.clear();
-  entry.extent_lists.push_back(key.hash);
-  co_return co_await objects_.add(key, list);
-}
-
-// Files that share a chunk take turns, so that it is read once, and each of them learns if that fails.
-Task<Status> FileSaver::save_chunk(node::ChunkReader& reader, chunker::FileExtent placed) {
-  const ObjectKey key{ObjectKind::chunk, placed.extent.chunk};
-  while (!copying_.insert(key.hash).second) {
-    const bool woken = co_await copied_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
-  Status copied;
-  const bool known = co_await objects_.has(key);
-  if (!known) copied = co_await copy_chunk(reader, placed);
-  copying_.erase(key.hash);
-  copied_.notify_all();
-  co_return copied;
-}
-
-// Copies the whole chunk, so that it need not be read again when a change divides the extent.
-Task<Status> FileSaver::copy_chunk(node::ChunkReader& reader, chunker::FileExtent placed) {
-  const chunker::Extent& extent = placed.extent;
-  const ObjectKey key{ObjectKind::chunk, extent.chunk};
-  // Most extents are whole chunks, and are read faster as extents. For a compressed one, only its hash tells.
-  const bool may_be_whole = extent.compressed || extent.stored_size == chunker::kHeaderSize + extent.length;
-  if (extent.chunk_offset == 0 && may_be_whole) {
-    CO_ASSIGN_OR_RETURN(const Buffer bytes, co_await reader.read(extent, placed.offset, 0, extent.length));
-    auto hash = [&bytes] { return sha256(bytes); };
-    const Id id = co_await from_.env.pool().run(hash);
-    if (chunker::is_id_of(extent.chunk, id)) {
-      CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes, chunker::salt_of(extent.chunk, id)));
-      co_return co_await count_read(bytes.size());
-    }
-  }
-  CO_ASSIGN_OR_RETURN(const ByteVector whole, co_await reader.load(extent.chunk));
-  // Holders do not hash all that they are sent. An object with a wrong name would also be taken for the right chunk.
-  auto hash_whole = [&whole] { return sha256(whole); };
-  const Id found = co_await from_.env.pool().run(hash_whole);
-  if (!chunker::is_id_of(extent.chunk, found))
-    co_return Error(Code::damaged, "one of its chunks does not match its id");
-  CO_RETURN_IF_ERROR(co_await objects_.add(key, whole, chunker::salt_of(extent.chunk, found)));
-  co_return co_await count_read(whole.size());
-}
-
-Task<Status> FileSaver::count_read(std::size_t bytes) {
-  bytes_read_ += bytes;
-  progress_.moved(bytes);
-  return rate_.take(static_cast<double>(bytes));
-}
-
 // The quotas and retention policies, which a listing does not contain, as they are now.
 // By the ids of all directories that the access key may read.
-Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from) {
+Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from, PreviousBackup* previous) {
   std::map<Id, DirectoryPolicies> all;
   net::ListPoliciesRequest request;
   while (true) {
     CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
     for (const net::ListedPolicy& listed : page.policies) {
       DirectoryPolicies& own = all[listed.directory];
+      if (previous) previous->revisit(listed.path);
       if (const auto* quota = std::get_if<node::QuotaRecord>(&listed.record)) own.quota = *quota;
       if (const auto* retention = std::get_if<node::RetentionPolicy>(&listed.record)) own.retention = *retention;
     }
@@ -364,12 +64,14 @@ Task<void> note_replicas(remote::Remote& from, std::string path, std::uint8_t us
   entry.inode.policy.emplace().replicas = record.replicas;
 }
 
-// Lists the tree in order, saves several files at once, and writes their entries in the order of the listing.
+// Lists the tree in order, saves several files at once, and writes their entries in the order of the listing. With a
+// previous backup, it reads only the changed names, and takes the other entries from there.
 class TreeSaver {
  public:
   TreeSaver(remote::Remote& from, const Repository& repository, CreateOptions options, remote::Progress& progress,
-            Created& created)
+            Created& created, PreviousBackup* previous)
       : from_(from),
+        previous_(previous),
         options_(std::move(options)),
         progress_(progress),
         created_(created),
@@ -388,19 +90,35 @@ class TreeSaver {
     Entry entry;
     std::uint8_t usual_replicas = 0;  // of its directory
     PendingResult<> saved;
+    bool removed = false;
+    std::vector<EncodedEntry> following;  // unchanged
   };
 
   Task<Status> walk();
   Task<Status> save_administration();
-  Task<Status> add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas);
+  Task<Result<Slot*>> add_slot(std::string address, std::uint32_t depth, std::string name, std::uint8_t replicas);
+  // `changed`: null unless it is a directory of the previous backup, whose entries come next there.
+  Task<Status> add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas,
+                   const node::ChangedPaths* changed);
+  Task<Status> merge_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas,
+                             const node::ChangedPaths& changed);
+  Task<Status> add_changed(std::string address, std::uint32_t depth, std::string name, std::uint8_t replicas,
+                           const node::ChangedPaths& changed);
+  // Passes the previous entries of the directory with entries of this depth, up to a name or, if that is empty, all.
+  enum class Previous { keep, drop };
+  Task<Status> pass(Previous what, std::uint32_t depth, std::string name);
+  Task<void> find_and_save(Slot& slot);
   Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas);
   Task<void> save(Slot& slot);
   Task<Status> write_first();
   // Fails unless the backup can continue without this file or directory.
   Status leave_out(const std::string& path, const Error& error);
+  // Returns whether the page must end.
+  bool append(const EncodedEntry& entry);
   Task<Status> end_page();
 
   remote::Remote& from_;
+  PreviousBackup* const previous_;
   const CreateOptions options_;
   remote::Progress& progress_;
   Created& created_;
@@ -411,6 +129,7 @@ class TreeSaver {
   std::deque<std::unique_ptr<Slot>> slots_;
   std::string path_;  // of the entry that is being added, below the top directory
   ByteVector page_;
+  std::size_t waiting_bytes_ = 0;
   unsigned unreachable_in_row_ = 0;
   TaskGroup tasks_;
 };
@@ -445,14 +164,15 @@ Task<Status> TreeSaver::save_administration() {
 Task<Status> TreeSaver::walk() {
   auto top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
   if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
-  auto policies = co_await read_policies(from_);
+  auto policies = co_await read_policies(from_, previous_);
   if (policies.is(Code::cancelled)) co_return policies.error();
   // The files matter more, and may be readable although a partition is not.
   if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));
   if (policies.ok()) policies_ = std::move(*policies);
   CO_RETURN_IF_ERROR(co_await save_administration());
   node::ListedInode named{.inode = std::move(*top)};
-  CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0));
+  const node::ChangedPaths* changed = previous_ ? &previous_->changed() : nullptr;
+  CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0, changed));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
   // If the directory has disappeared, so have files that would be missed otherwise.
   top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
@@ -461,15 +181,23 @@ Task<Status> TreeSaver::walk() {
   co_return co_await end_page();
 }
 
-Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas) {
+Task<Result<TreeSaver::Slot*>> TreeSaver::add_slot(std::string address, std::uint32_t depth, std::string name,
+                                                   std::uint8_t replicas) {
   if (slots_.size() == kSavedAtOnce) CO_RETURN_IF_ERROR(co_await write_first());
-  const node::FileType type = named.inode.type;
   Slot& slot = *slots_.emplace_back(std::make_unique<Slot>(from_.env.loop()));
   slot.path = path_;
-  slot.address = address;
+  slot.address = std::move(address);
   slot.usual_replicas = replicas;
   slot.entry.depth = depth;
-  slot.entry.name = std::move(named.name);
+  slot.entry.name = std::move(name);
+  co_return slots_.back().get();
+}
+
+Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas,
+                            const node::ChangedPaths* changed) {
+  const node::FileType type = named.inode.type;
+  CO_ASSIGN_OR_RETURN(Slot* const added, co_await add_slot(address, depth, std::move(named.name), replicas));
+  Slot& slot = *added;
   slot.entry.inode = std::move(named.inode);
   if (type == node::FileType::regular) {
     tasks_.spawn(save(slot));
@@ -481,6 +209,7 @@ Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::List
   slot.saved.set(Status());
   if (type != node::FileType::directory) co_return Status();
   replicas = slot.entry.inode.policy.value_or(node::FilePolicy()).copies();
+  if (changed) co_return co_await merge_entries(std::move(address), id, depth + 1, replicas, *changed);
   co_return co_await add_entries(std::move(address), id, depth + 1, replicas);
 }
 
@@ -497,11 +226,74 @@ Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint
       const std::string name = named.name;
       path_.append("/").append(name);
       CO_RETURN_IF_ERROR(
-          co_await add(node::address_below(address, directory, name), depth, std::move(named), replicas));
+          co_await add(node::address_below(address, directory, name), depth, std::move(named), replicas, nullptr));
       path_.resize(length);
     }
   }
   co_return Status();
+}
+
+Task<Status> TreeSaver::merge_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas,
+                                      const node::ChangedPaths& changed) {
+  const std::size_t length = path_.size();
+  for (const auto& entry : changed.entries) {
+    const std::string& name = entry.first;
+    CO_RETURN_IF_ERROR(co_await pass(Previous::keep, depth, name));
+    path_.append("/").append(name);
+    CO_RETURN_IF_ERROR(
+        co_await add_changed(node::address_below(address, directory, name), depth, name, replicas, entry.second));
+    path_.resize(length);
+    CO_RETURN_IF_ERROR(co_await pass(Previous::drop, depth + 1, std::string()));
+  }
+  co_return co_await pass(Previous::keep, depth, std::string());
+}
+
+Task<Status> TreeSaver::add_changed(std::string address, std::uint32_t depth, std::string name, std::uint8_t replicas,
+                                    const node::ChangedPaths& changed) {
+  const EncodedEntry* old = previous_->first();
+  const bool was_directory =
+      old && old->depth == depth && old->name == name && previous_->take().type == node::FileType::directory;
+  if (!changed.directory && !was_directory) {
+    CO_ASSIGN_OR_RETURN(Slot* const slot, co_await add_slot(std::move(address), depth, std::move(name), replicas));
+    tasks_.spawn(find_and_save(*slot));
+    co_return Status();
+  }
+  auto found = co_await from_.names.stat(address, false, from_.timeout);
+  if (!found.ok()) co_return found.is(Code::not_found) ? Status() : leave_out(path_, found.error());
+  node::ListedInode named{std::move(name), std::move(*found)};
+  const node::ChangedPaths* merged = was_directory && !changed.whole ? &changed : nullptr;
+  co_return co_await add(std::move(address), depth, std::move(named), replicas, merged);
+}
+
+Task<Status> TreeSaver::pass(Previous what, std::uint32_t depth, std::string name) {
+  while (true) {
+    if (!previous_->filled()) CO_RETURN_IF_ERROR(co_await previous_->fill());
+    const EncodedEntry* next = previous_->first();
+    if (!next || next->depth < depth || (next->depth == depth && !name.empty() && next->name >= name))
+      co_return Status();
+    EncodedEntry entry = previous_->take();
+    if (what == Previous::drop) continue;
+    ++created_.unchanged;
+    while (waiting_bytes_ > kWaitingBytesMax) CO_RETURN_IF_ERROR(co_await write_first());
+    if (!slots_.empty()) {
+      waiting_bytes_ += entry.bytes.size();
+      slots_.back()->following.push_back(std::move(entry));
+    } else if (append(entry)) {
+      CO_RETURN_IF_ERROR(co_await end_page());
+    }
+  }
+}
+
+Task<void> TreeSaver::find_and_save(Slot& slot) {
+  auto found = co_await from_.names.stat(slot.address, false, from_.timeout);
+  // A directory is newer than the cursor, and is left to the next backup.
+  slot.removed = found.is(Code::not_found) || (found.ok() && found->type == node::FileType::directory);
+  if (found.ok() && found->type == node::FileType::regular) {
+    slot.entry.inode = std::move(*found);
+    co_return co_await save(slot);
+  }
+  if (found.ok()) slot.entry.inode = portable(std::move(*found));
+  slot.saved.set(found.ok() || slot.removed ? Status() : found.error());
 }
 
 Task<void> TreeSaver::save(Slot& slot) {
@@ -526,17 +318,28 @@ Task<Status> TreeSaver::write_first() {
   if (saved.is(Code::cancelled)) co_return saved;
   const std::unique_ptr<Slot> slot = std::move(slots_.front());
   slots_.pop_front();
-  if (!saved.ok()) co_return leave_out(slot->path, saved.error());
-  const node::Inode& inode = slot->entry.inode;
-  ++(inode.type == node::FileType::directory ? summary_.directories : summary_.files);
-  if (inode.type == node::FileType::regular) {
-    unreachable_in_row_ = 0;
-    summary_.bytes += inode.size;
-    progress_.file(slot->path, 0);
+  if (!saved.ok()) CO_RETURN_IF_ERROR(leave_out(slot->path, saved.error()));
+  if (saved.ok() && !slot->removed) {
+    if (slot->entry.inode.type == node::FileType::regular) {
+      unreachable_in_row_ = 0;
+      progress_.file(slot->path, 0);
+    }
+    ByteVector bytes;
+    append_entry(slot->entry, bytes);
+    if (append(EncodedEntry::of(slot->path, slot->entry, std::move(bytes)))) CO_RETURN_IF_ERROR(co_await end_page());
   }
-  append_entry(slot->entry, page_);
-  if (page_.size() < kPageBytesMax && xxh3(as_bytes(slot->path)) % kPageEntriesMean != 0) co_return Status();
-  co_return co_await end_page();
+  for (const EncodedEntry& entry : slot->following) {
+    waiting_bytes_ -= entry.bytes.size();
+    if (append(entry)) CO_RETURN_IF_ERROR(co_await end_page());
+  }
+  co_return Status();
+}
+
+bool TreeSaver::append(const EncodedEntry& entry) {
+  ++(entry.type == node::FileType::directory ? summary_.directories : summary_.files);
+  if (entry.type == node::FileType::regular) summary_.bytes += entry.size;
+  page_.insert(page_.end(), entry.bytes.begin(), entry.bytes.end());
+  return entry.ends_page || page_.size() >= kPageBytesMax;
 }
 
 Task<Status> TreeSaver::end_page() {
@@ -552,8 +355,19 @@ Task<Status> TreeSaver::end_page() {
 
 Task<Status> create_backup(remote::Remote& from, const Repository& repository, CreateOptions options,
                            remote::Progress& progress, Created& created) {
-  TreeSaver saver(from, repository, std::move(options), progress, created);
-  CO_RETURN_IF_ERROR(co_await saver.run());
+  CO_ASSIGN_OR_RETURN(const auto previous,
+                      co_await PreviousBackup::find(from, repository, options.read_at, options.full, created.summary));
+  const Created at_first = created;
+  TreeSaver saver(from, repository, options, progress, created, previous.get());
+  const Status saved = co_await saver.run();
+  if (previous && previous->is_unreadable()) {
+    created = at_first;
+    options.full = true;
+    auto adopt = [&repository] { return repository.adopt_staged(); };
+    CO_RETURN_IF_ERROR(co_await from.env.pool().run(adopt));
+    co_return co_await create_backup(from, repository, std::move(options), progress, created);
+  }
+  CO_RETURN_IF_ERROR(saved);
   const Id salt = from.env.random().id();
   auto add = [&] { return repository.add(created.summary, salt); };
   co_return co_await from.env.pool().run(add);

@@ -13,12 +13,14 @@ namespace vnetfs::backup {
 struct CreateOptions {
   std::string read_at;     // the directory, or its snapshot
   std::uint64_t rate = 0;  // bytes per second; 0: no limit
+  bool full = false;       // list the whole tree, even if the change feed tells what differs from the previous backup
 };
 
 struct Created {
   Summary summary;
   std::uint64_t bytes_read = 0;     // of content, from the cluster
   std::uint64_t bytes_written = 0;  // to the backup directory
+  std::uint64_t unchanged = 0;      // entries that were taken from the previous backup
   Problems left_out;
 };
 

@@ -8,8 +8,10 @@ Result<std::optional<EntryReader::Found>> EntryReader::next() {
     ASSIGN_OR_RETURN(page_, repository_.read(ObjectKey{ObjectKind::page, summary_.pages[pages_read_++]}));
     rest_ = Decoder(page_);
   }
+  const ByteView before = ByteView(page_).last(rest_.left());
   Found found;
   ASSIGN_OR_RETURN(found.entry, take_entry(rest_));
+  encoded_ = before.first(before.size() - rest_.left());
   ASSIGN_OR_RETURN(found.path, order_.add(found.entry));
   return std::optional(std::move(found));
 }

@@ -25,6 +25,8 @@ class EntryReader {
   };
   // Nothing after the last entry.
   Result<std::optional<Found>> next();
+  // The bytes of that entry, until the next call.
+  ByteView encoded() const { return encoded_; }
 
  private:
   const Repository& repository_;
@@ -32,6 +34,7 @@ class EntryReader {
   std::size_t pages_read_ = 0;
   ByteVector page_;
   Decoder rest_{ByteView()};  // of page_
+  ByteView encoded_;
   EntryOrder order_;
 };
 

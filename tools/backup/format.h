@@ -125,7 +125,9 @@ struct SavedAdministration {
   std::vector<net::SavedAccess> access;
   std::vector<Id> ledger;  // the hashes of the chunks with its entries
   std::string checkpoint;  // empty if it has no ledger
-  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions)
+  // Of the change feed: the tree has all changes before it. May be empty. It holds for the access key with this id.
+  std::string cursor, reader;
+  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions, cursor, reader)
 };
 
 // The file `backups/NUMBER`.

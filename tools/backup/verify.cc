@@ -3,6 +3,7 @@
 #include <set>
 
 #include "tools/backup/entry_reader.h"
+#include "tools/backup/previous_backup.h"
 #include "tools/remote/parallel_transfers.h"
 
 namespace vnetfs::backup {
@@ -19,6 +20,7 @@ class Verifier {
   Task<Result<Verified>> run() {
     // First, since a backup that is added meanwhile has objects that were not verified.
     CO_ASSIGN_OR_RETURN(const std::vector<std::uint32_t> numbers, repository_.numbers());
+    if (remove_damaged_) CO_RETURN_IF_ERROR(forget_cursor(repository_, env_.random().id()));
     CO_RETURN_IF_ERROR(co_await read_objects());
     for (const std::uint32_t number : numbers) {
       const std::uint64_t before = result_.damaged_files.count;

@@ -94,6 +94,8 @@ Result<Sources> collect(const Invocation& invocation, const Environment& environ
   return sources;
 }
 
+}  // namespace
+
 Result<std::vector<Address>> parse_addresses(const std::string& list) {
   std::vector<Address> addresses;
   std::istringstream words(list);
@@ -106,7 +108,6 @@ Result<std::vector<Address>> parse_addresses(const std::string& list) {
   return addresses;
 }
 
-// `key` is the key itself, or the name of a file that contains it.
 Result<node::AccessKeyText> read_key(const std::string& key) {
   if (key.starts_with("vxkey")) return node::AccessKeyText::parse(key);
   auto read = read_text_file(key);
@@ -121,8 +122,6 @@ Result<node::AccessKeyText> read_key(const std::string& key) {
   if (!parsed.ok()) return Error(Code::bad_config, key + ": " + std::string(parsed.error().message()));
   return parsed;
 }
-
-}  // namespace
 
 Environment process_environment() {
   return [](const std::string& name) -> std::optional<std::string> {

@@ -30,6 +30,11 @@ struct ConnectionSettings {
 using Environment = std::function<std::optional<std::string>(const std::string&)>;
 Environment process_environment();
 
+// "HOST:PORT,HOST:PORT".
+Result<std::vector<Address>> parse_addresses(const std::string& list);
+// `key` is the key itself, or the name of a file that contains it.
+Result<node::AccessKeyText> read_key(const std::string& key);
+
 // The value of --timeout.
 Result<Duration> timeout_of(const Invocation& invocation);
 

@@ -9,6 +9,8 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor.h"
 #include "tools/commands/doctor_hardware.h"
+#include "tools/commands/json_list.h"
+#include "tools/commands/mirror_commands.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/commands/redundancy.h"
 #include "tools/commands/shared_commands.h"
@@ -235,6 +237,7 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   show("repair      ", state.repair);
   show("rebalance   ", state.rebalance);
   if (state.conversion.left > 0) show("conversion  ", state.conversion);
+  for (const net::MirrorReport& mirror : state.mirrors) out.text("mirror      " + mirror_text(mirror) + "\n");
   for (const Finding& finding : diagnose_layout(state))
     if (finding.severity == Finding::Severity::note) out.text("note        " + finding.problem + "\n");
   for (const std::string& warning : warnings_of(state)) out.text("warning     " + warning + "\n");
@@ -333,6 +336,7 @@ json status_json(const ClusterState& state) {
   json fields = status_with_totals(state);
   fields["nodes_encrypted"] = encrypted_nodes(state);
   fields["require_encryption"] = state.members.settings.require_encryption;
+  fields["mirrors"] = json_list(state.mirrors, mirror_json);
   if (state.totals_hidden)
     for (const char* total : kTotals) fields.erase(total);
   return fields;

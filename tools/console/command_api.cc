@@ -6,6 +6,7 @@
 #include "base/deadline.h"
 #include "node/http/digest.h"
 #include "tools/cli/output.h"
+#include "tools/commands/mirror_commands.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/trash_commands.h"
@@ -32,82 +33,84 @@ struct Offered {
 };
 
 // Nothing here may use files of the node's machine, or return a result without a limit.
-std::vector<Offered> offered_commands() {
-  return {{"status", Effect::none},
-          {"nodes", Effect::none},
-          {"ring", Effect::none, {"--with", "--without"}},
-          {"doctor", Effect::none},
-          {"df", Effect::none},
-          {"partitions", Effect::none},
-          {"events", Effect::none, {"--count"}},
-          {"where", Effect::none},
-          {"ledger show", Effect::none, {"--last", "--before"}},
-          {"ledger checkpoint", Effect::none},
-          {"policy get", Effect::none},
-          {"repair status", Effect::none},
-          {"rebalance status", Effect::none},
-          {"scrub status", Effect::none},
-          {"key list", Effect::none},
-          {"key show", Effect::none},
-          {"token list", Effect::none},
-          {"trash list", Effect::none, {"--since"}},
-          {"mkdir", Effect::files, {"--parents"}},
-          {"mv", Effect::files, {"--no-clobber"}},
-          {"rm", Effect::files, {"--recursive"}},
-          {"policy set", Effect::files, {"--force"}},
-          {"trash restore", Effect::files, {"--since", "--id", "--to"}},
-          {"trash empty", Effect::files},
-          {"du", Effect::none},
-          {"quota get", Effect::none},
-          {"quota list", Effect::none},
-          {"quota set", Effect::files, {"--bytes", "--files"}},
-          {"quota remove", Effect::files},
-          {"snapshot list", Effect::none},
-          {"snapshot create", Effect::files},
-          {"snapshot delete", Effect::files},
-          {"drain", Effect::cluster, {"--force"}},
-          {"undrain", Effect::cluster},
-          {"evict", Effect::cluster, {"--force"}},
-          {"maintenance start", Effect::cluster, {"--force"}},
-          {"maintenance stop", Effect::cluster},
-          {"cluster get", Effect::none},
-          {"cluster set", Effect::cluster, {"--force", "--no-wait"}},
-          {"repair pause", Effect::cluster},
-          {"repair resume", Effect::cluster, {"--anyway"}},
-          {"rebalance pause", Effect::cluster},
-          {"rebalance resume", Effect::cluster},
-          {"rebalance rate", Effect::cluster},
-          {"scrub start", Effect::cluster},
-          {"key create", Effect::cluster, {"--label", "--user", "--expires"}},
-          {"key set", Effect::cluster, {"--label", "--expires", "--no-rules"}},
-          {"user list", Effect::none},
-          {"user show", Effect::none},
-          {"user create", Effect::cluster, {"--uid", "--groups", "--home"}},
-          {"user set",
-           Effect::cluster,
-           {"--uid", "--groups", "--home", "--no-rules", "--no-password", "--disable", "--enable"}},
-          {"user remove", Effect::cluster},
-          {"tenant list", Effect::none},
-          {"tenant create", Effect::cluster, {"--quota", "--files", "--requests", "--bandwidth"}},
-          {"tenant set", Effect::cluster, {"--quota", "--files", "--requests", "--bandwidth", "--disable", "--enable"}},
-          {"tenant remove", Effect::cluster},
-          {"group list", Effect::none},
-          {"group create", Effect::cluster, {"--gid"}},
-          {"group set", Effect::cluster, {"--gid", "--no-rules"}},
-          {"group remove", Effect::cluster},
-          {"retention get", Effect::none},
-          {"retention set", Effect::files, {"--mode", "--for", "--bypass-governance"}},
-          {"retention hold", Effect::files},
-          {"key revoke", Effect::cluster},
-          {"token create", Effect::cluster, {"--uses", "--expires"}},
-          {"token revoke", Effect::cluster}};
-}
+const Offered kOfferedCommands[] = {
+    {"status", Effect::none},
+    {"nodes", Effect::none},
+    {"ring", Effect::none, {"--with", "--without"}},
+    {"doctor", Effect::none},
+    {"df", Effect::none},
+    {"partitions", Effect::none},
+    {"events", Effect::none, {"--count"}},
+    {"where", Effect::none},
+    {"ledger show", Effect::none, {"--last", "--before"}},
+    {"ledger checkpoint", Effect::none},
+    {"policy get", Effect::none},
+    {"repair status", Effect::none},
+    {"rebalance status", Effect::none},
+    {"scrub status", Effect::none},
+    {"key list", Effect::none},
+    {"key show", Effect::none},
+    {"token list", Effect::none},
+    {"trash list", Effect::none, {"--since"}},
+    {"mkdir", Effect::files, {"--parents"}},
+    {"mv", Effect::files, {"--no-clobber"}},
+    {"rm", Effect::files, {"--recursive"}},
+    {"policy set", Effect::files, {"--force"}},
+    {"trash restore", Effect::files, {"--since", "--id", "--to"}},
+    {"trash empty", Effect::files},
+    {"du", Effect::none},
+    {"quota get", Effect::none},
+    {"quota list", Effect::none},
+    {"quota set", Effect::files, {"--bytes", "--files"}},
+    {"quota remove", Effect::files},
+    {"snapshot list", Effect::none},
+    {"snapshot create", Effect::files},
+    {"snapshot delete", Effect::files},
+    {"drain", Effect::cluster, {"--force"}},
+    {"undrain", Effect::cluster},
+    {"evict", Effect::cluster, {"--force"}},
+    {"maintenance start", Effect::cluster, {"--force"}},
+    {"maintenance stop", Effect::cluster},
+    {"cluster get", Effect::none},
+    {"cluster set", Effect::cluster, {"--force", "--no-wait"}},
+    {"repair pause", Effect::cluster},
+    {"repair resume", Effect::cluster, {"--anyway"}},
+    {"rebalance pause", Effect::cluster},
+    {"rebalance resume", Effect::cluster},
+    {"rebalance rate", Effect::cluster},
+    {"scrub start", Effect::cluster},
+    {"mirror status", Effect::none},
+    {"mirror pause", Effect::cluster},
+    {"mirror resume", Effect::cluster, {"--rate", "--points"}},
+    {"key create", Effect::cluster, {"--label", "--user", "--expires"}},
+    {"key set", Effect::cluster, {"--label", "--expires", "--no-rules"}},
+    {"user list", Effect::none},
+    {"user show", Effect::none},
+    {"user create", Effect::cluster, {"--uid", "--groups", "--home"}},
+    {"user set",
+     Effect::cluster,
+     {"--uid", "--groups", "--home", "--no-rules", "--no-password", "--disable", "--enable"}},
+    {"user remove", Effect::cluster},
+    {"tenant list", Effect::none},
+    {"tenant create", Effect::cluster, {"--quota", "--files", "--requests", "--bandwidth"}},
+    {"tenant set", Effect::cluster, {"--quota", "--files", "--requests", "--bandwidth", "--disable", "--enable"}},
+    {"tenant remove", Effect::cluster},
+    {"group list", Effect::none},
+    {"group create", Effect::cluster, {"--gid"}},
+    {"group set", Effect::cluster, {"--gid", "--no-rules"}},
+    {"group remove", Effect::cluster},
+    {"retention get", Effect::none},
+    {"retention set", Effect::files, {"--mode", "--for", "--bypass-governance"}},
+    {"retention hold", Effect::files},
+    {"key revoke", Effect::cluster},
+    {"token create", Effect::cluster, {"--uses", "--expires"}},
+    {"token revoke", Effect::cluster}};
 
 std::vector<cli::Command> declared_commands() {
   std::vector<cli::Command> all = {doctor_command(), where_command()};
   for (auto family : {access_commands, account_commands, retention_commands, cluster_commands, file_commands,
                       nodes_commands, policy_commands, removal_commands, settings_commands, repair_commands,
-                      list_commands, quota_commands, snapshot_commands, ledger_commands})
+                      list_commands, quota_commands, snapshot_commands, ledger_commands, mirror_commands})
     std::ranges::move(family(), std::back_inserter(all));
   TrashCommandOptions trash{.listed_max = kTrashListedMax, .restored_max = kTrashRestoredMax};
   std::ranges::move(trash_commands_with(trash), std::back_inserter(all));
@@ -149,12 +152,12 @@ Result<cli::Invocation> invocation_of(const ApiCommand& command, const gateway::
 
 CommandApi::CommandApi(Env& env) : env_(env), running_(env.loop(), kCommandsAtOnce) {
   const std::vector<cli::Command> declared = declared_commands();
-  for (Offered& offered : offered_commands()) {
+  for (const Offered& offered : kOfferedCommands) {
     std::string name = offered.name;
     const auto command = std::ranges::find(declared, name, &cli::Command::name);
     CHECK(command != declared.end());
     std::ranges::replace(name, ' ', '/');
-    commands_[name] = ApiCommand{*command, offered.effect, std::move(offered.flags)};
+    commands_[name] = ApiCommand{*command, offered.effect, offered.flags};
   }
 }
 

@@ -8,6 +8,7 @@
 #include "tools/cli/help.h"
 #include "tools/cli/output.h"
 #include "tools/cli/version.h"
+#include "tools/commands/mirror_commands.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/import/import_command.h"
 #include "tools/salvage/salvage_command.h"
@@ -48,6 +49,7 @@ std::vector<cli::Command> commands() {
         retention_commands, trash_commands,   dev_commands})
     std::ranges::move(family(), std::back_inserter(all));
   std::ranges::move(backup::backup_commands(), std::back_inserter(all));
+  for (auto family : {change_commands, mirror_commands}) std::ranges::move(family(), std::back_inserter(all));
   all.push_back(salvage::salvage_command());
   for (auto one : {where_command, mounts_command, top_command, metrics_command, doctor_command, bench_command,
                    chunk_command, wal_inspect_command, chunks_inspect_command})

@@ -13,6 +13,7 @@ std::vector<cli::Command> commands();
 // One function per command or group of related commands, each in a file of the same name.
 std::vector<cli::Command> attribute_commands();
 cli::Command bench_command();
+std::vector<cli::Command> change_commands();
 cli::Command chunk_command();
 cli::Command chunks_inspect_command();
 std::vector<cli::Command> dev_commands();

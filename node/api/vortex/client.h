@@ -129,6 +129,7 @@ class Client {
  private:
   class Core;
   friend class Admin;
+  friend class Changes;
   friend class Snapshots;
   friend class Trash;
   explicit Client(std::shared_ptr<Core> core);

@@ -8,6 +8,7 @@
 
 #include "admin.h"
 #include "backends.h"
+#include "changes.h"
 #include "client.h"
 #include "files.h"
 #include "node.h"

@@ -8,6 +8,7 @@
 #include "dht/cluster/decision_store.h"
 #include "dht/groups/group_recovery.h"
 #include "dht/records_client/epoch_records.h"
+#include "node/managers/mirror/mirror_records.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/file_census.h"
 #include "node/model/ledger/outbox.h"
@@ -219,6 +220,8 @@ Task<Status> RecoveryCheck::check() {
   CO_RETURN_IF_ERROR(co_await restore_cluster_records(counts));
   const std::vector<Id> bins = trash_bins(membership_.settings().partitions);
   CO_RETURN_IF_ERROR(co_await record_recoveries(env_, metadata_.records(), checked, bins));
+  CO_RETURN_IF_ERROR(
+      co_await reset_change_feed(env_, metadata_.records(), membership_.settings().partitions, kCheckTimeout));
   FileCensus::List list = [this, digest](net::ListFileRecordsRequest request) {
     return ask_until_done<net::ListFileRecords>(std::move(request), digest);
   };
@@ -234,6 +237,9 @@ Task<Status> RecoveryCheck::check() {
       CO_RETURN_IF_ERROR(co_await restore_partition(request, digest, counts));
     if (pass >= kPassesMin && encode(counts) == before && files == files_before) break;
   }
+  // Again, since what was restored is in no journal.
+  CO_RETURN_IF_ERROR(
+      co_await reset_change_feed(env_, metadata_.records(), membership_.settings().partitions, kCheckTimeout));
   note_(describe_counts(counts, files));
   co_return co_await groups.learn(std::move(checked));
 }

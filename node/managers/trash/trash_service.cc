@@ -41,7 +41,8 @@ bool is_at(const Path& wanted, bool below, const std::string& text) {
   return path.ok() && (below ? wanted.covers(*path) : wanted.names == path->names);
 }
 
-constexpr std::uint32_t kPoliciesAtOnce = 256;
+constexpr std::uint32_t kPoliciesAtOnce = 100;
+static_assert(2 * kPoliciesAtOnce * (kPathMax + kKiB) <= kFrameBodyMax);
 // A request reads from every partition, so only a few of one access key run at once.
 constexpr std::size_t kPolicyListingBytes = ResponseMemory::kKeyBytesMax / 4;
 
@@ -59,11 +60,13 @@ Task<Result<dht::Page>> read_policies(Tree& tree, net::PolicyPosition& at, Durat
   co_return page;
 }
 
-Task<Result<bool>> may_read_directory(const Caller& caller, Ancestry& ancestry, Id directory, Duration timeout) {
-  if (caller.may(Permission::read, Path())) co_return true;
-  auto path = co_await ancestry.path_of(directory, timeout);
+// Sets the path. Returns whether the caller may read it.
+Task<Result<bool>> locate_policy(const Caller& caller, Ancestry& ancestry, net::ListedPolicy& listed,
+                                 Duration timeout) {
+  auto path = co_await ancestry.path_of(listed.directory, timeout);
   if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
-  co_return path.ok() && caller.may(Permission::read, *path);
+  if (path.ok() && path->to_string().size() <= kPathMax) listed.path = path->to_string();
+  co_return caller.may(Permission::read, Path()) || (path.ok() && caller.may(Permission::read, *path));
 }
 
 // Lists the retention policies and the quotas of all directories, so that a backup needs no request for each.
@@ -86,8 +89,7 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
       if (record.key.name.size() != 1 + Id::kSize) continue;
       net::ListedPolicy listed;
       std::copy(record.key.name.begin() + 1, record.key.name.end(), listed.directory.bytes.begin());
-      CO_ASSIGN_OR_RETURN(const bool shown,
-                          co_await may_read_directory(caller, ancestry, listed.directory, time_left(env, context)));
+      CO_ASSIGN_OR_RETURN(const bool shown, co_await locate_policy(caller, ancestry, listed, time_left(env, context)));
       if (!shown) continue;
       if (quota) {
         CO_ASSIGN_OR_RETURN(listed.record, decode_record<QuotaRecord>(record.value));

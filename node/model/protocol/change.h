@@ -82,11 +82,13 @@ struct Change {
   bool in_place = false;
   // For a new content, in place of the default of its directory.
   LockChange lock;
+  // Lets a mirror change its target, and nothing else. That of the first change applies to a whole batch.
+  std::uint64_t mirror_token = 0;
   Change() {}
   // The time of change that a file gets.
   FileTime time_of_change(const Inode& file, FileTime now) const;
   // The timeout is that of the request, and the other fields are set by the node.
-  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions, lease, unnamed, in_place, lock)
+  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions, lease, unnamed, in_place, lock, mirror_token)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);

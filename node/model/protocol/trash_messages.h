@@ -66,7 +66,8 @@ struct SetRetentionRequest {
 struct ListedPolicy {
   Id directory;
   std::variant<node::QuotaRecord, node::RetentionPolicy> record;
-  VORTEX_FIELDS(directory, record)
+  std::string path;  // empty if it is unknown or too long
+  VORTEX_FIELDS(directory, record, path)
 };
 struct PolicyPosition {
   std::uint32_t range = 0;  // the bin of each partition, then the quotas

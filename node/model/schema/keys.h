@@ -27,10 +27,13 @@ enum class RecordKind : std::uint8_t {
   fork = 0x12,      // this part of the directory was split
   modified = 0x13,  // when the part's entries last changed
   entry = 0x20,     // + name
+  journal = 0x30,   // + position (dht/partition/journal.h); the partition key is a bin
   // See trash.h:
   trash = 0x60,          // + path and label; the partition key is a bin
   retention = 0x61,      // + directory id; the partition key is a bin
   trashed_names = 0x62,  // the partition key is the inode id
+
+  link = 0x64,  // + directory id and name; the partition key is the inode id
 
   operation = 0x80,  // + operation id
   upload = 0x90,     // + upload id
@@ -46,8 +49,14 @@ enum class RecordKind : std::uint8_t {
   ledger_segment = 0xd1,     // + ledger id and last index
   appended_events = 0xd2,    // + outbox
   recorded_recovery = 0xd3,  // + epoch; the partition key is a bin
+  // See docs/formats/change-feed.md. No client may read these either. The partition key is a bin:
+  change_rules = 0xc3,
+  cursor_key = 0xc4,
+  mirrors = 0xc5,
+  mirror_progress = 0xc6,  // + the hash of the target's path
   // Derived from the others (summary.h):
   policy_use = 0xe0,  // + copies and required copies; the partition key is zero
+  journal_end = 0xe1,
   usage = 0xf0,
   branch = 0xf1,  // + the name of another record
 };

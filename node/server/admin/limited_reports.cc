@@ -61,6 +61,7 @@ void limit(net::StatusReport& report) {
   });
   report.ledger = net::LedgerReport();
   report.problems.clear();
+  report.mirrors.clear();
   report.metrics = limited_metrics(report.metrics);
 }
 

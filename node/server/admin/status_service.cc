@@ -56,6 +56,7 @@ void add_report(net::StatusReport& all, net::StatusReport one, std::size_t event
   all.ledger.stalled_s = std::max(all.ledger.stalled_s, one.ledger.stalled_s);
   if (all.ledger.failure.empty()) all.ledger.failure = std::move(one.ledger.failure);
   add_problems(all, one.problems);
+  if (all.mirrors.empty()) all.mirrors = std::move(one.mirrors);
   add_history(all.history, one.history);
 }
 

@@ -12,6 +12,7 @@
 #include "node/server/admin/ask_members.h"
 #include "node/server/leases/leased_directory.h"
 #include "node/server/leases/write_lease_service.h"
+#include "node/server/namespace/change_rules.h"
 
 namespace vnetfs::node {
 
@@ -97,6 +98,10 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   if (!caller.may_all(Permission::read, found.path) || !caller.may_all(Permission::write, found.path))
     co_return not_leased("a bucket policy restricts the directory");
   if (is_among_versions(found.path)) co_return not_leased("the directory has versions of objects");
+  const dht::Key rules_key = ChangeRules::key(names.tree().trash().bin_near(found.id));
+  CO_ASSIGN_OR_RETURN(const auto rules, co_await read_stored<ChangeRules>(names.tree().records(), rules_key, timeout));
+  if (!rules.value.check_writable(found.path.to_string(), false).ok())
+    co_return not_leased("a mirror writes the directory");
   net::LeaseDirectoryResponse response;
   CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
   net::LeasedFile leased{.file = found.id, .hold = request.hold};

@@ -123,6 +123,7 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   const EventPlace source(*plan.targets().front(), id_, change.name), target(*source.target, id_, change.to);
   if (change.to.empty()) {
     if (FileEvent* noted = note_event(tx_, plan, source, "remove")) noted->of(from.entry);
+    plan.reports(ChangeKind::removed, from.location, ChangedFile::of(from.entry));
     CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, std::move(from), none, trash));
     co_return true;
   }
@@ -136,6 +137,8 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   plan.erase(from.location.key());
   TrashChanges(tx_, plan).note_move(id_, change.name, from.entry.id, to.location);
   if (FileEvent* noted = note_event(tx_, plan, target, "rename")) noted->of(*from.entry.inode).from = source;
+  plan.reports(ChangeKind::renamed, to.location, ChangedFile::of(from.entry)).from =
+      plan.journal.name(id_, change.name);
   from.entry.inode->attributes.changed = change.at;
   plan.write(to.location.key(), encode_record(from.entry));
   co_return true;
@@ -159,6 +162,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, salt, tree_.env().random().id()));
   made.version = inode.version = tree_.first_version();
   note_creation(tx_, plan, EventPlace(*plan.targets().front(), id_, entry.name), inode);
+  plan.reports(ChangeKind::created, location, ChangedFile::of(inode));
   if (entry.type != FileType::directory) {
     if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
@@ -237,6 +241,8 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   }
   plan.write(last_batch_key(id_, lease_.hold), encode_record(LastBatch{*addition.change.operation, added.lost}));
   if (addition.modified != 0) plan.write_modified(id_, addition.modified);
+  if (addition.modified != 0 && plan.journal.changes.empty())
+    plan.reports(ChangeKind::attributes, here, ChangedFile{id_, FileType::directory});
   CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(plan, addition.change));
   added.limited = commit.under_quota;
   if (commit.kind == CommitOutcome::Kind::committed) co_return Outcome::committed;

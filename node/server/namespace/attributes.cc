@@ -26,7 +26,8 @@ Status set_xattr(std::vector<Xattr>& xattrs, const Xattr& xattr, const Attribute
     return Error(Code::exists, "the extended attribute \"" + xattr.name + "\" already exists");
   if (!there && change.xattrs_there)
     return Error(Code::not_found, "there is no extended attribute \"" + xattr.name + "\"");
-  if (xattr.name == kLinkRightsAttribute) {
+  // Only a key without restrictions may remove these rights, and so replace them.
+  if (xattr.name == kLinkRightsAttribute && std::ranges::count(change.xattrs_gone, xattr.name) == 0) {
     narrow_link_rights(xattrs, decode_link_rights(xattr.value));
   } else if (there) {
     position->value = xattr.value;
@@ -140,6 +141,7 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   const Inheritance inherited = Inheritance::of(header);
   CO_RETURN_IF_ERROR(apply_to_directory(attributes, header, plan, now));
   note_directory_change(tx, plan, id, attributes);
+  plan.reports(ChangeKind::attributes, location, ChangedFile{id, FileType::directory, header.version});
   const bool passes_other = Inheritance::of(header) != inherited;
   if (attributes.modified || passes_other) {
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
@@ -201,6 +203,8 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
     if (FileEvent* noted = note_change(tx, plan, at, "attributes", slot, loaded->inode))
       noted->of(slot.entry).sets(attributes);
   }
+  if (!read && !only_lease) plan.reports(ChangeKind::attributes, slot, inode);
+  if (takes_lease) plan.touches(slot.location.directory);
   plan.unchanged(slot);
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
   if (slot.entry.kind == EntryKind::inode) {

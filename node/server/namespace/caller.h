@@ -22,6 +22,7 @@ struct Caller {
   std::uint32_t replicas_max = kReplicasMax;
   // The hold of its own write lease on the file that it reads.
   std::optional<Id> lease;
+  std::uint64_t mirror_token = 0;  // as in its Change
 
   // A member acting on its own behalf, with all permissions.
   static Caller root();

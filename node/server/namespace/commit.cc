@@ -3,6 +3,7 @@
 
 #include "dht/partition/key_space.h"
 #include "node/model/ledger/outbox.h"
+#include "node/server/namespace/change_rules.h"
 #include "node/server/namespace/protection_rules.h"
 
 namespace vnetfs::node {
@@ -76,13 +77,20 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
     CO_ASSIGN_OR_RETURN(recorded, co_await select_events(*this, plan));
   }
   outcome.extends_audit = recorded.extends_audit;
-  const Status managed = check_right_to_manage(plan);
+  Status permitted = check_right_to_manage(plan);
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
-  if (!managed.ok()) co_return co_await refuse_if_current(records_, std::move(batch), managed.error(), left());
-  if (!in_one_partition(batch, tree_.options()))
-    CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
+  const bool is_transaction = !in_one_partition(batch, tree_.options());
+  if (permitted.ok() && !plan.journal.directories.empty() && tree_.options().trash.partitions) {
+    CO_RETURN_IF_ERROR(first_bin(tree_));
+    outcome.rules_bin = tree_.trash().bin_near(batch.writes.front().key.partition_key);
+    outcome.rules_condition = batch.conditions.size();
+    const auto rules = tree_.rules().require(outcome.rules_bin, batch);
+    if (rules) permitted = co_await tree_.rules().apply(*rules, outcome.rules_bin, plan, batch, left());
+  }
+  if (!permitted.ok()) co_return co_await refuse_if_current(records_, std::move(batch), permitted.error(), left());
+  if (is_transaction) CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
   CO_RETURN_IF_ERROR(add_ledger_part(tree_, plan.omits_events, std::move(recorded), batch));
   QuotaGuard* quotas = plan.growth ? tree_.quotas() : nullptr;
   if (!batch.writes.empty()) outcome.first_written = batch.writes.front().key.partition_key;
@@ -120,6 +128,8 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   }
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
+  if (outcome.failed == outcome.rules_condition)
+    CO_RETURN_IF_ERROR(tree_.rules().learn(outcome.rules_bin, outcome.found));
   if (outcome.found && name_in(outcome.found->key, RecordKind::auditing)) audits = tree_.trash().auditing = true;
   if (outcome.found && name_in(outcome.found->key, RecordKind::backlog_full) && !unknown)
     co_return Error(Code::busy, "too many events are waiting for the ledger; see 'vortex doctor'");

@@ -153,6 +153,7 @@ Task<Status> plan_replaced_lock(TreeTransaction& tx, NamespacePlan& plan, const 
 void note_writes(TreeTransaction& tx, NamespacePlan& plan, const Slot& slot, const NewContent& content,
                  const Inode& after) {
   if (content.same) return;
+  plan.reports(ChangeKind::modified, slot, after);
   for (std::size_t i = 0; i + 1 < content.steps.size(); ++i) {
     const ChangeStep& step = content.steps[i];
     if (FileEvent* noted = note_change(tx, plan, *step.target, "write", slot, after))
@@ -340,7 +341,9 @@ Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLoca
   plan.in_part(location);
   if (plan.events.empty()) note_creation(tx, plan, *plan.targets().front(), inode);
   std::size_t free = plan.name_free(location);
-  plan.write(location.key(), encode_record(entry));
+  plan.write_entry(location, entry);
+  plan.reports(ChangeKind::created, location, ChangedFile::of(inode)).other_names =
+      entry.kind == EntryKind::linked && inode.links > 1;
   plan.modified(location, now);
   plan.operation(location, change, inode, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));

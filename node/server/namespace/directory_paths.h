@@ -25,15 +25,17 @@ class DirectoryPaths {
   // Whether the caller may read the name now, and with `right` also write it.
   Task<Result<bool>> in_reach(Caller caller, Permission right, Duration timeout, Id directory, std::string name);
 
+  enum class Source { cache, records };
+  // `not_found` if the directory has been removed, `stale` if the directories above it do not lead to the root.
+  Task<Result<Path>> path_of(Id directory, Source source, Duration timeout);
+  void forget(const Id& directory) { known_.erase(directory); }
+
  private:
   struct Known {
     Id parent;
     std::string name;
     Instant until;
   };
-  enum class Source { cache, records };
-  // `not_found` if the directory has been removed, `stale` if the directories above it do not lead to the root.
-  Task<Result<Path>> path_of(Id directory, Source source, Duration timeout);
 
   Tree& tree_;
   static constexpr std::size_t kKnownDirectoriesMax = 16 * 1024;

@@ -43,9 +43,10 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   if (FileEvent* noted = note_event(tx, plan, at, "link")) noted->of(inode).from = source;
   plan.growth = growth_by_link(from, to, inode);
   plan.unchanged(from);
+  plan.touches(from.location.directory);
   Entry entry = entry_of(EntryKind::linked, inode.id, inode.type);
   if (from.entry.kind == EntryKind::inode) {
-    plan.write(from.location.key(), encode_record(entry));
+    plan.write_entry(from.location, entry);
     Status moved = co_await plan_content_move(tx, plan, inode, from.location.partition_key, inode.id);
     if (!moved.ok()) co_return retry_if_stale(moved.error());
   } else {

@@ -64,6 +64,28 @@ void NamespacePlan::write_modified(const Id& partition_key, FileTime at) {
   write(key_of(partition_key, RecordKind::modified), encode_record(PartModified{at}));
 }
 
+JournalChange& NamespacePlan::reports(ChangeKind kind, const EntryLocation& at, const ChangedFile& file) {
+  journal.changes.push_back({.kind = kind, .file = file, .at = journal.name(at.directory, at.name)});
+  return journal.changes.back();
+}
+
+void NamespacePlan::reports(ChangeKind kind, const Slot& slot, const Inode& file) {
+  if (file.links == 0) return;
+  JournalChange& change = reports(kind, slot.location, ChangedFile::of(file));
+  change.other_names = slot.nameless || file.links > 1;
+  if (slot.nameless) change.at.reset();
+}
+
+void NamespacePlan::write_entry(const EntryLocation& location, const Entry& entry) {
+  write(location.key(), encode_record(entry));
+  if (entry.kind == EntryKind::linked) write(link_key(entry.id, location.directory, location.name), ByteVector());
+}
+
+void NamespacePlan::erase_entry(const Slot& slot) {
+  erase(slot.location.key());
+  if (slot.entry.kind == EntryKind::linked) erase(link_key(slot.entry.id, slot.location.directory, slot.location.name));
+}
+
 void NamespacePlan::write_directory(const DirectoryHeader& header) {
   write(key_of(header.id, RecordKind::header), encode_record(header));
   write(key_of(header.id, RecordKind::part),

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/journal_record.h"
 #include "node/server/namespace/entry_location.h"
 #include "node/server/namespace/file_events.h"
 #include "node/server/namespace/new_content.h"
@@ -33,6 +34,13 @@ class NamespacePlan : public BatchPlan {
   // For the ledger (file_events.h).
   std::vector<FileEvent> events;
   bool omits_events = false;
+  // For the change feed, and for the protection of mirrors (change_rules.h). A result is valid until the next call.
+  JournalRecord journal;
+  JournalChange& reports(ChangeKind kind, const EntryLocation& at, const ChangedFile& file);
+  // The plan lets its caller change a file of this directory later.
+  void touches(const Id& directory) { journal.name(directory, std::string()); }
+  // For the content or attributes of a file, which may have other names than that of the slot.
+  void reports(ChangeKind kind, const Slot& slot, const Inode& file);
 
   // For the rules of protection_rules.h. Without these calls, the plan requires the right to write.
   // The plan changes nothing that exists, except for the files that it names with alters().
@@ -62,6 +70,9 @@ class NamespacePlan : public BatchPlan {
   // Sets the time of the part's last change. Every change of names does, which requires that there is no write lease.
   void modified(const EntryLocation& location, FileTime now);
   void write_modified(const Id& partition_key, FileTime at);
+  // Write and erase a name. An inode with a record of its own lists its names.
+  void write_entry(const EntryLocation& location, const Entry& entry);
+  void erase_entry(const Slot& slot);
   // Writes the records of an empty directory, and the content record of a file.
   void write_directory(const DirectoryHeader& header);
   void write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes);

@@ -90,7 +90,7 @@ Task<Result<bool>> plan_own_record(TreeTransaction& tx, NamespacePlan& plan, Fil
   }
   const Inode& inode = loaded.inode;
   plan.unchanged(slot);
-  plan.write(loaded.key, encode_record(entry_of(EntryKind::linked, inode.id, inode.type)));
+  plan.write_entry(slot.location, entry_of(EntryKind::linked, inode.id, inode.type));
   plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
   CO_RETURN_IF_ERROR(co_await plan_content_move(tx, plan, inode, loaded.key.partition_key, inode.id));
   co_return false;

@@ -27,6 +27,7 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   Status planned = co_await plan_removal(tx, plan, slot, change.only_if, trash, Effect::supersedes);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   if (FileEvent* noted = note_event(tx, plan, at, "remove")) noted->of(slot.entry);
+  plan.reports(ChangeKind::removed, slot.location, ChangedFile::of(slot.entry));
   FileTime now = tx.now();
   plan.modified(slot.location, now);
   plan.operation(slot.location, change, slot.entry.id, 0, now);
@@ -48,7 +49,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   TrashChanges trashing(tx, plan);
   FileTime now = tx.now();
   plan.require_version(slot.location.key(), slot.version);
-  plan.erase(slot.location.key());
+  plan.erase_entry(slot);
   if (slot.entry.kind == EntryKind::directory) {
     CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(slot.entry.id));
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
@@ -83,6 +84,8 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, c
   --inode.links;
   inode.attributes.changed = now;
   inode.version = next_version(inode.version, now);
+  slot.nameless = true;
+  plan.reports(ChangeKind::attributes, slot, inode);
   plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
   co_return Status();
 }

@@ -150,7 +150,10 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
   FileEvent* noted = note_event(tx, plan, target, options.exchange ? "exchange" : "rename");
   if (noted) noted->from = source;
   if (noted && is_directory(from)) noted->of(from.entry);
-  if (from.entry.kind != EntryKind::inode) plan.write(to.key(), encode_record(from.entry));
+  JournalChange& reported =
+      plan.reports(options.exchange ? ChangeKind::created : ChangeKind::renamed, to, ChangedFile::of(from.entry));
+  reported.from = plan.journal.name(from.location.directory, from.location.name);
+  if (from.entry.kind != EntryKind::inode) plan.write_entry(to, from.entry);
   if (is_directory(from))
     co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), target, options.mover,
                                            inherited.locking.has_value());
@@ -163,6 +166,8 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
   if (was_version) plan.manages("move versions of objects");
   adjust_to_new_name(inode, options);
   if (noted) noted->of(inode);
+  reported.file = ChangedFile::of(inode);
+  reported.other_names = inode.links > 1;
   // A version that becomes current again has had its retention.
   if (!was_version) CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
   inode.attributes.changed = tx.now();
@@ -184,6 +189,8 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
   plan.require_version(from.location.key(), from.version);
   if (options.exchange) {
     plan.require_version(to.location.key(), to.version);
+    plan.erase_entry(to);
+    plan.erase_entry(from);
     CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
     co_return co_await plan_move(tx, plan, to, from.location, source, options);
   }
@@ -196,7 +203,7 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
     plan.name_free(to.location);
   }
   CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
-  plan.erase(from.location.key());
+  plan.erase_entry(from);
   co_return Status();
 }
 
@@ -207,6 +214,7 @@ void plan_whiteout(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation
   inode.version = tx.tree().first_version();
   inode.attributes = {0, owner.uid, owner.gid, now, now, now, now};
   note_creation(tx, plan, *plan.targets().front(), inode);
+  plan.reports(ChangeKind::created, location, ChangedFile::of(inode));
   plan.write(location.key(), encode_record(entry_with(std::move(inode))));
   plan.adds_data();
   if (!plan.growth) plan.growth = Growth::of(location.directory, 0, 0);

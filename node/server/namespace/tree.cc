@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "node/server/namespace/change_rules.h"
 #include "node/server/namespace/change_steps.h"
 
 namespace vnetfs::node {
@@ -91,9 +92,12 @@ Tree::Tree(Env& env, dht::Records& records, TreeOptions options)
       options_(options),
       parts_(env, records, options.parts),
       trash_(env, records, options.trash),
+      rules_(std::make_unique<KnownRules>(*this)),
       lock_refusals_(env.metrics().counter("vortex_object_lock_refusals_total",
                                            "Changes that were refused because of a retention or a legal hold")),
       group_(env.loop()) {}
+
+Tree::~Tree() = default;
 
 Task<void> Tree::stop() { co_await group_.stop(); }
 

@@ -23,6 +23,8 @@
 
 namespace vnetfs::node {
 
+class KnownRules;
+
 struct TreeOptions {
   PartOptions parts;
   // The number of partitions, if a new directory or file may be placed into the partition of this key; 0 if not.
@@ -48,6 +50,7 @@ struct TreeOptions {
 class Tree {
  public:
   Tree(Env& env, dht::Records& records, TreeOptions options = TreeOptions());
+  ~Tree();
   Task<void> stop();  // ends background work; call it before destruction
 
   // Creates the root directory; does nothing when it exists.
@@ -112,6 +115,7 @@ class Tree {
 
   DirectoryParts& parts() { return parts_; }
   TrashPolicies& trash() { return trash_; }
+  KnownRules& rules() { return *rules_; }
   // Null if there are no quotas.
   QuotaGuard* quotas() const {
     return options_.quotas && options_.quotas->may_have_quotas() ? options_.quotas : nullptr;
@@ -142,6 +146,7 @@ class Tree {
   const TreeOptions options_;
   DirectoryParts parts_;
   TrashPolicies trash_;
+  const std::unique_ptr<KnownRules> rules_;
   std::function<void(const dht::Key&)> on_release_;
   std::set<Id> maintained_;  // partition keys of parts that are being maintained
   Counter& lock_refusals_;

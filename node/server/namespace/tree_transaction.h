@@ -22,6 +22,9 @@ struct CommitOutcome {
   bool extends_audit = false;         // as in RecordedEvents
   Id first_written;                   // the partition key of the first write
   OperationRecord operation;          // already_executed: its recorded result
+  // The condition on the rules (change_rules.h), and where they are.
+  std::size_t rules_condition = kNoCondition;
+  Id rules_bin;
 };
 
 class TreeTransaction {

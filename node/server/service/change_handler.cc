@@ -262,7 +262,8 @@ Task<void> add_directory(Namespace& names, const Caller& caller, const FileChang
 
 Task<Result<net::ChangeFilesResponse>> change_files(FileService& service, net::RequestContext context,
                                                     net::ChangeFilesRequest request) {
-  const Caller caller = service.caller_of(context);
+  Caller caller = service.caller_of(context);
+  if (!request.changes.empty()) caller.mirror_token = request.changes.front().options.mirror_token;
   if (request.changes.size() > net::kBatchChangesMax) co_return Code::too_large;
   const Duration timeout = time_left(service.env(), context);
   for (FileChange& change : request.changes)

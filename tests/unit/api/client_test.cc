@@ -398,6 +398,20 @@ TEST_CASE("a program sets and reads quotas, and can tell them from a full cluste
   EXPECT_EQ(client.list_quotas()->size(), 1);
 }
 
+TEST_CASE("the change feed is available through the public API") {
+  SingleNodeCluster home;
+  Client client = home.connect();
+  vortex::Changes feed(client);
+  const std::string cursor = feed.read("/")->cursor;
+  REQUIRE(client.store("/a", "12345").ok());
+  const vortex::ChangePage page = *feed.read("/", cursor);
+  REQUIRE(page.changes.size() == 1);
+  EXPECT((page.changes[0].kind == vortex::ChangeKind::created && page.changes[0].path == "/a" &&
+          page.changes[0].size == 5));
+  EXPECT(feed.read("/", page.cursor, std::chrono::milliseconds(10))->changes.empty());
+  EXPECT(feed.read("/", "?").is(Code::invalid_argument));
+}
+
 TEST_CASE("special files, owners and the space of a directory are available through the public API") {
   SingleNodeCluster home;
   Client client = home.connect();

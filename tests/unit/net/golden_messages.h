@@ -9,6 +9,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/access.inc"
 #include "tests/unit/net/golden_messages/admin.inc"
 #include "tests/unit/net/golden_messages/basic.inc"
+#include "tests/unit/net/golden_messages/feed.inc"
 #include "tests/unit/net/golden_messages/file_records.inc"
 #include "tests/unit/net/golden_messages/file_system.inc"
 #include "tests/unit/net/golden_messages/kademlia.inc"

@@ -81,6 +81,16 @@ const conversionRow = work => html`<li><div><strong>Conversion</strong>
   <span class="muted">${counted(work.left, 'chunk')} (${size(work.bytes_left)}) to convert ·
     ${work.paused ? 'paused' : work.waits || pace(work)}</span>${meter(progress(work), 'busy')}</div></li>`;
 
+function mirrorRow({name, source, target, state: phase, lag_s: lag, failure, incoming}) {
+  const action = phase === 'paused' ? 'resume' : 'pause';
+  const behind = lag === null ? 'the first copy is not complete' : `${duration(Math.ceil(lag))} behind`;
+  return html`<li><div><strong>Mirror ${name}</strong>
+      <span class="muted">${source} → ${target} · ${phase} · ${behind}${failure ? ` · ${failure}` : ''}</span></div>
+    ${may('a') && !incoming ? html`<button class="small" aria-label="${capital(action)} mirror ${name}"
+      @click=${() => post(`mirror/${action}`, {arg: name}).catch(complain)}>${capital(action)}</button>` : nothing}
+  </li>`;
+}
+
 const scrub = () => post('scrub/start').then(({nodes}) => toast(`Scrubbing on ${counted(nodes, 'node')}.`), complain);
 
 function workView() {
@@ -93,6 +103,7 @@ function workView() {
     ${workRow('rebalance', rebalance, 'Nothing to move',
       'No data moves to new nodes or off draining ones until you resume it.')}
     ${conversion.left ? conversionRow(conversion) : nothing}
+    ${state.overview.status.mirrors.map(mirrorRow)}
     <li><div><strong>Scrub</strong><span class="muted">Reads and verifies all chunks and metadata</span></div>
       ${may('a') ? html`<button class="small" aria-label="Start scrub" @click=${scrub}>Start</button>` : nothing}</li>
   </ul></section>`;

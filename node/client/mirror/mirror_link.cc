@@ -1,0 +1,67 @@
+#include "node/client/mirror/mirror_link.h"
+
+#include "node/model/schema/path_text.h"
+#include "node/model/schema/snapshot.h"
+
+namespace vnetfs::node {
+
+MirrorLink::MirrorLink(ClientParts& source_client, ClientParts& target_client, std::string target_path,
+                       std::uint64_t bytes_per_second)
+    : env(source_client.env),
+      from(source_client),
+      to(target_client),
+      target(std::move(target_path)),
+      rate(env, static_cast<double>(bytes_per_second), std::max(static_cast<double>(bytes_per_second), 1.0)),
+      memory(env.loop(), kMemory) {}
+
+Task<Status> MirrorLink::control(TargetAction action, Id mirror) {
+  net::ControlTargetRequest request{.action = action, .path = target, .mirror = mirror, .token = token};
+  if (action == TargetAction::save) request.progress = progress;
+  // A `save` that was given up could arrive after the next one. So the mirror claims the target again instead.
+  const bool repeatable = action != TargetAction::save;
+  CO_ASSIGN_OR_RETURN(auto response,
+                      co_await to.files.call<net::ControlTarget>(std::move(request), repeatable, to.timeout));
+  if (response.token == 0) co_return Status();
+  token = response.token;
+  progress = std::move(response.progress);
+  co_return Status();
+}
+
+Task<Result<Inode>> MirrorLink::apply(std::string path, FileOperation operation) {
+  Change change = to.names.change(to.timeout);
+  change.mirror_token = token;
+  return to.files.apply_for_inode(std::move(path), std::move(operation), std::move(change));
+}
+
+Task<Status> MirrorLink::remove(std::string path) {
+  FileChange step(std::move(path), op::RemoveTree(), to.names.change(to.timeout));
+  step.options.mirror_token = token;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const ChangeResult removed, co_await to.files.apply(step));
+    if (!removed.more) co_return Status();
+  }
+}
+
+Task<Result<std::optional<Inode>>> MirrorLink::find(ClientParts& at, std::string path) {
+  auto found = co_await at.names.stat(std::move(path), false, at.timeout);
+  if (found.is(Code::not_found)) co_return std::optional<Inode>();
+  if (!found.ok()) co_return found.error();
+  co_return std::optional<Inode>(std::move(*found));
+}
+
+Task<Status> MirrorLink::will_send(std::uint64_t bytes) {
+  if (bytes > 0) CO_RETURN_IF_ERROR(co_await rate.take(static_cast<double>(bytes)));
+  progress.bytes_sent += bytes;
+  bytes_sent += bytes;
+  co_return Status();
+}
+
+bool interrupts_mirror(const Error& error) {
+  return may_succeed(error) || error.is(Code::cancelled) || error.is(Code::unauthenticated);
+}
+
+std::string snapshot_address(const std::string& directory, const std::string& name) {
+  return path_with_name(directory, std::string(kSnapshotsName) + "/" + name);
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,44 @@
+// The two ends of a mirror.
+#pragma once
+
+#include "base/semaphore.h"
+#include "base/token_bucket.h"
+#include "node/client/remote/client_parts.h"
+#include "node/model/protocol/mirror_messages.h"
+
+namespace vnetfs::node {
+
+// Both clients need administration keys, and must outlive it.
+struct MirrorLink {
+  // For the content that is on its way.
+  static constexpr std::size_t kMemory = 128 * kMiB;
+
+  // `bytes_per_second`: 0 for no limit.
+  MirrorLink(ClientParts& source_client, ClientParts& target_client, std::string target_path,
+             std::uint64_t bytes_per_second);
+
+  // Takes the token and the progress from the response to `claim` and `seize`.
+  Task<Status> control(TargetAction action, Id mirror);
+  // Changes the target.
+  Task<Result<Inode>> apply(std::string path, FileOperation operation);
+  Task<Status> remove(std::string path);
+  // Nothing if there is no such name. Does not follow a symbolic link.
+  static Task<Result<std::optional<Inode>>> find(ClientParts& at, std::string path);
+  // Waits until the rate permits it.
+  Task<Status> will_send(std::uint64_t bytes);
+
+  Env& env;
+  ClientParts &from, &to;
+  const std::string target;
+  std::uint64_t token = 0;
+  MirrorProgress progress;
+  std::uint64_t bytes_sent = 0;  // through this object
+  TokenBucket rate;
+  Semaphore memory;
+};
+
+// Whether the error concerns the connection or a whole cluster, and not one file.
+bool interrupts_mirror(const Error& error);
+std::string snapshot_address(const std::string& directory, const std::string& name);
+
+}  // namespace vnetfs::node

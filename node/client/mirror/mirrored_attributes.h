@@ -1,0 +1,19 @@
+// The attributes that the copy of a file gets.
+#pragma once
+
+#include "node/model/protocol/change.h"
+
+namespace vnetfs::node {
+
+// A locked copy could not follow its source, for example when that becomes a noncurrent version. So the target, which
+// no client can change, keeps locks and default retentions in this attribute until it is promoted.
+inline constexpr std::string_view kMirroredLockAttribute = "system.vortex.mirrored-lock";
+
+// `is_copy`: the source is a snapshot of the target.
+Attributes mirrored_attributes(const Inode& source, bool is_copy);
+// Empty if the copy has them. The time of access alone is no difference.
+AttributeChange attribute_difference(const Attributes& wanted, const Inode& copy);
+// Turns the attribute into the lock that it describes. Empty if the copy has none.
+Result<AttributeChange> lock_at_promotion(const Inode& copy);
+
+}  // namespace vnetfs::node

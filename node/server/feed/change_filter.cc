@@ -1,0 +1,112 @@
+#include "node/server/feed/change_filter.h"
+
+#include <algorithm>
+
+#include "node/model/schema/path_text.h"
+#include "node/server/references/stored_record.h"
+
+namespace vnetfs::node {
+
+std::size_t estimated_size(const std::vector<FeedChange>& changes) {
+  constexpr std::size_t kFixedBytes = 104;
+  std::size_t bytes = 0;
+  for (const FeedChange& each : changes)
+    bytes += kFixedBytes + each.path.size() + each.from.size() + each.present_path.size() + each.present_from.size() +
+             each.file.version_label.size() + each.file.object_etag.size();
+  return bytes;
+}
+
+std::string ChangeFilter::visible(const std::string& directory, const std::string& name) const {
+  std::string path = path_with_name(directory, name);
+  const bool shown = !directory.empty() && is_within(top_, path) && caller_.rights->allow(Permission::read, path) &&
+                     (path == top_ || caller_.rights->allow_listing(directory));
+  return shown ? path : std::string();
+}
+
+Task<Result<std::string>> ChangeFilter::present_path(Id directory) {
+  std::vector<const std::string*> names;
+  while (directory != top_id_) {
+    // Parents that are read at different times may form a cycle. The renames follow in the feed.
+    if (directory == kRootDirectory || directory.is_zero() || names.size() > parents_.size()) co_return std::string();
+    if (!parents_.contains(directory)) {
+      CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(records_, directory, timeout_));
+      parents_[directory] = {header.value.parent, std::move(header.value.name)};
+    }
+    const Parent& parent = parents_[directory];
+    names.push_back(&parent.name);
+    directory = parent.id;
+  }
+  std::string path;
+  for (auto name = names.rbegin(); name != names.rend(); ++name) path.append("/").append(**name);
+  co_return absolute_path(top_, path);
+}
+
+Task<Status> ChangeFilter::locate(const JournalRecord& record, const JournalName& name, std::string& path,
+                                  std::string& present) {
+  const JournalDirectory& directory = record.directories[name.directory];
+  CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(directory.id));
+  path = visible(directory.path, name.name);
+  present = path == top_ && above.empty() ? top_ : visible(above, name.name);
+  if (path.empty()) path = present;
+  co_return Status();
+}
+
+Task<Result<std::vector<std::string>>> ChangeFilter::paths_of(Id file) {
+  const dht::ScanLimits limits{.records = kNamesFoundMax, .bytes = 512 * kKiB};
+  CO_ASSIGN_OR_RETURN(const dht::Page page, co_await records_.scan(file, begin_of(RecordKind::link),
+                                                                   end_of(RecordKind::link), limits, timeout_));
+  if (!page.next.empty()) co_return Code::too_large;
+  std::vector<std::string> paths;
+  std::size_t bytes = 0;
+  for (const dht::Record& record : page.records) {
+    const ByteView link = *name_in(record.key, RecordKind::link);
+    if (link.size() <= Id::kSize) co_return Error(Code::damaged, "a name of " + file.short_hex() + " is invalid");
+    Id directory;
+    std::copy_n(link.begin(), Id::kSize, directory.bytes.begin());
+    CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(directory));
+    std::string path = visible(above, std::string(as_text(link.subspan(Id::kSize))));
+    bytes += path.size();
+    if (bytes > kChangesBytesMax) co_return Code::too_large;
+    if (!path.empty()) paths.push_back(std::move(path));
+  }
+  std::ranges::sort(paths);
+  co_return paths;
+}
+
+Task<Status> ChangeFilter::add(const JournalRecord& record, const JournalChange& change,
+                               std::vector<FeedChange>& changes) {
+  FeedChange shown{.kind = change.kind, .time = record.time, .file = change.file};
+  if (change.at) CO_RETURN_IF_ERROR(co_await locate(record, *change.at, shown.path, shown.present_path));
+  if (change.from) CO_RETURN_IF_ERROR(co_await locate(record, *change.from, shown.from, shown.present_from));
+  if (shown.kind == ChangeKind::renamed && shown.from.empty()) shown.kind = ChangeKind::created;
+  if (shown.kind == ChangeKind::renamed && shown.path.empty()) {
+    shown.kind = ChangeKind::removed;
+    shown.path.swap(shown.from);
+    shown.present_path.swap(shown.present_from);
+  }
+  shown.moved = change.from && shown.kind != ChangeKind::renamed;
+  if (!shown.path.empty()) changes.push_back(shown);
+  if (!change.other_names) co_return Status();
+  CO_ASSIGN_OR_RETURN(const std::vector<std::string> paths, co_await paths_of(change.file.id));
+  const ChangeKind kind = change.kind == ChangeKind::modified ? ChangeKind::modified : ChangeKind::attributes;
+  for (const std::string& path : paths)
+    if (path != shown.present_path)
+      changes.push_back({.kind = kind, .path = path, .present_path = path, .time = record.time, .file = change.file});
+  co_return Status();
+}
+
+Task<Result<std::vector<FeedChange>>> ChangeFilter::changes_in(const JournalRecord& record) {
+  std::vector<FeedChange> changes;
+  for (const JournalChange& change : record.changes) {
+    const Status added = co_await add(record, change, changes);
+    if (!added.ok() && !added.is(Code::too_large)) co_return added.error();
+    if (added.ok() && estimated_size(changes) <= kChangesBytesMax) continue;
+    const ChangedFile top{top_id_, FileType::directory};
+    changes.assign(1,
+                   {.kind = ChangeKind::rescan, .path = top_, .present_path = top_, .time = record.time, .file = top});
+    break;
+  }
+  co_return changes;
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,49 @@
+// Turns records of the journal into what one caller may know about one tree.
+#pragma once
+
+#include <map>
+
+#include "node/model/protocol/feed_messages.h"
+#include "node/server/namespace/namespace.h"
+
+namespace vnetfs::node {
+
+// Of one file. Beyond that they are not looked up.
+inline constexpr std::uint32_t kNamesFoundMax = 1000;
+// What one record of the journal adds to a response, at most.
+inline constexpr std::size_t kChangesBytesMax = 256 * kKiB;
+
+std::size_t estimated_size(const std::vector<FeedChange>& changes);
+
+// For one request: it reads the place of each directory once.
+class ChangeFilter {
+ public:
+  // The references must outlive it.
+  ChangeFilter(dht::Records& records, const Caller& caller, const Namespace::Base& top, Duration timeout)
+      : records_(records), caller_(caller), top_id_(top.id), top_(top.path.to_string()), timeout_(timeout) {}
+
+  Task<Result<std::vector<FeedChange>>> changes_in(const JournalRecord& record);
+  // The paths in the tree of an inode with a record of its own. `too_large` if they are too many.
+  Task<Result<std::vector<std::string>>> paths_of(Id file);
+
+ private:
+  struct Parent {
+    Id id;  // zero: the directory was removed
+    std::string name;
+  };
+  // Empty if the name is not in the tree, or hidden from the caller.
+  std::string visible(const std::string& directory, const std::string& name) const;
+  // Empty if the directory is not in the tree.
+  Task<Result<std::string>> present_path(Id directory);
+  Task<Status> locate(const JournalRecord& record, const JournalName& name, std::string& path, std::string& present);
+  Task<Status> add(const JournalRecord& record, const JournalChange& change, std::vector<FeedChange>& changes);
+
+  dht::Records& records_;
+  const Caller& caller_;
+  const Id top_id_;
+  const std::string top_;
+  const Duration timeout_;
+  std::map<Id, Parent> parents_;
+};
+
+}  // namespace vnetfs::node

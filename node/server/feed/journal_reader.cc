@@ -1,0 +1,70 @@
+#include "node/server/feed/journal_reader.h"
+
+#include <algorithm>
+
+#include "base/bounded_tasks.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr std::size_t kJournalsReadAtOnce = 32;
+// Pages double, since the caller may stop before it needs the records of most partitions.
+constexpr std::uint32_t kJournalPageMin = 2 * kKiB, kJournalPageMax = 128 * kKiB;
+}  // namespace
+
+Error cursor_expired() {
+  return Error(Code::expired,
+               "the changes since this cursor are not known: it is too old, or that of another directory");
+}
+
+// Unlike get(), a scan of derived records considers transactions that are committed but not resolved yet.
+Task<Status> read_journal_end(dht::Records& records, Id bin, dht::JournalPosition& end, Duration timeout) {
+  constexpr RecordKind kKind = RecordKind::journal_end;
+  const dht::ScanLimits limits;
+  CO_ASSIGN_OR_RETURN(const dht::Page page,
+                      co_await records.scan(bin, begin_of(kKind), end_of(kKind), limits, timeout));
+  end = page.records.empty() ? dht::JournalPosition() : dht::journal_end_in(page.records.front().value);
+  co_return Status();
+}
+
+Task<Status> JournalReader::fetch(Source& source) {
+  dht::JournalPosition at = positions_[source.partition];
+  if (at.offset >= source.end.offset) co_return cursor_expired();
+  source.page_bytes = std::clamp(2 * source.page_bytes, kJournalPageMin, kJournalPageMax);
+  const dht::ScanLimits limits{.bytes = source.page_bytes};
+  CO_ASSIGN_OR_RETURN(const dht::Page page,
+                      co_await records_.scan(bins_[source.partition], at.name(), source.end.name(), limits, timeout_));
+  if (page.records.empty()) co_return cursor_expired();
+  for (const dht::Record& stored : page.records) {
+    if (stored.key.name != at.name()) co_return cursor_expired();
+    at = at.after(stored.value);
+    CO_ASSIGN_OR_RETURN(JournalRecord record, decode_record<JournalRecord>(stored.value));
+    source.fetched.push_back({std::move(record), at});
+  }
+  co_return Status();
+}
+
+Task<Status> JournalReader::open(JournalPositions from, JournalPositions to) {
+  positions_ = std::move(from);
+  for (std::size_t partition = 0; partition < bins_.size(); ++partition)
+    if (positions_[partition] != to[partition]) sources_.push_back({.partition = partition, .end = to[partition]});
+  BoundedTasks tasks(env_.loop(), kJournalsReadAtOnce);
+  for (Source& source : sources_) co_await tasks.start(fetch(source));
+  co_return co_await tasks.join();
+}
+
+Task<Result<JournalRecord>> JournalReader::next() {
+  const auto source =
+      std::ranges::min_element(sources_, {}, [](const Source& each) { return each.fetched.front().record.time; });
+  Fetched first = std::move(source->fetched.front());
+  source->fetched.pop_front();
+  positions_[source->partition] = first.after;
+  if (first.after == source->end) {
+    sources_.erase(source);
+  } else if (source->fetched.empty()) {
+    CO_RETURN_IF_ERROR(co_await fetch(*source));
+  }
+  co_return std::move(first.record);
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""A mirror between two clusters of real processes: what it sends, the protection of its target, failures, the
+promotion and the way back.
+
+usage: mirror_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import json
+import os
+import sys
+import time
+
+from changes_test import run_all
+from cluster import WAIT_SECONDS, Cluster, until
+from quota_test import refused
+from s3_client import S3
+from sample_tree import MIB, expect, expect_same, fetched, store_sample
+
+
+def target_options(cluster):
+    return "--to", cluster.address(1), "--to-key", cluster.json("key", "create", "rwa:/")["key"]
+
+
+def state(cluster, name="m"):
+    return cluster.json("mirror", "status", name)["mirrors"][0]
+
+
+def caught_up(cluster, name="m"):
+    return cluster.json("mirror", "status", name, "--wait", "--timeout", str(WAIT_SECONDS))["mirrors"][0]
+
+
+def s3_of(cluster):
+    with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
+        settings = dict(line[len("export "):].strip().split("=", 1) for line in file)
+    return S3(settings["AWS_ENDPOINT_URL"][len("http://"):], settings["AWS_ACCESS_KEY_ID"], settings["AWS_SECRET_ACCESS_KEY"])
+
+
+def versions(s3):
+    listed = s3.ask("GET", "/data", {"versions": "", "prefix": "object"})
+    return [listed.texts(name) for name in ("VersionId", "ETag", "LastModified")]
+
+
+def first_copy(source, target):
+    store_sample(source, "/data")
+    to = target_options(target)
+    target.run("mkdir", "-p", "/used/x")
+    refused(source, 4, "--overwrite", "mirror", "create", "m", "/data", "/used", *to)
+    refused(source, 2, "overlap", "mirror", "create", "m", "/data", "/data/x", *target_options(source))
+    refused(source, 6, "the target cluster", "mirror", "create", "m", "/data", *to[:3], target.json("key", "create", "rw:/")["key"])
+    source.run("mirror", "create", "m", "/data", *to, "--points", "none")
+    refused(source, 4, "exists", "mirror", "create", "m", "/data", *to)
+    caught_up(source)
+    expect_same(fetched(target, "/data"), fetched(source, "/data"), "the first copy")
+    expect(target.json("xattr", "list", "/data/large")["xattrs"] == {"user.colour": "blue"}, "extended attributes")
+    shown = json.dumps([source.json(*words.split()) for words in ("status", "mirror status", "ledger show")])
+    expect("mirror create" in shown and to[3] not in shown, "the key is not shown")
+    expect(b"vortex_mirror_lag_seconds" in source.run("metrics") and state(target)["incoming"], "both sides report it")
+    for command in ("store - /data/x", "rm /data/large", "mv /data /moved", "ln /data/large /x", "xattr set /data user.a b"):
+        refused(target, 6, "mirror promote", *command.split(), stdin=b"x")
+    refused(target, 4, "mirror promote", "mirror", "create", "back", "/data", *target_options(source), "--overwrite")
+
+
+def only_what_is_missing(source):
+    def sent_for(*commands):
+        before = caught_up(source)["bytes_sent"]
+        run_all(source, *commands)
+        return caught_up(source)["bytes_sent"] - before
+
+    run_all(source, "rm -r /data/log", "rm -r /data/fine")
+    expect(sent_for("mv /data/deep /data/renamed") == 0, "a rename sends no content")
+    expect(sent_for("mirror pause m", "mkdir /data/new", "mv /data/renamed /data/new/deep", "mirror resume m") == 0,
+           "nor does a move into a new directory")
+    expect(sent_for("cp /data/large /data/copy") == 0, "the target has the chunks of a copy")
+    expect(0 < sent_for("store --offset 5000000 - /data/large") < 1000, "a small write sends few bytes")
+
+
+def paused_and_limited(source, target):
+    source.run("mirror", "pause", "m")
+    source.run("store", "-", "/data/slow", stdin=os.urandom(5 * MIB))
+    refused(source, 8, "not caught up", "mirror", "status", "--wait", "--timeout", "2")
+    refused(target, 3, "", "stat", "/data/slow")
+    began = time.monotonic()
+    source.run("mirror", "resume", "m", "--rate", "1MiB")
+    expect(caught_up(source)["rate_bytes"] == MIB and time.monotonic() - began > 0.9, "the rate is limited")
+    source.run("mirror", "resume", "m", "--rate", "unlimited", "--points", "1h:2")
+
+
+def failures(source, target):
+    until("there is no consistent point", lambda: state(target)["point"])
+    point = fetched(source, "/data")
+    target.run("quota", "set", "/data/empty", "--bytes", "1")
+    run_all(source, "store - /data/empty/refused", "store - /data/accepted")
+    until("status does not warn", lambda: any("empty/refused" in text for text in source.json("status")["warnings"]))
+    until("one file stops the mirror", lambda: b"accepted" in target.run("ls", "/data"))
+    target.run("quota", "remove", "/data/empty")
+    target.run("dev", "kill", "1")
+    run_all(source, "mv /data/new/deep /data/deep", "rm -r /data/deep/3", "dev kill 1", "dev start 1")
+    target.run("dev", "start", "1")
+    caught_up(source)
+    expect_same(fetched(target, "/data"), fetched(source, "/data"), "after both were killed")
+    return point
+
+
+def objects_and_locks(source, target):
+    s3 = s3_of(source)
+    s3.ask("PUT", "/data", {"versioning": ""}, body=b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+    for content in (b"one", os.urandom(100_000), b"three"):
+        s3.ask("PUT", "/data/object", body=content)
+    run_all(source, "store - /data/held", "retention hold on /data/held")
+    caught_up(source)
+    expect(len(versions(s3)[0]) == 3 and versions(s3_of(target)) == versions(s3), "versions keep their ids and ETags")
+
+
+def disaster_and_back(source, target, point):
+    source.run("dev", "kill", "1")
+    target.run("mirror", "promote", "m", "--consistent")
+    expect_same(fetched(target, "/data"), point, "the consistent point")
+    refused(target, 6, "legal hold", "rm", "/data/held")
+    run_all(target, "store - /data/meanwhile")
+    source.run("dev", "start", "1")
+    until("the source does not notice the promotion", lambda: state(source)["state"] == "promoted")
+    source.run("mirror", "remove", "m")
+    target.run("mirror", "create", "back", "/data", *target_options(source), "--overwrite")
+    expect(caught_up(target, "back")["bytes_sent"] < MIB, "the way back sends only the differences")
+    source.run("mirror", "promote", "back")
+    expect_same(fetched(source, "/data"), fetched(target, "/data"), "the way back")
+    run_all(source, "store - /data/again")
+
+
+def main(programs):
+    flags = ("--partitions", "4")
+    with Cluster(programs, 1, flags=flags) as source, Cluster(programs, 1, flags=flags) as target:
+        first_copy(source, target)
+        only_what_is_missing(source)
+        objects_and_locks(source, target)
+        paused_and_limited(source, target)
+        disaster_and_back(source, target, failures(source, target))
+        source.check_deeply()
+        target.check_deeply()
+    print("mirrors work")
+
+
+if __name__ == "__main__":
+    main(os.path.abspath(sys.argv[1]))

@@ -1,0 +1,17 @@
+// Mirrors to other clusters.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "net/messages/mirror_report.h"
+#include "tools/cli/command.h"
+
+namespace vnetfs {
+
+std::vector<cli::Command> mirror_commands();
+
+nlohmann::json mirror_json(const net::MirrorReport& mirror);
+// "offsite: following, 0.4 s behind".
+std::string mirror_text(const net::MirrorReport& mirror);
+
+}  // namespace vnetfs
