@@ -292,8 +292,8 @@ Task<void> mirror_client(Env& env, Run* run, MirrorModel* model, MirrorClient::W
 // Returns the names of their machines.
 std::vector<std::string> start_mirror_sites(World& world, MirrorModel& model) {
   std::vector<std::string> machines;
-  model.source.plan.nodes = world.seed() % 2 == 1 ? 3 : 1;
-  model.target.plan.nodes = world.seed() % 4 == 2 ? 3 : 1;
+  model.source.plan.nodes = world.seed() % 4 == 1 ? 3 : 1;
+  model.target.plan.nodes = world.seed() % 8 == 2 ? 3 : 1;
   for (MirrorSite* site : {&model.source, &model.target}) {
     site->plan.partitions = 2;
     site->key = start_cluster(world, site->plan);

@@ -94,7 +94,8 @@ def failures(source, target):
     until("one file stops the mirror", lambda: b"accepted" in target.run("ls", "/data"))
     target.run("quota", "remove", "/data/empty")
     target.run("dev", "kill", "1")
-    run_all(source, "mv /data/new/deep /data/deep", "rm -r /data/deep/3", "dev kill 1", "dev start 1")
+    run_all(source, "mv /data/new/deep /data/deep", "rm -r /data/deep/3", "ln -s text /data/link",
+            "dev kill 1", "dev start 1")
     target.run("dev", "start", "1")
     caught_up(source)
     expect_same(fetched(target, "/data"), fetched(source, "/data"), "after both were killed")

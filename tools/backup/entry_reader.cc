@@ -2,10 +2,23 @@
 
 namespace vnetfs::backup {
 
+// Each page is a request to an S3 store.
+void EntryReader::read_ahead() {
+  constexpr std::size_t kPagesAhead = 32;
+  ahead_.assign(std::min(kPagesAhead, summary_.pages.size() - pages_read_), ByteVector());
+  repository_.for_each(ahead_.size(), [this](std::size_t i) {
+    ahead_[ahead_.size() - 1 - i] = repository_.read(ObjectKey{ObjectKind::page, summary_.pages[pages_read_ + i]});
+  });
+}
+
 Result<std::optional<EntryReader::Found>> EntryReader::next() {
   while (rest_.left() == 0) {
     if (pages_read_ == summary_.pages.size()) return std::optional<Found>();
-    ASSIGN_OR_RETURN(page_, repository_.read(ObjectKey{ObjectKind::page, summary_.pages[pages_read_++]}));
+    if (ahead_.empty()) read_ahead();
+    Result<ByteVector> page = std::move(ahead_.back());
+    ahead_.pop_back();
+    ++pages_read_;
+    ASSIGN_OR_RETURN(page_, std::move(page));
     rest_ = Decoder(page_);
   }
   const ByteView before = ByteView(page_).last(rest_.left());

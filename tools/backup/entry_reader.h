@@ -1,4 +1,4 @@
-// Reads the entries of a backup in order, one page at a time.
+// Reads the entries of a backup in order, a few pages at a time.
 #pragma once
 
 #include <functional>
@@ -29,9 +29,12 @@ class EntryReader {
   ByteView encoded() const { return encoded_; }
 
  private:
+  void read_ahead();
+
   const Repository& repository_;
   const Summary& summary_;
   std::size_t pages_read_ = 0;
+  std::vector<Result<ByteVector>> ahead_;  // the next pages, the first one last
   ByteVector page_;
   Decoder rest_{ByteView()};  // of page_
   ByteView encoded_;

@@ -131,13 +131,9 @@ Task<Status> TreeSync::remove(Name& name) {
 }
 
 Task<Status> TreeSync::sync(Name& name) {
-  std::optional<OpenedFile> opened;
   if (!name.listed) {
     CO_ASSIGN_OR_RETURN(name.copy, co_await MirrorLink::find(link_.to, name.to));
-  }
-  const bool is_file = name.source && name.source->type == FileType::regular;
-  if (!name.listed || (is_file && (!name.copy || name.copy->etag != name.source->etag))) {
-    CO_ASSIGN_OR_RETURN(opened, co_await open(name));
+    CO_ASSIGN_OR_RETURN(name.source, co_await MirrorLink::find(link_.from, name.from));
   }
   // A later change in the feed creates, moves or removes it.
   if (!name.whole && !(is_directory(name.source) && is_directory(name.copy))) co_return Status();
@@ -148,18 +144,7 @@ Task<Status> TreeSync::sync(Name& name) {
     CO_RETURN_IF_ERROR(co_await remove(name));
   if (source.type == FileType::directory) co_return co_await sync_directory(name);
   if (source.links > 1 || (name.copy && name.copy->links > 1)) co_return co_await sync_links(name);
-  co_return co_await sync_file(name, std::move(opened));
-}
-
-Task<Result<std::optional<OpenedFile>>> TreeSync::open(Name& name) {
-  net::LookUpFileRequest request{.path = name.from, .content = true, .handle = false};
-  auto found = co_await link_.from.files.look_up(std::move(request), link_.from.timeout);
-  name.source.reset();
-  if (found.is(Code::not_found)) co_return std::optional<OpenedFile>();
-  if (!found.ok()) co_return found.error();
-  name.source = found->inode;
-  std::optional<OpenedFile> file = OpenedFile{std::move(found->inode), std::move(found->content), name.from};
-  co_return file;
+  co_return co_await sync_file(name);
 }
 
 Task<Status> TreeSync::start_all_entries(TaskGroup& group, const Name& directory, bool is_new) {
@@ -228,7 +213,7 @@ Task<Status> TreeSync::sync_links(Name& name) {
     co_return co_await without_response(link_.apply(known.address, std::move(link)));
   }
   if (has_other_names) CO_RETURN_IF_ERROR(co_await remove(name));
-  CO_RETURN_IF_ERROR(co_await sync_file(name, std::nullopt));
+  CO_RETURN_IF_ERROR(co_await sync_file(name));
   if (names.size() == 1 || !name.copy || (names == copied && !has_other_names)) co_return Status();
   if (linked_.size() < kLinkedMax) linked_[id] = {name.path, name.to, names.size() - 1};
   if (!std::ranges::all_of(names, std::bind_front(&ChangedPaths::covers, &changed_)))
@@ -236,19 +221,20 @@ Task<Status> TreeSync::sync_links(Name& name) {
   co_return Status();
 }
 
-Task<Status> TreeSync::sync_file(Name& name, std::optional<OpenedFile> opened) {
+Task<Status> TreeSync::sync_file(Name& name) {
   const FileType type = name.source->type;
   if (name.copy && (type != FileType::regular || name.copy->etag == name.source->etag))
     co_return co_await sync_attributes(name);
-  if (type == FileType::regular && !opened) {
-    const Id id = name.source->id;
-    CO_ASSIGN_OR_RETURN(opened, co_await open(name));
-    if (!opened || opened->inode.id != id) co_return Status();
-  }
-  Attributes attributes = mirrored_attributes(*name.source, options_.is_copy);
   if (type == FileType::regular) {
+    const auto opened = co_await link_.from.files.open(name.from, link_.from.timeout);
+    // The name may have become a symbolic link, which is followed.
+    if (opened.is(Code::not_found) || (opened.ok() && opened->inode.id != name.source->id)) co_return Status();
+    if (!opened.ok()) co_return opened.error();
+    name.source = opened->inode;
+    Attributes attributes = mirrored_attributes(*name.source, options_.is_copy);
     CO_ASSIGN_OR_RETURN(name.copy, co_await copy_content(link_, *opened, name.to, std::move(attributes), name.copy));
   } else {
+    const Attributes attributes = mirrored_attributes(*name.source, options_.is_copy);
     FileOperation make = op::MakeSpecial{type, name.source->device, attributes};
     if (type == FileType::symlink) make = op::MakeSymlink{name.source->target, attributes};
     CO_ASSIGN_OR_RETURN(name.copy, co_await link_.apply(name.to, std::move(make)));

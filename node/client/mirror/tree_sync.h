@@ -64,12 +64,10 @@ class TreeSync {
   Task<void> start(TaskGroup& group, Name name);
   Task<void> sync_or_note(Name name, Permit);
   Task<Status> sync(Name& name);
-  // Reads the source anew, with its content.
-  Task<Result<std::optional<OpenedFile>>> open(Name& name);
   Task<Status> sync_directory(Name& name);
   Task<Status> start_all_entries(TaskGroup& group, const Name& directory, bool is_new);
   Task<Status> sync_links(Name& name);
-  Task<Status> sync_file(Name& name, std::optional<OpenedFile> opened);
+  Task<Status> sync_file(Name& name);
   Task<Status> sync_attributes(const Name& name);
   Task<Status> remove(Name& name);
 

@@ -37,7 +37,7 @@ struct FeedRig {
     co_return co_await write_rules(tree, std::move(rules), nothing, kFeedTestTimeout);
   }
   Task<Result<Inode>> make(std::string path, std::uint64_t token = 0) {
-    Caller caller = root;
+    node::Caller caller = root;
     caller.mirror_token = token;
     return names.symlink(caller, "x", std::move(path), Attributes(), Change());
   }
@@ -64,7 +64,7 @@ struct FeedRig {
   }
 
   Env& env;
-  const Caller root = Caller::root();
+  const node::Caller root = node::Caller::root();
   dht::LocalPartitions partitions{2};
   dht::LocalRecords records{env, partitions};
   Tree tree{env, records, options()};
@@ -96,12 +96,15 @@ Task<Status> expect_feed(FeedRig& rig, JournalPositions from, std::string wanted
 
 Task<Status> trim_journals(FeedRig& rig) {
   CO_ASSIGN_OR_RETURN(const JournalPositions first, co_await rig.ends());
-  CO_RETURN_IF_ERROR(co_await rig.make("/a"));
+  JournalRecord old{.time = rig.tree.wall_now() - (kJournalKept - seconds(10)).count()};
+  old.changes.push_back({.at = old.name(kRootDirectory, "a")});
+  rig.partitions.commit(
+      {.writes = {dht::journal_append(rig.tree.trash().bin_near(kRootDirectory), 1, encode_record(old))}});
   CO_ASSIGN_OR_RETURN(const JournalPositions second, co_await rig.ends());
   JournalTrimmer large(std::make_unique<BothPartitions>(rig.partitions), rig.tree, kGiB);
   CO_RETURN_IF_ERROR(co_await large.round());
   CO_RETURN_IF_ERROR(co_await expect_feed(rig, first, "created /a;"));
-  CO_RETURN_IF_ERROR(co_await sleep_for(rig.env, kJournalKept + seconds(1)));
+  CO_RETURN_IF_ERROR(co_await sleep_for(rig.env, seconds(20)));
   CO_RETURN_IF_ERROR(co_await rig.make("/b"));
   CO_RETURN_IF_ERROR(co_await large.round());
   CO_RETURN_IF_ERROR(co_await expect_feed(rig, first, "expired"));
