@@ -4,6 +4,12 @@
 using namespace vortex;
 using namespace vortex::c;
 
+vortex_error* vortex_changes_read(vortex_client* client, const char* path, const char* cursor, uint32_t wait_ms,
+                                  vortex_changes** changes) {
+  const std::chrono::milliseconds wait(wait_ms);
+  return call({client, path}, changes, [&] { return Changes(client->self).read(path, or_empty(cursor), wait); });
+}
+
 vortex_error* vortex_snapshot_create(vortex_client* client, const char* path, const char* name,
                                      vortex_snapshot** snapshot) {
   return call({client, path, name}, snapshot, [&] { return Snapshots(client->self).create(path, name); });

@@ -6,6 +6,7 @@ namespace vortex::c {
 namespace {
 
 static_assert(VORTEX_TYPE_BLOCK_DEVICE == static_cast<int>(FileType::block_device));
+static_assert(VORTEX_CHANGE_RESCAN == static_cast<int>(ChangeKind::rescan));
 
 constexpr std::array kHealthNames{"alive", "suspect", "dead"};
 constexpr std::array kStateNames{"joining", "active", "draining", "left", "evicted"};
@@ -62,6 +63,25 @@ vortex_entry view(const DirectoryEntry& entry, Arena& arena) {
 
 vortex_listing view(const Listing& listing, Arena& arena) {
   return {.entries = views(listing.entries, arena), .count = listing.entries.size(), .more = listing.more};
+}
+
+vortex_change view(const ChangeEvent& change, Arena&) {
+  return {.kind = static_cast<uint32_t>(change.kind),
+          .file_type = static_cast<uint32_t>(change.type),
+          .path = change.path.c_str(),
+          .from = change.from.c_str(),
+          .present_path = change.present_path.c_str(),
+          .present_from = change.present_from.c_str(),
+          .size = change.size,
+          .version = change.version,
+          .time = nanoseconds_of(change.time)};
+}
+
+vortex_changes view(const ChangePage& page, Arena& arena) {
+  return {.changes = views(page.changes, arena),
+          .count = page.changes.size(),
+          .cursor = page.cursor.c_str(),
+          .more = page.more};
 }
 
 vortex_snapshot view(const Snapshot& snapshot, Arena&) {

@@ -35,6 +35,8 @@ vortex_xattr view(const Xattr& xattr, Arena& arena);
 vortex_info view(const FileInfo& info, Arena& arena);
 vortex_entry view(const DirectoryEntry& entry, Arena& arena);
 vortex_listing view(const Listing& listing, Arena& arena);
+vortex_change view(const ChangeEvent& change, Arena& arena);
+vortex_changes view(const ChangePage& page, Arena& arena);
 vortex_snapshot view(const Snapshot& snapshot, Arena& arena);
 vortex_snapshots view(const std::vector<Snapshot>& all, Arena& arena);
 vortex_trash_item view(const TrashItem& item, Arena& arena);

@@ -1,4 +1,4 @@
-// The history of a tree: snapshots and the trash.
+// The history of a tree: changes, snapshots and the trash.
 #pragma once
 
 #include "c_client.h"
@@ -7,6 +7,40 @@
 #ifdef __cplusplus
 extern "C" {
 #endif
+
+// A program should treat a kind that it does not know as VORTEX_CHANGE_RESCAN.
+enum vortex_change_kind {
+  VORTEX_CHANGE_CREATED = 0,     // it may replace a file; a directory that was moved into the tree has entries already
+  VORTEX_CHANGE_MODIFIED = 1,    // the content was changed or replaced
+  VORTEX_CHANGE_ATTRIBUTES = 2,  // also the number of links
+  VORTEX_CHANGE_REMOVED = 3,     // or moved out of the tree, with everything below it
+  VORTEX_CHANGE_RENAMED = 4,     // it may replace a file, or an empty directory
+  VORTEX_CHANGE_RESCAN = 5,      // anything below this directory may have changed
+};
+
+typedef struct vortex_change {
+  uint32_t kind;  // a vortex_change_kind
+  uint32_t file_type;
+  const char* path;  // at the time of the change
+  const char* from;  // the former path of what was renamed or exchanged; otherwise empty
+  // The same two names now. They differ if a directory above was moved since, and are empty if it has left the tree.
+  const char* present_path;
+  const char* present_from;
+  uint64_t size, version;  // of a file, after the change
+  int64_t time;
+} vortex_change;
+
+typedef struct vortex_changes {
+  const vortex_change* const* changes;
+  size_t count;
+  const char* cursor;  // for the next call; store it after the changes are processed
+  bool more;           // false: nothing is left that was acknowledged before the call
+} vortex_changes;
+
+// Returns the next changes below a directory; if there are none, waits up to `wait_ms`. A NULL cursor stands for the
+// present. After VORTEX_EXPIRED, take a new cursor and read the tree again.
+vortex_error* vortex_changes_read(vortex_client* client, const char* path, const char* cursor, uint32_t wait_ms,
+                                  vortex_changes** changes);
 
 typedef struct vortex_snapshot {
   const char* name;

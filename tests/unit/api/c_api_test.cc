@@ -177,3 +177,16 @@ DOCTEST_TEST_CASE_FIXTURE(CProgram, "the C API has the history of a tree, and ad
   EXPECT_C("ok", vortex_set_maintenance(client, &status->nodes[0]->id, 1, true, true));
   EXPECT(result_of<vortex_status>(vortex_get_status, client)->nodes[0]->maintenance);
 }
+
+DOCTEST_TEST_CASE_FIXTURE(CProgram, "the C API reads the changes after a cursor") {
+  auto page = result_of<vortex_changes>(vortex_changes_read, client, "/", nullptr, 0u);
+  EXPECT_C("ok", vortex_store(client, "/a", "moon", 4, nullptr, nullptr));
+  EXPECT_C("ok", vortex_rename(client, "/a", "/b", false, 0));
+  Text renames;
+  do {
+    page = result_of<vortex_changes>(vortex_changes_read, client, "/", page->cursor, 0u);
+    for (const vortex_change* change : std::span(page->changes, page->count))
+      if (change->kind == VORTEX_CHANGE_RENAMED) renames.append(change->from).append(" to ").append(change->path);
+  } while (page->more);
+  EXPECT_EQ(renames, "/a to /b");
+}

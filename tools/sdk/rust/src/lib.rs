@@ -1,6 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod admin;
+mod changes;
 mod client;
 mod error;
 mod ffi;
@@ -11,6 +12,7 @@ mod streams;
 mod sys;
 
 pub use admin::{Key, KeyOptions, NewKey, Node, Quota, Space, Status};
+pub use changes::{Change, ChangeKind, ChangePage};
 pub use client::{Attributes, Client, Condition, ConnectOptions, ReadDir, StoreOptions};
 pub use error::{Code, Error, Result};
 pub use file::{File, LockMode, OpenOptions, Session};

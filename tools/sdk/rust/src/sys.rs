@@ -10,6 +10,11 @@ pub const VORTEX_SET_MODE: u32 = 1;
 pub const VORTEX_SET_UID: u32 = 2;
 pub const VORTEX_SET_GID: u32 = 4;
 pub const VORTEX_SET_MODIFIED: u32 = 8;
+pub const VORTEX_CHANGE_CREATED: u32 = 0;
+pub const VORTEX_CHANGE_MODIFIED: u32 = 1;
+pub const VORTEX_CHANGE_ATTRIBUTES: u32 = 2;
+pub const VORTEX_CHANGE_REMOVED: u32 = 3;
+pub const VORTEX_CHANGE_RENAMED: u32 = 4;
 pub const VORTEX_OPEN_CREATE: u32 = 1;
 pub const VORTEX_OPEN_IF_ABSENT: u32 = 2;
 pub const VORTEX_OPEN_TRUNCATE: u32 = 4;
@@ -182,6 +187,27 @@ pub struct vortex_entry {
 pub struct vortex_listing {
     pub entries: *const *const vortex_entry,
     pub count: usize,
+    pub more: bool,
+}
+
+#[repr(C)]
+pub struct vortex_change {
+    pub kind: u32,
+    pub file_type: u32,
+    pub path: *const c_char,
+    pub from: *const c_char,
+    pub present_path: *const c_char,
+    pub present_from: *const c_char,
+    pub size: u64,
+    pub version: u64,
+    pub time: i64,
+}
+
+#[repr(C)]
+pub struct vortex_changes {
+    pub changes: *const *const vortex_change,
+    pub count: usize,
+    pub cursor: *const c_char,
     pub more: bool,
 }
 
@@ -360,6 +386,13 @@ extern "C" {
     pub fn vortex_remove(client: *mut vortex_client, path: *const c_char, if_version: u64) -> *mut vortex_error;
     pub fn vortex_remove_directory(client: *mut vortex_client, path: *const c_char) -> *mut vortex_error;
     pub fn vortex_remove_tree(client: *mut vortex_client, path: *const c_char, removed: *mut u64) -> *mut vortex_error;
+    pub fn vortex_changes_read(
+        client: *mut vortex_client,
+        path: *const c_char,
+        cursor: *const c_char,
+        wait_ms: u32,
+        changes: *mut *mut vortex_changes,
+    ) -> *mut vortex_error;
     pub fn vortex_snapshot_create(
         client: *mut vortex_client,
         path: *const c_char,

@@ -88,3 +88,22 @@ fn keys_and_quotas_limit_a_client() -> Result<()> {
     client.undrain(&[&node.id])?;
     client.revoke_key(&made.id)
 }
+
+#[test]
+fn changes_follow_a_cursor() -> Result<()> {
+    let (client, directory, path) = prepare("changes");
+    let mut page = client.changes(&directory, None, Duration::ZERO)?;
+    client.write(&path, "moon")?;
+    client.rename(&path, directory.join("b"))?;
+    let mut seen = Vec::new();
+    loop {
+        page = client.changes(&directory, Some(&page.cursor), Duration::ZERO)?;
+        let of_files = page.changes.into_iter().filter(|change| change.file_type == FileType::File);
+        seen.extend(of_files.map(|change| (change.kind, change.from)));
+        if !page.more {
+            break;
+        }
+    }
+    assert_eq!(seen, [(ChangeKind::Created, None), (ChangeKind::Renamed, Some(path))]);
+    Ok(())
+}
