@@ -49,6 +49,7 @@ foreach(name tools/console/id_token tools/console/session_token node/http/digest
 endforeach()
 target_link_libraries(id_token_fuzz PRIVATE nlohmann_json::nlohmann_json)
 target_sources(handles_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/handle_table.cc)
+target_sources(tier_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/node/server/tiers/object_format.cc)
 target_sources(area_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/area_writes.cc)
 target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/backup/format.cc)
 foreach(name access_key access_records bucket_access policy_document policy_limits policy_statement rights saved_access)

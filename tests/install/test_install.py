@@ -38,7 +38,7 @@ def build_with_pkg_config(source, prefix, scratch):
     flags = run("pkg-config", "--cflags", "--libs", "vortex", env=environment).decode().split()
     run("gcc", "-std=c99", "-pedantic", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/publish.c", "-o",
         f"{scratch}/publish", *flags, *(f"-Wl,--require-defined={name}" for name in test_abi.recorded_functions()))
-    for name in ("hello", "pipe", "journal", "embedded"):
+    for name in ("hello", "pipe", "journal", "embedded", "backend"):
         run("g++", "-std=c++20", "-Wall", "-Wextra", "-Werror", f"{source}/tools/examples/{name}.cc", "-o",
             f"{scratch}/{name}", *flags)
 
@@ -96,6 +96,20 @@ def use_examples(prefix, scratch):
         expect(b"listens on" in joined, "a fourth node inside a process")
     alone = run(f"{scratch}/embedded", f"{scratch}/alone", cluster.address(1), stdin=b"\n").decode()
     expect("listens on" in alone and "mine" in alone, "a cluster inside a process")
+    use_backend(prefix, scratch, cluster.address(2))
+
+
+def use_backend(prefix, scratch, address):
+    with subprocess.Popen([f"{scratch}/backend", f"{scratch}/tiered", address], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as node:
+        expect(node.stdout.readline(), "a node with a backend")
+        vortex = (f"{prefix}/bin/vortex", "--connect", address, "--key", f"{scratch}/tiered/root.key", "--timeout", "300")
+        content = os.urandom(200_000)
+        run(*vortex, "tier", "add", "cold", "memory://")
+        run(*vortex, "policy", "set", "/", "class=cold")
+        run(*vortex, "store", "-", "/file", stdin=content)
+        run(*vortex, "policy", "apply", "/", "--wait")
+        expect(b"tier:cold" in run(*vortex, "where", "/file") and run(*vortex, "cat", "/file") == content, "a file in the backend")
+        run(*vortex, "tier", "remove", "cold")
 
 
 def main(build, source):

@@ -19,7 +19,7 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "levels": [("upgrade", 6)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],
-             "machines": [("machines", 4)], "coding": [("coding", 4)]}
+             "machines": [("machines", 4)], "coding": [("coding", 4)], "tiers": [("tiers", 2)]}
 # By folder: the program and the source of a test that compares with a model, on a simulated disk.
 MODEL_TESTS = {"tables": ("test_dht", "tables_test.cc")}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))

@@ -113,6 +113,7 @@ Task<Status> check_spread(FullClient& admin) {
     std::vector<NodeId> holders;
     for (const node::Holder& holder : chunk.holders) holders.push_back(holder.node);
     if (!chunk.readable()) co_return violation("a chunk has neither a copy nor enough shards");
+    if (chunk.object_is(node::ObjectState::verified)) continue;
     if (!holders.empty()) {
       CO_RETURN_IF_ERROR(check_domains(admin, "a chunk", holders));
       continue;
@@ -135,13 +136,15 @@ ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(wor
   plan_.raw_devices = {2, 4};
   plan_.reclaim_grace = seconds(20);
   plan_.trash = std::chrono::hours(24 * 30);  // clocks jump by up to days
+  plan_.backends = backends_for(store_);
   const bool has_zones = run.seed() % 3 != 0;
   for (std::size_t i = 0; i < plan_.nodes; ++i) {
     const std::string& domain = kDomainNames[i < kDomainNames.size() ? i : dice_.below(kDomainNames.size())];
     const bool second = has_zones && i >= kDomainNames.size() && !dice_.one_in(4);
     plan_.locations.push_back({.zone = has_zones ? domain : "",
                                .machine = second ? domain + "2" : domain,
-                               .disk = "disk" + std::to_string(i)});
+                               .disk = "disk" + std::to_string(i),
+                               .disk_class = has_tier(run) && i % 2 == 0 ? "ssd" : ""});
     std::swap(plan_.locations[i], plan_.locations[dice_.below(i + 1)]);
     plan_.contacts.insert(i + 1);
   }
@@ -291,6 +294,7 @@ bool ZonedCluster::restore_power() {
 }
 
 bool ZonedCluster::check_deeply() {
+  run_.measure("reads from the tier", store_->reads);
   Machine& auditor = world_.add_machine("auditor");
   auto report = world_.run(auditor, deep_check, plan_, keys_.at(Key::admin));
   // The partitions are read one after the other, while the nodes may release a file or empty the trash. So

@@ -5,12 +5,16 @@
 #include <functional>
 
 #include "tests/scenarios/features_http.h"
+#include "tests/scenarios/simulated_store.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim::features {
 
 // The key of the tenant belongs to a user, which has its rights through a group.
 Task<Status> create_key(FullClient& admin, Key key, KeyTexts* keys);
+
+// Whether the cluster has two disk classes and a tier.
+inline bool has_tier(const Run& run) { return run.seed() % 5 < 3; }
 
 class ZonedCluster {
  public:
@@ -53,6 +57,7 @@ class ZonedCluster {
   World& world_;
   Dice dice_;
   ClusterPlan plan_;  // its contacts are the nodes that were not evicted
+  const std::shared_ptr<SimulatedStore> store_ = std::make_shared<SimulatedStore>();
   KeyTexts keys_;
   KeyRecords key_records_;
 };

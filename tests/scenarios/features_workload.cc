@@ -2,7 +2,9 @@
 
 #include <filesystem>
 
+#include "net/messages/tiers.h"
 #include "node/client/remote/remote_quotas.h"
+#include "tests/scenarios/features_cluster.h"
 #include "tests/scenarios/features_ledger.h"
 
 namespace vnetfs::sim::features {
@@ -64,6 +66,8 @@ Task<Status> Workload::create_tree() {
   if (coded_)
     change.policy->chunks = {.cut = chunker::CutPolicy::fixed(node::kCodedBytesMin),
                              .compression = chunker::Compression::none};
+  const net::AddTierRequest tier{"cold", "simulated://"};
+  if (has_tier(run_)) CO_RETURN_IF_ERROR(co_await client.session.ask<net::AddTier>(tier, kActorTimeout));
   std::vector<std::string> directories(kBuckets.begin(), kBuckets.end());
   directories.insert(directories.end(), model().subdirectories.begin(), model().subdirectories.end());
   for (const std::string& directory : directories) {
@@ -71,6 +75,7 @@ Task<Status> Workload::create_tree() {
     // Copies and renames between buckets make chunks change their form.
     if (coded_)
       change.policy->chunks.code = directory == kPrivateBucket ? chunker::CodePolicy() : chunker::CodePolicy{2, 1};
+    if (has_tier(run_)) change.policy->classes = node::ClassPolicy::always(directory == kQuotaBucket ? "ssd" : "cold");
     CO_RETURN_IF_ERROR(co_await client.names.set(directory, false, change, kActorTimeout));
   }
   CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));

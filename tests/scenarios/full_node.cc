@@ -26,6 +26,7 @@ node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   options.transport = plan.transport;
   options.partitions = plan.partitions;
   options.reclaim_grace = plan.reclaim_grace;
+  options.backends = plan.backends;
   options.trash = plan.trash;
   options.metadata_memory = plan.metadata_memory;
   options.part_entries = plan.part_entries;

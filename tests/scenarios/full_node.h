@@ -55,6 +55,7 @@ struct ClusterPlan {
   std::set<std::size_t> raw_devices;                    // numbers of the machines whose chunks are on a raw device
   std::map<std::size_t, node::ProgramFormats> formats;  // of the machines that run another version
   EnvWrap wrap;
+  node::BackendPlugins backends;
   bool encrypted = false;
   std::uint16_t port = 7400;
   bool accept_old_data = false;

@@ -21,8 +21,8 @@ BYTES_PER_BYTE_MAX = 1.52
 class CodedCluster(Cluster):
     """Has the directory /coded, and remembers the files that store() puts there."""
 
-    def __init__(self, programs, code, machines, disks=1, flags=(), **options):
-        super().__init__(programs, machines, flags=("--partitions", "8", *flags), **options)
+    def __init__(self, programs, code, machines, disks=1, flags=(), partitions=8, **options):
+        super().__init__(programs, machines, flags=("--partitions", str(partitions), *flags), **options)
         self.code, self.files = code, {}
         if disks > 1:
             at = self.up.index("--nodes")

@@ -23,7 +23,7 @@ Task<Status> TierObjects::discard(ChunkId chunk, ChunkRecords::Versioned known) 
 Task<Result<TierObject>> TierObjects::upload(ChunkId chunk) {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await uploads_.acquire(1));
   CO_ASSIGN_OR_RETURN(auto known, co_await records_.read(chunk, kObjectRecordTimeout));
-  if (!known.record || known.record->unreferenced_since != 0) co_return Code::stale;
+  if (!known.record || known.record->unreferenced_since != 0 || !known.record->readable()) co_return Code::stale;
   TierObject object{.tier = known.record->storage_class};
   CO_ASSIGN_OR_RETURN(const auto store, co_await registry_.store(object.tier));
   CO_RETURN_IF_ERROR(store->health());

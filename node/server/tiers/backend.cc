@@ -108,7 +108,6 @@ Result<std::unique_ptr<Backend>> open_backend(Env& env, const std::string& url, 
     if (!location.ok() || location->url() != url) return Error(Code::invalid_argument, "the access is not for " + url);
     // Readers try another member, and the managers try again later.
     s3_client::ClientOptions options;
-    options.timeout = seconds(10);
     options.retry_for = seconds(3);
     ASSIGN_OR_RETURN(auto bucket, s3_client::Bucket::open(env, *location, options));
     backend = std::make_unique<S3Backend>(std::move(bucket));

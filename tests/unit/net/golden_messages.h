@@ -28,6 +28,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/repair.inc"
 #include "tests/unit/net/golden_messages/status.inc"
 #include "tests/unit/net/golden_messages/tenants.inc"
+#include "tests/unit/net/golden_messages/tiers.inc"
     ;
 // clang-format on
 
