@@ -96,6 +96,8 @@ Task<Status> Node::Parts::open() {
   serve_accounts();
   open_ledger();
   open_feed();
+  notifier = std::make_unique<Notifier>(dispatcher, files->service(), *feed, metadata->host(),
+                                        status->problems_of("webhooks"));
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
@@ -282,6 +284,7 @@ Task<void> Node::Parts::stop() {
   if (tenants) co_await tenants->stop();
   co_await extension.stop();
   if (history) co_await history->stop();
+  if (notifier) co_await notifier->stop();
   if (mount_reports) co_await mount_reports->stop();
   if (client_leases) client_leases->stop();
   if (ledger) co_await ledger->stop();

@@ -5,6 +5,7 @@
 #include "node/managers/ledger/ledger_service.h"
 #include "node/managers/maintenance/managers.h"
 #include "node/managers/mirror/mirror_manager.h"
+#include "node/managers/notifications/notifier.h"
 #include "node/managers/recovery/recovery.h"
 #include "node/managers/trash/retention.h"
 #include "node/node.h"
@@ -103,6 +104,7 @@ struct Node::Parts {
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<AccessService> accounts;
   std::unique_ptr<TenantScheduler> tenants;
+  std::unique_ptr<Notifier> notifier;
   std::unique_ptr<ClusterClock> clock;
   TaskGroup providing{env.loop()};
 };

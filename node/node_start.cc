@@ -56,6 +56,7 @@ Task<Status> Node::Parts::begin() {
       managers->events().add("clock", "the clock of the machine " + options.location.machine + " is " + error);
     }));
     managers->start();
+    notifier->start(membership->settings().partitions);
     retention->start();
     providing.spawn(journals->run());
     providing.spawn(mirrors->run());

@@ -15,6 +15,7 @@
 #include "net/messages/levels.h"
 #include "net/messages/members.h"
 #include "net/messages/mount_reports.h"
+#include "net/messages/notifications.h"
 #include "net/messages/old_disks.h"
 #include "net/messages/quotas.h"
 #include "net/messages/raft.h"
@@ -44,6 +45,7 @@
   VORTEX_REPAIR_MESSAGES(X)        \
   VORTEX_REMOVAL_MESSAGES(X)       \
   VORTEX_RECOVERY_MESSAGES(X)      \
+  VORTEX_NOTIFICATION_MESSAGES(X)  \
   VORTEX_QUOTAS_MESSAGES(X)        \
   VORTEX_TENANTS_MESSAGES(X)       \
   VORTEX_TIERS_MESSAGES(X)         \

@@ -1,7 +1,10 @@
 """mc, the client of MinIO."""
 
 import json
+import select
+import subprocess
 
+from cluster import until
 from commands import AWKWARD, LARGE, SMALL, TreeCommands, download
 from http_test import expect
 from real_clients import read
@@ -86,7 +89,6 @@ class McCommands(TreeCommands):
         self.run("cors", "set", self.top, self.local("cors", rules))
         self.expect_output("PUT", "cors", "get", self.top)
         self.run("cors", "remove", self.top)
-        self.expect_failure("is not supported", "watch", self.top)
 
     def check_public_buckets(self, _):
         self.ask("PUT", "object", body=SMALL)
@@ -103,6 +105,16 @@ class McCommands(TreeCommands):
         for mode, wanted in modes.items():
             found = tuple(self.s3.send(method, f"/{self.bucket}/{mode}/object", {}, {}, b"").status for method in ("GET", "PUT"))
             expect(found == wanted, f"reading and writing below a prefix with the mode {mode}: {found}")
+
+    def check_watch(self, _):
+        with subprocess.Popen([*self.command, "--json", "watch", self.top], env=self.environment, stdout=subprocess.PIPE) as watcher:
+            try:
+                # It does not tell when it has begun.
+                until("mc watch shows nothing", lambda: self.s3.ask("PUT", f"/{self.bucket}/{AWKWARD}") and select.select([watcher.stdout], [], [], 1)[0])
+                event = json.loads(watcher.stdout.readline())["events"]
+                expect(event["path"].endswith(AWKWARD) and event["type"] == "s3:ObjectCreated:Put", f"the event: {event}")
+            finally:
+                watcher.kill()
 
     def check_versions(self, _):
         self.run("version", "enable", self.top)

@@ -60,7 +60,7 @@ foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest form_parser form_policy http_message lifecycle_rules lock_settings object_checksum
-        encrypted_layout object_metadata object_parts object_path uri version_label website_rules xml)
+        encrypted_layout object_metadata object_parts object_path uri version_label notification_rules website_rules xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc ${CMAKE_SOURCE_DIR}/node/http/${name}.cc)
   target_sources(s3_fuzz PRIVATE ${source})
 endforeach()

@@ -12,6 +12,7 @@
 #include "node/gateway/s3/form_policy.h"
 #include "node/gateway/s3/lifecycle_rules.h"
 #include "node/gateway/s3/lock_settings.h"
+#include "node/gateway/s3/notification_rules.h"
 #include "node/gateway/s3/website_rules.h"
 #include "node/model/access/policy_document.h"
 #include "node/model/schema/escaped_name.h"
@@ -92,6 +93,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto lock = read_lock_configuration(text); lock.ok())
     CHECK(validate(*lock).ok() && *read_lock_configuration(lock_configuration_xml(*lock)) == *lock);
   if (const auto term = read_retention(text, 0); term.ok()) CHECK(validate(*term).ok());
+  if (const auto rules = read_notification_rules(text); rules.ok()) CHECK(!notification_xml(*rules).empty());
   (void)read_legal_hold(text).ok();
   CHECK(text.ends_with(split_lifecycle(text).xml));
   if (const auto label = parse_version_label(text)) CHECK(as_text(label->attribute().value) == text);

@@ -331,8 +331,8 @@ def checksums_and_habits_of_minio(s3):
     expect_refusal(s3.ask("POST", "/site/sum", upload, wrong, listed), "BadDigest", "a wrong checksum of the parts' checksums")
     composite = checksum("sha1", hashlib.sha1(b"x").digest())
     expect_status(s3.ask("POST", "/site/sum", upload, composite, listed), 200, "the right one, without the number of parts")
-    events = {"events": ["s3:ObjectRemoved:*", "s3:ObjectAccessed:*"]}
-    expect_refusal(s3.ask("GET", "/site", events), "NotImplemented", "notifications")
+    events = {"events": ["s3:ObjectRestore:*", "s3:ObjectAccessed:*"]}
+    expect_refusal(s3.ask("GET", "/site", events), "NotImplemented", "events that are not reported")
 
 
 def copied_parts(cluster, s3):

@@ -59,6 +59,7 @@ std::vector<cli::Command> commands() {
                              "For zsh, save the output as _vortex in a directory of fpath. Packages install both."));
   all.push_back(cli::declare("Other", "version", "", "show version and build information", show_version));
   all.push_back(recover_command());
+  std::ranges::move(webhook_commands(), std::back_inserter(all));
   all.push_back(importer::import_command());
   add_deep_check(all);
   return all;

@@ -25,6 +25,7 @@ std::vector<cli::Command> policy_apply_commands();
 cli::Command recover_command();
 cli::Command top_command();
 std::vector<cli::Command> transfer_commands();
+std::vector<cli::Command> webhook_commands();
 std::vector<cli::Command> trash_commands();
 cli::Command wal_inspect_command();
 

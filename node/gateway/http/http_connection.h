@@ -59,7 +59,8 @@ class HttpConnection {
   // Reads what is left of the request's body. False if the connection cannot be used for another request.
   Task<bool> finish();
   // After the current response the connection is closed.
-  void close_soon() { keep_alive_ = false; }
+  void close_soon() { keep_alive_ = false, closes_soon_ = true; }
+  bool closes_soon() const { return closes_soon_; }
   void close();
   const Connection& stream() const { return *stream_; }
   bool uses_tls() const { return uses_tls_; }
@@ -103,7 +104,7 @@ class HttpConnection {
   ByteView chunk_;               // decoded bytes in the buffer that were not read yet
   std::uint64_t body_left_ = 0;  // of a body that is not sent in chunks
   bool continued_ = false;       // the client does not wait for permission to send the body
-  bool keep_alive_ = true;
+  bool keep_alive_ = true, closes_soon_ = false;
   bool chunked_response_ = false;
   unsigned status_ = 0;
   const char* interface_ = "";

@@ -9,6 +9,7 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kUploadMemory = 1 * kGiB, kLargeDownloadsMax = 64, kTextMemory = 64 * kMiB;
+constexpr std::size_t kWatchersMax = 64;
 // Each one needs half a MiB.
 constexpr std::size_t kCompressionsMax = 64;
 constexpr Duration kAcquireTimeout = seconds(10);
@@ -23,7 +24,8 @@ TransferLimits::TransferLimits(Loop& loop)
     : uploads(loop, kUploadMemory),
       downloads(loop, kLargeDownloadsMax),
       compressions(loop, kCompressionsMax),
-      texts(loop, kTextMemory) {}
+      texts(loop, kTextMemory),
+      watchers(loop, kWatchersMax) {}
 
 KeyPermit::KeyPermit(SharedLimit& limit, const node::ClientParts& client, std::size_t units)
     : limit_(&limit), client_(share_holder(client)), units_(units) {

@@ -79,6 +79,7 @@ struct TransferLimits {
   SharedLimit downloads;   // large objects
   Semaphore compressions;  // responses; others are sent as they are
   SharedLimit texts;       // bytes, for bodies that are read as a whole
+  SharedLimit watchers;    // requests that wait for events
 };
 
 }  // namespace vnetfs::gateway

@@ -57,6 +57,7 @@ std::string action_of(const HttpRequest& request, Operation operation, bool obje
   constexpr std::pair<Operation, const char*> kActions[] = {{get_object, "GetObject"},
                                                             {list_objects, "ListBucket"},
                                                             {head_bucket, "ListBucket"},
+                                                            {listen_to_bucket, "ListBucketVersions"},
                                                             {create_bucket, "CreateBucket"},
                                                             {delete_bucket, "DeleteBucket"},
                                                             {list_uploads, "ListBucketMultipartUploads"},
@@ -88,7 +89,8 @@ Operation operation_for(const HttpRequest& request, const ObjectName& name) {
   if (version && !is_version_id(*version)) return invalid_version;
   if (names_setting(request)) return setting_operation(request.method);
   // With "events", clients of MinIO wait for notifications.
-  if (request.parameter("events")) return not_implemented;
+  if (request.parameter("events"))
+    return request.method == "GET" && !name.bucket.empty() && name.key.empty() ? listen_to_bucket : not_implemented;
   if (name.bucket.empty()) return request.method == "GET" ? list_buckets : not_allowed;
   return name.key.empty() ? bucket_operation(request) : object_operation(request);
 }

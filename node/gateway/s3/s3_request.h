@@ -67,6 +67,10 @@ std::string action_on_setting(const HttpRequest& request, bool object);
 Task<Reply> get_setting(S3Request& request);
 Task<Reply> put_setting(S3Request& request);
 Task<Reply> delete_setting(S3Request& request);
+// Events.
+Task<Reply> get_notifications(S3Request& request);
+Task<Reply> put_notifications(S3Request& request, ObjectFile bucket, std::string text);
+Task<Reply> listen_to_bucket(S3Request& request);
 // Operations on objects.
 Task<Reply> get_object(S3Request& request);  // also for HEAD
 Task<Reply> get_object_attributes(S3Request& request);

@@ -48,7 +48,7 @@ constexpr std::array<SettingName, 28> kSettings = {
      {"location", "BucketLocation", ""},
      {"logging"},
      {"metrics"},
-     {"notification"},
+     {"notification", "BucketNotification", ""},
      {"object-lock", "BucketObjectLockConfiguration", ""},
      {"ownershipControls", "", "", absent("OwnershipControlsNotFoundError")},
      {"policy", "BucketPolicy", "", absent("NoSuchBucketPolicy")},
@@ -208,6 +208,7 @@ PutSetting setter_for(std::string_view setting, bool object) {
   if (object) return setting == "legal-hold" ? put_legal_hold : nullptr;
   if (setting == "object-lock") return put_lock_configuration;
   if (setting == "encryption") return put_encryption;
+  if (setting == "notification") return put_notifications;
   if (setting == "cors") return put_cors;
   if (setting == "lifecycle") return put_lifecycle;
   if (setting == "versioning") return put_versioning;
@@ -285,6 +286,7 @@ Task<Reply> get_setting(S3Request& request) {
   const SettingName& setting = *setting_in(request.head);
   const bool object = !request.key.empty();
   if (object && setting.parameter == "attributes") co_return co_await get_object_attributes(request);
+  if (!object && setting.parameter == "notification") co_return co_await get_notifications(request);
   ObjectFile holder;
   Reply refused = co_await find_holder(request, holder);
   // A key with rights for a part of the bucket can use the objects there, and has to know whether they have versions.

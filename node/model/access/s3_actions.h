@@ -64,6 +64,8 @@ inline constexpr auto kS3Actions = std::to_array<S3Action>({
     {"PutBucketVersioning", false, "wm", "m"},
     {"PutBucketObjectLockConfiguration", false, "wm", "m"},
     {"PutLifecycleConfiguration", false, "a", "m"},
+    {"GetBucketNotification", false, "r", ""},
+    {"PutBucketNotification", false, "a", "m"},
     {"CreateBucket", false, "a", ""},
     {"PutBucketAcl", false, "a", ""},
     {"PutBucketPolicy", false, "a", ""},

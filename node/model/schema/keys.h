@@ -54,6 +54,9 @@ enum class RecordKind : std::uint8_t {
   cursor_key = 0xc4,
   mirrors = 0xc5,
   mirror_progress = 0xc6,  // + the hash of the target's path
+  // See notification_table.h. No client may read these either:
+  notifications = 0xd8,
+  delivery_cursor = 0xd9,  // + subscription id
   // Derived from the others (summary.h):
   policy_use = 0xe0,  // + copies and required copies; the partition key is zero
   journal_end = 0xe1,

@@ -1,0 +1,172 @@
+#include "node/managers/notifications/delivery.h"
+
+#include <algorithm>
+#include <array>
+
+#include "base/backoff.h"
+#include "base/bounded_tasks.h"
+#include "base/deadline.h"
+#include "base/hash.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+constexpr Duration kDeliveryTimeout = DeliveryParts::kTimeout;
+constexpr Duration kFeedPolledEvery = milliseconds(300), kIdleCursorSavedEvery = seconds(60);
+constexpr Duration kFirstDeliveryPause = milliseconds(100), kDeliveryPauseMax = seconds(15);
+constexpr Duration kFailureShownAfter = seconds(5);
+constexpr std::size_t kDeliveryLanes = 8;
+
+bool takes_path_from(const std::string& bucket, const FeedChange& change) {
+  auto leads_to_it = [&bucket](const std::string& path) {
+    return !path.empty() && (bucket + "/").starts_with(path + "/");
+  };
+  const bool replaces = change.kind == ChangeKind::removed || change.kind == ChangeKind::renamed;
+  return leads_to_it(change.from) || (replaces && leads_to_it(change.path));
+}
+
+}  // namespace
+
+Delivery::Delivery(const DeliveryParts& parts, Subscription subscription)
+    : parts_(parts), env_(parts.env), subscription_(std::move(subscription)), tasks_(env_.loop()) {
+  tasks_.spawn(run());
+}
+
+void Delivery::note_failure(const Error& error) {
+  if (!failure_) failing_since_ = env_.now();
+  failure_ = error;
+  parts_.failures.add();
+}
+
+std::optional<net::Problem> Delivery::problem() const {
+  if (!failure_ || env_.now() - failing_since_ < kFailureShownAfter) return std::nullopt;
+  return net::Problem{"the events of " + subscription_.bucket + " do not reach the webhook " + subscription_.webhook +
+                          ": " + std::string(failure_->message()),
+                      "repair the receiver, or correct the webhook with 'vortex webhook set'; the events wait for it"};
+}
+
+Task<Status> Delivery::read_settings() {
+  const dht::Key key = NotificationTable::key();
+  CO_ASSIGN_OR_RETURN(auto table, co_await read_stored<NotificationTable>(parts_.records, key, kDeliveryTimeout));
+  const Subscription* own = table.value.subscription(subscription_.id);
+  const net::Webhook* webhook = table.value.webhook(subscription_.webhook);
+  if (!own || !webhook) co_return Code::superseded;
+  subscription_.rules = own->rules;
+  if (webhook->url != webhook_.url || webhook->authorities != webhook_.authorities) {
+    CO_ASSIGN_OR_RETURN(http::Url url, http::Url::parse(webhook->url));
+    http::ClientOptions options;
+    if (!webhook->authorities.empty()) {
+      CO_ASSIGN_OR_RETURN(options.trusted, gateway::TlsCertificate::trust_pem(webhook->authorities));
+    }
+    client_.emplace(env_, std::move(url), std::move(options));
+  }
+  webhook_ = *webhook;
+  co_return Status();
+}
+
+Task<Status> Delivery::send(Lane& lane) {
+  http::Request request{{}, "POST", client_->server().target, {{"Content-Type", "application/json"}}};
+  request.sink = [](ByteView, std::uint64_t) { return Status(); };
+  request.text_max = 0;
+  // As with MinIO, a token may name its own scheme.
+  if (const std::string& token = webhook_.token; !token.empty())
+    request.headers.push_back({"Authorization", token.find(' ') == token.npos ? "Bearer " + token : token});
+  for (; !lane.empty(); lane.pop_front()) {
+    request.set_body(lane.front());
+    CO_ASSIGN_OR_RETURN(const auto response, co_await with_timeout(env_, kDeliveryTimeout, client_->send(request)));
+    if (response.status >= 300)
+      co_return Error(Code::failed, "it responds with status " + std::to_string(response.status));
+    parts_.delivered.add();
+    failure_.reset();
+  }
+  co_return Status();
+}
+
+// The rules are read after the changes, so a rule applies to every change that follows it.
+Task<Status> Delivery::deliver(std::vector<ObjectEvent> events) {
+  CO_RETURN_IF_ERROR(co_await read_settings());
+  std::array<Lane, kDeliveryLanes> lanes;
+  for (const ObjectEvent& event : events) {
+    const auto rule = std::ranges::find_if(subscription_.rules, [&](const auto& each) { return selects(each, event); });
+    if (rule != subscription_.rules.end())
+      lanes[xxh3(as_bytes(event.key)) % lanes.size()].push_back(
+          event_message(subscription_.bucket, *rule, event, EventKey::encoded));
+  }
+  for (Backoff backoff(env_, Instant::max(), kFirstDeliveryPause, kDeliveryPauseMax);;) {
+    BoundedTasks senders(env_.loop(), lanes.size());
+    for (Lane& lane : lanes) co_await senders.start(send(lane));
+    const Status sent = co_await senders.join();
+    if (sent.ok() || sent.is(Code::cancelled)) co_return sent;
+    if (!failure_) backoff.reset();
+    note_failure(sent.error());
+    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    CO_RETURN_IF_ERROR(co_await read_settings());
+  }
+}
+
+Task<Status> Delivery::end_subscription() {
+  const ChangeTable remove = [this](NotificationTable& table) {
+    std::erase_if(table.subscriptions, [this](const Subscription& each) { return each.id == subscription_.id; });
+    return Status();
+  };
+  CO_RETURN_IF_ERROR(co_await change_table(env_, parts_.records, remove, "", kDeliveryTimeout));
+  co_return Code::superseded;
+}
+
+Task<Result<FeedPage>> Delivery::skip_lost_events() {
+  CO_ASSIGN_OR_RETURN(FeedPage present, co_await parts_.read_feed(""));
+  const Result<Inode> bucket = co_await parts_.files.stat(subscription_.bucket);
+  if (bucket.ok() ? bucket->id != subscription_.directory : bucket.is(Code::not_found)) {
+    CO_RETURN_IF_ERROR(co_await end_subscription());
+  }
+  CO_RETURN_IF_ERROR(bucket);
+  const ChangeTable note = [this](NotificationTable& table) {
+    if (Subscription* own = table.subscription(subscription_.id)) own->lost_events = true;
+    return Status();
+  };
+  CO_RETURN_IF_ERROR(co_await change_table(env_, parts_.records, note, "", kDeliveryTimeout));
+  co_return present;
+}
+
+// `superseded` if the subscription has ended, or another node has moved its cursor.
+Task<Status> Delivery::follow_feed() {
+  const dht::Key key = DeliveryCursor::key(subscription_.id);
+  CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<DeliveryCursor>(parts_.records, key, kDeliveryTimeout));
+  for (Instant saved = env_.now(); stored.exists();) {
+    Result<FeedPage> page = co_await parts_.read_feed(stored.value.cursor);
+    bool saves = page.is(Code::expired) || env_.now() - saved > kIdleCursorSavedEvery;
+    if (page.is(Code::expired)) page = co_await skip_lost_events();
+    if (!page.ok()) co_return page.error();
+    const auto end = std::ranges::find_if(page->changes, std::bind_front(takes_path_from, subscription_.bucket));
+    const bool bucket_gone = end != page->changes.end();
+    page->changes.erase(end, page->changes.end());
+    for (EventReader reader(parts_.files, subscription_.bucket, std::move(page->changes));; saves = true) {
+      CO_ASSIGN_OR_RETURN(std::vector<ObjectEvent> events, co_await reader.next());
+      if (events.empty()) break;
+      CO_RETURN_IF_ERROR(co_await deliver(std::move(events)));
+    }
+    if (bucket_gone) co_return co_await end_subscription();
+    stored.value.cursor = std::move(page->cursor);
+    if (saves) {
+      dht::Batch batch;
+      batch.conditions.push_back({.key = key, .version = stored.version});
+      batch.writes.push_back({key, encode_record(stored.value)});
+      CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await parts_.records.commit(std::move(batch), kDeliveryTimeout));
+      stored.version = commit.done ? commit.versions.front() : 0;
+      saved = env_.now();
+    }
+    failure_.reset();
+    if (!page->more) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kFeedPolledEvery));
+  }
+  co_return Code::superseded;
+}
+
+Task<void> Delivery::run() {
+  for (Status slept; slept.ok(); slept = co_await sleep_for(env_, seconds(1))) {
+    const Status ended = co_await follow_feed();
+    if (!ended.is(Code::superseded) && !ended.is(Code::cancelled)) note_failure(ended.error());
+  }
+}
+
+}  // namespace vnetfs::node
