@@ -54,6 +54,7 @@ Task<Status> Workload::start(std::string host) {
   CO_RETURN_IF_ERROR(co_await start_auditing(run_, admin_));
   CO_RETURN_IF_ERROR(co_await feed_.start());
   CO_RETURN_IF_ERROR(co_await create_tree());
+  CO_RETURN_IF_ERROR(co_await events_.subscribe(admin_.client().session, host, kVersionedBucket));
   for (MountActor& actor : mounts_) CO_RETURN_IF_ERROR(co_await actor.mount().start());
   co_return Status();
 }
@@ -88,6 +89,7 @@ Task<Status> Workload::create_tree() {
 Task<void> Workload::stop() {
   programs_.clear();
   for (MountActor& actor : mounts_) co_await actor.mount().stop();
+  co_await events_.stop();
   co_await gateway_.stop();
   co_await tenants_.stop();
   for (LibraryActor& actor : limited_) co_await actor.client().session.stop();
@@ -301,6 +303,12 @@ Task<Status> Workload::read_everything() {
     if (parent_of(name.first) != "/") CO_RETURN_IF_ERROR(co_await checker_.read(s3_.front(), name.first));
   for (const NoncurrentVersion& version : model().versions)
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
+  for (const auto& name : names) {
+    if (!is_below(name.first, kVersionedBucket) || is_in_snapshot(name.first)) continue;
+    CO_ASSIGN_OR_RETURN(const node::Inode file, co_await admin_.client().names.stat(name.first, false, kActorTimeout));
+    if (file.type == node::FileType::regular)
+      CO_RETURN_IF_ERROR(co_await events_.expect_stored(name.first, std::to_string(file.size)));
+  }
   CO_RETURN_IF_ERROR(co_await tenants_.verify_all());
   CO_RETURN_IF_ERROR(co_await check_ledger(run_, admin_, model()));
   CO_RETURN_IF_ERROR(co_await feed_.verify(model()));

@@ -4,6 +4,7 @@
 
 #include <list>
 
+#include "tests/scenarios/event_receiver.h"
 #include "tests/scenarios/features_feed.h"
 #include "tests/scenarios/features_http.h"
 #include "tests/scenarios/features_open_file.h"
@@ -72,6 +73,7 @@ class Workload {
   std::list<LibraryActor> limited_;
   std::list<MountActor> mounts_;
   SimulatedGateway gateway_;
+  EventReceiver events_{env_};
   std::list<S3Actor> s3_;  // the first one has the administrator's key
   std::list<MultipartActor> multipart_;
   std::list<WebDavActor> webdav_;
