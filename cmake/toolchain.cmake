@@ -10,6 +10,7 @@ option(VORTEX_COVERAGE "count how often each line runs; needs clang" OFF)
 option(VORTEX_FUZZ "build the fuzz targets and nothing else; needs clang" OFF)
 option(VORTEX_QUICK_BUILD "optimize most of a release build less, so that it compiles faster" OFF)
 option(VORTEX_DIST "build static programs and the shared library, for scripts/release" OFF)
+option(VORTEX_GRPC "build vortex-grpc if its libraries are installed" ON)
 option(VORTEX_PCH "precompile cmake/precompiled.h" OFF)
 
 # A designated initializer names only the fields that differ from their defaults.

@@ -33,7 +33,7 @@ class CommandFailed(Exception):
 class Cluster:
     """A context manager: the cluster runs inside the with-block, and nothing is left behind."""
 
-    def __init__(self, programs, nodes, topology="all-to-all", transport="tls", flags=(), folder=None):
+    def __init__(self, programs, nodes, topology="all-to-all", transport="tls", flags=(), folder=None, grpc=False):
         self.vortex_program = os.path.join(programs, "vortex")
         if folder is None and os.access("/dev/shm", os.W_OK):
             folder = "/dev/shm"
@@ -41,7 +41,7 @@ class Cluster:
         self.data = os.path.join(self.base, "cluster")
         self.base_port = reserve_ports()
         self.up = ["dev", "up", "--data", self.data, "--nodes", str(nodes), "--base-port", str(self.base_port),
-                   "--topology", topology, "--transport", transport, "--", *flags]
+                   "--topology", topology, "--transport", transport, *(["--grpc"] if grpc else []), "--", *flags]
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith("VORTEX_")}
         self.environment["VORTEX_CONFIG"] = os.path.join(self.data, "client.json")
 

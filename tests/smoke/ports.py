@@ -5,8 +5,8 @@ import socket
 # Below the ports that the system gives to outgoing connections.
 FIRST, END = 17000, 18000
 BLOCK = 20
-# `vortex dev` serves HTTP this far above a node's port.
-HTTP_OFFSET = 1000
+# `vortex dev` serves HTTP and gRPC this far above a node's port.
+HTTP_OFFSET, GRPC_OFFSET = 1000, 2000
 
 _reservations = []
 
@@ -27,10 +27,10 @@ def _is_free(port):
 
 
 def reserve_ports():
-    """The first of BLOCK free ports. No other test gets them, or their HTTP ports, until this process ends."""
+    """The first of BLOCK free ports. No other test gets them, or their other ports, until this process ends."""
     for first in range(FIRST, END, BLOCK):
-        # Listening on one more port reserves the block, also while a node is down and its own port is free.
-        reservation = _listen(first + 2 * HTTP_OFFSET)
+        # Listening on its last gRPC port reserves the block, also while a node is down and its own port is free.
+        reservation = _listen(first + GRPC_OFFSET + BLOCK - 1)
         if reservation is None:
             continue
         if all(_is_free(port) and _is_free(port + HTTP_OFFSET) for port in range(first, first + BLOCK)):

@@ -25,7 +25,7 @@ using nlohmann::json;
 
 constexpr Duration kStartTimeout = seconds(60);
 constexpr Duration kStopTimeout = seconds(60);
-constexpr std::uint16_t kHttpPorts = 1000;  // between a node's port and that for HTTP
+constexpr std::uint16_t kHttpPorts = 1000, kGrpcPorts = 2000;  // from a node's own port
 // The token that the first node writes is valid for a little longer, and for some more nodes.
 constexpr Duration kFirstTokenUsedFor = std::chrono::minutes(50);
 constexpr std::size_t kFirstTokenNodes = 8;
@@ -64,13 +64,16 @@ class StateLock {
 
 std::string loopback(std::uint64_t port) { return "127.0.0.1:" + std::to_string(port); }
 
-}  // namespace
-
-std::string DevNode::http() const {
+std::string shifted(const std::string& address, std::uint16_t ports) {
   const auto listens = Address::parse(address);
   const std::uint16_t port = listens.ok() ? listens->port : 0;
-  return loopback(port > UINT16_MAX - kHttpPorts ? port - kHttpPorts : port + kHttpPorts);
+  return loopback(port > UINT16_MAX - ports ? port - ports : port + ports);
 }
+
+}  // namespace
+
+std::string DevNode::http() const { return shifted(address, kHttpPorts); }
+std::string DevNode::grpc() const { return shifted(address, kGrpcPorts); }
 
 std::string DevNode::machine() const {
   constexpr const char* kNames[] = {"alpha", "beta",  "gamma", "delta", "epsilon", "zeta",
@@ -129,6 +132,7 @@ Result<Cluster> Cluster::open(std::string directory) {
     cluster.options_.zones = state.at("zones").get<std::size_t>();
     cluster.options_.topology = state.at("topology").get<std::string>();
     cluster.options_.transport = state.at("transport").get<std::string>();
+    cluster.options_.grpc = state.value("grpc", false);
     cluster.options_.more = state.at("more").get<std::vector<std::string>>();
     for (const json& each : state.at("nodes")) {
       DevNode node{.index = each.at("index").get<std::size_t>()};
@@ -152,13 +156,9 @@ Status Cluster::save() const {
                      {"started", node.child.started},
                      {"address", node.address},
                      {"data", node.data}});
-  json state = {{"base_port", options_.base_port},
-                {"zones", options_.zones},
-                {"topology", options_.topology},
-                {"transport", options_.transport},
-                {"more", options_.more},
-                {"disks", options_.disks},
-                {"nodes", nodes}};
+  json state = {{"base_port", options_.base_port}, {"zones", options_.zones}, {"topology", options_.topology},
+                {"transport", options_.transport}, {"grpc", options_.grpc},   {"more", options_.more},
+                {"disks", options_.disks},         {"nodes", nodes}};
   return write_text(directory_ + kStateFile, state.dump(2));
 }
 
@@ -188,6 +188,7 @@ Status Cluster::launch(DevNode& node, const std::vector<std::string>& first_time
   std::vector<std::string> command = {program_directory() + "/vortex-node", "--listen", node.address};
   for (const DevDisk& disk : disks_of(node))
     command.insert(command.end(), {"--data", disk.data + ",mounted=no,name=" + disk.name});
+  if (options_.grpc) command.insert(command.end(), {"--grpc", node.grpc()});
   if (options_.disks > 0) command.insert(command.end(), {"--nodes-per-disk", "1"});
   const std::pair<std::string, std::string> defaults[] = {
       {"--topology", options_.topology}, {"--transport", options_.transport}, {"--http", node.http()},

@@ -21,6 +21,8 @@ struct DevNode {
 
   // Where the node serves HTTP: 1000 ports above its address, or below if that would exceed 65535.
   std::string http() const;
+  // The same for gRPC, with 2000 ports.
+  std::string grpc() const;
   // alpha, beta, ...
   std::string machine() const;
 };
@@ -36,6 +38,7 @@ struct ClusterOptions {
   std::uint16_t base_port = 7400;  // node I listens on base_port + I - 1
   std::string topology = "all-to-all";
   std::string transport = "tls";
+  bool grpc = false;
   std::vector<std::string> more;  // further options, passed to every node at every start
 };
 
@@ -47,6 +50,7 @@ class Cluster {
   static Result<Cluster> create(std::string directory, ClusterOptions options);
   // Fails with `not_found` if the directory contains no cluster.
   static Result<Cluster> open(std::string directory);
+  bool serves_grpc() const { return options_.grpc; }
 
   const std::vector<DevNode>& nodes() const { return nodes_; }
   std::vector<DevDisk> disks_of(const DevNode& node) const;

@@ -27,6 +27,7 @@
 #include "tools/console/console.h"
 #include "tools/vortex-node/credentials.h"
 #include "tools/vortex-node/disk_access.h"
+#include "tools/vortex-node/grpc_process.h"
 #include "tools/vortex-node/huge_pages.h"
 #include "tools/vortex-node/log_file.h"
 #include "tools/vortex-node/own_address.h"
@@ -237,6 +238,7 @@ Task<Result<std::unique_ptr<node::Node>>> start_with_any_token(Env& env, const n
 struct RunningNode {
   std::unique_ptr<node::Node> node;
   std::unique_ptr<gateway::Gateway> gateway;  // may be null
+  std::unique_ptr<GrpcProcess> grpc;          // may be null
   std::string ready;                          // the line that announces it, and any text for people
 };
 
@@ -252,11 +254,21 @@ Task<Result<RunningNode>> start_node(Env& env, const NodeSettings& settings, con
   if (created && settings.standalone)
     env.log().warn("node", "found no data, and created a new cluster", Field("directory", settings.node.data));
   leave_client_config(env.log(), settings, *running.node);
-  running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   running.ready = "ready id=" + running.node->id().hex() + " listen=" + running.node->address().to_string();
+  if (settings.grpc_socket >= 0) {
+    running.grpc = std::make_unique<GrpcProcess>(env, *running.node, settings, supervision ? supervision->nodes : 1);
+    Status serves = co_await running.grpc->start();
+    if (!serves.ok()) {
+      co_await running.node->stop();
+      co_return std::move(serves).error().with_context("cannot serve gRPC");
+    }
+    running.ready += " grpc=" + settings.grpc.to_string();
+  }
+  running.gateway = make_gateway(env, *running.node, settings, real, logs, supervision);
   if (running.gateway) {
     auto http = co_await running.gateway->start();
     if (!http.ok()) {
+      if (running.grpc) co_await running.grpc->stop();
       co_await running.node->stop();
       co_return std::move(http).error().with_context("cannot serve HTTP");
     }
@@ -306,6 +318,7 @@ Task<int> run_node(Env& env, NodeSettings settings, RealOptions real, LogFiles& 
   co_await watching.stop();
   TaskGroup second_signal(env.loop());
   second_signal.spawn(exit_on_second_signal(signals));
+  if (running.grpc) co_await running.grpc->stop();
   if (running.gateway) co_await running.gateway->stop();
   co_await running.node->stop();
   co_await second_signal.stop();

@@ -10,6 +10,7 @@
 #include "tools/vortex-node/device.h"
 #include "tools/vortex-node/disk_access.h"
 #include "tools/vortex-node/environment.h"
+#include "tools/vortex-node/grpc_process.h"
 #include "tools/vortex-node/node_process.h"
 #include "tools/vortex-node/peer_wait.h"
 #include "tools/vortex-node/setup.h"
@@ -25,6 +26,7 @@ Result<int> run_service(NodeSettings settings, const std::vector<std::string>& a
   RETURN_IF_ERROR(load_encryption_keys(settings));
   RETURN_IF_ERROR(load_peers_secret(settings.node.peers));
   RETURN_IF_ERROR(settings.oidc.load_files());
+  RETURN_IF_ERROR(listen_for_grpc(settings));
   LogFiles logs;
   RETURN_IF_ERROR(logs.open(settings.log_file, settings.http_access_log));
   if (settings.supervised) return run_supervisor(std::move(settings), arguments, logs, out, err);
@@ -55,6 +57,7 @@ Status check_formats(const std::string& directory, const node::NodeOptions& opti
 Status check_disks(NodeSettings& settings, std::ostream& err) {
   RETURN_IF_ERROR(load_encryption_keys(settings));
   RETURN_IF_ERROR(settings.oidc.load_files());
+  if (!settings.grpc.host.empty()) RETURN_IF_ERROR(find_grpc_program());
   const node::EncryptionOptions& encryption = settings.node.encryption;
   for (const DiskSetting& disk : settings.disks) {
     const auto facts = inspect_disk(disk, settings.state_dir_or_default(), encryption.keys);

@@ -65,6 +65,7 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
   settings.path("http-access-log", into.http_access_log, "FILE", "log HTTP requests to this file; reopened on SIGHUP");
   settings.duration("http-lifecycle-day", into.http_lifecycle_day, seconds(1), std::chrono::hours(24),
                     "for tests only: shorten the days of S3 lifecycle rules, so that objects are deleted early");
+  settings.address("grpc", into.grpc, "serve gRPC on this address, encrypted with --http-cert (default: not at all)");
   into.oidc.declare(settings);
   settings.path("config", into.config, "FILE", "JSON file with these settings; see vortex-config(5)");
   settings.text("log-file", into.log_file, "log to this file instead of stderr; reopened on SIGHUP");

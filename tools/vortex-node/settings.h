@@ -26,6 +26,8 @@ struct NodeSettings {
   std::string http_website_domain;
   std::string http_access_log;  // empty: none
   Duration http_lifecycle_day = std::chrono::hours(24);
+  Address grpc;          // empty: not served
+  int grpc_socket = -1;  // set by listen_for_grpc()
   console::OidcOptions oidc;
   KeySources key_sources;
   std::string config;

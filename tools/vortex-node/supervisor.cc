@@ -88,6 +88,7 @@ class Supervisor {
     const int status = shut_down();
     // Also frees the port if a node hangs in the kernel.
     if (http_) ::shutdown(http_->listener.socket, SHUT_RDWR);
+    if (settings_.grpc_socket >= 0) ::shutdown(settings_.grpc_socket, SHUT_RDWR);
     if (fatal_) err_ << "vortex-node: " << fatal_->text << std::endl;
     return fatal_ ? fatal_->status : status;
   }
@@ -251,6 +252,7 @@ class Supervisor {
                    "a new cluster, remove machine.json from the state directory and the disks");
     std::vector<int> keep = logs_.descriptors();
     if (http_) keep.push_back(http_->listener.socket);
+    if (settings_.grpc_socket >= 0) keep.push_back(settings_.grpc_socket);
     auto body = [&](ProcessChannel channel) {
       drop_disk_capabilities();
       restart_allocator_thread();

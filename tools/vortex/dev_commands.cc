@@ -58,6 +58,7 @@ void show(const Cluster& cluster, cli::Output& out) {
                        {"http", node.http()},
                        {"data", disk.data},
                        {"alive", alive}});
+      if (cluster.serves_grpc()) nodes.back()["grpc"] = node.grpc();
       table.row({std::to_string(index), name, zone.empty() ? "-" : zone, alive ? "alive" : "down", disk.address,
                  alive ? std::to_string(node.child.pid) : "-", disk.data});
     }
@@ -85,6 +86,7 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   options.base_port = static_cast<std::uint16_t>(port);
   options.topology = invocation.text("--topology").value_or(options.topology);
   options.transport = invocation.text("--transport").value_or(options.transport);
+  options.grpc = invocation.has("--grpc");
   options.more = invocation.passed_on;
   if (const auto key = invocation.text("--encryption-key")) {
     RETURN_IF_ERROR(read_key_files({*key}));
@@ -101,6 +103,7 @@ Status up(const cli::Invocation& invocation, cli::Output& out) {
   const std::string console = "http://" + cluster->nodes().front().http() + "/_/";
   out.put("console", console);
   out.text("\nconsole: " + console + " (sign in with " + cluster->root_key_file() + ")\n");
+  if (options.grpc) out.text("gRPC: " + cluster->nodes().front().grpc() + "\n");
   out.text("\nexport VORTEX_CONFIG=" + cluster->client_config() + "\n");
   return Status();
 }
@@ -169,6 +172,7 @@ std::vector<cli::Command> dev_commands() {
        {"--zones", "N", "assign the machines to this many zones in turn (default: none)"},
        {"--base-port", "PORT", "port of the first node; the others use the following ports (default: 7400)"},
        {"--encryption-key", "FILE", "encrypt the disks of all nodes with this key"},
+       {"--grpc", "", "also serve gRPC, 2000 ports above those of the nodes"},
        {"--topology", "all-to-all|ring", "nodes that exchange heartbeats (default: all-to-all)"},
        {"--transport", "tls|plain", "encrypt connections or not (default: tls)"}},
       "The nodes run in the background. To use the cluster, set VORTEX_CONFIG or --config to DIR/client.json. They "

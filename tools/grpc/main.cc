@@ -1,0 +1,73 @@
+// vortex-grpc: the process in which a node serves gRPC.
+#include <grpc/support/log.h>
+#include <signal.h>
+
+#include <iostream>
+
+#include "base/real/runner.h"
+#include "base/real/signals.h"
+#include "node/http/https_stream.h"
+#include "tools/grpc/server.h"
+
+// As in vortex-node.
+extern "C" const char* malloc_conf;
+const char* malloc_conf = "background_thread:true,narenas:2";
+
+namespace vnetfs::rpc {
+namespace {
+
+Result<node::SessionOptions> check_options(const Result<ServerOptions>& options, const std::string& node_version) {
+  if (node_version != VORTEX_VERSION || !options.ok())
+    return Error(Code::bad_config, "vortex-grpc has version " VORTEX_VERSION ", but the node has " + node_version);
+  if (!options->certificate.empty()) RETURN_IF_ERROR(gateway::TlsCertificate::load(options->certificate, options->key));
+  node::SessionOptions cluster;
+  ASSIGN_OR_RETURN(cluster.addresses.emplace_back(), Address::parse(options->node));
+  cluster.key.cluster = options->cluster;
+  if (options->plain) cluster.transport = net::Transport::plain;
+  return cluster;
+}
+
+Task<int> run(Env& env, std::string node_version) {
+  Signals signals(env.loop(), {SIGTERM});
+  Link link(env.loop(), kLinkDescriptor);
+  const auto options = co_await link.receive<ServerOptions>();
+  const auto cluster = check_options(options, node_version);
+  link.send(std::string(cluster.ok() ? "" : cluster.error().message()));
+  if (!cluster.ok()) co_return 2;
+
+  ParentNode parent(env, link);
+  gateway::KeyClients keys(env, std::bind_front(&ParentNode::find_key, &parent), *cluster);
+  Connections connections(env);
+  Dispatcher dispatcher(env, parent, keys, connections);
+  Server server(env, *options, dispatcher);
+  TaskGroup background(env.loop()), accepting(env.loop());
+  background.spawn(parent.receive_answers());
+  background.spawn(parent.report_and_probe());
+  background.spawn(keys.disconnect_unused(options->servers));
+  background.spawn(connections.watch());
+  accepting.spawn(connections.accept(kListenerDescriptor, std::bind_front(&Server::add_connection, &server)));
+  (void)co_await signals.next();
+  co_await accepting.stop();
+  co_await server.stop();
+  co_await background.stop();
+  co_await keys.stop();
+  co_return 0;
+}
+
+}  // namespace
+}  // namespace vnetfs::rpc
+
+int main(int argc, char** argv) {
+  if (argc != 3 || std::string_view(argv[1]) != "--node-version") {
+    std::cerr << "vortex-grpc " VORTEX_VERSION " is not started by hand; use 'vortex-node --grpc HOST:PORT'\n";
+    return 2;
+  }
+  ::signal(SIGHUP, SIG_IGN);
+  // Any client could fill the log with the libraries' complaints about it.
+  if (!std::getenv("GRPC_VERBOSITY")) gpr_set_log_function([](gpr_log_func_args*) {});
+  google::protobuf::SetLogHandler(nullptr);
+  vnetfs::RealOptions real;
+  real.log_level = vnetfs::LogLevel::error;
+  vnetfs::Runner runner(real);
+  return runner.run_without_signals(vnetfs::rpc::run(runner.env(), argv[2]));
+}

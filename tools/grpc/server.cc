@@ -1,0 +1,89 @@
+#include "tools/grpc/server.h"
+
+#include <grpcpp/resource_quota.h>
+#include <grpcpp/security/server_credentials.h>
+
+namespace vnetfs::rpc {
+
+namespace {
+
+// For what clients have sent and no handler has read. Beyond it, the library ends calls.
+constexpr std::size_t kTransportMemory = 512 * kMiB;
+constexpr auto kStopTimeout = std::chrono::seconds(5);
+constexpr unsigned kCertificateCheckSeconds = 5;
+constexpr int kCallsAcceptedAtOnce = 16;
+
+constexpr std::pair<const char*, int> kTransportSettings[] = {
+    {GRPC_ARG_MAX_CONCURRENT_STREAMS, 512},
+    {GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 20'000},
+    {GRPC_ARG_MAX_CONNECTION_IDLE_MS, 60'000},
+    // Releases the locks of a client that has vanished.
+    {GRPC_ARG_KEEPALIVE_TIME_MS, 10'000},
+    {GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 20'000},
+    {GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0},
+    // Lets clients notice a node that has.
+    {GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 5'000},
+};
+
+std::shared_ptr<grpc::ServerCredentials> credentials_for(const ServerOptions& options) {
+  if (options.certificate.empty()) return grpc::InsecureServerCredentials();
+  grpc::experimental::TlsServerCredentialsOptions tls(
+      std::make_shared<grpc::experimental::FileWatcherCertificateProvider>(options.key, options.certificate,
+                                                                           kCertificateCheckSeconds));
+  tls.watch_identity_key_cert_pairs();
+  return grpc::experimental::TlsServerCredentials(tls);
+}
+
+}  // namespace
+
+Server::Server(Env& env, const ServerOptions& options, Dispatcher& dispatcher)
+    : env_(env), dispatcher_(dispatcher), calls_(env.loop()) {
+  grpc::ServerBuilder builder;
+  for (const auto& [name, value] : kTransportSettings) builder.AddChannelArgument(name, value);
+  builder.SetMaxReceiveMessageSize(kMessageDataMax + 64 * kKiB);
+  builder.SetResourceQuota(grpc::ResourceQuota().Resize(kTransportMemory));
+  // The library would decompress a message before it checks the size.
+  builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_GZIP, false);
+  builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_DEFLATE, false);
+  builder.RegisterAsyncGenericService(&service_);
+  queue_ = builder.AddCompletionQueue();
+  acceptor_ = builder.experimental().AddExternalConnectionAcceptor(
+      grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials_for(options));
+  server_ = builder.BuildAndStart();
+  CHECK(server_ != nullptr);
+  poller_ = std::jthread([this] { poll(); });
+  for (int i = 0; i < kCallsAcceptedAtOnce; ++i) calls_.spawn(accept_calls());
+}
+
+void Server::add_connection(int socket) {
+  grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
+  connection.listener_fd = kListenerDescriptor;
+  connection.fd = socket;
+  acceptor_->HandleNewConnection(&connection);
+}
+
+void Server::poll() {
+  void* tag = nullptr;
+  bool ok = false;
+  while (queue_->Next(&tag, &ok))
+    asio::post(env_.loop().context(), [tag, ok] { static_cast<Completion*>(tag)->complete(ok); });
+}
+
+Task<void> Server::accept_calls() {
+  while (true) {
+    auto call = std::make_unique<Call>(env_);
+    const bool accepted = co_await call->accept(service_, *queue_);
+    if (!accepted) co_return;
+    calls_.spawn(dispatcher_.serve(std::move(call)));
+  }
+}
+
+Task<void> Server::stop() {
+  // Shutdown() blocks until the loop has ended all calls.
+  std::jthread stopping([this] { server_->Shutdown(std::chrono::system_clock::now() + kStopTimeout); });
+  co_await calls_.join();
+  stopping.join();
+  queue_->Shutdown();
+}
+
+}  // namespace vnetfs::rpc

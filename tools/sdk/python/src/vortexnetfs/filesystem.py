@@ -1,0 +1,105 @@
+"""vortex:// for fsspec, and so for pandas, Dask and PyArrow."""
+
+import datetime
+
+from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
+from fsspec.utils import stringify_path
+
+from . import messages
+from .client import Client
+from .errors import NotDirectory, NotFound, make_error
+
+TYPES = {messages.FILE_TYPE_REGULAR: "file", messages.FILE_TYPE_DIRECTORY: "directory",
+         messages.FILE_TYPE_SYMLINK: "link"}
+
+
+def describe(path, info):
+    return {"name": path, "size": info.size, "type": TYPES.get(info.type, "other"), "mode": info.mode,
+            "mtime": info.modified.ToNanoseconds() / 1e9, "version": info.version, "etag": info.etag}
+
+
+class VortexFileSystem(AbstractFileSystem):
+    """Takes the arguments of Client. vortex://photos/moon.jpg is the file /photos/moon.jpg."""
+
+    protocol = "vortex"
+    root_marker = "/"
+
+    def __init__(self, addresses, key, plaintext=False, root_certificates=None, timeout=30, **options):
+        super().__init__(**options)
+        self.client = Client(addresses, key, plaintext=plaintext, root_certificates=root_certificates, timeout=timeout)
+
+    @classmethod
+    def _strip_protocol(cls, path):
+        if isinstance(path, list):
+            return [cls._strip_protocol(each) for each in path]
+        return "/" + stringify_path(path).removeprefix("vortex://").strip("/")
+
+    def info(self, path, **_):
+        path = self._strip_protocol(path)
+        return describe(path, self.client.stat(path))
+
+    def exists(self, path, **_):
+        """The inherited method would take a cluster that is down for a missing file."""
+        try:
+            return bool(self.info(path))
+        except (NotFound, NotDirectory):
+            return False
+
+    def modified(self, path):
+        return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.timezone.utc)
+
+    def ls(self, path, detail=True, **_):
+        path = self._strip_protocol(path)
+        try:
+            entries = [describe(f"{path.rstrip('/')}/{each.name}", each.info) for each in self.client.list(path)]
+        except NotDirectory:
+            entries = [self.info(path)]
+        return entries if detail else [entry["name"] for entry in entries]
+
+    def mkdir(self, path, create_parents=True, **_):
+        if create_parents:
+            self.client.make_directory(self._parent(path), parents=True)
+        self.client.make_directory(self._strip_protocol(path))
+
+    def makedirs(self, path, exist_ok=False):
+        if exist_ok:
+            self.client.make_directory(self._strip_protocol(path), parents=True)
+        else:
+            self.mkdir(path)
+
+    def rmdir(self, path):
+        self.client.remove_directory(self._strip_protocol(path))
+
+    def rm_file(self, path):
+        self.client.remove(self._strip_protocol(path))
+
+    def rm(self, path, recursive=False, maxdepth=None):
+        if maxdepth is not None:
+            raise ValueError("maxdepth is not supported for removing")
+        for each in reversed(self.expand_path(path)):
+            (self.client.remove_tree if recursive else self.client.remove)(each)
+
+    def mv(self, path1, path2, **_):
+        """Renames a file or directory atomically."""
+        self.client.rename(self._strip_protocol(path1), self._strip_protocol(path2))
+
+    def cp_file(self, path1, path2, **_):
+        if self.isdir(path1):
+            self.makedirs(path2, exist_ok=True)
+        else:
+            self.client.copy(self._strip_protocol(path1), self._strip_protocol(path2))
+
+    def _open(self, path, mode="rb", block_size=None, autocommit=True, cache_options=None, **options):
+        if not autocommit and mode != "rb":
+            raise NotImplementedError("transactions are not supported: write to a directory, and rename it")
+        if mode != "rb":
+            return self.client.open(path, mode)
+        file = RangeFile(self, path, mode, block_size, cache_options=cache_options, **options)
+        if file.details["type"] == "directory":
+            raise make_error("is_directory", "is a directory", path)
+        return file
+
+
+class RangeFile(AbstractBufferedFile):
+    def _fetch_range(self, start, end):
+        return self.fs.client.fetch(self.path, start, max(end - start, 0), if_etag=self.details["etag"])
