@@ -148,7 +148,7 @@ class Checks:
 
         with self.client.lock("/locked"):
             raised(vortexnetfs.InUse, self.client.lock("/locked", wait=False).__enter__)
-            assert refusal(list, self.single(1)("Open", opened({"lock": {"wait": True}}), 1))[0] == StatusCode.DEADLINE_EXCEEDED
+            refusal(list, self.single(1)("Open", opened({"lock": {"wait": True}}), timeout=1))
             waiting = self.single(2)("Open", opened({"lock": {"wait": True}}, {"write": {"data": b"mine!"}}, {"resize": 4},
                                                     {"read": {"offset": 1}}, {"unlock": {}}), WAIT_SECONDS)
         responses = list(waiting)

@@ -1,0 +1,8 @@
+module vortexnetfs.example/vortex
+
+go 1.19
+
+require (
+	google.golang.org/grpc v1.83.2
+	google.golang.org/protobuf v1.36.11
+)
