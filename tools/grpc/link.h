@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 
 #include <cerrno>
-#include <variant>
+#include <vector>
 
 #include "base/codec.h"
 #include "base/id.h"
@@ -25,10 +25,18 @@ struct ServerOptions {
   VORTEX_FIELDS(node, cluster, plain, certificate, key, servers)
 };
 
+// Of the calls that have ended since the last question.
+struct CallCounts {
+  std::string method, result;
+  std::uint64_t calls = 0, received = 0, sent = 0;
+  VORTEX_FIELDS(method, result, calls, received, sent)
+};
+
 struct Question {
   std::uint64_t number = 0;
   std::string key;  // the id of an access key; empty: whether the node can read the metadata
-  VORTEX_FIELDS(number, key)
+  std::vector<CallCounts> counts;
+  VORTEX_FIELDS(number, key, counts)
 };
 
 struct Answer {
@@ -39,15 +47,6 @@ struct Answer {
   std::string tenant;
   VORTEX_FIELDS(number, code, secret, administrator, tenant)
 };
-
-// Of the calls that have ended since the last report.
-struct CallCounts {
-  std::string method, result;
-  std::uint64_t calls = 0, received = 0, sent = 0;
-  VORTEX_FIELDS(method, result, calls, received, sent)
-};
-
-using ToNode = std::variant<Question, std::vector<CallCounts>>;
 
 class Link {
  public:

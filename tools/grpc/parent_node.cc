@@ -36,7 +36,6 @@ Task<void> ParentNode::receive_answers() {
 
 Task<void> ParentNode::report_and_probe() {
   for (Status slept; slept.ok();) {
-    if (!counts_.empty()) link_.send(ToNode(std::exchange(counts_, {})));
     const auto answer = co_await ask(std::string());
     ready_ = answer.ok();
     slept = co_await sleep_for(env_, kProbeEvery);
@@ -47,7 +46,7 @@ Task<Result<Answer>> ParentNode::ask(std::string key) {
   const std::uint64_t number = ++last_question_;
   PendingResult<Answer> pending(env_.loop());
   waiting_[number] = &pending;
-  link_.send(ToNode(Question{number, std::move(key)}));
+  link_.send(Question{number, std::move(key), std::exchange(counts_, {})});
   auto answer = co_await with_timeout(env_, kAnswerTimeout, pending.wait());
   waiting_.erase(number);
   if (answer.ok() && answer->code != 0) co_return code_from_number(answer->code);

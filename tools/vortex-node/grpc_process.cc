@@ -150,13 +150,10 @@ Task<void> GrpcProcess::supervise() {
 Task<void> GrpcProcess::serve_link() {
   TaskGroup answering(env_.loop());
   while (true) {
-    const auto packet = co_await link_->receive<rpc::ToNode>();
-    if (!packet.ok()) break;
-    if (const auto* question = std::get_if<rpc::Question>(&*packet)) {
-      answering.spawn(answer(*question));
-    } else {
-      for (const rpc::CallCounts& counts : std::get<std::vector<rpc::CallCounts>>(*packet)) count(counts);
-    }
+    const auto question = co_await link_->receive<rpc::Question>();
+    if (!question.ok()) break;
+    for (const rpc::CallCounts& counts : question->counts) count(counts);
+    answering.spawn(answer(*question));
   }
   co_await answering.stop();
 }
