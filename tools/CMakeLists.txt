@@ -43,7 +43,7 @@ add_dependencies(vortex vortex-preload)
 
 # The console. The files of its page become a library of their own, which compiles in a moment.
 file(GLOB_RECURSE page_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/web/*)
-add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/embed.cmake
+add_custom_command(OUTPUT console_assets.cc DEPENDS ${page_files} console/openapi.json console/embed.cmake
   COMMAND ${CMAKE_COMMAND} -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/console/web -DOUTPUT=console_assets.cc
           -P ${CMAKE_CURRENT_SOURCE_DIR}/console/embed.cmake)
 add_library(vortex_console_assets STATIC console_assets.cc)

@@ -43,7 +43,8 @@ HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCac
       website_domain_(std::move(website_domain)),
       limits_(env.loop()),
       s3_(env, metrics, keys, limits_, buckets, domain_),
-      rest_(keys, limits_, std::move(find)) {}
+      rest_(keys, limits_, std::move(find), std::bind_front(&BucketCache::versioning, &buckets)),
+      webhdfs_(keys, limits_, buckets) {}
 
 Task<void> HttpService::serve(HttpConnection& http) {
   const HttpRequest& request = http.request();
@@ -57,6 +58,7 @@ Task<void> HttpService::serve(HttpConnection& http) {
   if (!in_host && page) co_return co_await serve_node_page(http, *page);
   if (!in_host && pages_ && request.path == "/_" && (request.method == "GET" || request.method == "HEAD"))
     co_return co_await redirect_to_console(http);
+  if (!in_host && webhdfs::is_request(request) && !is_signed(request)) co_return co_await webhdfs_.serve(http);
   const ObjectName name = object_in(request, domain_);
   const bool no_password = request.header("authorization").empty();
   // Clients of S3 expect its errors, and not to be asked for a password.

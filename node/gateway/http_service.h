@@ -1,4 +1,4 @@
-// Passes each request to S3, to the files for people and scripts, or to the node's own pages below /_/.
+// Passes each request to S3, to WebHDFS, to the files for people and scripts, or to the node's own pages below /_/.
 #pragma once
 
 #include "base/metrics.h"
@@ -6,6 +6,7 @@
 #include "node/gateway/rest_service.h"
 #include "node/gateway/s3/bucket_cache.h"
 #include "node/gateway/s3/s3_service.h"
+#include "node/gateway/webhdfs/webhdfs_service.h"
 
 namespace vnetfs::gateway {
 
@@ -36,6 +37,7 @@ class HttpService {
   TransferLimits limits_;
   S3Service s3_;
   RestService rest_;
+  webhdfs::Service webhdfs_;
   std::unique_ptr<NodePages> pages_;  // may be null
 };
 

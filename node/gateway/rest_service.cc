@@ -6,6 +6,7 @@
 
 #include "node/client/remote/client_parts.h"
 #include "node/client/remote/directory_cursor.h"
+#include "node/gateway/http/authentication.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
 #include "node/gateway/http/xml.h"
@@ -16,7 +17,6 @@
 #include "node/gateway/objects/object_writer.h"
 #include "node/gateway/webdav/webdav.h"
 #include "node/http/uri.h"
-#include "node/model/access/access_key.h"
 #include "node/model/access/rights.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
@@ -24,33 +24,6 @@
 namespace vnetfs::gateway {
 
 namespace {
-
-struct Credentials {
-  std::string id;
-  std::string password;               // the secret for S3, or the password of a user
-  std::optional<net::Secret> secret;  // or that of the access key itself
-};
-
-std::optional<Credentials> credentials_in(const HttpRequest& request) {
-  constexpr std::string_view kBasic = "Basic ", kBearer = "Bearer ";
-  const std::string_view header = request.header("authorization");
-  Credentials credentials;
-  if (header.starts_with(kBearer)) {
-    credentials.password = std::string(header.substr(kBearer.size()));
-  } else if (header.starts_with(kBasic)) {
-    const auto decoded = from_base64(header.substr(kBasic.size()));
-    if (!decoded) return std::nullopt;
-    std::string_view text = as_text(*decoded);
-    credentials.id = take_until(text, ':');
-    credentials.password = text;
-  }
-  if (auto key = node::AccessKeyText::parse(credentials.password); key.ok()) {
-    credentials.id = key->id();
-    credentials.secret = key->secret;
-  }
-  if (credentials.id.empty()) return std::nullopt;
-  return credentials;
-}
 
 // The path in its only spelling. A slash at the end stays: it names a directory.
 Result<std::string> plain_path(const std::string& text) {
@@ -65,13 +38,8 @@ Reply ask_for_credentials() {
   return reply;
 }
 
-bool has_conditions(const HttpRequest& request) {
-  return !request.header("if-match").empty() || !request.header("if-none-match").empty() ||
-         !request.header("if-unmodified-since").empty();
-}
-
-// Reads these headers. What they say about an existing file becomes a condition on its version. Returns an error if a
-// condition does not hold already.
+// Reads the headers with conditions. What they say about an existing file becomes a condition on its version. Returns
+// an error if a condition does not hold already.
 Task<Reply> read_store_conditions(const HttpRequest& request, node::ClientParts& client, std::string path,
                                   node::Precondition& into) {
   const std::string_view match = request.header("if-match"), none_match = request.header("if-none-match");
@@ -88,7 +56,8 @@ Task<Reply> read_store_conditions(const HttpRequest& request, node::ClientParts&
   co_return Reply();
 }
 
-Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, DavGuard& guard, std::string path) {
+Task<Reply> remove_path(const HttpRequest& request, VersionedTree& tree, DavGuard& guard, std::string path) {
+  node::ClientParts& client = tree.client();
   if (path == "/") co_return refuse(s3::kMethodNotAllowed);
   CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::name));
   if (path.ends_with('/')) {
@@ -97,12 +66,12 @@ Task<Reply> remove_path(const HttpRequest& request, node::ClientParts& client, D
       CO_ASSIGN_OR_EXPLAIN(auto directory, co_await client.names.stat(path, true, client.timeout), s3::kNoSuchKey);
       if (!conditions_hold(request, directory)) co_return refuse(s3::kPreconditionFailed);
     }
-    CO_EXPLAIN_IF_ERROR(co_await client.names.remove_tree(std::move(path), client.timeout), s3::kNoSuchKey);
+    CO_EXPLAIN_IF_ERROR(co_await tree.remove_directory(std::move(path), true), s3::kNoSuchKey);
     co_return Reply(204);
   }
   node::Precondition only_if;
   CO_RETURN_IF_REFUSED(co_await read_store_conditions(request, client, path, only_if));
-  Status removed = co_await remove_file(client, std::move(path), std::move(only_if));
+  Status removed = co_await tree.remove(std::move(path), std::move(only_if));
   if (removed.is(Code::is_directory))
     co_return refuse(s3::kInvalidRequest, "this is a directory: add a slash to remove it with all its contents");
   if (!removed.ok()) co_return explain(removed.error(), s3::kNoSuchKey);
@@ -131,20 +100,21 @@ std::string html_row(const node::ListedInode& named) {
          node::time_text(named.inode.attributes.modified) + "</td></tr>\n";
 }
 
-std::string json_row(const std::string& directory, const node::ListedInode& named) {
+std::string json_row(const std::string& path, const node::Inode& inode) {
   // JSON cannot contain names that are not UTF-8 as they are.
-  return node::file_json(directory + named.name, named.inode)
-      .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return node::file_json(path, inode).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 // Sends a page for browsers, or JSON if the client accepts that but not HTML. `path` ends with a slash.
-Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std::string path) {
+Task<Reply> send_directory(HttpConnection& http, VersionedTree& tree, std::string path) {
+  node::ClientParts& client = tree.client();
   const std::string_view accepted = http.request().header("accept");
   const bool json = accepted.find("application/json") != std::string_view::npos &&
                     accepted.find("text/html") == std::string_view::npos;
   node::DirectoryCursor cursor(client.names, path, client.timeout);
-  auto page = co_await cursor.next();
+  auto page = co_await tree.next_page(cursor, path);
   if (!page.ok()) co_return explain(page.error(), s3::kNoSuchKey);
+  if (page->empty()) CO_EXPLAIN_IF_ERROR(co_await tree.stat(path, true), s3::kNoSuchKey);
   HttpResponse response;
   response.add("Content-Type", json ? "application/json" : "text/html; charset=utf-8");
   // In a sandbox, the page could not start downloads.
@@ -159,7 +129,7 @@ Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std:
   const char* separator = "";
   while (sent.ok()) {
     for (const auto& named : *page) {
-      text.append(json ? separator : "").append(json ? json_row(path, named) : html_row(named));
+      text.append(json ? separator : "").append(json ? json_row(path + named.name, named.inode) : html_row(named));
       separator = ",\n";
     }
     const bool more = cursor.more();
@@ -167,7 +137,7 @@ Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std:
     sent = co_await http.write(as_bytes(text));
     if (!sent.ok() || !more) break;
     text.clear();
-    page = co_await cursor.next();
+    page = co_await tree.next_page(cursor, path);
     // The client notices that the end is missing.
     if (!page.ok()) sent = page.error();
   }
@@ -176,12 +146,65 @@ Task<Reply> send_directory(HttpConnection& http, node::ClientParts& client, std:
   co_return already_sent();
 }
 
+Task<Reply> send_attributes(VersionedTree& tree, std::string path) {
+  CO_ASSIGN_OR_EXPLAIN(const node::Inode inode, co_await tree.stat(path, false), s3::kNoSuchKey);
+  Reply reply;
+  reply.head.add("Content-Type", "application/json");
+  reply.body = json_row(path, inode) + "\n";
+  co_return reply;
+}
+
+// `action`: append, offset or size, with its value.
+Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, std::string path,
+                          HttpField action) {
+  const bool appends = action.name == "append";
+  const auto number = parse_number(action.value);
+  if (appends && !action.value.empty() && action.value != "true")
+    co_return refuse(s3::kInvalidRequest, "append must be true or left out");
+  if (!appends && (!number || *number > chunker::kFileSizeMax))
+    co_return refuse(s3::kInvalidRequest, action.name + " must be a number of bytes, up to the maximum file size");
+  ObjectBody body(http);
+  node::StoreOptions options = object_options(tree.client(), body.size());
+  CO_RETURN_IF_REFUSED(co_await read_store_conditions(http.request(), tree.client(), path, options.change.only_if));
+  ObjectWriter writer(tree.client(), limits.uploads, nullptr);
+  writer.use_tree(tree);
+  const node::EditRequest resizing{.size = number};
+  auto change = action.name == "size" ? tree.edit(path, resizing, options.change)
+                                      : writer.write(path, number.value_or(node::Storer::kAtEnd), body, options);
+  const auto changed = co_await std::move(change);
+  if (body.refused()) co_return refuse(*body.refused());
+  if (!changed.ok()) co_return explain(changed.error(), s3::kNoSuchKey);
+  Reply reply(204);
+  reply.head.add("ETag", "\"" + etag_of(*changed) + "\"");
+  reply.head.add("X-Vortex-Size", std::to_string(changed->size));
+  co_return reply;
+}
+
+// Not POST, which any web page can make a browser send with the credentials that it remembers.
+Task<Reply> patch_path(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, DavGuard& guard,
+                       std::string path) {
+  const HttpRequest& request = http.request();
+  const HttpField action = request.query.size() == 1 ? request.query.front() : HttpField();
+  const bool writes = action.name == "append" || action.name == "offset", moves = action.name == "move-to";
+  if (!writes && !moves && action.name != "copy-to" && action.name != "size")
+    co_return refuse(s3::kInvalidRequest,
+                     "PATCH needs exactly one parameter: append, offset, size, move-to or copy-to");
+  if (!writes && request.length != 0) co_return refuse(s3::kInvalidRequest, action.name + " takes no body");
+  if (moves || action.name == "copy-to")
+    co_return co_await move_or_copy(request, tree, guard, path, action.value, moves);
+  CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::content));
+  co_return co_await edit_in_place(http, tree, limits, std::move(path), action);
+}
+
 }  // namespace
 
-Task<Reply> RestService::get(HttpConnection& http, node::ClientParts& client, std::string path) {
+Task<Reply> RestService::get(HttpConnection& http, VersionedTree& tree, std::string path) {
+  node::ClientParts& client = tree.client();
+  if (http.request().parameter("stat") && http.request().parameter_text("stat") != "false")
+    co_return co_await send_attributes(tree, std::move(path));
   auto file = co_await client.files.open(path, client.timeout);
   const bool directory = file.is(Code::is_directory) || (file.ok() && file->inode.type == node::FileType::directory);
-  if (directory && path.ends_with('/')) co_return co_await send_directory(http, client, std::move(path));
+  if (directory && path.ends_with('/')) co_return co_await send_directory(http, tree, std::move(path));
   if (directory) {
     Reply reply(301);
     reply.head.add("Location", uri_encode(path, Slashes::keep) + "/");
@@ -196,10 +219,11 @@ Task<Reply> RestService::get(HttpConnection& http, node::ClientParts& client, st
   co_return co_await send_file(http, client, limits_, std::move(*file), std::move(response), options);
 }
 
-Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
+Task<Reply> RestService::put(HttpConnection& http, VersionedTree& tree, DavGuard& guard, std::string path) {
+  node::ClientParts& client = tree.client();
   // A client that resumes an upload would replace the file with its end.
   if (!http.request().header("content-range").empty())
-    co_return refuse(s3::kInvalidRequest, "a file can only be stored as a whole, without Content-Range");
+    co_return refuse(s3::kInvalidRequest, "a file can only be stored as a whole, without Content-Range; use PATCH");
   if (http.request().has_header_with("x-amz-server-side-encryption"))
     co_return refuse(s3::kInvalidRequest, "server-side encryption requires a request with a signature of S3");
   CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::content));
@@ -210,6 +234,7 @@ Task<Reply> RestService::put(HttpConnection& http, node::ClientParts& client, Da
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   options.attributes.xattrs = std::move(*metadata);
   ObjectWriter writer(client, limits_.uploads, [&body] { return body.labels(); });
+  writer.use_tree(tree);
   writer.keep_attributes(guard.preserved_attributes(path));
   auto stored = co_await writer.store(std::move(path), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());
@@ -225,27 +250,12 @@ Task<Reply> RestService::store_body(HttpConnection& http, node::ClientParts& cli
   const auto plain = plain_path(path);
   if (!plain.ok()) co_return refuse(s3::kInvalidRequest, plain.error());
   DavGuard guard(client, find_, key.rights, IfHeader());
-  co_return co_await put(http, client, guard, *plain);
-}
-
-Task<Result<RestService::Authenticated>> RestService::authenticate(HttpConnection& http) {
-  const auto credentials = credentials_in(http.request());
-  if (!credentials) co_return Code::permission_denied;
-  const std::string& peer = http.stream().peer().host;
-  auto lookup = credentials->secret
-                    ? keys_.find(credentials->id, peer)
-                    : keys_.log_in(credentials->id, credentials->password, peer, KeyClients::DerivedSecrets::accept);
-  auto key = co_await std::move(lookup);
-  if (key.is(Code::not_found) || key.is(Code::unauthenticated)) co_return Code::permission_denied;
-  if (!key.ok()) co_return key.error();
-  if (key->expired || (credentials->secret && !(*credentials->secret == key->secret)))
-    co_return Code::permission_denied;
-  Authenticated caller{key->password ? node::AccessKeyText::id_of(key->secret) : credentials->id, std::move(*key)};
-  co_return caller;
+  VersionedTree tree(client, versioning_);
+  co_return co_await put(http, tree, guard, *plain);
 }
 
 Task<bool> RestService::may_read_everything(HttpConnection& http) {
-  auto caller = co_await authenticate(http);
+  auto caller = co_await authenticate_request(keys_, http);
   if (!caller.ok()) co_return false;
   const auto* rights = dynamic_cast<const node::Rights*>(caller->key.rights.get());
   co_return rights && rights->allow(node::Permission::read, "/");
@@ -253,22 +263,21 @@ Task<bool> RestService::may_read_everything(HttpConnection& http) {
 
 Task<Reply> RestService::answer(HttpConnection& http) {
   const HttpRequest& request = http.request();
-  auto caller = co_await authenticate(http);
+  auto caller = co_await authenticate_request(keys_, http);
   if (caller.is(Code::permission_denied)) co_return ask_for_credentials();
   if (!caller.ok()) co_return explain(caller.error(), s3::kInvalidAccessKeyId);
-  http.set_authenticated(net::share_of(caller->key.rights.get(), caller->id), is_administrator(caller->key));
-  CO_ASSIGN_OR_EXPLAIN(auto client, co_await keys_.client(caller->id, caller->key.secret), s3::kInvalidAccessKeyId);
-  node::ClientParts& parts = client->parts;
-  http.set_user(caller->id);
+  CO_ASSIGN_OR_EXPLAIN(auto client, co_await admit_request(keys_, http, *caller), s3::kInvalidAccessKeyId);
+  VersionedTree tree(client->parts, versioning_);
   const auto path = plain_path(request.path);
   if (!path.ok()) co_return refuse(s3::kInvalidRequest, path.error());
-  if (request.method == "GET" || request.method == "HEAD") co_return co_await get(http, parts, *path);
+  if (request.method == "GET" || request.method == "HEAD") co_return co_await get(http, tree, *path);
   auto condition = parse_if(request.header("if"));
   if (!condition.ok()) co_return refuse(s3::kInvalidRequest, condition.error());
-  DavGuard guard(parts, find_, caller->key.rights, std::move(*condition));
-  if (request.method == "PUT") co_return co_await put(http, parts, guard, *path);
-  if (request.method == "DELETE") co_return co_await remove_path(request, parts, guard, *path);
-  if (is_webdav(request.method)) co_return co_await answer_webdav(http, parts, limits_, guard, *path);
+  DavGuard guard(client->parts, find_, caller->key.rights, std::move(*condition));
+  if (request.method == "PUT") co_return co_await put(http, tree, guard, *path);
+  if (request.method == "PATCH") co_return co_await patch_path(http, tree, limits_, guard, *path);
+  if (request.method == "DELETE") co_return co_await remove_path(request, tree, guard, *path);
+  if (is_webdav(request.method)) co_return co_await answer_webdav(http, tree, limits_, guard, *path);
   co_return refuse(s3::kMethodNotAllowed);
 }
 

@@ -1,5 +1,5 @@
-// Files for people, browsers and scripts: GET, HEAD, PUT and DELETE on their paths, with an access key as Basic or
-// Bearer credentials.
+// Files for people, browsers and scripts: GET, HEAD, PUT, PATCH and DELETE on their paths, with an access key as Basic
+// or Bearer credentials.
 #pragma once
 
 #include "node/gateway/http/key_clients.h"
@@ -11,8 +11,8 @@ namespace vnetfs::gateway {
 class RestService {
  public:
   // The arguments must outlive it.
-  RestService(KeyClients& keys, TransferLimits& limits, FindFile find)
-      : keys_(keys), limits_(limits), find_(std::move(find)) {}
+  RestService(KeyClients& keys, TransferLimits& limits, FindFile find, VersionedTree::FindBucketVersioning versioning)
+      : keys_(keys), limits_(limits), find_(std::move(find)), versioning_(std::move(versioning)) {}
   Task<void> serve(HttpConnection& http);
   // Whether the request has the credentials of such an access key.
   Task<bool> may_read_everything(HttpConnection& http);
@@ -20,19 +20,14 @@ class RestService {
   Task<Reply> store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key, std::string path);
 
  private:
-  struct Authenticated {
-    std::string id;
-    net::AccessKey key;
-  };
-  // `permission_denied` without valid credentials.
-  Task<Result<Authenticated>> authenticate(HttpConnection& http);
   Task<Reply> answer(HttpConnection& http);
-  Task<Reply> get(HttpConnection& http, node::ClientParts& client, std::string path);
-  Task<Reply> put(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path);
+  Task<Reply> get(HttpConnection& http, VersionedTree& tree, std::string path);
+  Task<Reply> put(HttpConnection& http, VersionedTree& tree, DavGuard& guard, std::string path);
 
   KeyClients& keys_;
   TransferLimits& limits_;
   const FindFile find_;
+  const VersionedTree::FindBucketVersioning versioning_;
 };
 
 }  // namespace vnetfs::gateway

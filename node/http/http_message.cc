@@ -45,6 +45,7 @@ std::string_view reason_phrase(unsigned status) {
                                         {301, "Moved Permanently"},
                                         {303, "See Other"},
                                         {304, "Not Modified"},
+                                        {307, "Temporary Redirect"},
                                         {400, "Bad Request"},
                                         {401, "Unauthorized"},
                                         {403, "Forbidden"},

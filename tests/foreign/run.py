@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the commands of the S3 clients in the PATH against a cluster of three nodes.
+"""Runs the commands of the clients of S3 and WebHDFS in the PATH against a cluster of three nodes.
 
 usage: run.py PROGRAMS [CLIENT...]   (PROGRAMS: the folder with vortex and vortex-node)
 """
@@ -17,6 +17,7 @@ from clients_test import SKIPPED
 from cluster import Cluster, until
 from crypt_commands import GocryptfsCommands, RcloneCryptCommands
 from duckdb_commands import DuckdbCommands
+from hadoop_commands import FsspecCommands, OpenApiCommands, SparkCommands
 from mc_commands import McCommands
 from s3_client import S3
 from s3_encryption_test import with_encrypted_disks
@@ -25,7 +26,8 @@ from tofu_commands import TofuCommands
 
 CLIENTS = {"mc": McCommands, "s5cmd": S5cmdCommands, "rclone": RcloneCommands, "s3cmd": S3cmdCommands, "restic": ResticCommands,
            "awscli": AwsCommands, "boto3": Boto3Commands, "opentofu": TofuCommands, "duckdb": DuckdbCommands,
-           "gocryptfs": GocryptfsCommands, "rclone-crypt": RcloneCryptCommands}
+           "gocryptfs": GocryptfsCommands, "rclone-crypt": RcloneCryptCommands,
+           "fsspec": FsspecCommands, "openapi": OpenApiCommands, "spark": SparkCommands}
 
 
 def passes(cluster, s3, name):

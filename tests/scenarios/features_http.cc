@@ -56,7 +56,7 @@ Task<Result<net::AccessKey>> SimulatedGateway::find_key(std::string id) {
 
 HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway)
     : Actor(std::move(interface), key, std::move(operations)), env_(env), gateway_(std::move(gateway)) {
-  caller_.spares_other_names = true;
+  caller_.spares_other_names = caller_.makes_versions = true;
 }
 
 gateway::HttpRequest HttpActor::request_for(std::string method, std::string target) {
@@ -139,9 +139,7 @@ S3Actor::S3Actor(Env& env, Address gateway, Key key, const node::AccessKeyText& 
 
 S3Actor::S3Actor(std::string interface, std::set<Operation> operations, Env& env, Address gateway, Key key,
                  const node::AccessKeyText& text)
-    : HttpActor(std::move(interface), key, std::move(operations), env, std::move(gateway)), text_(text) {
-  caller_.makes_versions = true;
-}
+    : HttpActor(std::move(interface), key, std::move(operations), env, std::move(gateway)), text_(text) {}
 
 void S3Actor::authorize(gateway::HttpRequest& request) const {
   gateway::Signature signature;
@@ -232,6 +230,42 @@ Task<Status> WebDavActor::transfer(std::string method, std::string from, std::st
   gateway::HttpRequest request = request_for(std::move(method), std::move(from));
   request.headers.push_back({"destination", std::move(to)});
   return without_value(send(std::move(request), std::string()));
+}
+
+WebHdfsActor::WebHdfsActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text)
+    : HttpActor("WebHDFS", key, {Operation::read, Operation::store, Operation::rename, Operation::remove}, env,
+                std::move(gateway)),
+      text_(text) {}
+
+void WebHdfsActor::authorize(gateway::HttpRequest& request) const {
+  request.headers.push_back({"authorization", "Bearer " + text_.to_text()});
+}
+
+Task<Result<HttpActor::Response>> WebHdfsActor::call(std::string method, std::string path, std::string operation,
+                                                     std::string body) {
+  auto response = co_await send(request_for(method, "/webhdfs/v1" + path + "?data=true&op=" + operation), body);
+  if (!response.ok() && response.error().message().find("QuotaExceededException") != std::string_view::npos)
+    co_return Error(Code::no_space, std::string(response.error().message()));
+  co_return response;
+}
+
+Task<Result<Found>> WebHdfsActor::read(std::string path) {
+  CO_ASSIGN_OR_RETURN(Response response, co_await call("GET", path, "OPEN", std::string()));
+  Found found;
+  found.content = std::move(response.body);
+  co_return found;
+}
+
+Task<Status> WebHdfsActor::store(std::string path, std::string content) {
+  return without_value(call("PUT", path, "CREATE&overwrite=true&createparent=false", std::move(content)));
+}
+
+Task<Status> WebHdfsActor::rename(std::string from, std::string to) {
+  return without_value(call("PUT", from, "RENAME&renameoptions=OVERWRITE&destination=" + to, std::string()));
+}
+
+Task<Status> WebHdfsActor::remove(std::string path) {
+  return without_value(call("DELETE", path, "DELETE", std::string()));
 }
 
 }  // namespace vnetfs::sim::features

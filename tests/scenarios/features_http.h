@@ -117,4 +117,19 @@ class WebDavActor final : public HttpActor {
   const node::AccessKeyText text_;
 };
 
+// Sends only the second step of each transfer.
+class WebHdfsActor final : public HttpActor {
+ public:
+  WebHdfsActor(Env& env, Address gateway, Key key, const node::AccessKeyText& text);
+  Task<Result<Found>> read(std::string path) override;
+  Task<Status> store(std::string path, std::string content) override;
+  Task<Status> rename(std::string from, std::string to) override;
+  Task<Status> remove(std::string path) override;
+
+ private:
+  void authorize(gateway::HttpRequest& request) const override;
+  Task<Result<Response>> call(std::string method, std::string path, std::string operation, std::string body);
+  const node::AccessKeyText text_;
+};
+
 }  // namespace vnetfs::sim::features

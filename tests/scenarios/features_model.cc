@@ -57,7 +57,7 @@ std::string summary_of(const std::string& content) {
   return "\"" + content.substr(0, content.find(' ')) + "\" (" + std::to_string(content.size()) + " bytes)";
 }
 
-// S3 keeps what it replaces or deletes in a bucket with versions. What counts is the bucket of the request: through a
+// HTTP keeps what it replaces or deletes in a bucket with versions. What counts is the bucket of the request: through a
 // symbolic link from another one, it changes a file as other interfaces do.
 void keep_version(Model& model, const Caller& caller, const std::string& path) {
   const File* file = model.file_at(path);
@@ -216,6 +216,7 @@ Expected Model::copy(const Caller& caller, const std::string& from, const std::s
   expected.may_refuse = expected.may_refuse || source.through_link;
   if (caller.copies_to_new_file && !expected.after.empty()) {
     Model without = *this;
+    keep_version(without, caller, to);
     drop_name(without, to);
     expected.after = {with_content(std::move(without), caller, to, files[*source.file].contents)};
   }
@@ -250,6 +251,8 @@ Expected Model::rename(const Caller& caller, const std::string& from, const std:
   if (std::string why = may_not_name(*this, caller.key, from, to); !why.empty()) return forbid(std::move(why));
   if (file_at(from) == file_at(to)) return permit(*this, true);
   Model after = *this;
+  keep_version(after, caller, from);
+  keep_version(after, caller, to);
   drop_name(after, from);
   drop_name(after, to);
   add_name(after, caller.key, names.at(from), from, to);
@@ -306,7 +309,8 @@ Expected Model::remove(const Caller& caller, const std::string& path) const {
   Model after = *this;
   keep_version(after, caller, path);
   drop_name(after, path);
-  const bool stays_as_version = caller.makes_versions && is_below(path, kVersionedBucket);
+  const bool stays_as_version =
+      caller.makes_versions && is_below(path, kVersionedBucket) && file_at(path)->target.empty();
   if (!stays_as_version) after.trash.push_back({path, names.at(path), std::nullopt});
   return permit(std::move(after), is_optional(*this, caller.key, path));
 }

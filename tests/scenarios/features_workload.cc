@@ -48,6 +48,7 @@ Task<Status> Workload::start(std::string host) {
   for (const auto& [key, text] : keys_) {
     actors_.push_back(&s3_.emplace_back(env_, address, key, text));
     actors_.push_back(&webdav_.emplace_back(env_, address, key, text));
+    actors_.push_back(&webhdfs_.emplace_back(env_, address, key, text));
     actors_.push_back(&multipart_.emplace_back(env_, address, key, text));
   }
   actors_.push_back(&public_.emplace(env_, address));

@@ -77,6 +77,7 @@ class Workload {
   std::list<S3Actor> s3_;  // the first one has the administrator's key
   std::list<MultipartActor> multipart_;
   std::list<WebDavActor> webdav_;
+  std::list<WebHdfsActor> webhdfs_;
   std::optional<PublicActor> public_;
   std::vector<Actor*> actors_;
   Checker checker_;

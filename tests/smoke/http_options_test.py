@@ -266,7 +266,7 @@ def webdav(_cluster, s3):
     ask(201, "PUT", "/dav/f", b"1", **{"If-None-Match": '"0"'})
     ask(200, "HEAD", "/dav/")
     ask(400, "DELETE", "/dav")
-    ask(405, "PATCH", "/dav/f")
+    ask(405, "TRACE", "/dav/f")
     ask(405, "POST", "/_/health")
     for method in ("PROPFIND", "PROPPATCH"):
         ask(400, method, "/dav/f", b"<open", Depth="0")

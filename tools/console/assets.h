@@ -1,4 +1,4 @@
-// The files of web/, which the build embeds into the program (embed.cmake).
+// The files of web/ and openapi.json, which the build embeds into the program (embed.cmake).
 #pragma once
 
 #include <span>

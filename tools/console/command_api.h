@@ -24,6 +24,7 @@ class CommandApi {
   explicit CommandApi(Env& env);
   // `name`: such as "key/create". Null if there is no such command.
   const ApiCommand* find(const std::string& name) const;
+  const std::map<std::string, ApiCommand>& all() const { return commands_; }
   Task<gateway::Reply> run(const ApiCommand& command, ApiRequest& request);
 
  private:

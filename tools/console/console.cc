@@ -9,6 +9,7 @@
 #include "tools/console/command_api.h"
 #include "tools/console/file_api.h"
 #include "tools/console/live_reports.h"
+#include "tools/console/openapi.h"
 #include "tools/console/session_api.h"
 
 namespace vnetfs::console {
@@ -19,7 +20,7 @@ using gateway::HttpConnection;
 using gateway::HttpRequest;
 using gateway::Reply;
 
-constexpr std::string_view kApi = "api/";
+constexpr std::string_view kApi = "api/", kDescription = "openapi.json";
 // Stored files have the same origin. So the page must never take text for markup, which trusted types enforce.
 constexpr const char* kPagePolicy =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; media-src 'self'; frame-src 'self'; "
@@ -65,9 +66,9 @@ bool is_diagnostic(std::string_view name) {
 
 // The nodes check each request, but reports are shared between keys, and some commands show what every client knows.
 bool is_for_tenants(std::string_view name) {
-  constexpr std::string_view kFamilies[] = {"content", "du",       "group",   "key",   "ledger",    "list", "mkdir",
-                                            "mv",      "policy",   "presign", "quota", "retention", "rm",   "search",
-                                            "share",   "snapshot", "tenant",  "trash", "user"};
+  constexpr std::string_view kFamilies[] = {"changes", "content", "du",       "group",   "key",   "ledger",    "list",
+                                            "mkdir",   "mv",      "policy",   "presign", "quota", "retention", "rm",
+                                            "search",  "share",   "snapshot", "tenant",  "trash", "user"};
   return std::ranges::count(kFamilies, name.substr(0, name.find('/'))) > 0;
 }
 
@@ -89,6 +90,8 @@ class Console final : public gateway::NodePages {
     Reply reply;
     if (page.starts_with(kApi)) {
       reply = co_await answer_api(http, page.substr(kApi.size()));
+    } else if (page == kDescription) {
+      reply = describe_api(http.request());
     } else {
       reply = asset_reply(http.request(), page);
     }
@@ -101,6 +104,13 @@ class Console final : public gateway::NodePages {
   void stop() override { reports_.stop(); }
 
  private:
+  Reply describe_api(const HttpRequest& request) {
+    if (request.method != "GET" && request.method != "HEAD") return only_with("GET");
+    if (description_.empty())
+      description_ = openapi_text(std::ranges::find(assets(), kDescription, &Asset::name)->content, commands_);
+    return json_reply(description_);
+  }
+
   Task<Reply> answer_api(HttpConnection& http, std::string name) {
     if (name == "provider") co_return co_await sessions_.provider(http.request(), http.stream().peer().host);
     auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
@@ -121,6 +131,7 @@ class Console final : public gateway::NodePages {
     if (!client.ok()) co_return error_reply(client.error());
     ApiRequest request{http, http.request(), *viewer, (*client)->parts};
     if (route == "GET list") co_return co_await list_files(request);
+    if (route == "GET changes") co_return co_await list_changes(request);
     if (route == "GET search") co_return co_await search_files(request);
     if (route == "GET content") co_return co_await send_content(request, limits_);
     if (route == "PUT content") co_return co_await store_content(request);
@@ -153,6 +164,7 @@ class Console final : public gateway::NodePages {
   SessionApi sessions_;
   CommandApi commands_;
   LiveReports reports_;
+  std::string description_;  // empty until it is requested
 };
 
 }  // namespace

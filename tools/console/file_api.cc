@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "node/client/remote/change_feed.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -14,6 +15,7 @@
 #include "node/model/access/tenant_names.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
+#include "tools/commands/change_json.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 
@@ -94,6 +96,15 @@ Task<Reply> list_files(ApiRequest& request) {
   for (const auto& entry : page->entries)
     entries.push_back(node::file_json(remote::below(path, entry.name), entry.inode));
   co_return entries_reply(std::move(entries), page->more);
+}
+
+Task<Reply> list_changes(ApiRequest& request) {
+  node::ChangeFeed feed(request.client.env, request.client.files, kApiTimeout);
+  const auto page = co_await feed.read(request.parameter("path"), request.parameter("since"));
+  if (!page.ok()) co_return error_reply(page.error());
+  nlohmann::json result = {{"changes", nlohmann::json::array()}, {"cursor", page->cursor}, {"more", page->more}};
+  for (const node::FeedChange& change : page->changes) result["changes"].push_back(change_json(change));
+  co_return json_reply(json_text(result));
 }
 
 Task<Reply> search_files(ApiRequest& request) {

@@ -18,5 +18,7 @@ Task<gateway::Reply> send_content(ApiRequest& request, gateway::TransferLimits& 
 Task<gateway::Reply> share_file(ApiRequest& request);
 // The same for any request of S3 about a bucket or an object, given by `method` and `query`. It is valid for minutes.
 gateway::Reply presign_request(ApiRequest& request);
+// One page of the change feed.
+Task<gateway::Reply> list_changes(ApiRequest& request);
 
 }  // namespace vnetfs::console

@@ -46,6 +46,8 @@ Task<Status> SessionApi::sign_out(const Viewer& viewer) {
 }
 
 Task<Reply> SessionApi::session(const HttpRequest& request, const Viewer& viewer) {
+  if (request.method != "GET" && request.method != "POST" && request.method != "DELETE")
+    co_return json_reply(error_text(Error(Code::invalid_argument, "this page needs GET, POST or DELETE")), 405);
   const node::KeyIdentity& identity = viewer.rights->identity();
   const nlohmann::json fields = {{"key", viewer.key_id},
                                  {"label", viewer.rights->label()},

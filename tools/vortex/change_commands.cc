@@ -5,6 +5,7 @@
 #include "node/client/remote/change_feed.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
+#include "tools/commands/change_json.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
@@ -17,19 +18,6 @@ namespace {
 constexpr std::size_t kChangesInObjectMax = 100'000;
 // A watcher of a quiet tree must renew its cursor, which would expire otherwise.
 constexpr Duration kWatchCursorEvery = seconds(60), kWatchRetryAfter = seconds(1);
-
-nlohmann::json change_json(const node::FeedChange& change) {
-  nlohmann::json fields = {{"kind", to_string(change.kind)},
-                           {"path", change.path},
-                           {"type", node::type_text(change.file.type)},
-                           {"time", node::time_text(change.time)}};
-  if (!change.from.empty()) fields["from"] = change.from;
-  if (change.present_path != change.path) fields["present_path"] = change.present_path;
-  if (change.present_from != change.from) fields["present_from"] = change.present_from;
-  if (change.file.type == node::FileType::regular && change.kind != node::ChangeKind::removed)
-    fields.update({{"size", change.file.size}, {"version", change.file.version}, {"etag", to_hex(change.file.etag)}});
-  return fields;
-}
 
 std::string change_text(const node::FeedChange& change) {
   std::string line = to_string(change.kind);

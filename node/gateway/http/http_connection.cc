@@ -38,12 +38,12 @@ HttpConnection::HttpConnection(Env& env, std::unique_ptr<Connection> stream, boo
 
 HttpConnection::~HttpConnection() { env_.clock().cancel(timer_); }
 
-HttpConnection::Pace::Pace() : timeout(kSlowClientTimeout) {}
+HttpConnection::Pace::Pace() : timeout(kSlowClientTimeout), timeout_max(kSlowClientTimeout) {}
 
 void HttpConnection::Pace::record(std::uint64_t transferred, Duration waited) {
   bytes += transferred;
   const Duration earned = milliseconds(static_cast<std::int64_t>(transferred * 1000 / kRateMin));
-  timeout = std::min(timeout - waited + earned, kSlowClientTimeout);
+  timeout = std::min(timeout - waited + earned, timeout_max);
 }
 
 void HttpConnection::close() {

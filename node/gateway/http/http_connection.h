@@ -42,6 +42,8 @@ class HttpConnection {
   bool replaceable() const { return replaceable_; }
   // The id of that key, unless it is an administrator's, or the connection is closed.
   const std::string& limited_key() const { return limited_key_; }
+  // The client may pause for this long within the body of the current request.
+  void allow_pauses(Duration length) { reading_.timeout = reading_.timeout_max = length; }
   // The next bytes of the body; 0 at its end.
   Task<Result<std::size_t>> read_body(MutableBytes into);
 
@@ -70,6 +72,7 @@ class HttpConnection {
   struct Pace {
     std::uint64_t bytes = 0;
     Duration timeout;  // how much longer the client may make the request wait
+    Duration timeout_max;
     Pace();
     void record(std::uint64_t transferred, Duration waited);
   };

@@ -55,9 +55,10 @@ bool close_one(const std::vector<HttpConnection*>& connections) {
 constexpr unsigned kNoResponse = 499;
 // Of each text that the client chooses.
 constexpr std::size_t kLoggedTextMax = 4096;
-constexpr std::array<std::string_view, 15> kLoggedParameters = {
-    "delimiter", "encoding-type", "key-marker",  "list-type", "marker",    "max-keys", "max-uploads",  "partNumber",
-    "path",      "prefix",        "start-after", "uploadId",  "versionId", "x-id",     "X-Amz-Expires"};
+constexpr std::array<std::string_view, 17> kLoggedParameters = {
+    "delimiter",   "encoding-type", "key-marker",    "list-type", "marker",      "max-keys",
+    "max-uploads", "partNumber",    "path",          "prefix",    "start-after", "uploadId",
+    "versionId",   "x-id",          "X-Amz-Expires", "op",        "destination"};
 
 std::string log_field(std::string_view text) {
   std::string field = "\"";

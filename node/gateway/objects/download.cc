@@ -226,6 +226,11 @@ unsigned failed_condition(const HttpRequest& request, const node::Inode& file, c
   return modified && modified_s(file) <= *modified ? 304 : 0;
 }
 
+bool has_conditions(const HttpRequest& request) {
+  return !request.header("if-match").empty() || !request.header("if-none-match").empty() ||
+         !request.header("if-unmodified-since").empty();
+}
+
 bool conditions_hold(const HttpRequest& request, const node::Inode& file) {
   const std::string_view match = request.header("if-match"), none_match = request.header("if-none-match");
   const std::string etag = etag_of(file);
@@ -243,7 +248,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   const bool compressible = options.plain_http && is_compressible(response, size);
   if (compressible) response.add("Vary", "Accept-Encoding");
   // Conditions and ranges are not meant for the page that explains an error.
-  const bool requested = response.status == 200;
+  const bool requested = response.status == 200 && !options.part_as_whole;
   const unsigned failed = requested ? failed_condition(request, file.inode, std::string()) : 0;
   if (failed == 412) co_return refuse(s3::kPreconditionFailed);
   if (failed != 0) {
@@ -263,7 +268,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   }
   BodyPlan plan;
   plan.ranges.push_back(options.part.value_or(ByteRange{0, size}));
-  if (options.part && options.part->length > 0) ranges = plan.ranges;
+  if (options.part && options.part->length > 0 && !options.part_as_whole) ranges = plan.ranges;
   if (ranges) plan = plan_ranges(client.env, *ranges, size, response);
   KeyPermit permit;
   const bool whole_answer = request.method != "HEAD";

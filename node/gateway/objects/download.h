@@ -14,6 +14,7 @@ struct DownloadOptions {
   bool plain_http = false;             // several ranges and gzip are possible, which S3 does not have
   std::optional<ByteRange> part;       // in place of the header Range
   std::optional<ObjectCipher> cipher;  // required for a file that is encrypted with its client's key
+  bool part_as_whole = false;          // the status is 200, and the headers of the request do not count
 };
 
 // `response` has the headers that describe the file.
@@ -24,5 +25,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
 unsigned failed_condition(const HttpRequest& request, const node::Inode& file, const std::string& prefix);
 // Whether If-Match, If-None-Match and If-Unmodified-Since permit to change this file or directory.
 bool conditions_hold(const HttpRequest& request, const node::Inode& file);
+// Whether the request has one of them.
+bool has_conditions(const HttpRequest& request);
 
 }  // namespace vnetfs::gateway

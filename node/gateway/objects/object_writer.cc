@@ -51,6 +51,13 @@ Task<Result<node::Inode>> ObjectWriter::join(std::string path, std::vector<node:
   co_return co_await storer.join(std::move(path), std::move(ranges), std::move(options));
 }
 
+Task<Result<node::Inode>> ObjectWriter::write(std::string path, std::uint64_t offset, node::ByteSource& content,
+                                              node::StoreOptions options) {
+  needed_ = options.window_bytes + options.pipeline_bytes;
+  node::Storer storer(client_.env, *this, client_.holders);
+  co_return co_await storer.write(std::move(path), offset, content, std::move(options));
+}
+
 Task<Result<node::OpenedFile>> ObjectWriter::open(std::string path, Duration timeout) {
   return files_.open(std::move(path), timeout);
 }
@@ -86,7 +93,8 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
       change.only_if.absent = !kept.version;
       for (const node::Xattr& xattr : kept.xattrs) set_attribute(attributes.xattrs, xattr);
     }
-    auto stored = co_await send(path, change);
+    auto attempt = tree_ ? tree_->replace(path, change, attributes, send) : send(path, change);
+    auto stored = co_await std::move(attempt);
     const bool changed = stored.is(Code::precondition_failed) || stored.is(Code::exists);
     const bool removed = stored.is(Code::not_found) && change.only_if.version;
     if (removed && wanted.version) co_return Code::precondition_failed;
@@ -106,8 +114,10 @@ Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector
 }
 
 Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std::uint8_t replicas, Duration timeout) {
-  if (!permit_) {
-    CO_ASSIGN_OR_RETURN(permit_, co_await memory_.acquire(client_, needed_));
+  while (!permit_) {
+    auto acquired = co_await memory_.acquire(client_, needed_);
+    if (acquired.is(Code::busy) && client_.env.now() < memory_deadline_) continue;
+    CO_ASSIGN_OR_RETURN(permit_, std::move(acquired));
   }
   while (true) {
     if (target_) path = target_->path();
@@ -139,6 +149,7 @@ Task<Status> ObjectWriter::refer(node::UploadKey upload, std::vector<ChunkId> ch
 }
 
 Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditRequest request, node::Change change) {
+  if (tree_) return tree_->edit(std::move(path), std::move(request), std::move(change));
   return files_.edit(std::move(path), std::move(request), std::move(change));
 }
 

@@ -10,6 +10,7 @@
 #include "node/gateway/objects/object_cipher.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_target.h"
+#include "node/gateway/objects/versioned_tree.h"
 
 namespace vnetfs::gateway {
 
@@ -32,6 +33,10 @@ class ObjectWriter final : public node::MetadataClient {
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
   // outlive the writer.
   void use_target(ObjectTarget& target) { target_ = &target; }
+  // For the other interfaces: the tree keeps versions. It must outlive the writer.
+  void use_tree(VersionedTree& tree) { tree_ = &tree; }
+  // For a client that cannot send its content again after `busy`.
+  void wait_for_memory(Duration timeout) { memory_deadline_ = client_.env.now() + timeout; }
   // `find` is called before the content is committed, and again if the file has changed until then.
   using FindPreserved = std::function<Task<Result<PreservedAttributes>>()>;
   void keep_attributes(FindPreserved find) { find_preserved_ = std::move(find); }
@@ -47,6 +52,9 @@ class ObjectWriter final : public node::MetadataClient {
   Task<Result<node::Inode>> store(std::string path, node::ByteSource& content, node::StoreOptions options);
   // The same with ranges of other files as the content, by reference.
   Task<Result<node::Inode>> join(std::string path, std::vector<node::SourceRange> ranges, node::StoreOptions options);
+  // As Storer::write().
+  Task<Result<node::Inode>> write(std::string path, std::uint64_t offset, node::ByteSource& content,
+                                  node::StoreOptions options);
 
   Task<Result<node::OpenedFile>> open(std::string path, Duration timeout) override;
   Task<Result<node::OpenedFile>> open_again(std::string path, ChunkId refused, Duration timeout) override;
@@ -65,7 +73,7 @@ class ObjectWriter final : public node::MetadataClient {
  private:
   void label(node::Attributes& attributes, const chunker::Etag& content) const;
   // These repeat `send` while other clients interfere.
-  using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
+  using Send = VersionedTree::Send;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);
   Task<Result<node::Inode>> commit_to_target(node::Change change, node::Attributes& attributes, Send send);
 
@@ -76,6 +84,8 @@ class ObjectWriter final : public node::MetadataClient {
   KeyPermit permit_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
+  VersionedTree* tree_ = nullptr;
+  Instant memory_deadline_ = Instant::min();
   FindPreserved find_preserved_;
   std::optional<ObjectCipher> cipher_;
   unsigned part_ = 0;

@@ -47,6 +47,7 @@ class BucketCache {
 
   Task<Result<Settings>> find(std::string bucket);
   Task<Result<Versioning>> versioning(std::string bucket);
+  Task<Result<node::SharedPolicies>> policies() { return policies_(); }
   // Returns when no node uses settings any more that it has read before this call.
   Task<Status> wait_for_all_nodes();
   // Not cached, and with the rights of the node.

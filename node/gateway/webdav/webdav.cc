@@ -136,7 +136,8 @@ node::AttributeChange attribute_change(const std::vector<PropertyChange>& change
 }
 
 // PROPFIND.
-Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, std::string path) {
+Task<Reply> find_properties(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, std::string path) {
+  node::ClientParts& client = tree.client();
   ObjectBody body(http);
   BodyText document;
   CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, limits, kPropertiesBodyMax, kPropertiesBodyMax, document));
@@ -146,7 +147,7 @@ Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, Tra
   document = BodyText();
   const std::string_view depth = http.request().header("depth");
   if (depth != "0" && depth != "1") co_return refuse(s3::kAccessDenied, "the header Depth must be 0 or 1");
-  CO_ASSIGN_OR_EXPLAIN(auto inode, co_await client.names.stat(path, true, client.timeout), s3::kNoSuchKey);
+  CO_ASSIGN_OR_EXPLAIN(auto inode, co_await tree.stat(path, true), s3::kNoSuchKey);
   const std::int64_t now_s = wall_seconds(client.env);
   HttpResponse response(207);
   response.add("Content-Type", "application/xml; charset=utf-8");
@@ -156,7 +157,7 @@ Task<Reply> find_properties(HttpConnection& http, node::ClientParts& client, Tra
   const std::string directory = path.ends_with('/') ? path : path + "/";
   node::DirectoryCursor cursor(client.names, directory, client.timeout);
   while (sent.ok() && depth == "1" && is_collection(inode) && cursor.more()) {
-    auto page = co_await cursor.next();
+    auto page = co_await tree.next_page(cursor, directory);
     // The client notices that the end is missing.
     if (!page.ok()) sent = page.error();
     if (!page.ok()) break;
@@ -225,10 +226,9 @@ Reply text_reply(unsigned status, std::string text) {
   return reply;
 }
 
-Task<Reply> make_collection(HttpConnection& http, node::ClientParts& client, std::string path) {
+Task<Reply> make_collection(HttpConnection& http, VersionedTree& tree, std::string path) {
   if (http.request().length != 0) co_return text_reply(415, "a new directory has no body");
-  node::Attributes attributes{.mode = 0755};
-  auto made = co_await client.names.make_directory(path, false, std::move(attributes), client.timeout);
+  auto made = co_await tree.make_directory(path, false, 0755);
   if (made.is(Code::exists)) co_return text_reply(405, "the name exists");
   if (!made.ok()) co_return explain(made.error(), s3::kNoParent);
   co_return Reply(201);
@@ -256,19 +256,30 @@ Task<Status> check_no_snapshots(node::ClientParts& client, std::string directory
   co_return Status();
 }
 
-// Gives a file or directory another name. What it replaces is removed last, so that a failure does not lose anything.
-// Returns whether there was something; `exists` if there is and `overwrite` is false.
-Task<Result<bool>> move_to(node::ClientParts& client, std::string from, std::string to, bool overwrite) {
-  Status moved = co_await client.names.rename(from, to, true, client.timeout);
+// Gives a file or directory another name. What it replaces is removed last, or stays as versions, so that a failure
+// does not lose anything. Returns whether there was something; `exists` if there is and `overwrite` is false.
+Task<Result<bool>> move_to(VersionedTree& tree, std::string from, std::string to, bool overwrite,
+                           node::Precondition only_if) {
+  node::ClientParts& client = tree.client();
+  Status moved = co_await tree.rename(from, to, node::RenameMode::no_replace, only_if);
   if (moved.ok()) co_return false;
   if (!moved.is(Code::exists) || !overwrite) co_return moved.error();
   // A file replaces another one in a single step.
-  moved = co_await client.names.rename(from, to, false, client.timeout);
+  moved = co_await tree.rename(from, to, node::RenameMode::replace, only_if);
   if (moved.ok()) co_return true;
   const bool directory = moved.is(Code::is_directory) || moved.is(Code::not_directory) || moved.is(Code::not_empty);
-  if (!directory && !moved.is(Code::precondition_failed)) co_return moved.error();
+  if (!directory && (only_if.any() || !moved.is(Code::precondition_failed))) co_return moved.error();
   CO_ASSIGN_OR_RETURN(const node::Inode replaced, co_await client.names.stat(to, false, client.timeout));
   if (is_collection(replaced)) CO_RETURN_IF_ERROR(co_await check_no_snapshots(client, to));
+  CO_ASSIGN_OR_RETURN(const Versioning versioning, co_await tree.versioning(to));
+  if (versioning != Versioning::off) {
+    if (moved.is(Code::is_directory))
+      co_return Error(Code::in_use, "a file cannot replace a directory that has versions");
+    auto removal = is_collection(replaced) ? tree.remove_directory(to, true) : tree.remove(to, node::Precondition());
+    CO_RETURN_IF_ERROR(co_await std::move(removal));
+    CO_RETURN_IF_ERROR(co_await tree.rename(from, to, node::RenameMode::no_replace, only_if));
+    co_return true;
+  }
   CO_RETURN_IF_ERROR(co_await client.names.exchange(from, to, client.timeout));
   CO_ASSIGN_OR_RETURN(node::Inode old, co_await client.names.stat(from, false, client.timeout));
   Status removed = co_await remove_any(client, from, old);
@@ -304,8 +315,9 @@ Task<Status> copy_to_new_name(node::ClientParts& client, ObjectFile from, std::s
 }
 
 // A destination that exists is replaced by a complete copy, so that a failure leaves it as it was.
-Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::string to, bool deep, bool overwrite) {
-  const auto there = co_await client.names.stat(to, false, client.timeout);
+Task<Result<bool>> copy_to(VersionedTree& tree, ObjectFile from, std::string to, bool deep, bool overwrite) {
+  node::ClientParts& client = tree.client();
+  const auto there = co_await tree.stat(to, false);
   if (there.is(Code::not_found)) {
     const Status made = co_await copy_to_new_name(client, from, to, deep, false);
     if (made.ok()) co_return false;
@@ -315,11 +327,11 @@ Task<Result<bool>> copy_to(node::ClientParts& client, ObjectFile from, std::stri
   if (there.ok() && there->locking && is_collection(from.inode))
     co_return Error(Code::permission_denied, "a directory with object lock cannot be replaced");
   const std::string id = to_hex(ByteView(client.env.random().id().bytes).first(8));
-  const std::string copy = to.substr(0, to.rfind('/') + 1) + ".vortex-copy-" + id;
+  const std::string copy = to.substr(0, to.rfind('/') + 1) + std::string(kTemporaryCopyPrefix) + id;
   Result<bool> moved = false;
   Status copied = co_await copy_to_new_name(client, std::move(from), copy, deep, true);
   if (copied.ok()) {
-    moved = co_await move_to(client, copy, std::move(to), overwrite);
+    moved = co_await move_to(tree, copy, std::move(to), overwrite, node::Precondition());
   } else {
     moved = copied.error();
   }
@@ -335,33 +347,48 @@ Task<Reply> check_tree(DavGuard& guard, std::string path) {
   co_return co_await guard.check_below(std::move(path));
 }
 
-// MOVE and COPY.
-Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& guard, std::string path) {
-  HttpRequest target{.target = std::string(http.request().header("destination"))};
-  if (!parse_target(target).ok()) co_return text_reply(400, "the header Destination must be an address on this server");
-  const auto from = node::Path::parse(path), to = node::Path::parse(target.path);
+Reply list_methods() {
+  Reply reply;
+  reply.head.add("DAV", "1, 2");
+  // Windows does not use the directory otherwise.
+  reply.head.add("MS-Author-Via", "DAV");
+  reply.head.add("Allow",
+                 "COPY, DELETE, GET, HEAD, LOCK, MKCOL, MOVE, OPTIONS, PATCH, PROPFIND, PROPPATCH, PUT, UNLOCK");
+  return reply;
+}
+
+}  // namespace
+
+Task<Reply> move_or_copy(const HttpRequest& request, VersionedTree& tree, DavGuard& guard, std::string path,
+                         std::string target, bool moves) {
+  node::ClientParts& client = tree.client();
+  const auto from = node::Path::parse(path), to = node::Path::parse(target);
   if (!from.ok() || !to.ok()) co_return text_reply(400, "the path is invalid");
   if (from->covers(*to) || to->covers(*from)) co_return text_reply(403, "one path contains the other");
   const std::string source = from->to_string(), destination = to->to_string();
-  auto original = co_await client.names.stat(source, true, client.timeout);
-  const bool moves = http.request().method == "MOVE";
+  auto original = co_await tree.stat(source, true);
   // A symbolic link that leads nowhere can be moved.
-  if (!original.ok() && moves) original = co_await client.names.stat(source, false, client.timeout);
+  if (!original.ok() && moves) original = co_await tree.stat(source, false);
   if (!original.ok()) co_return explain(original.error(), s3::kNoSuchKey);
-  if (!conditions_hold(http.request(), *original)) co_return refuse(s3::kPreconditionFailed);
+  if (!conditions_hold(request, *original)) co_return refuse(s3::kPreconditionFailed);
   // A symbolic link would replace the file to which it leads.
   auto target_file = co_await client.names.stat(destination, false, client.timeout);
   const bool same = moves && target_file.ok() && target_file->id == original->id;
   if (same) co_return text_reply(403, "both paths name the same file");
-  const bool overwrite = http.request().header("overwrite") != "F", deep = http.request().header("depth") != "0";
+  const bool overwrite = request.header("overwrite") != "F", deep = request.header("depth") != "0";
   CO_RETURN_IF_REFUSED(co_await check_tree(guard, destination));
   if (moves) CO_RETURN_IF_REFUSED(co_await check_tree(guard, source));
   Result<bool> replaced = false;
   if (moves) {
-    replaced = co_await move_to(client, source, destination, overwrite);
+    node::Precondition only_if;
+    if (has_conditions(request)) {
+      CO_ASSIGN_OR_EXPLAIN(const node::Inode named, co_await tree.stat(source, false), s3::kNoSuchKey);
+      if (named.type == node::FileType::regular) only_if.version = original->version;
+    }
+    replaced = co_await move_to(tree, source, destination, overwrite, only_if);
   } else {
     const ObjectFile file(source, std::move(*original));
-    replaced = co_await copy_to(client, file, destination, deep, overwrite);
+    replaced = co_await copy_to(tree, file, destination, deep, overwrite);
   }
   if (replaced.is(Code::exists)) co_return text_reply(412, "the destination exists");
   if (replaced.is(Code::in_use)) co_return text_reply(409, std::string(replaced.error().message()));
@@ -369,30 +396,25 @@ Task<Reply> transfer(HttpConnection& http, node::ClientParts& client, DavGuard& 
   co_return Reply(*replaced ? 204 : 201);
 }
 
-Reply list_methods() {
-  Reply reply;
-  reply.head.add("DAV", "1, 2");
-  // Windows does not use the directory otherwise.
-  reply.head.add("MS-Author-Via", "DAV");
-  reply.head.add("Allow", "COPY, DELETE, GET, HEAD, LOCK, MKCOL, MOVE, OPTIONS, PROPFIND, PROPPATCH, PUT, UNLOCK");
-  return reply;
-}
-
-}  // namespace
-
 bool is_webdav(const std::string& method) { return std::ranges::find(kDavMethods, method) != kDavMethods.end(); }
 
-Task<Reply> answer_webdav(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, DavGuard& guard,
+Task<Reply> answer_webdav(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, DavGuard& guard,
                           std::string path) {
+  node::ClientParts& client = tree.client();
   const std::string& method = http.request().method;
   if (method == "OPTIONS") co_return list_methods();
-  if (method == "PROPFIND") co_return co_await find_properties(http, client, limits, std::move(path));
+  if (method == "PROPFIND") co_return co_await find_properties(http, tree, limits, std::move(path));
   if (method == "LOCK") co_return co_await lock_resource(http, client, guard, std::move(path));
   if (method == "UNLOCK") co_return co_await unlock_resource(http, client, guard, std::move(path));
-  if (method == "COPY" || method == "MOVE") co_return co_await transfer(http, client, guard, std::move(path));
+  if (method == "COPY" || method == "MOVE") {
+    HttpRequest target{.target = std::string(http.request().header("destination"))};
+    if (!parse_target(target).ok())
+      co_return text_reply(400, "the header Destination must be an address on this server");
+    co_return co_await move_or_copy(http.request(), tree, guard, std::move(path), target.path, method == "MOVE");
+  }
   const DavChange change = method == "MKCOL" ? DavChange::name : DavChange::content;
   CO_RETURN_IF_REFUSED(co_await guard.check(path, change));
-  if (method == "MKCOL") co_return co_await make_collection(http, client, std::move(path));
+  if (method == "MKCOL") co_return co_await make_collection(http, tree, std::move(path));
   co_return co_await change_properties(http, client, limits, std::move(path));
 }
 

@@ -11,7 +11,10 @@ namespace vnetfs::gateway {
 
 // True for the methods that answer_webdav() handles.
 bool is_webdav(const std::string& method);
-Task<Reply> answer_webdav(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, DavGuard& guard,
+Task<Reply> answer_webdav(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, DavGuard& guard,
                           std::string path);
+// MOVE or COPY, with the conditions and the headers Overwrite and Depth of the request.
+Task<Reply> move_or_copy(const HttpRequest& request, VersionedTree& tree, DavGuard& guard, std::string path,
+                         std::string target, bool moves);
 
 }  // namespace vnetfs::gateway

@@ -2,7 +2,6 @@
 import {post, upload} from './api.js';
 import {finishDeletions} from './deletion.js';
 import {html, nothing} from './lib/lit-html.js';
-import {keepsVersions, s3} from './s3.js';
 import {update} from './state.js';
 import {below, counted, lastName, parent, size} from './text.js';
 import {explain, iconButton, meter, toast} from './widgets.js';
@@ -22,10 +21,7 @@ async function send(one) {
   try {
     await finishDeletions();
     if (one.nested) await post('mkdir', {arg: parent(one.path), parents: true});
-    const options = {body: one.file, progress, signal};
-    // Only S3 makes versions.
-    if (one.replace && await keepsVersions(parent(one.path))) await s3('PUT', one.path, {}, options);
-    else await upload(one.path, one.replace, options);
+    await upload(one.path, one.replace, {body: one.file, progress, signal});
     queue = queue.filter(other => other !== one);
     stored = {files: stored.files + 1, bytes: stored.bytes + one.file.size};
   } catch (error) {

@@ -1,0 +1,21 @@
+// Basic and Bearer credentials.
+#pragma once
+
+#include <string>
+
+#include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/key_clients.h"
+
+namespace vnetfs::gateway {
+
+struct Authenticated {
+  std::string id;
+  net::AccessKey key;
+};
+// `permission_denied` without valid credentials.
+Task<Result<Authenticated>> authenticate_request(KeyClients& keys, HttpConnection& http);
+// Counts the request towards the shares of the caller, and returns the client with its rights.
+Task<Result<std::shared_ptr<KeyClient>>> admit_request(KeyClients& keys, HttpConnection& http,
+                                                       const Authenticated& caller);
+
+}  // namespace vnetfs::gateway

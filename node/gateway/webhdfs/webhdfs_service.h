@@ -1,0 +1,31 @@
+// WebHDFS, the protocol of Hadoop's webhdfs:// file system: authenticates a request, and passes it to its operation.
+#pragma once
+
+#include "node/gateway/http/authentication.h"
+#include "node/gateway/http/reply.h"
+#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/s3/bucket_cache.h"
+
+namespace vnetfs::gateway::webhdfs {
+
+// Requests without the parameter `op` still reach a directory /webhdfs.
+bool is_request(const HttpRequest& request);
+
+class Service {
+ public:
+  // The arguments must outlive it.
+  Service(KeyClients& keys, TransferLimits& limits, BucketCache& buckets)
+      : keys_(keys), limits_(limits), buckets_(buckets) {}
+  Task<void> serve(HttpConnection& http);
+
+ private:
+  Task<Result<Reply>> answer(HttpConnection& http, std::string path);
+  // `delegation`: the token of the request; may be empty.
+  Task<Result<Authenticated>> authenticate(HttpConnection& http, std::string delegation);
+
+  KeyClients& keys_;
+  TransferLimits& limits_;
+  BucketCache& buckets_;
+};
+
+}  // namespace vnetfs::gateway::webhdfs
