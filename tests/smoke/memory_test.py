@@ -53,7 +53,7 @@ def read_at_once(cluster, pid):
         fields = Fields(client.call(LOOK_UP_FILE, sized("/chunk") + b"\1\1\0\0").body)
         fields.skip_inode(), fields.take(1), fields.sized()  # neither content nor a handle
         level_and_expiry, _, chunk, seal = fields.take(9), fields.number(4), fields.take(32), fields.take(16)
-        request = chunk + struct.pack("<QQ", 0, 1 << 32) + b"\1" + level_and_expiry + seal + bytes(3)
+        request = chunk + struct.pack("<QQ", 0, 1 << 32) + b"\1" + level_and_expiry + seal + bytes(4)
         until("the first node has a copy", lambda: client.call(READ_CHUNK, request).code == OK)
         before = memory_kib(pid, "VmHWM")
         client.send_all(READ_CHUNK, [request] * READS)

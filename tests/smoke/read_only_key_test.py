@@ -173,7 +173,7 @@ def overwritten_bytes(cluster, client, key):
     cluster.run("store", "--offset", str(len(before)), "-", "/secret/report", stdin=b"*" * len(secret))
     cluster.run("mv", "/secret/report", "/pub/report")
     tokens = opened(client, "/pub/report")[1]
-    answers = client.call_all(READ_CHUNK, [chunk + struct.pack("<QQ?", 0, 1 << 20, True) + token + bytes(3) for chunk, token in tokens])
+    answers = client.call_all(READ_CHUNK, [chunk + struct.pack("<QQ?", 0, 1 << 20, True) + token + bytes(4) for chunk, token in tokens])
     expect(answers and not any(secret in answer.payload for answer in answers), "overwritten bytes are not readable")
     with open(cluster.file("reader.key"), "w", encoding="ascii") as file:
         file.write(key)

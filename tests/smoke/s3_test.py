@@ -466,10 +466,13 @@ def signatures_v2(s3):
         expect_refusal(s3.send("GET", "/private/secret", query, {}, None), "SignatureDoesNotMatch", "one for something else")
 
 
-def monitoring(s3):
+def monitoring(cluster, s3):
     """The dashboard and the alerts of the package use only metrics and labels that exist."""
     ask = connect(s3.address)
     until("the node is not ready", lambda: ask("GET", "/_/ready")[0] == 200)
+    os.mkdir(cluster.file("tier"))
+    cluster.run("tier", "add", "cold", cluster.file("tier"))
+    until("the metrics show no tier", lambda: b"vortex_tier_failing{" in ask("GET", "/_/metrics", **password(s3))[1])
     metrics = ask("GET", "/_/metrics", **password(s3))[1].decode()
     # This one appears with the first damage.
     with open(os.path.join(SOURCE, "wal", "value_store", "core.cc"), encoding="utf-8") as file:
@@ -541,7 +544,7 @@ def main(programs):
         public_buckets(cluster, s3, other)
         ranges_and_gzip(s3)
         signatures_v2(s3)
-        monitoring(s3)
+        monitoring(cluster, s3)
         cluster.wait_healthy()
         exclusive_creation(nodes, s3)
     print("keys, versions, lifecycle rules, forms and public buckets work")
