@@ -4,6 +4,7 @@
 // machine or a zone loses power, and then all of them; one clock is a year ahead. Every answer must agree with one
 // model (features_model.h).
 #include "tests/scenarios/features_cluster.h"
+#include "tests/scenarios/features_mirror.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"
 
@@ -108,7 +109,8 @@ void all_features(Run& run) {
   ZonedCluster cluster(run);
   Phases phases;
   KilledAtEnd killed(world);
-  if (!cluster.start()) return;
+  SecondSite second(run, cluster);
+  if (!cluster.start() || !second.start()) return;
   world.add_machine("clients").start(program(run_clients, &run, &cluster, &phases));
   // Making a bucket public has created another key.
   if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.read_keys()) return;
@@ -121,7 +123,7 @@ void all_features(Run& run) {
   cluster.cut_power_of_all();
   if (!cluster.restore_power() || !enter_phase(run, phases, Phase::reading_everything, 0)) return;
   run.measure("steps", phases.steps);
-  cluster.check_deeply();
+  if (second.verify()) cluster.check_deeply();
 }
 
 const Registration all_features_registration("all-features", "all interfaces and features agree with one model",

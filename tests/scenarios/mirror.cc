@@ -6,6 +6,7 @@
 #include "node/model/schema/path_text.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
+#include "tests/scenarios/mirrored_tree.h"
 #include "tests/sim/fabric.h"
 #include "tests/sim/scenario.h"
 
@@ -24,6 +25,7 @@ struct MirrorSite {
 // Lives outside the world.
 struct MirrorModel {
   MirrorSite source{"/site"}, target{"/copy/of"};
+  std::uint64_t rate = 0;  // with a low one, most files in chunks are large, and later changes overtake them
   std::string cursor;
   // Of the moves of one file, which has a new number after each: the last acknowledged one, and those in the feed.
   std::uint64_t moves = 0;
@@ -32,9 +34,6 @@ struct MirrorModel {
   std::size_t working = 0;
   bool ending = false;
 };
-
-// By relative path: all that a copy must preserve.
-using MirroredTree = std::map<std::string, std::string>;
 
 class MirrorClient {
  public:
@@ -59,9 +58,6 @@ class MirrorClient {
   Task<Status> change_once();
   Task<Result<bool>> read_moves(Duration timeout);
   Task<Status> await_caught_up();
-  // `first_names`: by inode.
-  Task<Status> describe(node::ClientParts& at, std::string top, std::string path, MirroredTree& tree,
-                        std::map<Id, std::string>& first_names);
   std::string token_path(std::uint64_t move) const {
     return model_.source.top + (move % 2 ? "/odd/" : "/even/") + std::to_string(move);
   }
@@ -108,6 +104,7 @@ Task<Status> MirrorClient::create() {
                                     .overwrite = true};
   request.settings = {.addresses = session_options(target.plan, target.key).addresses,
                       .key = node::TargetKey{target.key.cluster, target.key.secret},
+                      .rate = model_.rate,
                       .point_every_s = node::kMirrorPointEveryMinS};
   CO_RETURN_IF_ERROR(co_await source_.files.call<net::ControlMirror>(request, false, kMirrorLongTimeout));
   const node::Attributes usual;
@@ -223,49 +220,21 @@ Task<Status> MirrorClient::await_caught_up() {
   co_return Error(Code::timed_out, "the mirror does not catch up: " + failure);
 }
 
-// A change that fails may set the time of its directory, which no feed reports.
-Task<Status> MirrorClient::describe(node::ClientParts& at, std::string top, std::string path, MirroredTree& tree,
-                                    std::map<Id, std::string>& first_names) {
-  CO_ASSIGN_OR_RETURN(const auto listing, co_await at.names.list(top + path, std::string(), 1000, at.timeout));
-  for (const node::ListedInode& listed : listing.entries) {
-    const node::Inode& inode = listed.inode;
-    const std::string below = path + "/" + listed.name;
-    std::string& text = tree[below];
-    text = first_names.emplace(inode.id, below).first->second + " mode " + std::to_string(inode.attributes.mode) + " " +
-           to_hex(encode(inode.attributes.xattrs)) + " " + inode.target;
-    if (inode.type == node::FileType::directory)
-      CO_RETURN_IF_ERROR(co_await describe(at, top, below, tree, first_names));
-    if (inode.type != node::FileType::regular) continue;
-    node::Fetcher fetcher(env_, at.files, at.holders);
-    node::MemorySink content;
-    const node::FetchOptions whole;
-    CO_RETURN_IF_ERROR(co_await fetcher.fetch(top + below, content, whole));
-    text += std::to_string(inode.attributes.modified) + " " + sha256(content.take()).short_hex();
-  }
-  co_return Status();
-}
-
 Task<Status> MirrorClient::compare() {
   CO_RETURN_IF_ERROR(co_await await_caught_up());
-  MirroredTree original, copy;
-  std::map<Id, std::string> first_names;
-  CO_RETURN_IF_ERROR(co_await describe(source_, model_.source.top, "", original, first_names));
-  CO_RETURN_IF_ERROR(co_await describe(target_, model_.target.top, "", copy, first_names));
-  for (const auto& each : copy) original.try_emplace(each.first);
-  for (const auto& [path, text] : original)
-    if (copy[path] != text)
-      co_return Error(Code::damaged, path + " is [" + text + "], and its copy [" + copy[path] + "]");
-  co_return Status();
+  co_return co_await compare_trees(source_, model_.source.top, target_, model_.target.top);
 }
 
 Task<Status> MirrorClient::promote() {
   const std::string top = model_.target.top;
-  CO_ASSIGN_OR_RETURN(const node::MirrorProgress reached, co_await node::promote_target(target_, top, false));
+  CO_ASSIGN_OR_RETURN(const node::MirrorProgress reached, co_await node::promote_target(target_, top, false, nullptr));
   for (const std::string& point : reached.points) {
     MirroredTree tokens;
     std::map<Id, std::string> first_names;
-    CO_RETURN_IF_ERROR(co_await describe(target_, node::snapshot_address(top, point), "/odd", tokens, first_names));
-    CO_RETURN_IF_ERROR(co_await describe(target_, node::snapshot_address(top, point), "/even", tokens, first_names));
+    CO_RETURN_IF_ERROR(
+        co_await describe_tree(target_, node::snapshot_address(top, point), "/odd", tokens, first_names));
+    CO_RETURN_IF_ERROR(
+        co_await describe_tree(target_, node::snapshot_address(top, point), "/even", tokens, first_names));
     if (tokens.size() != 1) co_return Error(Code::damaged, point + " is not consistent");
     ++model_.points;
   }
@@ -311,7 +280,7 @@ std::vector<std::string> start_mirror_sites(World& world, MirrorModel& model) {
 
 void mirror_scenario(Run& run) {
   World& world = run.make_world(WorldOptions());
-  MirrorModel model;
+  MirrorModel model{.rate = run.seed() % 7 < 3 ? 4 * kKiB : 0};
   FaultInjectorOptions faults;
   faults.machines = start_mirror_sites(world, model);
   faults.lasts_max = seconds(3);

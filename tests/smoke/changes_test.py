@@ -12,6 +12,7 @@ import sys
 from cluster import Cluster, CommandFailed
 from mounts import mounted
 from quota_test import refused
+from s3_client import S3
 from sample_tree import expect, write
 
 
@@ -33,6 +34,18 @@ class Feed:
 def run_all(cluster, *commands):
     for command in commands:
         cluster.run(*command.split(), stdin=command.encode() + os.urandom(8))
+
+
+def s3_of(cluster):
+    with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
+        settings = dict(line[len("export "):].strip().split("=", 1) for line in file)
+    return S3(settings["AWS_ENDPOINT_URL"][len("http://"):], settings["AWS_ACCESS_KEY_ID"], settings["AWS_SECRET_ACCESS_KEY"])
+
+
+def deny_reading(cluster, bucket, key):
+    statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": f"arn:aws:s3:::{bucket[1:]}/{key}"}
+    policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
+    expect(s3_of(cluster).ask("PUT", bucket, {"policy": ""}, body=policy).status < 300, "a policy is set")
 
 
 def kinds(cluster):
@@ -58,6 +71,22 @@ def rights(cluster):
     feed = Feed(cluster, "/t", *key)
     run_all(cluster, "store - /other/secret", "mv /other/secret /t/in", "mv /t/b /other/hidden", "store - /other/hidden/g")
     feed.expect("created /t/in", "removed /t/b")
+    run_all(cluster, "mkdir /other/d", "store - /other/d/secret", "rm /other/d/secret", "mv /other/d /t/d")
+    feed.expect("created /t/d", "rescan /t/d")
+    feed = Feed(cluster, "/t/d")
+    run_all(cluster, "mv /t /away", "mv /away /t")
+    feed.expect("rescan /t/d")
+
+
+def hidden_from_a_backup(cluster):
+    run_all(cluster, "mkdir /shop", "store - /shop/open")
+    words = ("--key", cluster.json("key", "create", "r:/")["key"], "backup", "create", "/shop", cluster.file("shop"))
+    cluster.run(*words)
+    deny_reading(cluster, "/shop", "hidden")
+    run_all(cluster, "store - /shop/hidden")
+    refused(cluster, 6, "denied", *words)
+    s3_of(cluster).ask("DELETE", "/shop", {"policy": ""})
+    expect(cluster.json(*words)["files"] == 2, "the next backup has what a policy has hidden for a time")
 
 
 def in_a_mount(cluster):
@@ -97,6 +126,7 @@ def backups(cluster):
     for directory, _, names in os.walk(cluster.file("backups/objects")):
         for name in names:
             os.remove(os.path.join(directory, name))
+    refused(cluster, 7, "use --remove-damaged", "backup", "verify", cluster.file("backups"))
     expect(back_up()["files"] == full["files"], "a backup does without the pages of the previous one")
 
 
@@ -125,6 +155,7 @@ def main(programs):
         except CommandFailed as failure:
             expect("cannot mount at" in str(failure), failure)
         backups(cluster)
+        hidden_from_a_backup(cluster)
         cluster.check_deeply()
         watching(cluster)
     print("the change feed works")

@@ -16,8 +16,9 @@ import subprocess
 import sys
 import time
 
+from changes_test import s3_of
 from cluster import Cluster, until
-from mirror_test import caught_up, s3_of, state
+from mirror_test import caught_up, state
 from ports import reserve_ports
 from sample_tree import expect, write
 

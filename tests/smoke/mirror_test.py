@@ -10,10 +10,9 @@ import os
 import sys
 import time
 
-from changes_test import run_all
+from changes_test import deny_reading, run_all, s3_of
 from cluster import WAIT_SECONDS, Cluster, until
 from quota_test import refused
-from s3_client import S3
 from sample_tree import MIB, expect, expect_same, fetched, store_sample
 
 
@@ -27,12 +26,6 @@ def state(cluster, name="m"):
 
 def caught_up(cluster, name="m"):
     return cluster.json("mirror", "status", name, "--wait", "--timeout", str(WAIT_SECONDS))["mirrors"][0]
-
-
-def s3_of(cluster):
-    with open(os.path.join(cluster.data, "s3.env"), encoding="utf-8") as file:
-        settings = dict(line[len("export "):].strip().split("=", 1) for line in file)
-    return S3(settings["AWS_ENDPOINT_URL"][len("http://"):], settings["AWS_ACCESS_KEY_ID"], settings["AWS_SECRET_ACCESS_KEY"])
 
 
 def versions(s3):
@@ -82,6 +75,12 @@ def paused_and_limited(source, target):
     began = time.monotonic()
     source.run("mirror", "resume", "m", "--rate", "1MiB")
     expect(caught_up(source)["rate_bytes"] == MIB and time.monotonic() - began > 0.9, "the rate is limited")
+    run_all(source, "mirror pause m", "mirror resume m --rate 1KiB")
+    source.run("store", "-", "/data/endless", stdin=os.urandom(MIB))
+    for name in ("early", "later"):
+        run_all(source, f"store - /data/{name}")
+        until("a large file holds up a small one", lambda: name.encode() in target.run("ls", "/data"))
+    refused(source, 8, "not caught up", "mirror", "status", "--wait", "--timeout", "2")
     source.run("mirror", "resume", "m", "--rate", "unlimited", "--points", "1h:2")
 
 
@@ -107,7 +106,7 @@ def objects_and_locks(source, target):
     s3.ask("PUT", "/data", {"versioning": ""}, body=b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
     for content in (b"one", os.urandom(100_000), b"three"):
         s3.ask("PUT", "/data/object", body=content)
-    run_all(source, "store - /data/held", "retention hold on /data/held")
+    run_all(source, "store - /data/held", "retention hold on /data/held", "retention hold on /data/object")
     caught_up(source)
     expect(len(versions(s3)[0]) == 3 and versions(s3_of(target)) == versions(s3), "versions keep their ids and ETags")
 
@@ -118,6 +117,7 @@ def disaster_and_back(source, target, point):
     expect_same(fetched(target, "/data"), point, "the consistent point")
     refused(target, 6, "legal hold", "rm", "/data/held")
     run_all(target, "store - /data/meanwhile")
+    expect(s3_of(target).ask("PUT", "/data/object", body=b"four").status == 200, "a new version of a locked object")
     source.run("dev", "start", "1")
     until("the source does not notice the promotion", lambda: state(source)["state"] == "promoted")
     source.run("mirror", "remove", "m")
@@ -126,6 +126,25 @@ def disaster_and_back(source, target, point):
     source.run("mirror", "promote", "back")
     expect_same(fetched(source, "/data"), fetched(target, "/data"), "the way back")
     run_all(source, "store - /data/again")
+
+
+def whole_site(source, target):
+    run_all(source, "mkdir /shop", "store - /shop/secret", "user create alice", "quota set /shop --files 50")
+    source.run("store", "-", "/shop/large", stdin=os.urandom(MIB))
+    deny_reading(source, "/shop", "secret")
+    target.wait_healthy()
+    source.run("mirror", "create", "other", "/shop", "/elsewhere", *target_options(target), "--points", "none")
+    expect(caught_up(source, "other")["bytes_sent"] < 2 * MIB, "a chunk crosses the link once for three copies")
+    refused(target, 4, "will not be in force", "mirror", "promote", "other")
+    run_all(target, "mirror promote other --force", "user create mallory")
+    source.run("mirror", "create", "all", "/", *target_options(target), "--overwrite", "--points", "none")
+    caught_up(source, "all")
+    refused(target, 4, "user mallory", "mirror", "promote", "all")
+    run_all(target, "user remove mallory", "mirror promote all")
+    key = ("--key", target.json("key", "create", "r:/shop")["key"])
+    target.run(*key, "fetch", "/shop/large", "-")
+    refused(target, 6, "denied", *key, "fetch", "/shop/secret", "-")
+    expect(b"alice" in target.run("user", "list") and b"/shop" in target.run("quota", "list"), "accounts and quotas")
 
 
 def main(programs):
@@ -138,6 +157,8 @@ def main(programs):
         disaster_and_back(source, target, failures(source, target))
         source.check_deeply()
         target.check_deeply()
+    with Cluster(programs, 1, flags=flags) as source, Cluster(programs, 3, flags=flags) as target:
+        whole_site(source, target)
     print("mirrors work")
 
 

@@ -317,9 +317,8 @@ Task<Status> run_verify(Env& env, const cli::Invocation& invocation, cli::Output
   out.text(counted(found.backups, "backup", "backups") + ", " + counted(found.objects, "object", "objects") + ", " +
            human_size(found.bytes) + (intact ? ": no damage found\n" : "\n"));
   if (intact) co_return Status();
-  out.hint(found.damaged_objects.count > 0 && !removes
-               ? "use --remove-damaged, so that the next backup saves what the cluster still has of these objects"
-               : "the next backup saves what the cluster still has of the missing objects");
+  out.hint(!removes ? "use --remove-damaged, so that the next backup saves what the cluster still has of these objects"
+                    : "the next backup saves what the cluster still has of the missing objects");
   co_return Error(Code::damaged, counted(found.damaged_objects.count, "object is", "objects are") + " damaged, and " +
                                      counted(found.damaged_backups.size(), "backup", "backups") +
                                      " cannot be restored completely");

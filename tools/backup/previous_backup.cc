@@ -36,7 +36,7 @@ Task<Result<std::unique_ptr<PreviousBackup>>> PreviousBackup::find(remote::Remot
   node::ChangeFeed feed(from.env, from.files, from.timeout);
   auto now = co_await feed.read(read_at, std::string());
   if (now.is(Code::cancelled)) co_return Code::cancelled;
-  if (now.ok()) next.administration.cursor = std::move(now->cursor);
+  if (now.ok() && !now->partial) next.administration.cursor = std::move(now->cursor);
   co_return std::unique_ptr<PreviousBackup>();
 }
 
@@ -46,6 +46,7 @@ Task<Result<std::string>> PreviousBackup::read_changes(remote::Remote& from, std
   for (std::uint64_t count = 0; page.more; count += page.changes.size()) {
     if (count > std::clamp(summary_.files, kChangesReadMin, kChangesReadMax)) co_return Code::too_large;
     CO_ASSIGN_OR_RETURN(page, co_await feed.read(read_at, page.cursor));
+    if (page.partial) co_return Code::permission_denied;
     for (const node::FeedChange& change : page.changes) changed_.add(change, page.directory);
   }
   top_ = std::move(page.directory);

@@ -311,30 +311,6 @@ Status note_refusal(const Result<T>& set, const std::string& path, const char* w
   return Status();
 }
 
-// What the cluster refuses is added to the problems; only its failure is an error.
-Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems) {
-  if (policies.quota) {
-    const node::TreeUsage limit = policies.quota->limit;
-    auto set = co_await node::set_quota(to.files, path, limit.bytes, limit.files, to.timeout);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "quota", problems));
-  }
-  // Separately, since a schedule needs more rights, and the cluster may have no capacity for it.
-  node::RemoteTrash trash(to.env, to.files, to.names, to.timeout);
-  if (policies.retention && policies.retention->trash_s) {
-    auto set = co_await trash.set_policy(path, *policies.retention, true, false);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "time for the trash", problems));
-  }
-  if (policies.retention && policies.retention->audit) {
-    auto set = co_await trash.set_policy(path, *policies.retention, false, false, true);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "policy audit=on", problems));
-  }
-  if (policies.retention && !policies.retention->snapshots.empty()) {
-    auto set = co_await trash.set_policy(path, *policies.retention, false, true);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "schedule of snapshots", problems));
-  }
-  co_return Status();
-}
-
 Task<Status> restore_lock(remote::Remote& to, std::string path, node::AttributeChange change, Problems& problems) {
   auto setting = change.locking ? node::set_default_retention(to.names, path, *change.locking, to.timeout)
                                 : node::without_response(to.names.set(path, false, change, to.timeout));
@@ -583,6 +559,29 @@ Task<Status> TreeRestorer::finish_postponed() {
 }
 
 }  // namespace
+
+Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems) {
+  if (policies.quota) {
+    const node::TreeUsage limit = policies.quota->limit;
+    auto set = co_await node::set_quota(to.files, path, limit.bytes, limit.files, to.timeout);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "quota", problems));
+  }
+  // Separately, since a schedule needs more rights, and the cluster may have no capacity for it.
+  node::RemoteTrash trash(to.env, to.files, to.names, to.timeout);
+  if (policies.retention && policies.retention->trash_s) {
+    auto set = co_await trash.set_policy(path, *policies.retention, true, false);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "time for the trash", problems));
+  }
+  if (policies.retention && policies.retention->audit) {
+    auto set = co_await trash.set_policy(path, *policies.retention, false, false, true);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "policy audit=on", problems));
+  }
+  if (policies.retention && !policies.retention->snapshots.empty()) {
+    auto set = co_await trash.set_policy(path, *policies.retention, false, true);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, "schedule of snapshots", problems));
+  }
+  co_return Status();
+}
 
 Task<Status> restore_backup(remote::Remote& to, const Repository& repository, const Summary& summary,
                             RestoreOptions options, remote::Progress& progress, Restored& restored) {

@@ -37,4 +37,7 @@ struct Restored {
 Task<Status> restore_backup(remote::Remote& to, const Repository& repository, const Summary& summary,
                             RestoreOptions options, remote::Progress& progress, Restored& restored);
 
+// What the cluster refuses is added to the problems; only its failure is an error.
+Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems);
+
 }  // namespace vnetfs::backup

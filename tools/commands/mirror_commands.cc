@@ -3,8 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/client/mirror/mirror_run.h"
-#include "node/model/schema/file_description.h"
+#include "node/model/protocol/mirror_messages.h"
 #include "node/model/schema/trash.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
@@ -57,23 +56,6 @@ Result<node::MirrorSettings> mirror_settings(const cli::Invocation& invocation) 
     if (!rules->empty()) settings.points_kept = rules->front().kept;
   }
   return settings;
-}
-
-// With this name or target path; all for an empty one.
-Task<Result<Mirrors>> list_mirrors(remote::Remote& at, std::string name) {
-  const net::ControlMirrorRequest request;
-  CO_ASSIGN_OR_RETURN(auto stored, co_await at.files.call<net::ControlMirror>(request, true, at.timeout));
-  CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.report(net::status::kMaintenance, at.timeout));
-  Mirrors all;
-  for (const net::MirrorReport& mirror : stored.mirrors) {
-    if (!name.empty() && name != mirror.name && name != mirror.target) continue;
-    const auto running = std::ranges::find(report.mirrors, mirror.target, &net::MirrorReport::target);
-    all.push_back(mirror.is_incoming() || running == report.mirrors.end() ? mirror : *running);
-  }
-  if (all.empty() && !name.empty())
-    co_return at.with_hint(Error(Code::not_found, "there is no mirror " + remote::printable(name)),
-                           "'vortex mirror status' lists them");
-  co_return all;
 }
 
 // So that no change that follows the command is sent.
@@ -146,32 +128,23 @@ Task<Status> mirror_status(remote::Remote& at, const cli::Invocation& invocation
   }
 }
 
-Task<Status> mirror_promote(remote::Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  if (invocation.arguments[0].empty()) co_return Error(Code::invalid_argument, "the name of the mirror is empty");
-  CO_ASSIGN_OR_RETURN(Mirrors all, co_await list_mirrors(at, invocation.arguments[0]));
-  std::erase_if(all, std::not_fn(&net::MirrorReport::is_incoming));
-  if (all.empty())
-    co_return Error(Code::invalid_argument, "this cluster sends the mirror; promote it at the target cluster");
-  if (all.size() > 1)
-    co_return Error(Code::invalid_argument, "several mirrors have this name; give the path of the target instead");
-  const net::MirrorReport& mirror = all.front();
-  const bool to_point = invocation.has("--consistent");
-  if (to_point && mirror.point.empty())
-    co_return Error(Code::precondition_failed, "the mirror has no consistent point");
-  if (!mirror.lag_ms && !invocation.has("--force"))
-    co_return at.with_hint(Error(Code::precondition_failed, "the first copy is not complete"),
-                           "--force promotes what has arrived");
-  auto reached = co_await node::promote_target(at.parts, mirror.target, to_point);
-  if (!reached.ok()) co_return at.with_hint(reached.error(), "run the command again to continue");
-  out.put("path", mirror.target);
-  out.text(remote::printable(mirror.target) + " is writable now\n");
-  if (reached->complete_at == 0) co_return Status();
-  out.put("complete_until", node::time_text(reached->complete_at));
-  out.text("it has all changes until " + node::time_text(reached->complete_at) + " UTC\n");
-  co_return Status();
-}
-
 }  // namespace
+
+Task<Result<Mirrors>> list_mirrors(remote::Remote& at, std::string name) {
+  const net::ControlMirrorRequest request;
+  CO_ASSIGN_OR_RETURN(auto stored, co_await at.files.call<net::ControlMirror>(request, true, at.timeout));
+  CO_ASSIGN_OR_RETURN(const auto report, co_await at.session.report(net::status::kMaintenance, at.timeout));
+  Mirrors all;
+  for (const net::MirrorReport& mirror : stored.mirrors) {
+    if (!name.empty() && name != mirror.name && name != mirror.target) continue;
+    const auto running = std::ranges::find(report.mirrors, mirror.target, &net::MirrorReport::target);
+    all.push_back(mirror.is_incoming() || running == report.mirrors.end() ? mirror : *running);
+  }
+  if (all.empty() && !name.empty())
+    co_return at.with_hint(Error(Code::not_found, "there is no mirror " + remote::printable(name)),
+                           "'vortex mirror status' lists them");
+  co_return all;
+}
 
 nlohmann::json mirror_json(const net::MirrorReport& mirror) {
   return {{"name", mirror.name},
@@ -220,12 +193,6 @@ std::vector<cli::Command> mirror_commands() {
                    control(node::MirrorAction::pause)),
       cli::declare("Disaster", "mirror resume", "NAME", "continue a mirror, or change its settings",
                    control(node::MirrorAction::resume), resume, "Settings that you leave out stay as they are."),
-      cli::declare(
-          "Disaster", "mirror promote", "NAME", "make the target of a mirror writable",
-          remote::with_cluster(mirror_promote),
-          {{"--consistent", "", "first go back to the latest consistent point"},
-           {"--force", "", "promote it although the first copy is not complete"}},
-          "Run this at the target cluster. It does not need the source, which can change nothing there afterwards."),
       cli::declare("Disaster", "mirror remove", "NAME", "end a mirror and forget its key",
                    control(node::MirrorAction::remove), {}, "Run this at the source cluster. No file is removed.")};
 }

@@ -5,11 +5,14 @@
 
 #include "net/messages/mirror_report.h"
 #include "tools/cli/command.h"
+#include "tools/remote/remote.h"
 
 namespace vnetfs {
 
 std::vector<cli::Command> mirror_commands();
 
+// With this name or target path; all for an empty one.
+Task<Result<std::vector<net::MirrorReport>>> list_mirrors(remote::Remote& at, std::string name);
 nlohmann::json mirror_json(const net::MirrorReport& mirror);
 // "offsite: following, 0.4 s behind".
 std::string mirror_text(const net::MirrorReport& mirror);

@@ -50,6 +50,7 @@ std::vector<cli::Command> commands() {
     std::ranges::move(family(), std::back_inserter(all));
   std::ranges::move(backup::backup_commands(), std::back_inserter(all));
   for (auto family : {change_commands, mirror_commands}) std::ranges::move(family(), std::back_inserter(all));
+  all.push_back(promote_command());
   all.push_back(salvage::salvage_command());
   for (auto one : {where_command, mounts_command, top_command, metrics_command, doctor_command, bench_command,
                    chunk_command, wal_inspect_command, chunks_inspect_command})

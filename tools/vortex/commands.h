@@ -22,6 +22,7 @@ cli::Command metrics_command();
 std::vector<cli::Command> mount_commands();
 cli::Command mounts_command();
 std::vector<cli::Command> policy_apply_commands();
+cli::Command promote_command();
 cli::Command recover_command();
 cli::Command top_command();
 std::vector<cli::Command> transfer_commands();

@@ -12,11 +12,13 @@ MirrorLink::MirrorLink(ClientParts& source_client, ClientParts& target_client, s
       to(target_client),
       target(std::move(target_path)),
       rate(env, static_cast<double>(bytes_per_second), std::max(static_cast<double>(bytes_per_second), 1.0)),
-      memory(env.loop(), kMemory) {}
+      small_memory(env.loop(), kMemory),
+      large_memory(env.loop(), kMemory) {}
 
 Task<Status> MirrorLink::control(TargetAction action, Id mirror) {
   net::ControlTargetRequest request{.action = action, .path = target, .mirror = mirror, .token = token};
   if (action == TargetAction::save) request.progress = progress;
+  request.sent_at = env.clock().wall_now().time_since_epoch().count();
   // A `save` that was given up could arrive after the next one. So the mirror claims the target again instead.
   const bool repeatable = action != TargetAction::save;
   CO_ASSIGN_OR_RETURN(auto response,
@@ -50,10 +52,19 @@ Task<Result<std::optional<Inode>>> MirrorLink::find(ClientParts& at, std::string
 }
 
 Task<Status> MirrorLink::will_send(std::uint64_t bytes) {
-  if (bytes > 0) CO_RETURN_IF_ERROR(co_await rate.take(static_cast<double>(bytes)));
+  // In parts, so that a small file does not wait for whole chunks.
+  for (std::uint64_t left = bytes, part = 0; left > 0; left -= part) {
+    part = std::min(left, 1 + small_bytes_max() / 8);
+    CO_RETURN_IF_ERROR(co_await rate.take(static_cast<double>(part)));
+  }
   progress.bytes_sent += bytes;
   bytes_sent += bytes;
   co_return Status();
+}
+
+std::uint64_t MirrorLink::small_bytes_max() const {
+  constexpr double kUsual = 4 * kMiB, kSeconds = 0.25;
+  return static_cast<std::uint64_t>(rate.rate() > 0 ? std::min(kUsual, kSeconds * rate.rate()) : kUsual);
 }
 
 bool interrupts_mirror(const Error& error) {

@@ -10,8 +10,8 @@ namespace vnetfs::node {
 
 // Both clients need administration keys, and must outlive it.
 struct MirrorLink {
-  // For the content that is on its way.
-  static constexpr std::size_t kMemory = 128 * kMiB;
+  // For the content that is on its way: twice, so that small files do not wait for large ones.
+  static constexpr std::size_t kMemory = 64 * kMiB;
 
   // `bytes_per_second`: 0 for no limit.
   MirrorLink(ClientParts& source_client, ClientParts& target_client, std::string target_path,
@@ -26,6 +26,8 @@ struct MirrorLink {
   static Task<Result<std::optional<Inode>>> find(ClientParts& at, std::string path);
   // Waits until the rate permits it.
   Task<Status> will_send(std::uint64_t bytes);
+  // A file is large if more than this must be sent of it.
+  std::uint64_t small_bytes_max() const;
 
   Env& env;
   ClientParts &from, &to;
@@ -34,7 +36,7 @@ struct MirrorLink {
   MirrorProgress progress;
   std::uint64_t bytes_sent = 0;  // through this object
   TokenBucket rate;
-  Semaphore memory;
+  Semaphore small_memory, large_memory;
 };
 
 // Whether the error concerns the connection or a whole cluster, and not one file.

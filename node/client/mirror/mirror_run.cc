@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "node/client/mirror/large_files.h"
 #include "node/client/mirror/mirrored_attributes.h"
 #include "node/client/remote/client_session.h"
 #include "node/model/protocol/directory_address.h"
@@ -64,11 +65,31 @@ Task<Status> start_locking(MirrorLink& link, BoundedTasks& tasks) {
 Task<Status> MirrorRun::run() {
   CO_RETURN_IF_ERROR(co_await link_.control(TargetAction::claim, options_.mirror));
   for (const std::string& path : link_.progress.pending) left_.deferred.add(path);
+  CO_RETURN_IF_ERROR(co_await policies_.copy());
+  TaskGroup beside(env_.loop());
+  beside.spawn(policies_.keep_copying());
+  const Status ended = co_await follow();
+  co_await beside.stop();
+  co_return ended;
+}
+
+const std::string& MirrorRun::failure() const {
+  return !left_.failure.empty() ? left_.failure : !point_failure_.empty() ? point_failure_ : policies_.failure();
+}
+
+Task<Status> MirrorRun::follow() {
+  FileTime earlier = 0;  // the beginning of the round before, if that has left only deferred paths
   while (true) {
     const Instant begun = env_.now();
     const FileTime at = wall_now();
     CO_ASSIGN_OR_RETURN(const bool complete, co_await round(options_.source));
-    if (complete && left_.failure.empty()) link_.progress.complete_at = at;
+    const bool read_all = previous_ && left_.failure.empty();
+    // While directories are created all the time, each round defers others.
+    if (read_all && earlier != 0 &&
+        std::ranges::none_of(left_.deferred.all(), std::bind_front(&ChangedPaths::covers, &previous_->pending())))
+      link_.progress.complete_at = earlier;
+    if (read_all && complete) link_.progress.complete_at = at;
+    earlier = read_all ? at : 0;
     if (!previous_ || !previous_->empty() || env_.now() - saved_at_ >= kSaveEvery) CO_RETURN_IF_ERROR(co_await save());
     if (previous_ && is_point_due()) CO_RETURN_IF_ERROR(co_await make_point());
     const Duration rest = std::max(Duration(0), begun + ChangeFeed::kPollEvery - env_.now());
@@ -110,8 +131,15 @@ Task<Result<bool>> MirrorRun::round(std::string source) {
   if (!plan.empty()) {
     const RoundPlan* previous = previous_ && !end.more ? &*previous_ : nullptr;
     CO_RETURN_IF_ERROR(co_await plan.replay_renames(link_, previous));
-    TreeSync sync(link_, {.source = source, .due = &plan.pending()}, plan.changed(), result);
+    SyncOptions options{.source = source, .due = &plan.pending()};
+    // Nothing may overtake a consistent point.
+    if (source == options_.source) options.mode = SyncMode::postpone_large;
+    TreeSync sync(link_, options, plan.changed(), result);
     CO_RETURN_IF_ERROR(co_await sync.run());
+    if (!result.large.empty()) {
+      LargeFiles large(link_, options, end.cursor, result);
+      CO_RETURN_IF_ERROR(co_await large.run());
+    }
     changed_since_point_ = true;
   }
   if (retries && !left_.failure.empty())
@@ -203,7 +231,8 @@ Task<Status> MirrorRun::snapshot_target(FileTime at) {
   co_return note_point_failure(done);
 }
 
-Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string path, bool to_point) {
+Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string path, bool to_point,
+                                            std::function<Task<Status>()> prepare) {
   MirrorLink link(client, client, std::move(path), 0);
   const Id any;
   CO_RETURN_IF_ERROR(co_await link.control(TargetAction::seize, any));
@@ -221,6 +250,7 @@ Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string pat
   const Status started = co_await start_locking(link, tasks);
   if (!started.ok()) tasks.fail(started.error());
   CO_RETURN_IF_ERROR(co_await tasks.join());
+  if (prepare) CO_RETURN_IF_ERROR(co_await prepare());
   CO_RETURN_IF_ERROR(co_await link.control(TargetAction::release, any));
   co_return std::move(link.progress);
 }

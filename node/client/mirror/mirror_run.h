@@ -1,6 +1,7 @@
 // Keeps the target of a mirror up to date, from one claim of it until the first failure (docs/design/mirror.md).
 #pragma once
 
+#include "node/client/mirror/policy_copy.h"
 #include "node/client/mirror/round_plan.h"
 #include "node/client/mirror/tree_sync.h"
 #include "node/client/remote/change_feed.h"
@@ -23,10 +24,11 @@ class MirrorRun {
   // Never succeeds.
   Task<Status> run();
   net::MirrorState state() const { return state_; }
-  // Of a file or of a consistent point, in spite of which it continues; empty if there is none.
-  const std::string& failure() const { return left_.failure.empty() ? point_failure_ : left_.failure; }
+  // Of a file, the policies or a consistent point, in spite of which it continues; empty if there is none.
+  const std::string& failure() const;
 
  private:
+  Task<Status> follow();
   // Copies the next changes of the source, or of its snapshot. Returns whether nothing is left but failures.
   Task<Result<bool>> round(std::string source);
   // Returns the last page, without its changes.
@@ -44,6 +46,7 @@ class MirrorRun {
   MirrorLink& link_;
   const MirrorRunOptions options_;
   ChangeFeed feed_;
+  PolicyCopy policies_{link_, options_.source};
   net::MirrorState state_ = net::MirrorState::starting;
   std::optional<RoundPlan> previous_;  // if it has read the feed to its end
   SyncResult left_;
@@ -53,7 +56,9 @@ class MirrorRun {
 };
 
 // Makes a target writable, with the object locks of its source. `to_point`: first takes it back to its latest
-// consistent point. Can be repeated after an interruption. Returns how far the mirror had come.
-Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string path, bool to_point);
+// consistent point. Can be repeated after an interruption. Returns how far the mirror had come. `prepare`, if set,
+// runs last before the target becomes writable.
+Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string path, bool to_point,
+                                            std::function<Task<Status>()> prepare);
 
 }  // namespace vnetfs::node

@@ -7,6 +7,8 @@
 #include "node/client/mirror/mirrored_attributes.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/model/protocol/directory_address.h"
+#include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/path_text.h"
 #include "node/model/schema/snapshot.h"
 
@@ -19,6 +21,8 @@ constexpr std::size_t kSyncedAtOnce = 256, kLinkMutexes = 64;
 constexpr std::uint32_t kSyncPageEntries = 256;
 // Files of which some names were copied in a pass, and others not yet. Further ones become separate files.
 constexpr std::size_t kLinkedMax = 1024 * 1024;
+// Further large files are sent in their turn.
+constexpr std::size_t kLargePostponedMax = 4096;
 
 bool is_directory(const std::optional<Inode>& inode) { return inode && inode->type == FileType::directory; }
 
@@ -39,6 +43,21 @@ Task<Result<std::vector<std::string>>> names_of(ClientParts& at, std::string top
   if (!found.ok() && !found.is(Code::too_large)) co_return found.error();
   if (!found.ok() || !std::ranges::binary_search(found->paths, path)) co_return alone;
   co_return std::move(found->paths);
+}
+
+// A former source has real locks. Its object gives way only if its noncurrent version is locked as strongly. If that
+// has not arrived yet, the object fails and is tried again.
+Task<Status> lock_noncurrent(MirrorLink& link, std::string relative, const Inode& object) {
+  CO_ASSIGN_OR_RETURN(const Path path, Path::parse(absolute_path(link.target, relative)));
+  if (is_among_versions(path)) co_return Status();
+  const std::string address = versions_directory_of(path) + "/" + std::string(version_name_of(object));
+  CO_ASSIGN_OR_RETURN(const auto version, co_await MirrorLink::find(link.to, address));
+  if (!version || version->lock || version->etag != object.etag) co_return Status();
+  AttributeChange change;
+  change.lock.retention = object.lock->retention;
+  change.lock.legal_hold = object.lock->legal_hold;
+  FileOperation set = op::SetAttributes{std::move(change), false};
+  co_return co_await without_response(link.apply(address, std::move(set)));
 }
 
 }  // namespace
@@ -137,14 +156,20 @@ Task<Status> TreeSync::sync(Name& name) {
   }
   // A later change in the feed creates, moves or removes it.
   if (!name.whole && !(is_directory(name.source) && is_directory(name.copy))) co_return Status();
+  if (name.copy && name.copy->lock && is_labelled_as_version(*name.copy) &&
+      (!name.source || version_name_of(*name.source) != version_name_of(*name.copy))) {
+    CO_RETURN_IF_ERROR(co_await lock_noncurrent(link_, name.path, *name.copy));
+    CO_RETURN_IF_ERROR(co_await remove(name));
+  }
   if (!name.source) co_return co_await remove(name);
   const Inode& source = *name.source;
   if (name.copy &&
       (name.copy->type != source.type || name.copy->target != source.target || name.copy->device != source.device))
     CO_RETURN_IF_ERROR(co_await remove(name));
   if (source.type == FileType::directory) co_return co_await sync_directory(name);
-  if (source.links > 1 || (name.copy && name.copy->links > 1)) co_return co_await sync_links(name);
-  co_return co_await sync_file(name);
+  if (source.links <= 1 && (!name.copy || name.copy->links <= 1)) co_return co_await sync_file(name);
+  if (options_.mode == SyncMode::only_small) co_return Status();
+  co_return co_await sync_links(name);
 }
 
 Task<Status> TreeSync::start_all_entries(TaskGroup& group, const Name& directory, bool is_new) {
@@ -232,7 +257,12 @@ Task<Status> TreeSync::sync_file(Name& name) {
     if (!opened.ok()) co_return opened.error();
     name.source = opened->inode;
     Attributes attributes = mirrored_attributes(*name.source, options_.is_copy);
-    CO_ASSIGN_OR_RETURN(name.copy, co_await copy_content(link_, *opened, name.to, std::move(attributes), name.copy));
+    const bool postpones = options_.mode == SyncMode::postpone_large && result_.large.size() < kLargePostponedMax;
+    const bool only_small = postpones || options_.mode == SyncMode::only_small;
+    CO_ASSIGN_OR_RETURN(name.copy,
+                        co_await copy_content(link_, *opened, name.to, std::move(attributes), name.copy, only_small));
+    if (!name.copy && postpones) result_.large.insert(name.path);
+    if (!name.copy) co_return Status();
   } else {
     const Attributes attributes = mirrored_attributes(*name.source, options_.is_copy);
     FileOperation make = op::MakeSpecial{type, name.source->device, attributes};

@@ -25,7 +25,14 @@ class PendingPaths {
 
 struct SyncResult {
   PendingPaths deferred, failed;
-  std::string failure;  // the first one
+  std::string failure;          // the first one
+  std::set<std::string> large;  // files that were postponed
+};
+
+enum class SyncMode {
+  everything,
+  postpone_large,
+  only_small,  // beside another pass: also leaves out files with several names
 };
 
 struct SyncOptions {
@@ -34,6 +41,7 @@ struct SyncOptions {
   // A directory that has appeared or vanished without a change in the feed is deferred, since its rename may follow,
   // unless it is in these. Null: none is deferred.
   const ChangedPaths* due = nullptr;
+  SyncMode mode = SyncMode::everything;
 };
 
 class TreeSync {

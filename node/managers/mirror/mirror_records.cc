@@ -8,8 +8,7 @@ namespace {
 
 net::MirrorReport with_progress(net::MirrorReport report, const MirrorProgress& progress, FileTime now) {
   if (progress.complete_at > 0)
-    report.lag_ms =
-        static_cast<std::uint64_t>(Duration(std::max<FileTime>(now - progress.complete_at, 0)) / milliseconds(1));
+    report.lag_ms = static_cast<std::uint64_t>(Duration(std::abs(now - progress.complete_at)) / milliseconds(1));
   report.files_sent = progress.files_sent;
   report.bytes_sent = progress.bytes_sent;
   if (!progress.points.empty()) report.point = progress.points.back();
@@ -93,6 +92,7 @@ Task<Status> reset_change_feed(Env& env, dht::Records& records, std::uint32_t pa
     CO_ASSIGN_OR_RETURN(auto incoming, co_await read_incoming(tree, target.path, timeout));
     incoming.value.progress.cursor.clear();
     incoming.value.progress.pending.clear();
+    incoming.value.progress.complete_at = 0;
     plan.write(IncomingMirror::key(bin, target.path), encode_record(incoming.value));
   }
   co_return co_await write_rules(tree, std::move(rules), plan.take(), timeout);

@@ -1,4 +1,5 @@
 // Protecting, claiming and promoting the directories that receive mirrors.
+#include "base/hash.h"
 #include "net/typed_handlers.h"
 #include "node/managers/mirror/mirror_records.h"
 #include "node/managers/mirror/mirror_service.h"
@@ -27,6 +28,12 @@ class TargetControl {
   Task<Status> provide_directory();
   Task<Status> take_over(MirrorTarget& target);
   Task<Status> save();
+  Task<Status> store_policies();
+  Task<Status> list_policies();
+  Task<Status> erase_policies();
+  Task<Result<dht::Page>> scan_policies(ByteVector from);
+  // Commits the plan if the token is still valid.
+  Task<Status> commit();
   Task<Status> release();
   // Writes the rules and the plan. `act`: for the ledger; may be null.
   Task<Status> publish(const char* act);
@@ -99,10 +106,60 @@ Task<Status> TargetControl::take_over(MirrorTarget& target) {
 
 Task<Status> TargetControl::save() {
   incoming_.value.progress = std::move(request_.progress);
-  plan_.require_version(ChangeRules::key(tree_.trash().bins().front()), rules_.version);
+  // A clock of the source that is ahead must not hide the lag.
+  FileTime& complete_at = incoming_.value.progress.complete_at;
+  const FileTime now = tree_.wall_now();
+  if (complete_at > 0 && request_.sent_at > now)
+    complete_at = std::max<FileTime>(complete_at - (request_.sent_at - now), 1);
   plan_.write(key(), encode_record(incoming_.value));
-  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree_.records().commit(plan_.take(), timeout_));
-  co_return commit.done ? Status() : Code::busy;
+  return commit();
+}
+
+Task<Status> TargetControl::store_policies() {
+  if (request_.policies.empty() || request_.policies.size() > kMirroredPoliciesAtOnce) co_return Code::invalid_argument;
+  for (const MirroredPolicy& policy : request_.policies) {
+    dht::Key at = key();
+    at.name.push_back(static_cast<std::uint8_t>(policy.kind));
+    std::ranges::copy(sha256(as_bytes(policy.name)).bytes, std::back_inserter(at.name));
+    if (policy.value.empty()) {
+      plan_.erase(std::move(at));
+    } else {
+      plan_.write(std::move(at), encode_record(policy));
+    }
+  }
+  co_return co_await commit();
+}
+
+Task<Result<dht::Page>> TargetControl::scan_policies(ByteVector from) {
+  ByteVector begin = key().name, end = begin;
+  begin.push_back(0);
+  end.push_back(UINT8_MAX);
+  return tree_.records().scan(key().partition_key, std::clamp(from, begin, end), end, dht::ScanLimits(), timeout_);
+}
+
+Task<Status> TargetControl::list_policies() {
+  CO_ASSIGN_OR_RETURN(dht::Page page, co_await scan_policies(request_.from));
+  for (const dht::Record& record : page.records) {
+    CO_ASSIGN_OR_RETURN(response_.policies.emplace_back(), decode_record<MirroredPolicy>(record.value));
+  }
+  response_.next = std::move(page.next);
+  co_return Status();
+}
+
+Task<Status> TargetControl::erase_policies() {
+  while (true) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await scan_policies(ByteVector()));
+    if (page.records.empty()) co_return Status();
+    dht::Batch batch;
+    for (dht::Record& record : page.records) batch.writes.push_back({.key = std::move(record.key)});
+    CO_RETURN_IF_ERROR(co_await tree_.records().commit(std::move(batch), timeout_));
+  }
+}
+
+Task<Status> TargetControl::commit() {
+  plan_.require_version(ChangeRules::key(tree_.trash().bins().front()), rules_.version);
+  CO_ASSIGN_OR_RETURN(const dht::Commit written, co_await tree_.records().commit(plan_.take(), timeout_));
+  co_return written.done ? Status() : Code::busy;
 }
 
 Task<Status> TargetControl::release() {
@@ -126,16 +183,21 @@ Task<Result<net::ControlTargetResponse>> TargetControl::run() {
   } else if (action == TargetAction::claim || action == TargetAction::seize) {
     if (known && (action == TargetAction::seize || target->mirror == request_.mirror))
       done = co_await take_over(*target);
+  } else if (action == TargetAction::list_policies) {
+    done = co_await list_policies();
   } else if (!known && action == TargetAction::release) {
     done = co_await publish_rules(tree_, timeout_);
   } else if (!known || target->token != request_.token) {
     done = mirror_superseded();
   } else if (action == TargetAction::save) {
     done = co_await save();
+  } else if (action == TargetAction::store_policies) {
+    done = co_await store_policies();
   } else {
     done = co_await release();
   }
   CO_RETURN_IF_ERROR(done);
+  if (action == TargetAction::release) CO_RETURN_IF_ERROR(co_await erase_policies());
   co_return std::move(response_);
 }
 

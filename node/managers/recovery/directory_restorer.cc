@@ -1,6 +1,7 @@
 #include "node/managers/recovery/directory_restorer.h"
 
 #include "base/log.h"
+#include "node/model/schema/journal_record.h"
 #include "node/server/namespace/tree.h"
 
 namespace vnetfs::node {
@@ -85,10 +86,10 @@ Task<Status> DirectoryRestorer::restore_root() {
 
 Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const Entry& entry) {
   CO_ASSIGN_OR_RETURN(const auto target, co_await get(key_of(entry.id, RecordKind::header)));
-  if (target) co_return Status();
+  if (target && entry.kind != EntryKind::linked) co_return Status();
   std::string name(as_text(*name_in(record.key, RecordKind::entry)));
   BatchPlan plan = if_unchanged(record);
-  if (entry.kind == EntryKind::linked) {
+  if (!target && entry.kind == EntryKind::linked) {
     plan.require_absent(key_of(entry.id, RecordKind::header));
     plan.erase(record.key);
     co_return co_await commit(std::move(plan), counts_.lost_files, "removed the name of a lost file", std::move(name));
@@ -97,7 +98,13 @@ Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const 
   CO_ASSIGN_OR_RETURN(const auto part, co_await get(key_of(record.key.partition_key, RecordKind::part)));
   if (!part) co_return Status();
   CO_ASSIGN_OR_RETURN(const PartHeader in, decode_record<PartHeader>(part->value));
-  co_return co_await create_directory(std::move(plan), entry.id, in.directory, std::move(name));
+  if (!target) co_return co_await create_directory(std::move(plan), entry.id, in.directory, std::move(name));
+  // Without it, the change feed would never report the file under this name.
+  const dht::Key link = link_key(entry.id, in.directory, name);
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await get(link));
+  if (listed) co_return Status();
+  plan.write(link, ByteVector());
+  co_return co_await commit(std::move(plan), counts_.names, "added a name to the list of its file", std::move(name));
 }
 
 Task<Status> DirectoryRestorer::restore_name(const dht::Record& record, DirectoryHeader header, bool orphans) {

@@ -25,7 +25,8 @@ struct FeedPage {
   std::string cursor;     // URL-safe text of a few KiB; it differs in every page, even if nothing has changed
   bool more = false;      // false: nothing is left that was acknowledged before the request
   std::string directory;  // its path without symbolic links and snapshots, with which all other paths begin
-  VORTEX_FIELDS(changes, cursor, more, directory, kExtensions)
+  bool partial = false;   // a bucket policy may hide changes from the caller; the cursor passes them
+  VORTEX_FIELDS(changes, cursor, more, directory, partial, kExtensions)
 };
 
 }  // namespace vnetfs::node

@@ -44,6 +44,18 @@ struct MirrorProgress {
   VORTEX_FIELDS(cursor, pending, complete_at, files_sent, bytes_sent, points, unfinished_point, point_at, kExtensions)
 };
 
+// What governs the source and is not in its tree. The target keeps it for the promotion.
+struct MirroredPolicy {
+  static constexpr std::uint8_t kFormat = 1;
+  enum class Kind : std::uint8_t { access, quota, retention };
+  friend constexpr Kind max_enum_value(Kind) { return Kind::retention; }
+  Kind kind = Kind::access;
+  std::string name;  // as in net::SavedAccess, or the relative path of a directory
+  ByteVector value;  // its record; empty: it was removed
+  VORTEX_FIELDS(kind, name, value, kExtensions)
+};
+inline constexpr std::size_t kMirroredPoliciesAtOnce = 16;
+
 enum class MirrorAction : std::uint8_t { list, create, pause, resume, remove };
 constexpr MirrorAction max_enum_value(MirrorAction) { return MirrorAction::remove; }
 
@@ -53,8 +65,10 @@ enum class TargetAction : std::uint8_t {
   save,     // stores the progress
   seize,    // begins a promotion: like `claim`, and the mirror cannot claim the target again
   release,  // ends the promotion
+  store_policies,
+  list_policies,  // needs no token
 };
-constexpr TargetAction max_enum_value(TargetAction) { return TargetAction::release; }
+constexpr TargetAction max_enum_value(TargetAction) { return TargetAction::list_policies; }
 
 }  // namespace vnetfs::node
 
@@ -79,18 +93,24 @@ struct ControlTargetRequest {
   node::TargetAction action = node::TargetAction::claim;
   std::string path;
   Id mirror;                      // protect, claim
-  std::uint64_t token = 0;        // save, release
+  std::uint64_t token = 0;        // save, release, store_policies
   node::MirrorProgress progress;  // save
   // protect:
   std::string name, source;
   ClusterId cluster;
   bool overwrite = false;
-  VORTEX_FIELDS(action, path, mirror, token, progress, name, source, cluster, overwrite, kExtensions)
+  node::FileTime sent_at = 0;                  // save: by the clock of the source
+  std::vector<node::MirroredPolicy> policies;  // store_policies
+  ByteVector from;                             // list_policies
+  VORTEX_FIELDS(action, path, mirror, token, progress, name, source, cluster, overwrite, sent_at, policies, from,
+                kExtensions)
 };
 struct ControlTargetResponse {
   std::uint64_t token = 0;
   node::MirrorProgress progress;
-  VORTEX_FIELDS(token, progress, kExtensions)
+  std::vector<node::MirroredPolicy> policies;
+  ByteVector next;  // empty at the end
+  VORTEX_FIELDS(token, progress, policies, next, kExtensions)
 };
 
 VORTEX_MIRROR_MESSAGES(VORTEX_MESSAGE_TAG)

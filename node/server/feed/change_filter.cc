@@ -16,11 +16,14 @@ std::size_t estimated_size(const std::vector<FeedChange>& changes) {
   return bytes;
 }
 
+bool ChangeFilter::may_see(const std::string& directory, const std::string& name) const {
+  const std::string path = path_with_name(directory, name);
+  return caller_.rights->allow(Permission::read, path) && (path == top_ || caller_.rights->allow_listing(directory));
+}
+
 std::string ChangeFilter::visible(const std::string& directory, const std::string& name) const {
   std::string path = path_with_name(directory, name);
-  const bool shown = !directory.empty() && is_within(top_, path) && caller_.rights->allow(Permission::read, path) &&
-                     (path == top_ || caller_.rights->allow_listing(directory));
-  return shown ? path : std::string();
+  return !directory.empty() && is_within(top_, path) && may_see(directory, name) ? path : std::string();
 }
 
 Task<Result<std::string>> ChangeFilter::present_path(Id directory) {
@@ -47,27 +50,35 @@ Task<Status> ChangeFilter::locate(const JournalRecord& record, const JournalName
   CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(directory.id));
   path = visible(directory.path, name.name);
   present = path == top_ && above.empty() ? top_ : visible(above, name.name);
+  // The name may have been removed before its directory became readable. But the writer's path may also be outdated.
+  if (!present.empty() && !directory.path.empty() && !may_see(directory.path, name.name)) {
+    rescans_[above] = directory.id;
+    present.clear();
+  }
   if (path.empty()) path = present;
   co_return Status();
 }
 
 Task<Result<std::vector<std::string>>> ChangeFilter::paths_of(Id file) {
-  const dht::ScanLimits limits{.records = kNamesFoundMax, .bytes = 512 * kKiB};
-  CO_ASSIGN_OR_RETURN(const dht::Page page, co_await records_.scan(file, begin_of(RecordKind::link),
-                                                                   end_of(RecordKind::link), limits, timeout_));
-  if (!page.next.empty()) co_return Code::too_large;
+  const dht::ScanLimits limits;
+  const std::size_t parents_max = parents_.size() + kLinkDirectoriesMax;
   std::vector<std::string> paths;
   std::size_t bytes = 0;
-  for (const dht::Record& record : page.records) {
-    const ByteView link = *name_in(record.key, RecordKind::link);
-    if (link.size() <= Id::kSize) co_return Error(Code::damaged, "a name of " + file.short_hex() + " is invalid");
-    Id directory;
-    std::copy_n(link.begin(), Id::kSize, directory.bytes.begin());
-    CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(directory));
-    std::string path = visible(above, std::string(as_text(link.subspan(Id::kSize))));
-    bytes += path.size();
-    if (bytes > kChangesBytesMax) co_return Code::too_large;
-    if (!path.empty()) paths.push_back(std::move(path));
+  for (ByteVector from = begin_of(RecordKind::link); !from.empty();) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(file, from, end_of(RecordKind::link), limits, timeout_));
+    for (const dht::Record& record : page.records) {
+      const ByteView link = *name_in(record.key, RecordKind::link);
+      if (link.size() <= Id::kSize) co_return Error(Code::damaged, "a name of " + file.short_hex() + " is invalid");
+      Id directory;
+      std::copy_n(link.begin(), Id::kSize, directory.bytes.begin());
+      CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(directory));
+      std::string path = visible(above, std::string(as_text(link.subspan(Id::kSize))));
+      bytes += path.size();
+      if (!path.empty()) paths.push_back(std::move(path));
+      if (bytes > kChangesBytesMax || paths.size() > kNamesFoundMax || parents_.size() > parents_max)
+        co_return Code::too_large;
+    }
+    from = std::move(page.next);
   }
   std::ranges::sort(paths);
   co_return paths;
@@ -86,10 +97,20 @@ Task<Status> ChangeFilter::add(const JournalRecord& record, const JournalChange&
   }
   shown.moved = change.from && shown.kind != ChangeKind::renamed;
   if (!shown.path.empty()) changes.push_back(shown);
+  if (change.from && change.at && change.file.type == FileType::directory) {
+    // The tree has come to its path with a directory above it. Until then, its files have seemed to be missing.
+    const std::string moved = path_with_name(record.directories[change.at->directory].path, change.at->name);
+    if (moved != top_ && is_within(moved, top_)) rescans_[top_] = top_id_;
+  }
   if (!change.other_names) co_return Status();
-  CO_ASSIGN_OR_RETURN(const std::vector<std::string> paths, co_await paths_of(change.file.id));
+  if (!links_.contains(change.file.id)) {
+    auto found = co_await paths_of(change.file.id);
+    links_.emplace(change.file.id, std::move(found));
+  }
+  const auto& paths = links_.at(change.file.id);
+  if (!paths.ok()) co_return paths.error();
   const ChangeKind kind = change.kind == ChangeKind::modified ? ChangeKind::modified : ChangeKind::attributes;
-  for (const std::string& path : paths)
+  for (const std::string& path : *paths)
     if (path != shown.present_path)
       changes.push_back({.kind = kind, .path = path, .present_path = path, .time = record.time, .file = change.file});
   co_return Status();
@@ -100,12 +121,19 @@ Task<Result<std::vector<FeedChange>>> ChangeFilter::changes_in(const JournalReco
   for (const JournalChange& change : record.changes) {
     const Status added = co_await add(record, change, changes);
     if (!added.ok() && !added.is(Code::too_large)) co_return added.error();
-    if (added.ok() && estimated_size(changes) <= kChangesBytesMax) continue;
-    const ChangedFile top{top_id_, FileType::directory};
-    changes.assign(1,
-                   {.kind = ChangeKind::rescan, .path = top_, .present_path = top_, .time = record.time, .file = top});
+    if (!added.ok()) rescans_[top_] = top_id_;
+    if (estimated_size(changes) <= kChangesBytesMax) continue;
+    while (estimated_size(changes) > kChangesBytesMax) changes.resize(changes.size() / 2);
+    rescans_[top_] = top_id_;
     break;
   }
+  for (const auto& [path, id] : rescans_) {
+    const ChangedFile file{id, FileType::directory};
+    if (rescanned_.insert(path).second)
+      changes.push_back(
+          {.kind = ChangeKind::rescan, .path = path, .present_path = path, .time = record.time, .file = file});
+  }
+  rescans_.clear();
   co_return changes;
 }
 

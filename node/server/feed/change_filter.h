@@ -2,14 +2,15 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "node/model/protocol/feed_messages.h"
 #include "node/server/namespace/namespace.h"
 
 namespace vnetfs::node {
 
-// Of one file. Beyond that they are not looked up.
-inline constexpr std::uint32_t kNamesFoundMax = 1000;
+// Of one file: its names in the tree, and the directories that are read to find them.
+inline constexpr std::uint32_t kNamesFoundMax = 1000, kLinkDirectoriesMax = 4096;
 // What one record of the journal adds to a response, at most.
 inline constexpr std::size_t kChangesBytesMax = 256 * kKiB;
 
@@ -31,6 +32,7 @@ class ChangeFilter {
     Id id;  // zero: the directory was removed
     std::string name;
   };
+  bool may_see(const std::string& directory, const std::string& name) const;
   // Empty if the name is not in the tree, or hidden from the caller.
   std::string visible(const std::string& directory, const std::string& name) const;
   // Empty if the directory is not in the tree.
@@ -44,6 +46,9 @@ class ChangeFilter {
   const std::string top_;
   const Duration timeout_;
   std::map<Id, Parent> parents_;
+  std::map<Id, Result<std::vector<std::string>>> links_;
+  std::map<std::string, Id> rescans_;  // that the current record needs
+  std::set<std::string> rescanned_;
 };
 
 }  // namespace vnetfs::node

@@ -7,7 +7,7 @@
 #include "node/model/schema/path_text.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/feed/change_filter.h"
-#include "node/server/namespace/change_rules.h"
+#include "node/server/feed/journal_switch.h"
 #include "node/server/service/handlers.h"
 
 namespace vnetfs::node {
@@ -19,13 +19,6 @@ constexpr std::size_t kChangesExaminedMax = 4096, kEndsReadAtOnce = 32;
 constexpr std::size_t kFeedRequestBytes = ResponseMemory::kKeyBytesMax / 16;
 // A member that does not respond costs half of this time. Its partitions are then read one by one.
 constexpr Duration kEndsKnownWithin = seconds(1);
-
-// Exists once all partitions keep a journal. Cursors are encrypted with it, since positions tell what other clients do.
-struct CursorKey {
-  static constexpr std::uint8_t kFormat = 1;
-  Id secret;
-  VORTEX_FIELDS(secret, kExtensions)
-};
 
 // Empty journals are left out.
 using CursorContent = std::vector<std::pair<std::uint16_t, dht::JournalPosition>>;
@@ -91,22 +84,6 @@ FeedService::FeedService(net::Dispatcher& dispatcher, dht::Membership& membershi
   });
 }
 
-Task<Status> FeedService::start_journal(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(auto rules, co_await read_rules(tree_, timeout));
-  if (std::exchange(rules.value.journal, true)) {
-    CO_RETURN_IF_ERROR(co_await publish_rules(tree_, timeout));
-  } else {
-    const dht::Batch nothing;
-    CO_RETURN_IF_ERROR(co_await write_rules(tree_, std::move(rules), nothing, timeout));
-  }
-  const dht::Key key = key_of(tree_.trash().bins().front(), RecordKind::cursor_key);
-  BatchPlan plan;
-  plan.require_absent(key);
-  plan.write(key, encode_record(CursorKey{env_.random().id()}));
-  CO_RETURN_IF_ERROR(co_await tree_.records().commit(plan.take(), timeout));
-  co_return Status();
-}
-
 net::GetJournalEndsResponse FeedService::led_ends() {
   net::GetJournalEndsResponse response;
   dht::groups::Host& host = metadata_.host();
@@ -157,12 +134,13 @@ Task<Result<FeedPage>> FeedService::read(Caller caller, net::ReadChangesRequest 
   CO_ASSIGN_OR_RETURN(const auto at, co_await files_.read_at(caller, std::move(request.path), timeout));
   CO_ASSIGN_OR_RETURN(const Namespace::Base top, co_await find_top(at, caller, timeout));
   dht::Records& records = at.names->tree().records();
-  CO_ASSIGN_OR_RETURN(auto key, co_await read_stored<CursorKey>(records, key_of(bin, RecordKind::cursor_key), timeout));
-  if (!key.exists() && at.snapshot) co_return Error(Code::expired, "the snapshot is older than the change feed");
-  if (!key.exists() && sealed->empty()) {
-    CO_RETURN_IF_ERROR(co_await start_journal(timeout));
-    CO_ASSIGN_OR_RETURN(key, co_await read_stored<CursorKey>(records, key_of(bin, RecordKind::cursor_key), timeout));
+  CO_ASSIGN_OR_RETURN(auto key, co_await use_cursor_key(tree_, timeout));
+  const bool starts = !key.exists() && sealed->empty();
+  if (starts) CO_RETURN_IF_ERROR(co_await start_journals(tree_, timeout));
+  if (starts || at.snapshot) {
+    CO_ASSIGN_OR_RETURN(key, co_await read_cursor_key(records, bin, timeout));
   }
+  if (!key.exists() && at.snapshot) co_return Error(Code::expired, "the snapshot is older than the change feed");
   if (!key.exists()) co_return cursor_expired();
   const Cipher cipher(SecretKey(key.value.secret.bytes), env_.random());
   CO_ASSIGN_OR_RETURN(JournalPositions ends, co_await find_ends(records, timeout));
@@ -173,7 +151,7 @@ Task<Result<FeedPage>> FeedService::read(Caller caller, net::ReadChangesRequest 
   JournalReader journal(env_, records, tree_.trash().bins(), timeout);
   CO_RETURN_IF_ERROR(co_await journal.open(std::move(from), std::move(ends)));
   ChangeFilter filter(records, caller, top, timeout);
-  FeedPage page{.directory = top.path.to_string()};
+  FeedPage page{.directory = top.path.to_string(), .partial = !caller.may_all(Permission::read, top.path)};
   CO_RETURN_IF_ERROR(co_await fill_page(env_, journal, filter, enough, page));
   page.cursor = seal_cursor(cipher, top.id, journal.positions());
   served_.add(page.changes.size());

@@ -18,7 +18,6 @@ class FeedService {
 
  private:
   Task<Result<net::FindNamesResponse>> find_names(Caller caller, net::FindNamesRequest request, Duration timeout);
-  Task<Status> start_journal(Duration timeout);
   net::GetJournalEndsResponse led_ends();
   Task<Result<JournalPositions>> find_ends(dht::Records& records, Duration timeout);
 

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "dht/partition/journal.h"
+#include "node/server/feed/journal_switch.h"
 
 namespace vnetfs::node {
 
@@ -96,6 +97,7 @@ Task<Status> JournalTrimmer::round() {
     const Status trimmed = co_await trim(journal, bytes_max, kept_from);
     if (trimmed.is(Code::cancelled)) co_return trimmed;
   }
+  if (led_->state(0)) co_return co_await stop_unread_journals(tree_, kept_from, kTrimTimeout);
   co_return Status();
 }
 

@@ -39,6 +39,26 @@ Task<void> add_fingerprints(Env& env, const std::vector<Buffer>& shards, net::En
   }
 }
 
+Task<Status> forward_copy(ChunkHolders& holders, NodeId node, ChunkId chunk, const Chunk& own) {
+  CO_RETURN_IF_ERROR(co_await holders.put(node, chunk, own.form, own.bytes, kStageShardTimeout));
+  co_return Status();
+}
+
+// A request without a code and a payload: stages this node's copy on the targets. The client touches them for receipts.
+Task<Result<net::EncodedChunk>> forward_copies(Env& env, ChunkStore& store, ChunkHolders& holders, Semaphore& memory,
+                                               const net::EncodeChunkRequest& request) {
+  if (request.targets.size() >= kReplicasMax ||
+      !std::ranges::all_of(request.targets, std::bind_front(&ChunkHolders::takes_data, &holders)))
+    co_return Error(Code::invalid_argument, "these nodes cannot take copies");
+  CO_ASSIGN_OR_RETURN(const wal::values::ValueInfo there, co_await store.stat(request.chunk));
+  CO_ASSIGN_OR_RETURN(const Permit reserved, co_await memory.acquire(there.length));
+  CO_ASSIGN_OR_RETURN(const Chunk own, co_await store.get(request.chunk));
+  BoundedTasks tasks(env.loop(), kReplicasMax);
+  for (const NodeId& node : request.targets) co_await tasks.start(forward_copy(holders, node, request.chunk, own));
+  CO_RETURN_IF_ERROR(co_await tasks.join());
+  co_return net::EncodedChunk();
+}
+
 }  // namespace
 
 ChunkEncoder::ChunkEncoder(ChunkStore& store, ChunkService& service, ChunkHolders& holders)
@@ -60,6 +80,8 @@ Task<Result<net::EncodedChunk>> ChunkEncoder::handle(net::RequestContext context
   bool permitted = reads_everything(*context.peer);
   if (request.existing) permitted = co_await service_.may_find(context, request.chunk);
   if (!permitted) co_return Error(Code::permission_denied, "this access key must store new chunks as copies");
+  if (!request.code.coded() && !request.existing && context.payload.empty())
+    co_return co_await forward_copies(env_, store_, holders_, arriving_.memory, request);
   if (context.peer->role != net::Role::member && !request.existing && context.payload.size() < kCodedBytesMin)
     co_return Error(Code::invalid_argument, "the chunk is too small to be coded");
   timed.received(context.payload.size());

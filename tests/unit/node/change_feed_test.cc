@@ -1,7 +1,9 @@
 #include "node/client/remote/changed_paths.h"
 #include "node/managers/mirror/mirror_records.h"
+#include "node/managers/recovery/directory_restorer.h"
 #include "node/server/feed/change_filter.h"
 #include "node/server/feed/journal_reader.h"
+#include "node/server/feed/journal_switch.h"
 #include "node/server/feed/journal_trimmer.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/world.h"
@@ -53,7 +55,7 @@ struct FeedRig {
     JournalReader reader(env, records, tree.trash().bins(), kFeedTestTimeout);
     const Status opened = co_await reader.open(std::move(from), *to);
     if (!opened.ok()) co_return code_info(opened.error().code()).name;
-    ChangeFilter filter(records, root, {kRootDirectory}, kFeedTestTimeout);
+    ChangeFilter filter(records, root, top, kFeedTestTimeout);
     std::string text;
     while (reader.more()) {
       const auto record = co_await reader.next();
@@ -69,6 +71,7 @@ struct FeedRig {
   dht::LocalRecords records{env, partitions};
   Tree tree{env, records, options()};
   Namespace names{tree};
+  Namespace::Base top{kRootDirectory};
 };
 
 using FeedTest = Task<Status> (*)(FeedRig&);
@@ -123,7 +126,46 @@ Task<Status> link_many_times(FeedRig& rig) {
     CO_ASSIGN_OR_RETURN(const JournalPositions before, co_await rig.ends());
     CO_RETURN_IF_ERROR(co_await rig.names.link(rig.root, "/0", "/" + std::to_string(i), Change()));
     if (i == 2) CO_RETURN_IF_ERROR(co_await expect_feed(rig, before, "created /2;attributes /0;attributes /1;"));
-    if (i == kNamesFoundMax) CO_RETURN_IF_ERROR(co_await expect_feed(rig, before, "rescan /;"));
+    if (i == kNamesFoundMax) CO_RETURN_IF_ERROR(co_await expect_feed(rig, before, "created /1000;rescan /;"));
+  }
+  const Attributes usual;
+  CO_RETURN_IF_ERROR(co_await rig.names.mkdir_all(rig.root, "/other", usual, Change()));
+  CO_ASSIGN_OR_RETURN(rig.top,
+                      co_await rig.names.find_directory(rig.root, "/other", Permission::read, kFeedTestTimeout));
+  CO_ASSIGN_OR_RETURN(const JournalPositions before, co_await rig.ends());
+  CO_RETURN_IF_ERROR(co_await rig.names.link(rig.root, "/0", "/last", Change()));
+  co_return co_await expect_feed(rig, before, "");
+}
+
+Task<Status> lose_a_link(FeedRig& rig) {
+  CO_ASSIGN_OR_RETURN(const Inode file, co_await rig.make("/a"));
+  CO_RETURN_IF_ERROR(co_await rig.names.link(rig.root, "/a", "/b", Change()));
+  rig.partitions.commit({.writes = {{.key = link_key(file.id, kRootDirectory, "b")}}});
+  CO_ASSIGN_OR_RETURN(const auto record, co_await rig.records.get(entry_key(kRootDirectory, "b"), kFeedTestTimeout));
+  CO_ASSIGN_OR_RETURN(const node::Entry entry, decode_entry(record->value));
+  net::RestoredRecords counts;
+  DirectoryRestorer restorer(rig.env, rig.records, FilePolicy(), counts);
+  CO_RETURN_IF_ERROR(co_await restorer.restore_target(*record, entry));
+  CO_ASSIGN_OR_RETURN(const JournalPositions before, co_await rig.ends());
+  CO_RETURN_IF_ERROR(co_await rig.names.link(rig.root, "/a", "/c", Change()));
+  co_return co_await expect_feed(rig, before, "created /c;attributes /a;attributes /b;");
+}
+
+Task<Status> stop_reading(FeedRig& rig) {
+  JournalTrimmer trimmer(std::make_unique<BothPartitions>(rig.partitions), rig.tree, kGiB);
+  CO_RETURN_IF_ERROR(co_await start_journals(rig.tree, kFeedTestTimeout));
+  const dht::Key at = key_of(rig.tree.trash().bins().front(), RecordKind::cursor_key);
+  for (int readers = 1; readers >= 0; --readers) {
+    rig.partitions.commit(
+        {.writes = {{at, encode_record(CursorKey{.used = rig.tree.wall_now() - 2 * kJournalKept.count()})}}});
+    if (readers > 0) CO_RETURN_IF_ERROR(co_await use_cursor_key(rig.tree, kFeedTestTimeout));
+    CO_RETURN_IF_ERROR(co_await trimmer.round());
+    CO_ASSIGN_OR_RETURN(const auto key, co_await use_cursor_key(rig.tree, kFeedTestTimeout));
+    EXPECT_EQ(key.exists(), readers > 0);
+    CO_ASSIGN_OR_RETURN(const JournalPositions before, co_await rig.ends());
+    CO_RETURN_IF_ERROR(co_await rig.make("/" + std::to_string(readers)));
+    const std::string wanted = readers > 0 ? "created /1;" : "";
+    CO_RETURN_IF_ERROR(co_await expect_feed(rig, before, wanted));
   }
   co_return Status();
 }
@@ -154,6 +196,10 @@ TEST_CASE("a cursor expires when a later change is trimmed, or the journal has a
   run_with_feed(trim_journals);
 }
 TEST_CASE("the feed reports a file under all its names, unless they are too many") { run_with_feed(link_many_times); }
+TEST_CASE("after a recovery, the feed reports a file under the names that have survived") {
+  run_with_feed(lose_a_link);
+}
+TEST_CASE("journals end when they have had no reader for as long as they are kept") { run_with_feed(stop_reading); }
 TEST_CASE("only the latest token changes the target of a mirror, and nothing else") { run_with_feed(fence_mirrors); }
 
 TEST_CASE("a busy journal gets the space that quiet ones leave") {

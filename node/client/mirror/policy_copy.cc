@@ -1,0 +1,82 @@
+#include "node/client/mirror/policy_copy.h"
+
+#include "net/messages/access.h"
+#include "node/model/protocol/trash_messages.h"
+#include "node/model/schema/path_text.h"
+
+namespace vnetfs::node {
+
+namespace {
+constexpr Duration kPoliciesCopiedEvery = seconds(10);
+}
+
+Task<Result<MirroredPolicies>> read_mirrored_policies(ClientParts& at, std::string target) {
+  net::ControlTargetRequest request{.action = TargetAction::list_policies, .path = std::move(target)};
+  MirroredPolicies all;
+  do {
+    CO_ASSIGN_OR_RETURN(auto page, co_await at.files.call<net::ControlTarget>(request, true, at.timeout));
+    for (MirroredPolicy& each : page.policies) all[{each.kind, each.name}] = std::move(each.value);
+    request.from = std::move(page.next);
+  } while (!request.from.empty());
+  co_return all;
+}
+
+Task<Result<MirroredPolicies>> PolicyCopy::read_source() {
+  using Kind = MirroredPolicy::Kind;
+  ClientParts& from = link_.from;
+  MirroredPolicies all;
+  net::SaveAccessRequest access{.path = source_};
+  do {
+    CO_ASSIGN_OR_RETURN(auto page, co_await from.session.ask<net::SaveAccess>(access, from.timeout));
+    for (net::SavedAccess& each : page.records) all[{Kind::access, each.name}] = std::move(each.value);
+    access.from = std::move(page.next);
+  } while (!access.from.empty());
+  for (net::ListPoliciesRequest request;;) {
+    CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
+    for (const net::ListedPolicy& each : page.policies) {
+      if (!is_within(source_, each.path)) continue;
+      const Kind kind = std::holds_alternative<QuotaRecord>(each.record) ? Kind::quota : Kind::retention;
+      all[{kind, relative_path(source_, each.path)}] =
+          std::visit([](const auto& record) { return encode_record(record); }, each.record);
+    }
+    if (!page.next) co_return all;
+    request.from = std::move(*page.next);
+  }
+}
+
+Task<Status> PolicyCopy::store(std::vector<MirroredPolicy> policies) {
+  net::ControlTargetRequest request{.action = TargetAction::store_policies, .path = link_.target, .token = link_.token};
+  for (MirroredPolicy& each : policies) {
+    request.policies.push_back(std::move(each));
+    if (request.policies.size() < kMirroredPoliciesAtOnce && &each != &policies.back()) continue;
+    CO_RETURN_IF_ERROR(co_await link_.to.files.call<net::ControlTarget>(request, false, link_.to.timeout));
+    request.policies.clear();
+  }
+  co_return Status();
+}
+
+Task<Status> PolicyCopy::copy() {
+  if (!stored_ || uncertain_) {
+    CO_ASSIGN_OR_RETURN(stored_, co_await read_mirrored_policies(link_.to, link_.target));
+  }
+  CO_ASSIGN_OR_RETURN(MirroredPolicies wanted, co_await read_source());
+  std::vector<MirroredPolicy> changed;
+  for (const auto& [key, value] : wanted)
+    if ((*stored_)[key] != value) changed.push_back({key.first, key.second, value});
+  for (const auto& [key, value] : *stored_)
+    if (!wanted.contains(key)) changed.push_back({key.first, key.second});
+  stored_ = std::move(wanted);
+  const Status done = co_await store(std::move(changed));
+  uncertain_ = uncertain_ || !done.ok();
+  co_return done;
+}
+
+Task<void> PolicyCopy::keep_copying() {
+  for (Status done; !done.is(Code::cancelled);) {
+    failure_ = done.ok() ? "" : "cannot copy the accounts and policies: " + std::string(done.error().message());
+    done = co_await sleep_for(link_.env, kPoliciesCopiedEvery);
+    if (done.ok()) done = co_await copy();
+  }
+}
+
+}  // namespace vnetfs::node
