@@ -45,6 +45,11 @@ class SimulatedBackend final : public node::Backend {
   static constexpr std::size_t kPage = 8;
 
   Task<Status> travel() {
+    while (store_->hangs) {
+      WaitPoint later(env_.loop());
+      env_.clock().call_at(env_.now() + seconds(1), UniqueFunction<void()>([&later] { later.wake(); }));
+      co_await later.wait_uncancellable();
+    }
     const bool slow = env_.random().chance(store_->trouble);
     const Duration time = milliseconds(static_cast<std::int64_t>(env_.random().below(slow ? 10'000 : 40)));
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, time));

@@ -10,6 +10,7 @@ namespace vnetfs::sim {
 struct SimulatedStore {
   std::map<std::string, Buffer> objects;
   bool down = false;
+  bool hangs = false;  // like a file server: the calls cannot be cancelled
   // The share of requests that fail before or after their effect, return wrong bytes, or store them.
   double trouble = 0;
   std::uint64_t reads = 0;  // without those of markers

@@ -2,6 +2,7 @@
 // the store fail at random, and the store lies. No read returns wrong bytes, nothing is lost, and no object is left.
 #include "net/messages/tiers.h"
 
+#include "chunker/pack.h"
 #include "net/messages/repair.h"
 #include "node/model/protocol/kill_points.h"
 #include "tests/scenarios/deep_check.h"
@@ -118,6 +119,29 @@ Task<Status> fails_with(Code code, FullClient& client, Shared& shared) {
   co_return read.is(code) ? Status() : Error(Code::internal, read.ok() ? "it is read" : read.error().to_string());
 }
 
+// Nodes do not compare the bytes of a key that may read everything with their id.
+Task<Status> store_wrong_bytes(ChunkId chunk, FullClient& client, Shared& shared) {
+  const Buffer wrong = chunker::pack(chunker::ChunkBuffer::copy_of(shared.files.back()), chunker::PackOptions()).stored;
+  CO_ASSIGN_OR_RETURN(const auto opened, co_await client.files.open_upload("/wrong", 0, kAskTimeout));
+  std::vector<node::StoredCopies> stored(1);
+  stored[0].chunk = chunk;
+  const std::vector<NodeId> owners = client.holders.owners(chunk, 3);
+  for (const NodeId& owner : owners) {
+    std::vector<node::Receipt> one(1);
+    CO_ASSIGN_OR_RETURN(one[0], co_await client.holders.put(owner, chunk, 0, wrong, kAskTimeout));
+    CO_ASSIGN_OR_RETURN(one, co_await client.holders.sync(owner, one, kAskTimeout));
+    stored[0].receipts.push_back(one.at(0));
+  }
+  co_return co_await client.files.add_copies(opened.upload, stored, kAskTimeout);
+}
+
+Task<Status> is_found_wrong(ChunkId chunk, FullClient& client, Shared&) {
+  const std::vector<ChunkId> one(1, chunk);
+  CO_ASSIGN_OR_RETURN(const auto records, co_await client.files.find_chunks(one, kAskTimeout));
+  if (!records[0] || records[0]->object) co_return Error(Code::internal, "they were sent to the store");
+  co_return records[0]->holders.size() < 3 ? Status() : not_yet("all copies still count");
+}
+
 Task<Status> remove_tier(FullClient& client, Shared&) {
   const net::RemoveTierRequest request{"cold"};
   CO_ASSIGN_OR_RETURN(const auto response, co_await client.session.ask<net::RemoveTier>(request, kAskTimeout));
@@ -220,6 +244,12 @@ class Story {
     step("a store that is down", reports, true, 0);
     store.down = false;
     step("a store that is back", reports, false, 0);
+    store.hangs = true;
+    step("a store that hangs", reports, true, 0);
+    world_.run_for(seconds(80));  // until all nodes have probed it
+    step("reading from a store that hangs", fails_with, Code::io_error);
+    store.hangs = false;
+    step("a store that responds again", reports, false, 0);
     const auto saved = store.objects;
     std::erase_if(store.objects, [](const auto& object) { return !object.first.starts_with("marker/"); });
     step("reading a lost object", fails_with, Code::damaged);
@@ -239,6 +269,9 @@ class Story {
     step("replacing a file", store_file, kFiles - 1);
     move_to("cold");
     if (dice_.one_in(2)) step("erasing what was replaced", has_objects, kFiles);
+    const ChunkId forged = dice_.id();
+    step("storing wrong bytes", store_wrong_bytes, forged);
+    step("wrong bytes", is_found_wrong, forged);
     step("removing the tier", remove_tier);
     run_.expect(shared_.store->chunks() == 0, FailureKind::safety, "a removed tier has objects");
     shared_.store->down = true;

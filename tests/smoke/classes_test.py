@@ -38,6 +38,20 @@ def leads(cluster):
     return next(node["leads"] for node in cluster.json("nodes")["nodes"] if node["class"] == "nvme")
 
 
+def nothing_writable(programs, cluster):
+    location = cluster.location(1)
+    location[1] += ",read-only=yes"
+    cluster.run("dev", "kill", "1")
+    with subprocess.Popen([f"{programs}/vortex-node", *location, "--listen", cluster.address(1), "--log-level", "error"],
+                          env=cluster.environment, stdout=subprocess.DEVNULL) as node:
+        try:
+            for words in (["doctor"], ["wait", "healthy", "--timeout", "3"]):
+                until(f"{words} does not tell that stores fail",
+                      lambda: b"read-only that stores fail" in b"".join(cluster.start(*words).communicate()))
+        finally:
+            node.terminate()
+
+
 def main(programs):
     with CodedCluster(programs, "none", 1, flags=("--replicas", "1", "--min-replicas", "1")) as cluster:
         cluster.run("policy", "set", "/", "chunk=1MiB")
@@ -59,6 +73,7 @@ def main(programs):
             expect((fast_chunks(cluster, "/new"), fast_chunks(cluster, "/later"), leads(cluster)) == (4, 0, 0),
                    "a read-only disk keeps its chunks, and gets nothing")
             cluster.check_files("from both classes")
+            nothing_writable(programs, cluster)
     print("classes fill, overflow and become read-only")
 
 

@@ -70,6 +70,8 @@ def adding(cluster, store):
     cluster.refuses("tier nas", "tier", "add", "nas", cluster.file("missing"))
     cluster.refuses("no backend", "tier", "add", "nas", "tape://1")
     cluster.refuses("stands for disks", "tier", "add", "ssd", cluster.base)
+    cluster.run("mkdir", "/own")
+    cluster.refuses("is in this cluster", *cluster.add_s3_tier(s3_of(cluster), "s3://own/vortex"))
     expect(cluster.json("tier", "list")["tiers"] == [], "refused tiers are not listed")
     cluster.run(*cluster.add_s3_tier(store, "s3://store/vortex"))
     cluster.refuses("exists at", *cluster.add_s3_tier(store, "s3://store/other"))
@@ -115,17 +117,18 @@ def storage_classes(cluster):
         return s3.ask("PUT", "/logs", {"lifecycle": ""}, body=(
             "<LifecycleConfiguration><Rule><Status>Enabled</Status><Filter><Prefix>aged</Prefix></Filter>"
             f"<Transition><Days>1</Days><StorageClass>{name}</StorageClass></Transition><NoncurrentVersionTransition><NoncurrentDays>1"
-            f"</NoncurrentDays><StorageClass>{name}</StorageClass></NoncurrentVersionTransition></Rule></LifecycleConfiguration>").encode())
+            f"</NoncurrentDays><StorageClass>{name}</StorageClass><NewerNoncurrentVersions>1</NewerNoncurrentVersions>"
+            "</NoncurrentVersionTransition></Rule></LifecycleConfiguration>").encode())
 
     expect_refusal(put("/logs/direct", x_amz_storage_class="TAPE"), "InvalidStorageClass", "an unknown class")
     expect_status(put("/logs/direct", x_amz_storage_class="COLD"), 200, "an object with a class")
-    for path in ("/logs/aged", "/logs/aged", "/logs/young"):
+    for path in ["/logs/aged"] * 3 + ["/logs/young"]:
         expect_status(put(path), 200, path)
     expect_refusal(set_rule("GLACIER"), "InvalidStorageClass", "a transition to an unknown class")
     expect_status(set_rule("COLD"), 200, "a transition")
     expect(s3.ask("GET", "/logs", {"lifecycle": ""}).texts("StorageClass") == ["COLD"] * 2, "the rules")
     until("the versions do not change their class",
-          lambda: s3.ask("GET", "/logs", {"versions": ""}).texts("StorageClass") == ["COLD"] * 3 + ["STANDARD"])
+          lambda: s3.ask("GET", "/logs", {"versions": ""}).texts("StorageClass") == ["COLD", "STANDARD", "COLD", "COLD", "STANDARD"])
     cluster.wait_in("cold", "/logs/direct", "/logs/aged")
     expect(s3.ask("HEAD", "/logs/aged").headers["x-amz-storage-class"] == "COLD", "the class in the header")
     expect_status(s3.ask("PUT", "/logs/direct", headers={"x-amz-copy-source": "/logs/direct", "x-amz-storage-class": "STANDARD"}),
@@ -136,6 +139,7 @@ def storage_classes(cluster):
 def outage(cluster, second, store):
     second.run("dev", "kill", "1")
     cluster.refuses("tier cold is not available", "cat", "/logs/aged")
+    cluster.refuses("tier cold", *cluster.add_s3_tier(store, "s3://store/vortex"))
     expect(cluster.run("cat", "/old/shared") == cluster.files["/old/shared"], "other files are read")
     until("status does not show the outage", lambda: "cannot use tier cold" in str(cluster.json("status")["warnings"]))
     shown = b"".join(cluster.start("--json", *words).communicate()[0] for words in (["tier", "list"], ["doctor"], ["events"], ["metrics"]))
@@ -150,6 +154,7 @@ def outage(cluster, second, store):
 def moving_back(cluster, store):
     cluster.run("tier", "remove", "cold", "--force")
     until("the chunks do not count as lost", lambda: cluster.json("status")["chunks_lost"] > 0)
+    cluster.refuses("need the former store", *cluster.add_s3_tier(store, "s3://store/empty"))
     cluster.run(*cluster.add_s3_tier(store, "s3://store/vortex"))
     cluster.run(*PATIENT, "tier", "remove", "cold")
     expect(objects_in(store, "store") == [] and cluster.json("tier", "list")["tiers"] == [], "nothing is left of the tier")
@@ -189,6 +194,9 @@ def recovery(cluster):
     cluster.run("policy", "set", "/", "class=nas", "chunk=64KiB")
     cluster.store("/file", os.urandom(3 * MIB))
     cluster.wait_in("nas", "/file")
+    cluster.run("policy", "set", "/", "class=any", "after=30d:nas", "replicas=2")
+    cluster.store("/young", os.urandom(MIB))
+    until("a copy is missing", lambda: all(chunk["copies"] == 2 for chunk in cluster.chunks("/young")))
     leader = cluster.json("where", "/file")["partition"]["leader"]
     [survivor] = [cluster.index_of(node["address"]) for node in cluster.json("nodes")["nodes"] if node["id"] == leader]
     cluster.run("ls", "/", node=survivor)
@@ -196,6 +204,8 @@ def recovery(cluster):
     recover(cluster, survivor)
     cluster.check_files("after the recovery")
     cluster.wait_in("nas", "/file")
+    cluster.run("policy", "apply", "/young")
+    expect(not any(chunk["class"] for chunk in cluster.chunks("/young")), "a chunk whose age is lost is not taken for old")
     cluster.run("rm", "/file")
     until("the objects of a removed file remain", lambda: not cluster.objects())
 

@@ -9,6 +9,7 @@
 #include "dht/ring/analysis.h"
 #include "node/client/remote/session.h"
 #include "node/client/remote/space_left.h"
+#include "node/client/remote/writable_disks.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/doctor_hardware.h"
 #include "tools/commands/doctor_metadata.h"
@@ -76,6 +77,7 @@ class Doctor {
       find(Severity::note, "this access key may not read everything: missing chunks and full disks are not shown to it",
            "use a key with the permission r:/");
     check_total_space();
+    check_writable_disks();
     check_chunks();
     check_work();
     compare_views();
@@ -281,21 +283,36 @@ class Doctor {
 
   void check_total_space() {
     if (state_.totals_hidden) return;
-    std::size_t storing = 0, full = 0;
+    std::size_t storing = 0, full = 0, read_only = 0;
     for (const Member& member : state_.members.members) {
       const net::NodeReport* report = report_of(member.id);
       if (!report || member.state != MembershipState::active) continue;
       ++storing;
       auto disk = disks_.find(member.id);
-      if (node::space_left(*report) < least_space(*report) || (disk != disks_.end() && disk->second->nearly_full))
+      if (member.location.read_only) {
+        ++read_only;
+      } else if (node::space_left(*report) < least_space(*report) ||
+                 (disk != disks_.end() && disk->second->nearly_full)) {
         ++full;
+      }
     }
     // By default, a store needs a majority of its copies.
-    if (storing - full < std::min<std::size_t>(storing, state_.members.settings.replicas / 2 + 1))
+    if (full > 0 &&
+        storing - full - read_only < std::min<std::size_t>(storing, state_.members.settings.replicas / 2 + 1))
       find(Severity::critical,
-           "the cluster is full: " + std::to_string(full) + " of " + counted(storing, "node", "nodes") +
+           "the cluster is full: " + std::to_string(full + read_only) + " of " + counted(storing, "node", "nodes") +
                " cannot store more data, so stores fail",
            "remove files and empty the trash, or add nodes");
+  }
+
+  void check_writable_disks() {
+    const dht::Ring ring = node::ring_of(state_.members);
+    const std::size_t copies = state_.members.settings.replicas;
+    if (!node::lacks_writable_disks(ring, copies)) return;
+    const bool fail = node::lacks_writable_disks(ring, copies / 2 + 1);
+    find(fail ? Severity::critical : Severity::warning,
+         std::string("so many disks are read-only that ") + (fail ? "stores fail" : "new files get too few copies"),
+         "add disks, or restart the nodes without read-only=yes");
   }
 
   void check_chunks() {

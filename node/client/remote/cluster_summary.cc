@@ -9,6 +9,7 @@
 #include "dht/partition/key_space.h"
 #include "dht/ring/spread.h"
 #include "node/client/remote/space_left.h"
+#include "node/client/remote/writable_disks.h"
 
 namespace vnetfs::node {
 
@@ -220,6 +221,8 @@ std::string ClusterSummary::problem() const {
   if (ledger.partitions_full > 0 || ledger_is_stalled()) return "events are waiting for the ledger";
   for (const net::MaintenanceReport& node : maintenance)
     if (!node.failing_tiers.empty()) return "tier " + node.failing_tiers.front() + " is failing";
+  if (lacks_writable_disks(ring_of(members), members.settings.replicas / 2 + 1))
+    return "so many disks are read-only that stores fail";
   if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
   if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
   if (counts.converting > 0) return counted(counts.converting, "chunk is", "chunks are") + " being converted";

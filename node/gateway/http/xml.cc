@@ -32,13 +32,14 @@ Result<pugi::xml_node> parse_xml(pugi::xml_document& document, std::string_view 
   return first;
 }
 
-void add_leaves(const pugi::xml_node& parent, const std::string& path, unsigned depth, HttpFields& into) {
+void add_leaves(const pugi::xml_node& parent, const std::string& path, unsigned depth, bool parents, HttpFields& into) {
   auto is_element = [](const pugi::xml_node& node) { return node.type() == pugi::node_element; };
   for (const pugi::xml_node& child : parent.children()) {
     if (!is_element(child)) continue;
     const std::string name = path + std::string(local_name(child).substr(0, kNameMax));
     if (depth > 1 && child.find_child(is_element)) {
-      add_leaves(child, name + "/", depth - 1, into);
+      if (parents) into.push_back(HttpField{name + "/", ""});
+      add_leaves(child, name + "/", depth - 1, parents, into);
     } else {
       into.push_back(HttpField{name, child.child_value()});
     }
@@ -329,13 +330,14 @@ Result<HttpFields> read_tag_set(std::string_view xml) {
   return tags;
 }
 
-Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_view root, std::string_view group) {
+Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_view root, std::string_view group,
+                                            bool parents) {
   pugi::xml_document document;
   ASSIGN_OR_RETURN(const pugi::xml_node list, parse_xml(document, xml, root));
   std::vector<HttpFields> groups;
   for (const pugi::xml_node& each : list.children()) {
     if (local_name(each) != group) continue;
-    add_leaves(each, std::string(), kGroupDepthMax, groups.emplace_back());
+    add_leaves(each, std::string(), kGroupDepthMax, parents, groups.emplace_back());
   }
   return groups;
 }

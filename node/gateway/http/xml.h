@@ -79,8 +79,10 @@ Result<std::vector<PartClaim>> read_part_list(std::string_view xml);
 // The tags in a document that sets them.
 Result<HttpFields> read_tag_set(std::string_view xml);
 // For documents that consist of groups of texts: the elements `group` in the element `root`, with the names and texts
-// of the innermost elements in them. The names of nested elements are paths: "Filter/Prefix".
-Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_view root, std::string_view group);
+// of the innermost elements in them. The names of nested elements are paths: "Filter/Prefix". With `parents`, a
+// field such as "Filter/" tells where each of the other elements begins.
+Result<std::vector<HttpFields>> read_groups(std::string_view xml, std::string_view root, std::string_view group,
+                                            bool parents = false);
 
 // The text of one element in the root; empty if there is none.
 Result<std::string> read_value(std::string_view xml, std::string_view root, const char* name);

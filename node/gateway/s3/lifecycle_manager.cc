@@ -85,7 +85,7 @@ class LifecyclePass {
   Task<Status> expire_key(const WalkedKey& found);
   Task<Status> expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions);
   Task<Status> remove_version(const ObjectFile& file);
-  Task<Status> transition(const std::string& key, const ObjectFile& file, std::optional<node::FileTime> replaced);
+  Task<Status> transition(const std::string& key, const ObjectFile& file, std::optional<NoncurrentAge> age);
   // In the directory of this prefix of keys and in all below it.
   Task<Status> expire_uploads_below(std::string prefix);
   Task<Status> expire_uploads(std::string directory);
@@ -111,8 +111,8 @@ Task<Status> LifecyclePass::remove_version(const ObjectFile& file) {
 }
 
 Task<Status> LifecyclePass::transition(const std::string& key, const ObjectFile& file,
-                                       std::optional<node::FileTime> replaced) {
-  const std::string name = due_class(rules_, key, file.inode, replaced, now_, day_);
+                                       std::optional<NoncurrentAge> age) {
+  const std::string name = due_class(rules_, key, file.inode, age, now_, day_);
   if (name.empty()) co_return Status();
   const Status moved = co_await transition_object(client_, file, name);
   // If the tier was removed, other versions must still expire.
@@ -142,10 +142,10 @@ Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const Nonc
              rule.applies_to(found.key, file);
     };
     const bool due = std::ranges::any_of(rules_, expires);
-    ++newer;
+    const NoncurrentAge age{since, newer++};
     Status removed;
     if (due) removed = co_await remove_version(version->file);
-    if (!due && !version->label.marker) removed = co_await transition(found.key, version->file, since);
+    if (!due && !version->label.marker) removed = co_await transition(found.key, version->file, age);
     if (!removed.ok() && !node::is_file_locked(removed.error())) co_return removed;
     if (!due || !removed.ok()) ++left;
   }

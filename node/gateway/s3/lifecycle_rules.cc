@@ -60,10 +60,13 @@ bool is_whole_transition(const LifecycleTransition& one) {
 
 Status read_transition(const HttpField& field, std::vector<LifecycleTransition>& all) {
   const bool noncurrent = field.name.starts_with("Noncurrent");
-  if (all.empty() || is_whole_transition(all.back()) || all.back().noncurrent != noncurrent)
-    all.push_back({noncurrent});
-  LifecycleTransition& last = all.back();
   const std::string name = field.name.substr(field.name.find('/') + 1);
+  if (name.empty()) {
+    all.push_back({noncurrent});
+    return Status();
+  }
+  LifecycleTransition& last = all.back();
+  if (name == "NewerNoncurrentVersions" && noncurrent && !last.kept) return read_count(field, 1, INT32_MAX, last.kept);
   if (name == (noncurrent ? "NoncurrentDays" : "Days") && !last.days) return read_count(field, 0, kDaysMax, last.days);
   if (name == "Date" && !noncurrent && !last.date_s) return read_date(field, last.date_s);
   if (name != "StorageClass" || !last.storage_class.empty())
@@ -74,6 +77,9 @@ Status read_transition(const HttpField& field, std::vector<LifecycleTransition>&
 
 Status read_rule_field(const HttpField& field, LifecycleRule& rule) {
   const std::string& name = field.name;
+  if (name.starts_with("Transition/") || name.starts_with("NoncurrentVersionTransition/"))
+    return read_transition(field, rule.transitions);
+  if (name.ends_with('/')) return Status();
   if (name == "Filter" || name.starts_with("Filter/")) return read_filter(field, rule);
   if (name == "Expiration/Days") return read_count(field, 1, kDaysMax, rule.days);
   if (name == "NoncurrentVersionExpiration/NoncurrentDays") return read_count(field, 1, kDaysMax, rule.noncurrent_days);
@@ -81,8 +87,6 @@ Status read_rule_field(const HttpField& field, LifecycleRule& rule) {
     return read_count(field, 1, INT32_MAX, rule.noncurrent_kept);
   if (name == "AbortIncompleteMultipartUpload/DaysAfterInitiation")
     return read_count(field, 1, kDaysMax, rule.upload_days);
-  if (name.starts_with("Transition/") || name.starts_with("NoncurrentVersionTransition/"))
-    return read_transition(field, rule.transitions);
   if (name == "ID") {
     rule.id = field.value;
   } else if (name == "Status" && (field.value == "Enabled" || field.value == "Disabled")) {
@@ -152,7 +156,7 @@ bool LifecycleRule::applies_to(const std::string& key, const node::Inode& file) 
 }
 
 Result<std::vector<LifecycleRule>> read_lifecycle_rules(std::string_view xml) {
-  ASSIGN_OR_RETURN(const std::vector<HttpFields> groups, read_groups(xml, "LifecycleConfiguration", "Rule"));
+  ASSIGN_OR_RETURN(const std::vector<HttpFields> groups, read_groups(xml, "LifecycleConfiguration", "Rule", true));
   if (groups.empty()) return Error(Code::bad_message, "there is no lifecycle rule");
   if (groups.size() > kLifecycleRulesMax) return impossible_rule("a bucket can have 100 of them");
   std::vector<LifecycleRule> rules;
@@ -184,6 +188,7 @@ std::string lifecycle_xml(const std::vector<LifecycleRule>& rules) {
       xml.open(one.noncurrent ? "NoncurrentVersionTransition" : "Transition");
       add_count(xml, one.noncurrent ? "NoncurrentDays" : "Days", one.days);
       if (one.date_s) xml.add("Date", iso_date(static_cast<std::int64_t>(*one.date_s) * kNanoseconds));
+      add_count(xml, "NewerNoncurrentVersions", one.kept);
       xml.add("StorageClass", one.storage_class).close();
     }
     if (rule.upload_days)
@@ -220,17 +225,19 @@ std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const s
 }
 
 std::string due_class(const std::vector<LifecycleRule>& rules, const std::string& key, const node::Inode& file,
-                      std::optional<node::FileTime> noncurrent_since, node::FileTime now, Duration day) {
+                      std::optional<NoncurrentAge> noncurrent, node::FileTime now, Duration day) {
   const std::string present = storage_class_of(file);
   // Not stored_at(), which a transition may change.
-  const node::FileTime since = noncurrent_since.value_or(std::max(file.attributes.modified, file.attributes.born));
+  const node::FileTime since =
+      noncurrent ? noncurrent->since : std::max(file.attributes.modified, file.attributes.born);
   std::pair<node::FileTime, std::string> latest;
   for (const LifecycleRule& rule : rules)
     for (const LifecycleTransition& one : rule.transitions) {
-      if (one.noncurrent != noncurrent_since.has_value() || !rule.applies_to(key, file)) continue;
+      if (one.noncurrent != noncurrent.has_value() || !rule.applies_to(key, file)) continue;
       const node::FileTime at =
           one.days ? days_after(since, *one.days, day) : static_cast<std::int64_t>(*one.date_s) * kNanoseconds;
-      if (at <= now || one.storage_class == present) latest = std::max(latest, std::pair(at, one.storage_class));
+      const bool due = at <= now && (!one.kept || noncurrent->newer >= *one.kept);
+      if (due || one.storage_class == present) latest = std::max(latest, std::pair(at, one.storage_class));
     }
   return latest.second == present ? std::string() : latest.second;
 }

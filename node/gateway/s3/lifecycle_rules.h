@@ -19,6 +19,7 @@ struct LifecycleTransition {
   bool noncurrent = false;
   std::optional<std::uint64_t> days, date_s;  // one of them
   std::string storage_class;
+  std::optional<std::uint64_t> kept;  // so many of the newest noncurrent versions keep their class
   bool operator==(const LifecycleTransition&) const = default;
 };
 
@@ -59,9 +60,13 @@ struct Expiry {
 std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const std::string& key,
                                 const node::Inode& file, Duration day);
 
+struct NoncurrentAge {
+  node::FileTime since = 0;
+  std::uint64_t newer = 0;  // noncurrent versions
+};
 // The class that the object should get now; empty if it has that, or that of a later transition.
 std::string due_class(const std::vector<LifecycleRule>& rules, const std::string& key, const node::Inode& file,
-                      std::optional<node::FileTime> noncurrent_since, node::FileTime now, Duration day);
+                      std::optional<NoncurrentAge> noncurrent, node::FileTime now, Duration day);
 
 // The attribute of the bucket. Rules are applied with the rights of the access key that has set them; the proof keeps
 // others who can set attributes from naming that key.

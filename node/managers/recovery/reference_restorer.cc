@@ -162,7 +162,8 @@ Task<Status> ReferenceRestorer::refer(BatchPlan plan, ChunkId chunk, std::option
 
   // Without a copy the record is written all the same: then the copies of nodes that return are used, not erased.
   if (!record.readable()) CO_RETURN_IF_ERROR(co_await find_copy(chunk, record));
-  // What a lost reference asked for is unknown, so the chunk stays as it is.
+  // Its age and what a lost reference asked for are unknown, so the chunk stays as it is.
+  if (!stored && !record.object) record.stored_at = env_.clock().wall_now().time_since_epoch().count();
   if (!in_use && record.stripe) record.code = record.stripe->layout.code;
   FilePolicy assumed{.replicas = std::max(record.replicas, static_cast<std::uint8_t>(membership_.settings().replicas))};
   assumed.chunks.code = record.code;

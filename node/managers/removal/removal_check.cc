@@ -49,7 +49,7 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   }
   if (leaving.empty()) return;
   if (down.size() < leaving.size()) ++found.chunks;
-  if (placement.in_tier(*chunk)) return;
+  // An object does not count here: it replaces copies only when it has just been read, and its store may be gone.
   if (!spare(*chunk, placement, leaving).readable()) ++found.last_copies;
   if (!down.empty() && !spare(*chunk, placement, down).readable()) ++found.unavailable;
 }

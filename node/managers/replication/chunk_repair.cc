@@ -240,7 +240,12 @@ Task<Status> ChunkRepair::verify(Holder holder) {
 Task<Status> ChunkRepair::take_tier_step() {
   if (!context_.port.tiers) co_return Code::unsupported;
   if (need_.tier_step == TierStep::upload) {
-    CO_ASSIGN_OR_RETURN(uploaded_, co_await context_.port.tiers->upload(chunk_));
+    auto made = co_await context_.port.tiers->upload(chunk_);
+    if (made.is(Code::damaged)) {
+      need_.keep = record().all_holders();
+      CO_RETURN_IF_ERROR(co_await verify_kept());
+    }
+    CO_ASSIGN_OR_RETURN(uploaded_, std::move(made));
     outcome_.moved += uploaded_->stored_size;
     co_return Status();
   }

@@ -1,6 +1,7 @@
 #include "node/managers/tiering/tier_objects.h"
 
 #include "base/deadline.h"
+#include "chunker/unpack.h"
 
 namespace vnetfs::node {
 
@@ -10,7 +11,14 @@ Task<Result<StoredBytes>> TierObjects::read_from_nodes(ChunkId chunk) {
   options.from_tiers = false;
   ChunkSources sources(env_, locator, files_.holders(), options);
   const WantedBytes whole{.range = {.chunk = chunk}};
-  co_return co_await sources.read(whole);
+  CO_ASSIGN_OR_RETURN(StoredBytes source, co_await sources.read(whole));
+  const Buffer stored = concatenate(std::exchange(source.buffers, Buffers()));
+  const chunker::StoredForm form{static_cast<std::uint32_t>(stored.size()), source.compressed};
+  auto check = [&] { return chunker::check_stored(chunk, form, stored); };
+  const Status checked = co_await env_.pool().run(check);
+  if (!checked.ok()) co_return Error(Code::damaged, "the nodes have wrong bytes for chunk " + chunk.short_hex());
+  source.buffers.push_back(stored);
+  co_return source;
 }
 
 Task<Status> TierObjects::discard(ChunkId chunk, ChunkRecords::Versioned known) {
@@ -34,7 +42,7 @@ Task<Result<TierObject>> TierObjects::upload(ChunkId chunk) {
     CO_ASSIGN_OR_RETURN(known, co_await records_.read(chunk, kObjectRecordTimeout));
     if (!known.record || (known.record->object && known.record->object->nonce != old->nonce)) co_return Code::stale;
   }
-  Buffer stored = concatenate(std::exchange(source.buffers, Buffers()));
+  Buffer stored = std::move(source.buffers.front());
   env_.random().fill(object.nonce);
   object.stored_size = static_cast<std::uint32_t>(stored.size());
   object.compressed = source.compressed;

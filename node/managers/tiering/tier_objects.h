@@ -35,6 +35,7 @@ class TierObjects final : public TierPort {
   static constexpr std::size_t kUploadsAtOnce = 6, kCachedBytes = 32 * kMiB;
   static constexpr Duration kReadTimeout = seconds(25);
 
+  // In one buffer, and compared with the id: wrong bytes would replace an object, and be blamed on the store.
   Task<Result<StoredBytes>> read_from_nodes(ChunkId chunk);
   // Erases what an earlier attempt has left. The chunk has just been read from the nodes of this record.
   Task<Status> discard(ChunkId chunk, ChunkRecords::Versioned known);

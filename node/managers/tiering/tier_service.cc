@@ -90,16 +90,45 @@ Task<Status> TierService::decide(Tier tier, dht::Version version, LedgerEvent ev
   co_return Status();
 }
 
+Task<Result<bool>> TierService::is_unused(std::string name, Instant deadline) {
+  const net::CheckTierRequest question{.unused = std::move(name)};
+  CO_ASSIGN_OR_RETURN(const std::size_t unused, co_await check_everywhere(question, deadline));
+  co_return unused >= membership_.settings().partitions;
+}
+
+// Each object would be a file, and could move to the tier in turn, without end.
+Task<Status> TierService::check_not_own(Tier tier, std::string marker, Instant deadline) {
+  const auto s3 = decode<s3_client::Location>(tier.access);
+  if (!s3.ok()) co_return Status();
+  const std::string path = "/" + s3->bucket + "/" + s3->prefix + marker;
+  const auto found = co_await names_.stat(Caller::root(), path, FollowSymlinks::no, deadline - env_.now());
+  if (found.ok()) co_return Error(Code::invalid_argument, tier.url + " is in this cluster; choose another store");
+  co_return Status();
+}
+
 Task<Status> TierService::try_store(Tier tier, bool is_new, Instant deadline) {
   const TierRegistry::Store store = registry_.open(tier);
   CO_RETURN_IF_ERROR(co_await store->list(ChunkId(), std::string()));
+  // Records may still name the objects of a tier that was removed by force. In another store these must not count.
+  if (is_new && tier.revision > 0) {
+    const Status same_store = co_await store->probe();
+    is_new = !same_store.ok();
+    Result<bool> allowed = true;
+    if (is_new) allowed = co_await is_unused(tier.name, deadline);
+    if (!allowed.ok()) co_return allowed.error();
+    if (!*allowed)
+      co_return Error(Code::exists,
+                      "files still need the former store of this name; add that one, or choose another name (" +
+                          std::string(same_store.error().message()) + ")");
+  }
   if (is_new) CO_RETURN_IF_ERROR(co_await store->put_marker());
   const net::CheckTierRequest request{.reachable = encode(tier)};
-  const auto checked = co_await check_everywhere(request, deadline);
-  if (checked.ok()) co_return Status();
+  const auto reached = co_await check_everywhere(request, deadline);
+  Status checked = reached.ok() ? Status() : Status(reached.error());
+  if (checked.ok()) checked = co_await check_not_own(tier, store->marker(), deadline);
   // No other request has this key.
-  if (tier.revision == 0) (void)(co_await store->erase_marker()).ok();
-  co_return checked.error();
+  if (!checked.ok() && tier.revision == 0) (void)(co_await store->erase_marker()).ok();
+  co_return checked;
 }
 
 Task<Status> TierService::add(net::RequestContext context, net::AddTierRequest request) {
@@ -112,8 +141,8 @@ Task<Status> TierService::add(net::RequestContext context, net::AddTierRequest r
   if (!before.removed && before.url != request.url)
     co_return Error(Code::exists, "tier " + before.name + " exists at " + before.url + "; choose another name");
   const Tier tier{before.name, before.key, before.revision, request.url, request.access};
-  if (tier == before) co_return Status();
   CO_RETURN_IF_ERROR(co_await try_store(tier, before.removed, context.deadline));
+  if (tier == before) co_return Status();
   co_return co_await decide(tier, version, event, context.deadline);
 }
 
@@ -127,9 +156,8 @@ Task<Result<net::RemoveTierResponse>> TierService::remove(net::RequestContext co
   if (request.force) {
     event.with("force", "yes");
   } else if (tier.removing) {
-    const net::CheckTierRequest question{.unused = tier.name};
-    CO_ASSIGN_OR_RETURN(const std::size_t unused, co_await check_everywhere(question, context.deadline));
-    if (unused < membership_.settings().partitions) co_return net::RemoveTierResponse{false};
+    CO_ASSIGN_OR_RETURN(const bool unused, co_await is_unused(tier.name, context.deadline));
+    if (!unused) co_return net::RemoveTierResponse{false};
   } else {
     event.action = "tier drain";
   }

@@ -7,6 +7,7 @@
 #include "net/messages/tiers.h"
 #include "node/model/ledger/ledger_event.h"
 #include "node/server/metadata/metadata.h"
+#include "node/server/namespace/namespace.h"
 #include "node/server/scan/placement.h"
 #include "node/server/tiers/tier_registry.h"
 
@@ -16,8 +17,13 @@ class TierService {
  public:
   // The arguments must outlive it.
   TierService(Env& env, dht::Membership& membership, Metadata& metadata, TierRegistry& registry,
-              MemberPlacement& placement)
-      : env_(env), membership_(membership), metadata_(metadata), registry_(registry), placement_(placement) {}
+              MemberPlacement& placement, Namespace& names)
+      : env_(env),
+        membership_(membership),
+        metadata_(metadata),
+        registry_(registry),
+        placement_(placement),
+        names_(names) {}
   void serve(net::Dispatcher& dispatcher);
 
  private:
@@ -27,6 +33,8 @@ class TierService {
   Task<Result<net::CheckTierResponse>> check(net::CheckTierRequest request, Instant deadline);
 
   Task<Status> try_store(Tier tier, bool is_new, Instant deadline);
+  Task<Status> check_not_own(Tier tier, std::string marker, Instant deadline);
+  Task<Result<bool>> is_unused(std::string name, Instant deadline);
   // On all members that are not dead. Returns the number of partitions in which the tier is unused.
   Task<Result<std::size_t>> check_everywhere(net::CheckTierRequest request, Instant deadline);
   Task<Status> check_on(NodeId node, net::CheckTierRequest request, Instant deadline, std::set<std::uint32_t>& unused);
@@ -37,6 +45,7 @@ class TierService {
   Metadata& metadata_;
   TierRegistry& registry_;
   MemberPlacement& placement_;
+  Namespace& names_;
 };
 
 }  // namespace vnetfs::node

@@ -13,6 +13,8 @@ constexpr Duration kProbeEvery = seconds(60);
 constexpr Duration kFirstTierScrub = std::chrono::hours(24), kTierScrubEvery = 30 * kFirstTierScrub;
 constexpr Duration kSearchPauseMin = seconds(5), kSearchPauseMax = std::chrono::hours(24);
 
+Task<void> probe_store(TierRegistry::Store store) { (void)(co_await store->probe()).ok(); }
+
 }  // namespace
 
 Tiering::Tiering(Env& env, dht::Membership& membership, Metadata& metadata, FilesStack& files,
@@ -22,7 +24,7 @@ Tiering::Tiering(Env& env, dht::Membership& membership, Metadata& metadata, File
       led_(metadata.host()),
       registry_(env, metadata.records(), std::move(options)),
       objects_(env, registry_, files),
-      service_(env, membership, metadata, registry_, placement),
+      service_(env, membership, metadata, registry_, placement, files.service().names()),
       scrub_context_{env,
                      registry_,
                      objects_,
@@ -70,7 +72,7 @@ Task<void> Tiering::watch_stores() {
   for (Status waited; waited.ok();) {
     const auto stores = registry_.stores();
     for (const auto& named : stores)
-      if (named.second->needs_probe(kProbeEvery)) (void)(co_await named.second->probe()).ok();
+      if (named.second->needs_probe(kProbeEvery)) tasks_.spawn(probe_store(named.second));
     publish();
     waited = co_await tick();
   }

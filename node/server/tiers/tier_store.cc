@@ -28,6 +28,7 @@ Error TierStore::failed(const Error& error, Code code) {
 }
 
 Task<Result<Permit>> TierStore::enter(const char* operation, std::size_t bytes) {
+  if (hangs_) co_return probed_.error();
   auto permit = co_await in_flight_.acquire(std::max(bytes, kBytesInFlight / kRequestsInFlight));
   if (!backend_.ok() || hangs_) co_return probed_.error();
   const Labels labels{{"tier", tier_.name}, {"operation", operation}};
@@ -38,8 +39,18 @@ Task<Result<Permit>> TierStore::enter(const char* operation, std::size_t bytes) 
 
 Task<Status> TierStore::probe() {
   if (!backend_.ok()) co_return probed_;
+  // A call to a file server that hangs cannot be cancelled.
+  auto overdue = [this] {
+    hangs_ = true;
+    probed_ = failed(Error(Code::timed_out, tier_.url + " does not respond"));
+  };
+  const TimerId timer = env_.clock().call_at(env_.now() + kProbeTimeout, UniqueFunction<void()>(overdue));
+  ++probes_;
   auto text = co_await with_timeout(env_, kProbeTimeout, (*backend_)->get(format_.marker(), 0, kMarkerText.size()));
+  --probes_;
+  env_.clock().cancel(timer);
   if (text.is(Code::cancelled)) co_return Code::cancelled;
+  if (text.is(Code::timed_out) && hangs_) co_return probed_;
   if (text.is(Code::not_found) || (text.ok() && as_text(text->view()) != kMarkerText))
     text = Error(Code::io_error, tier_.url + " does not contain " + format_.marker() +
                                      ": it is not mounted, was emptied, or is not the same on all machines");

@@ -15,6 +15,7 @@ class TierStore {
   TierStore(Env& env, Tier tier, const BackendPlugins& plugins);
   const Tier& tier() const { return tier_; }
 
+  std::string marker() const { return format_.marker(); }
   Task<Status> put_marker();
   Task<Status> erase_marker() { return erase_name(format_.marker()); }
   // Reads the marker, which an empty mount point or another bucket does not have.
@@ -22,7 +23,9 @@ class TierStore {
   // The result of the last probe, or else the error of a recent put or erase.
   Status health() const;
   bool responds() const { return probed_.ok(); }
-  bool needs_probe(Duration period) const { return !confirmed_at_ || env_.now() >= *confirmed_at_ + period; }
+  bool needs_probe(Duration period) const {
+    return probes_ == 0 && (!confirmed_at_ || env_.now() >= *confirmed_at_ + period);
+  }
   // The store does not take changes, or does not keep them.
   void note_refusal(Error error) {
     refusal_ = std::move(error);
@@ -62,6 +65,7 @@ class TierStore {
   Status probed_, refusal_;
   Instant refused_at_{};
   std::optional<Instant> confirmed_at_;  // by a probe, unless a request has failed since
+  std::size_t probes_ = 0;               // in progress
   bool hangs_ = false;                   // the last probe has timed out, so calls fail at once
 };
 

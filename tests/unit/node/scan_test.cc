@@ -148,6 +148,12 @@ class ManyChunks final : public LedRecords {
 
 }  // namespace
 
+TEST_CASE("an object in a tier does not permit the eviction of a last copy") {
+  ChunkRecord record = record_held_by({1});
+  record.object = TierObject{.tier = "cold", .state = ObjectState::verified};
+  EXPECT_EQ(OneChunk(encode_record(record), false).check_removal(1).last_copies, 1);
+}
+
 TEST_CASE("a chunk record that is too large for a table counts for repair, inventories, evictions, recovery") {
   OneChunk records(large_record(), true);
   const ScanResult found = records.scan();
