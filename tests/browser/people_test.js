@@ -208,6 +208,15 @@ runSteps({
     assert.equal(content('/tenants/acme/vault/deed'), 'first');
   },
 
+  async 'its events go to a webhook'(page) {
+    run(['webhook', 'set', 'app', 'http://127.0.0.1:1/', '--tenant', 'acme']);
+    await page.evaluate(() => { location.hash = '#/buckets/tenants/acme/vault'; });
+    await change(page, 'Notifications', {Webhook: 'app', Suffix: '.jpg', Removed: false});
+    await part(page, 'Notifications').getByText('app: ObjectCreated, suffix .jpg').waitFor();
+    await change(page, 'Notifications', {app: false});
+    run(['webhook', 'remove', 'app']);
+  },
+
   async 'she has a directory audited, and reads only her own ledger'(page) {
     await open('Files', /Files\s*$/);
     await open('alan', 'alan');

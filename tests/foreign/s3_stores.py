@@ -22,7 +22,7 @@ from cluster import Cluster, until
 from http_test import expect, expect_status
 from ports import reserve_ports
 from s3_client import S3
-from s3_test import put, set_versioning
+from s3_test import put, set_versioning, versions
 
 KEY, SECRET = "GK" + "1" * 24, "2" * 64
 
@@ -71,6 +71,7 @@ def running_store(name):
             if name == "garage":
                 set_up_garage(folder)
             until(f"{name} stores nothing", is_ready)
+            s3.folder = folder
             yield s3
         finally:
             process.kill()
@@ -90,15 +91,36 @@ def check_store(programs, name):
     print(name, "passed")
 
 
-def fill(address, numbers):
-    """Objects of 4 KiB with tags. One in 10 has two versions, and one in 100 a delete marker."""
-    s3 = S3(address, KEY, SECRET)
-    for number in numbers:
-        path = f"/large/{number // 1000:04}/{number:08}"
+def fill(s3, count):
+    """Objects of 4 KiB with tags. One in 10 has two versions, and one in 100 a delete marker. Only the first folder of
+    1,000 goes through S3; the others are copies in MinIO's directory, which is many times faster."""
+    for number in range(1000):
+        path = f"/large/0000/{number:03}"
         for _ in range(2 if number % 10 == 0 else 1):
             put(s3, path, os.urandom(4096), **{"x-amz-tagging": f"n={number}", "content-type": "image/png"})
         if number % 100 == 1:
             expect_status(s3.ask("DELETE", path), 204, "add a marker")
+    for folder in range(1, count // 1000):
+        subprocess.run(["cp", "-r", "0000", f"{folder:04}"], cwd=s3.folder + "/data/large", check=True)
+    os.sync()
+
+
+def describe(credentials, listed):
+    s3 = S3(*credentials)
+    return [marker or checks.described(s3, "/large/" + key, {"versionId": version}) for key, version, marker, _ in listed]
+
+
+def compare_versions(theirs, ours):
+    """Reads each version of ours, but only one of MinIO's copies of it."""
+    listed = versions(theirs, "large")
+    checks.expect_equal(listed, versions(ours, "large"))
+    originals = {one[1]: one for one in listed}
+    expected = dict(zip(originals, describe((theirs.address, theirs.key, theirs.secret), originals.values())))
+    pages = [listed[first:first + 1000] for first in range(0, len(listed), 1000)]
+    with concurrent.futures.ProcessPoolExecutor() as pool:
+        for page, found in zip(pages, pool.map(describe, [(ours.address, ours.key, ours.secret)] * len(pages), pages)):
+            checks.expect_equal([expected[one[1]] for one in page], found)
+    print(len(listed), "versions are equal")
 
 
 def timed(what, work):
@@ -108,9 +130,8 @@ def timed(what, work):
 
 
 def interrupted_import(cluster, ours, count):
-    middle = count // 200 * 100
     process = cluster.start("import", "s3://large", "/large")
-    until("the import is stuck", lambda: ours.ask("HEAD", f"/large/{middle // 1000:04}/{middle:08}").status == 200, 3600)
+    until("the import is stuck", lambda: ours.ask("HEAD", f"/large/{count // 2000:04}/000").status == 200, 3600)
     process.kill()
     process.communicate()
     print("after the kill:", cluster.run("import", "s3://large", "/large").decode(), end="")
@@ -133,8 +154,7 @@ def measure(programs, count):
 
         expect_status(theirs.ask("PUT", "/large"), 200, "create the bucket")
         set_versioning(theirs, "large", "Enabled")
-        with concurrent.futures.ThreadPoolExecutor(8) as pool:
-            timed("fill MinIO", lambda: list(pool.map(lambda first: fill(theirs.address, range(first, count, 8)), range(8))))
+        timed("fill MinIO", lambda: fill(theirs, count))
         restic(theirs, "init")
         restic(theirs, "backup", sys.path[0])
         cluster.wait_healthy()
@@ -142,7 +162,7 @@ def measure(programs, count):
         timed("vortex import with nothing to copy", lambda: checks.expect_import(cluster, "s3://large", "/large", copied=0))
         timed("rclone copy with 32 transfers (no versions, no tags)", lambda: rclone("copy", "by-rclone"))
         timed("rclone check", lambda: rclone("check", "large"))
-        timed("compare all versions", lambda: checks.expect_equal(checks.versions_of(theirs, "large"), checks.versions_of(ours, "large")))
+        timed("compare all versions", lambda: compare_versions(theirs, ours))
         timed("restic check", lambda: restic(ours, "check", "--read-data"))
         timed("restic backup", lambda: restic(ours, "backup", sys.path[0]))
 

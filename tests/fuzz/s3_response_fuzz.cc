@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "node/http/response.h"
 #include "node/s3_client/listing.h"
+#include "tools/import/canned_acl.h"
 
 namespace {
 
@@ -45,5 +46,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   if (const auto listing = s3_client::read_listing(as_text(bytes), ""); listing.ok())
     for (const s3_client::ListedObject& object : listing->objects) CHECK(object.modified_ns >= 0);
+  CHECK(importer::CannedAcl::of(as_text(bytes)).name.empty() || as_text(bytes).find("<Grant>") != std::string::npos);
   return 0;
 }

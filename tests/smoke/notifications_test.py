@@ -15,7 +15,7 @@ from cluster import Cluster, until
 from http_test import expect, expect_refusal, expect_status
 from other_store_test import fails, s3_of
 from s3_client import Connection
-from s3_test import put, set_versioning, upload_in_parts
+from s3_test import form, put, set_versioning, upload_in_parts
 
 SETTING = {"notification": ""}
 
@@ -91,7 +91,13 @@ def objects_and_files(cluster, s3, receiver):
     cluster.run("mv", "/other/tree", "/photos/in/one")
     receiver.expect(("CompleteMultipartUpload", "in/parts", None), ("Put", "in/one/below/file", None))
     cluster.run("mv", "/photos/in/one", "/photos/in/two")
-    receiver.expect(("Delete", "in/one/below/file", None), ("Put", "in/two/below/file", None))
+    receiver.expect(("Delete", "in/one/", None), ("Delete", "in/one/below/file", None), ("Put", "in/two/below/file", None))
+    s3.ask("PUT", "/photos/in/copy", headers={"x-amz-copy-source": "/photos/in/parts"})
+    form(s3, {"key": "in/form"}, b"moon", [{"bucket": "photos"}, {"key": "in/form"}], bucket="photos")
+    receiver.expect(("Copy", "in/copy", None), ("Post", "in/form", None))
+    expect(receiver.events["Post", "in/form", None]["eTag"] == etag, "the ETag of a form")
+    cluster.run("store", "-", "/photos/in/copy", stdin=b"no copy any more")
+    receiver.expect(("Put", "in/copy", None))
 
 
 def versions(s3, receiver):
@@ -105,9 +111,9 @@ def versions(s3, receiver):
 
 
 def watching(cluster, s3):
-    def listen(client):
+    def listen(client, kind="Created"):
         connection = Connection(client.address)
-        connection.request("GET", client.presigned("GET", "/photos", query={"events": "s3:ObjectCreated:*", "prefix": "w/", "suffix": ".jpg"}))
+        connection.request("GET", client.presigned("GET", "/photos", query={"events": f"s3:Object{kind}:*", "prefix": "w/", "suffix": ".jpg"}))
         return connection.getresponse()
 
     put(s3, "/photos/w/before.jpg")
@@ -116,6 +122,9 @@ def watching(cluster, s3):
     *_, version = [put(s3, "/photos/" + key) for key in ("moon.jpg", "w/moon.txt", "w/full moon.jpg")]
     for stream in streams:
         expect(event_in(json.loads(stream.readline())["Records"][0], str) == ("Put", "w/full moon.jpg", version), "the watcher gets its event")
+    stream = listen(s3, "Removed")
+    cluster.run("mv", "/photos/w", "/other/w")
+    expect(event_in(json.loads(stream.readline())["Records"][0]) == ("Delete", "w/", None), "no suffix hides a directory that leaves")
 
 
 def outage(cluster, s3, receiver):
@@ -125,16 +134,21 @@ def outage(cluster, s3, receiver):
     receiver.status = 500
     version = put(s3, "/photos/in/waiting")
     until("the doctor does not name the webhook", is_reported)
+    # The directory is elsewhere when its first rename is read, and has a file that was never in the bucket.
+    cluster.run("mv", "/photos/in/two", "/photos/three")
+    cluster.run("mv", "/photos/three", "/other/four")
+    cluster.run("store", "-", "/other/four/secret", stdin=b"sun")
     cluster.run("dev", "kill", "1")
     receiver.status = 200
     cluster.run("dev", "start", "1")
-    receiver.expect(("Put", "in/waiting", version))
+    receiver.expect(("Put", "in/waiting", version), ("Delete", "in/two/", None), ("Delete", "in/two/below/file", None))
     until("the doctor still names the webhook", lambda: not is_reported())
 
 
 def removed_bucket(cluster, s3, receiver):
     expect_status(subscribe(s3, "app", bucket="/other"), 200, "subscribe")
     put(s3, "/other/in/last")
+    cluster.run("backup", "create", "/other", cluster.file("backup"))
     cluster.run("rm", "-r", "/other")
     cluster.run("mkdir", "/other")
     put(s3, "/other/in/of-the-next-owner")
@@ -143,6 +157,17 @@ def removed_bucket(cluster, s3, receiver):
     until("a subscription stays", lambda: cluster.json("webhook", "list")["webhooks"][0]["buckets"] == [])
     receiver.expect(("Put", "in/last", None), ("Delete", "in/last", None))
     cluster.run("webhook", "remove", "app")
+
+
+def restored_bucket(cluster, s3):
+    def restore():
+        cluster.run("rm", "-r", "/other")
+        return str(cluster.json("restore", cluster.file("backup"), "/other"))
+
+    expect("app:webhook' is no webhook" in restore(), "a restore names the missing webhook")
+    cluster.run("webhook", "set", "app", "http://127.0.0.1:1/")
+    restore()
+    expect(s3.ask("GET", "/other", SETTING).texts("Value") == ["in/"], "the rules are restored")
 
 
 def main(programs):
@@ -155,6 +180,7 @@ def main(programs):
         watching(cluster, s3)
         outage(cluster, s3, receiver)
         removed_bucket(cluster, s3_of(cluster), receiver)
+        restored_bucket(cluster, s3_of(cluster))
 
 
 if __name__ == "__main__":

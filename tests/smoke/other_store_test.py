@@ -18,7 +18,7 @@ import sys
 import threading
 import urllib.parse
 
-from cluster import WAIT_SECONDS, Cluster
+from cluster import WAIT_SECONDS, Cluster, until
 from http_test import expect, expect_status, list_keys
 from s3_client import S3
 from s3_test import put, set_versioning, upload_in_parts, version_pages
@@ -92,7 +92,7 @@ def plain_objects(cluster, theirs, ours, names=NAMES, tells_parts=True):
     upload, listed = upload_in_parts(theirs, "/plain/parts", {1: (LARGE, {}), 2: (b"end", {})}, **headers)
     expect_status(theirs.ask("POST", "/plain/parts", upload, body=listed), 200, "complete the upload")
     words = ("s3://plain", "/plain")
-    expect_import(cluster, *words, copied=len(names) + 2, unverified=0 if tells_parts else 1, caveats=[])
+    expect_import(cluster, *words, copied=len(names) + 2, unverified=0 if tells_parts else 1, caveats=[], differences=[])
     expect_equal(objects_of(theirs, "plain"), objects_of(ours, "plain"))
     expect(not tells_parts or ours.ask("GET", "/plain/parts", {"partNumber": "2"}).body == b"end", "the parts are known")
     expect_import(cluster, *words, "--verify", "--delete", copied=0, removed=0, unchanged=len(names) + 2)
@@ -109,6 +109,7 @@ def plain_objects(cluster, theirs, ours, names=NAMES, tells_parts=True):
     expect_import(cluster, "s3://plain/deep", "/part/of/it")
     expect(cluster.run("cat", "/part/of/it/er/still") == b"deep/er/still", "a prefix")
     fails(cluster, "NoSuchBucket", "import", "s3://missing", "/plain", "--delete")
+    fails(cluster, "would remove all", "import", "s3://plain/mistyped", "/plain", "--delete")
 
 
 def versions(cluster, theirs, ours, bucket, *flags):
@@ -190,12 +191,13 @@ def backups(cluster, theirs):
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """`fault(method, path)` may return "busy", "cut" or "wrong"."""
+    """`fault(method, path)` may return "busy", "cut" or "wrong". `edit(answer)` may change a response."""
     request_queue_size = 128
 
     def __init__(self, store):
         super().__init__(("127.0.0.1", 0), ProxyHandler)
         self.store, self.fault = store, lambda method, path: None
+        self.edit = lambda answer: None
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(CERTIFICATE)
         self.socket = context.wrap_socket(self.socket, server_side=True, do_handshake_on_connect=False)
@@ -223,6 +225,7 @@ class ProxyHandler(http.server.BaseHTTPRequestHandler):
             query["max-keys"] = "3"
         headers = {name: self.headers[name] for name in ("range", "content-md5") if name in self.headers}
         answer = self.store.ask(self.command, urllib.parse.unquote(path), query, headers, body)
+        self.server.edit(answer)
         body = re.sub(rb"(<VersionId>|<NextVersionIdMarker>)(?!null)", rb"\1foreign-", answer.body) if "versions" in query else answer.body
         if self.command != "HEAD":
             answer.headers["content-length"] = len(body)
@@ -248,6 +251,58 @@ def faulty_source(cluster, theirs, ours, proxy):
     proxy.fault = lambda method, path: next(faults, "cut") if path == "/plain/parts" else None
     expect_import(cluster, *words, copied=2, unverified=0)
     expect_equal(objects_of(theirs, "plain"), objects_of(ours, "faulty"))
+
+
+def access_and_storage(cluster, theirs, ours, proxy):
+    def public():
+        return [name for name in ("open", "closed") if ours.send("GET", "/shared/" + name, {}, {}, b"").status == 200]
+
+    def as_with_aws(answer):
+        answer.headers["x-amz-server-side-encryption"] = "AES256"
+        answer.body = answer.body.replace(b"global/AllUsers", b"s3/LogDelivery").replace(
+            b"<Expiration>", b"<Transition><Days>1</Days><StorageClass>COLD</StorageClass></Transition><Expiration>")
+
+    put(theirs, "/shared", **{"x-amz-acl": "public-read"})
+    put(theirs, "/shared/open", b"x", **{"x-amz-acl": "public-read"})
+    put(theirs, "/shared/closed", b"x", **{"x-amz-storage-class": "STANDARD_IA"})
+    [difference] = cluster.json("import", "s3://shared", "/shared")["differences"]
+    expect(difference["key"] == "closed" and ours.ask("HEAD", "/shared/closed").headers["x-amz-storage-class"] == "STANDARD_IA", "a label")
+    until("the access control lists are not copied", lambda: public() == ["open"])
+    proxy.edit = as_with_aws
+    said = str([cluster.json("import", "s3://" + name, f"/{name}-by-aws", *proxy.flags) for name in ("shared", "locked")])
+    for text in ("only canned lists", "grants less here", "encrypted in the source", "needs the tier cold"):
+        expect(text in said, f"no warning '{text}': {said}")
+    proxy.edit = lambda answer: None
+    for path in ("/shared", "/shared/open"):
+        expect_status(theirs.ask("PUT", path, {"acl": ""}, {"x-amz-acl": "private"}), 200, "make it private")
+    [caveat] = cluster.json("import", "s3://shared", "/shared", "--refresh")["caveats"]
+    expect(caveat["setting"] == "acl" and public() == [], "what is not public any more is closed, or named")
+
+
+def lock_takeover(cluster, theirs, proxy):
+    """The store's clock says that the lock of a backup has expired, as after a pause of its machine."""
+    place, reached, released = "s3://backups/site", threading.Event(), threading.Event()
+
+    def hold_objects(method, path):
+        if method == "PUT" and "/objects/" in path:
+            reached.set()
+            released.wait()
+
+    def age_lock(answer):
+        answer.body = re.sub(rb"(add-[^<]*</Key>.*?<LastModified>)\d+", rb"\g<1>2001", answer.body)
+
+    cluster.run("store", "-", "/saved/later", stdin=b"three")
+    proxy.fault = hold_objects
+    paused = cluster.start("--timeout", "60", "backup", "create", "/saved", place, "--no-snapshot", *proxy.flags)
+    try:
+        expect(reached.wait(WAIT_SECONDS), "the backup stores an object")
+        proxy.edit = age_lock
+        cluster.run("backup", "prune", place, "--keep-last", "1", *proxy.flags)
+    finally:
+        released.set()
+        said = paused.communicate()[1]
+    expect(paused.returncode > 0 and b"taken over the lock" in said, f"a backup is completed after a prune: {said}")
+    expect(len(list_keys(theirs, "backups", prefix="site/backups/")[0]) == 1, "it leaves no summary")
 
 
 def faulty_backups(cluster, other, theirs, proxy):
@@ -300,8 +355,11 @@ def main(programs):
         versions(cluster, theirs, ours, "other-ids", *proxy.flags)
         locks_and_settings(cluster, theirs, ours, *proxy.flags)
         faulty_source(cluster, theirs, ours, proxy)
+        access_and_storage(cluster, theirs, ours, proxy)
         backups(cluster, theirs)
         faulty_backups(cluster, other, theirs, proxy)
+        use_store(cluster, theirs)
+        lock_takeover(cluster, theirs, proxy)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #include "tools/backup/accounts.h"
 
 #include <algorithm>
+#include <set>
 
 #include "node/model/access/policy_document.h"
 #include "node/model/access/tenant_names.h"
@@ -71,6 +72,25 @@ Task<Result<net::SaveAccessResponse>> read_access(remote::Remote& from, std::str
   co_return all;
 }
 
+Task<Status> save_notifications(remote::Remote& from, Summary& summary) {
+  const net::ListWebhooksRequest request;
+  const auto listed = co_await from.session.ask<net::ListWebhooks>(request, from.timeout);
+  if (listed.is(Code::permission_denied)) co_return Status();
+  if (!listed.ok()) co_return remote::about("cannot list the webhooks", listed.error());
+  std::set<std::string> buckets;
+  for (const net::ListedWebhook& webhook : listed->webhooks)
+    buckets.insert(webhook.buckets.begin(), webhook.buckets.end());
+  for (const std::string& bucket : buckets) {
+    if (!node::is_at_or_below(bucket, without_snapshot(summary.path))) continue;
+    const net::GetNotificationsRequest question{bucket};
+    auto found = co_await from.session.ask<net::GetNotifications>(question, from.timeout);
+    if (found.is(Code::not_found)) continue;
+    if (!found.ok()) co_return remote::about("cannot read the notification rules", found.error());
+    if (!found->rules.empty()) summary.administration.notifications.push_back(std::move(*found));
+  }
+  co_return Status();
+}
+
 void AccessRestorer::warn(const std::string& subject, std::string text) {
   restored_.caveats.add(subject, Error(Code::failed, std::move(text)));
 }
@@ -114,6 +134,14 @@ Task<Status> AccessRestorer::begin(const Summary& summary, const RestoreOptions&
            "its bucket policy is restored only with the whole bucket at the same path; what it denies may be allowed "
            "in " +
                options.target);
+    }
+  }
+  for (const net::BucketNotifications& each : summary.administration.notifications) {
+    if (!node::is_at_or_below(each.bucket, source)) continue;
+    if (source == options.target) {
+      notifications_[each.bucket] = each;
+    } else {
+      warn(each.bucket, "its notification rules are restored only at the same path");
     }
   }
   const bool has_accounts = !same_cluster_ && (!all.users.empty() || !all.groups.empty() || !all.tenants.empty() ||
@@ -162,6 +190,7 @@ Task<Status> AccessRestorer::restore_accounts(net::AccountKind kind) {
 }
 
 Task<Status> AccessRestorer::restore_bucket(std::string path, Id directory, bool is_new) {
+  if (same_cluster_ && !is_new) notifications_.erase(path);
   const auto saved = saved_.buckets.extract(path);
   if (!saved) co_return Status();
   const auto there = present_.buckets.find(path);
@@ -180,9 +209,22 @@ Task<Status> AccessRestorer::restore_bucket(std::string path, Id directory, bool
   co_return Status();
 }
 
+Task<Status> AccessRestorer::restore_notifications(const net::BucketNotifications& saved) {
+  const net::GetNotificationsRequest question{saved.bucket};
+  CO_ASSIGN_OR_RETURN(const auto present, co_await to_.session.ask<net::GetNotifications>(question, to_.timeout));
+  if (present.rules.empty()) CO_RETURN_IF_ERROR(co_await to_.session.ask<net::SetNotifications>(saved, to_.timeout));
+  co_return Status();
+}
+
 Task<Status> AccessRestorer::finish() {
   while (!saved_.buckets.empty())
     CO_RETURN_IF_ERROR(co_await restore_bucket(saved_.buckets.begin()->first, no_directory(), false));
+  for (const auto& [bucket, saved] : notifications_) {
+    const Status set = co_await restore_notifications(saved);
+    if (set.ok()) continue;
+    if (set.is(Code::cancelled) || code_info(set.error().code()).retry_may_help) co_return set;
+    restored_.caveats.add(bucket, remote::about("cannot restore its notification rules", set.error()));
+  }
   co_return Status();
 }
 

@@ -156,6 +156,7 @@ Task<Status> TreeSaver::save_administration() {
     saved = co_await save_ledger(from_, objects_.repository(), add_chunk, summary_);
     if (!saved.ok()) saved = remote::about("cannot read the ledger", saved.error());
   }
+  if (saved.ok()) saved = co_await save_notifications(from_, summary_);
   if (saved.is(Code::cancelled)) co_return saved;
   if (!saved.ok()) created_.left_out.add(summary_.path, saved.error());
   co_return objects_.status();

@@ -8,6 +8,7 @@
 
 #include "base/keys.h"
 #include "net/messages/access.h"
+#include "net/messages/notifications.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/trash.h"
@@ -127,7 +128,8 @@ struct SavedAdministration {
   std::string checkpoint;  // empty if it has no ledger
   // Of the change feed: the tree has all changes before it. May be empty. It holds for the access key with this id.
   std::string cursor, reader;
-  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions, cursor, reader)
+  std::vector<net::BucketNotifications> notifications;
+  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions, cursor, reader, notifications)
 };
 
 // The file `backups/NUMBER`.

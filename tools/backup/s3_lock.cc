@@ -68,7 +68,9 @@ Task<Status> S3Lock::acquire(Storage::Use use) {
   for (const s3_client::ListedObject& other : locks.objects) {
     if (other.key == key_ || other.key == kPrefix) continue;
     if (Duration(own->modified_ns - other.modified_ns) > kLockExpiresAfter || owner_has_ended(other.key)) {
-      (void)(co_await bucket_.erase(other.key)).ok();
+      // This tells an owner that is still alive.
+      const Status erased = co_await bucket_.erase(other.key);
+      if (!erased.ok() && use == Storage::Use::remove) co_return erased;
     } else if (!can_share(use, other.key)) {
       co_return Error(Code::in_use,
                       "the backups are in use by another command; try again when it has ended, or 5 minutes after "
@@ -82,11 +84,20 @@ Task<void> S3Lock::keep_renewed() {
   while (true) {
     const Status slept = co_await sleep_for(env_, kLockRenewedEvery);
     if (!slept.ok()) co_return;
-    if (check().ok()) (void)(co_await write()).ok();
+    const Status held = co_await confirm();
+    if (held.ok()) (void)(co_await write()).ok();
   }
 }
 
+Task<Status> S3Lock::confirm() {
+  CO_RETURN_IF_ERROR(check());
+  const Result<Buffer> own = co_await bucket_.get(key_, 0);
+  if (own.is(Code::not_found)) taken_ = true;
+  co_return own.ok() || taken_ ? check() : own.error();
+}
+
 Status S3Lock::check() const {
+  if (taken_) return Error(Code::failed, "another command has taken over the lock on the backups");
   if (renewed_ && env_.now() - *renewed_ < kLockValidFor) return Status();
   return Error(Code::failed, "the lock on the backups could not be renewed in time");
 }

@@ -21,6 +21,8 @@ class S3Lock {
   Task<void> keep_renewed();
   // Fails if other commands might ignore the lock before a request that begins now has ended.
   Status check() const;
+  // Also asks the store, since the clock of a paused machine stands still, and that of the store may jump.
+  Task<Status> confirm();
   Task<void> release();
 
  private:
@@ -30,6 +32,7 @@ class S3Lock {
   s3_client::Bucket& bucket_;
   std::string key_;
   std::optional<Instant> renewed_;
+  bool taken_ = false;
 };
 
 }  // namespace vnetfs::backup

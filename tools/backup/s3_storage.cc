@@ -66,7 +66,8 @@ class S3Storage final : public Storage {
   }
 
   Status write_durably(const std::string& file, ByteView bytes) override {
-    return call<void>([&] { return while_locked(bucket_->put(file, bytes)); });
+    RETURN_IF_ERROR(call<void>([&] { return lock_->confirm(); }));
+    return put(file, bytes);
   }
 
   Status remove(const std::string& file) override {
@@ -92,7 +93,7 @@ class S3Storage final : public Storage {
   }
 
   Status stage(const Id& name, ByteView bytes) override {
-    RETURN_IF_ERROR(write_durably(object_file(name), bytes));
+    RETURN_IF_ERROR(put(object_file(name), bytes));
     Group& group = groups_[name.bytes[0]];
     const std::lock_guard guard(group.mutex);
     group.add(name, bytes.size());
@@ -136,6 +137,10 @@ class S3Storage final : public Storage {
         if (file.key.starts_with(prefix)) RETURN_IF_ERROR(visit(file));
     } while (!page.next.empty());
     return Status();
+  }
+
+  Status put(const std::string& file, ByteView bytes) {
+    return call<void>([&] { return while_locked(bucket_->put(file, bytes)); });
   }
 
   Result<Buffer> get(const std::string& file, std::size_t bytes_max) {

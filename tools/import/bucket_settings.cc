@@ -1,12 +1,16 @@
 // Copies the settings of a bucket into the forms in which the gateway keeps them.
 #include "net/messages/access.h"
+#include "net/messages/tiers.h"
 #include "node/client/remote/locking_tree.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/lifecycle_rules.h"
 #include "node/gateway/s3/lock_settings.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/website_rules.h"
+#include "node/model/access/saved_access.h"
+#include "tools/import/canned_acl.h"
 #include "tools/import/job.h"
 
 namespace vnetfs::importer {
@@ -57,17 +61,61 @@ std::string with_bucket_renamed(std::string policy, const std::string& from, con
   return policy;
 }
 
+// Those that give access or remove objects. Only administrators can read the former.
+Task<Result<std::set<std::string>>> present_settings(Job& job, const node::Inode& directory) {
+  std::set<std::string> names;
+  if (!gateway::text_in(directory.attributes.xattrs, gateway::kLifecycleAttribute).empty()) names.insert("lifecycle");
+  const net::SaveAccessRequest request{.path = "/" + job.options.bucket};
+  const auto saved = co_await job.cluster.session.ask<net::SaveAccess>(request, job.cluster.timeout);
+  if (saved.is(Code::permission_denied)) co_return names;
+  CO_RETURN_IF_ERROR(saved);
+  CO_ASSIGN_OR_RETURN(node::AccessRecords access, node::decode_saved_access(saved->records));
+  if (!access.buckets[request.path].policy.text.empty()) names.insert("policy");
+  if (!access.buckets[request.path].acl.text.empty()) names.insert("acl");
+  co_return names;
+}
+
+Task<Status> read_classes(Job& job) {
+  const net::ListTiersRequest request;
+  CO_ASSIGN_OR_RETURN(const auto known, co_await job.cluster.session.ask<net::ListTiers>(request, job.cluster.timeout));
+  job.classes.insert(known.disk_classes.begin(), known.disk_classes.end());
+  for (const net::ListedTier& tier : known.tiers) job.classes.insert(tier.name);
+  co_return Status();
+}
+
 struct SettingsCopy {
   Job& job;
   const std::string& source_name;
   const node::AccessKeyText& key;
   Id directory;
+  std::set<std::string> present;
+
+  std::string canned_acl(const std::string& text) {
+    const CannedAcl acl = CannedAcl::of(text);
+    // MinIO responds with the same list for everything.
+    job.with_acls = !text.empty() && !job.source_is_minio;
+    if (acl.loses_grants)
+      job.totals.caveats.add("acl", Error(Code::unsupported, "only canned lists exist here; use a bucket policy"));
+    return acl.name;
+  }
+
+  Task<Status> set_lifecycle(const std::string& text) {
+    CO_ASSIGN_OR_RETURN(const auto rules, gateway::read_lifecycle_rules(text));
+    for (const gateway::LifecycleRule& rule : rules)
+      for (const gateway::LifecycleTransition& transition : rule.transitions)
+        if (const std::string tier = node::class_of_s3(transition.storage_class); !job.classes.contains(tier))
+          co_return Error(Code::not_found, "a rule needs the tier " + tier + " (see 'vortex tier add')");
+    const std::string value = gateway::join_lifecycle(key.id(), key.secret, directory, gateway::lifecycle_xml(rules));
+    co_return co_await set_bucket_attribute(job, gateway::kLifecycleAttribute, value);
+  }
 
   Task<Status> change_access(const std::string& name, const std::string& text) {
     net::ChangeBucketAccessRequest change{.bucket = "/" + job.options.bucket, .directory = directory};
     auto is_set = [&text](const char* element) { return s3_client::xml_text(text, element) == "true"; };
     if (name == "policy") {
       change.policy = with_bucket_renamed(text, source_name, change.bucket.substr(change.bucket.rfind('/') + 1));
+    } else if (name == "acl") {
+      change.acl = text;
     } else {
       change.block = {.block_acls = is_set("BlockPublicAcls"),
                       .ignore_acls = is_set("IgnorePublicAcls"),
@@ -75,11 +123,12 @@ struct SettingsCopy {
                       .restrict_buckets = is_set("RestrictPublicBuckets")};
     }
     CO_RETURN_IF_ERROR(co_await job.cluster.session.ask<net::ChangeBucketAccess>(change, job.cluster.timeout));
+    if (change.acl) job.has_public_acl = true;
     co_return Status();
   }
 
   Task<Status> apply(const std::string& name, const std::string& text) {
-    if (name == "policy" || name == "publicAccessBlock") co_return co_await change_access(name, text);
+    if (name == "policy" || name == "acl" || name == "publicAccessBlock") co_return co_await change_access(name, text);
     if (name == "tagging") {
       CO_ASSIGN_OR_RETURN(const auto tags, gateway::read_tag_set(text));
       co_return co_await set_bucket_attribute(job, gateway::kTagsAttribute, gateway::tags_text(tags));
@@ -92,18 +141,27 @@ struct SettingsCopy {
       CO_ASSIGN_OR_RETURN(const auto rules, gateway::read_website_rules(text));
       co_return co_await set_bucket_attribute(job, gateway::kWebsiteAttribute, gateway::website_xml(rules));
     }
-    if (name != "lifecycle") co_return Error(Code::unsupported, "it depends on the other server; set it up again here");
-    CO_ASSIGN_OR_RETURN(const auto rules, gateway::read_lifecycle_rules(text));
-    const std::string value = gateway::join_lifecycle(key.id(), key.secret, directory, gateway::lifecycle_xml(rules));
-    co_return co_await set_bucket_attribute(job, gateway::kLifecycleAttribute, value);
+    if (name == "lifecycle") co_return co_await set_lifecycle(text);
+    if (name == "notification")
+      co_return Error(Code::unsupported, "after the last import, use 'vortex webhook set' and 'mc event add'");
+    if (name == "replication") co_return Error(Code::unsupported, "for a second site, use 'vortex mirror create'");
+    if (name == "versioning") co_return Error(Code::unsupported, "here, the excluded prefixes have versions, too");
+    if (!job.cluster_encrypts())
+      co_return Error(Code::unsupported, "it needs encrypted nodes, and 'vortex cluster set require-encryption=on'");
+    co_return co_await set_bucket_attribute(job, gateway::kSseS3Attribute, std::string(gateway::kAes256));
   }
 
   // A document without `content` is an empty setting.
   Task<Status> copy(std::string name, std::string_view content) {
-    CO_ASSIGN_OR_RETURN(const std::string text, co_await read_setting(job, name));
-    if (text.find(content) == text.npos) co_return Status();
-    CO_RETURN_IF_ERROR(co_await apply(name, text));
-    job.totals.settings.push_back(name);
+    CO_ASSIGN_OR_RETURN(std::string text, co_await read_setting(job, name));
+    if (name == "acl") text = canned_acl(text);
+    if (!text.empty() && text.find(content) != text.npos) {
+      CO_RETURN_IF_ERROR(co_await apply(name, text));
+      job.totals.settings.push_back(name);
+    } else if (present.contains(name)) {
+      // An earlier import may have copied it, or an administrator may have set it here.
+      co_return Error(Code::exists, "the source has none, but the bucket here keeps its own until you remove it");
+    }
     co_return Status();
   }
 };
@@ -113,6 +171,7 @@ struct SettingsCopy {
 Task<Status> prepare_bucket(Job& job) {
   // Nothing is created for a source that cannot be listed.
   CO_RETURN_IF_ERROR(co_await job.source.list("~", ""));
+  CO_RETURN_IF_ERROR(co_await read_classes(job));
   std::string wanted;
   if (!job.options.current_only) {
     Result<std::string> text = co_await read_setting(job, "versioning");
@@ -142,13 +201,21 @@ Task<Status> prepare_bucket(Job& job) {
 }
 
 Task<Status> copy_settings(Job& job, const std::string& source_name, const node::AccessKeyText& key) {
-  static constexpr std::pair<const char*, const char*> kCopied[] = {
-      {"publicAccessBlock", "true"}, {"policy", "Statement"},     {"tagging", "<Tag>"},
-      {"cors", "<CORSRule>"},        {"website", "</"},           {"lifecycle", "<Rule>"},
-      {"encryption", "<Rule>"},      {"notification", "<Event>"}, {"replication", "<Rule>"}};
+  static constexpr std::pair<const char*, const char*> kCopied[] = {{"publicAccessBlock", "true"},
+                                                                    {"policy", "Statement"},
+                                                                    {"tagging", "<Tag>"},
+                                                                    {"cors", "<CORSRule>"},
+                                                                    {"website", "</"},
+                                                                    {"lifecycle", "<Rule>"},
+                                                                    {"encryption", "<Rule>"},
+                                                                    {"notification", "<Event>"},
+                                                                    {"replication", "<Rule>"},
+                                                                    {"acl", ""},
+                                                                    {"versioning", "<ExcludedPrefixes>"}};
   CO_ASSIGN_OR_RETURN(const node::Inode directory,
                       co_await job.cluster.names.stat("/" + job.options.bucket, true, job.cluster.timeout));
   SettingsCopy settings{job, source_name, key, directory.id};
+  CO_ASSIGN_OR_RETURN(settings.present, co_await present_settings(job, directory));
   for (const auto& [name, content] : kCopied) {
     const Status copied = co_await settings.copy(name, content);
     if (copied.ok()) continue;

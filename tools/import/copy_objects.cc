@@ -50,8 +50,14 @@ class BucketImport {
     for (std::string greatest; tasks_.ok();) {
       CO_ASSIGN_OR_RETURN(Versions versions, co_await keys.next());
       while (present_ && tasks_.ok() && (versions.empty() || present_->key < versions.back().key)) {
-        if (job_.options.deletes && !present_->key.empty())
+        if (job_.options.deletes && !present_->key.empty()) {
+          // A mistyped prefix looks like this.
+          if (versions.empty() && greatest.empty())
+            co_return Error(
+                Code::not_empty,
+                "the source has no objects, so --delete would remove all; check its URL, or use 'vortex rm -r'");
           co_await tasks_.start(noting_failure(present_->key, remove_if_gone(present_->key)));
+        }
         CO_RETURN_IF_ERROR(co_await advance());
       }
       if (versions.empty()) break;

@@ -51,6 +51,13 @@ nlohmann::json warn_of(const backup::Problems& problems, const std::string& what
 void show_totals(const Totals& totals, cli::Output& out) {
   out.put("caveats", warn_of(totals.caveats, "setting", out));
   out.put("problems", warn_of(totals.problems, "key", out));
+  nlohmann::json differences = nlohmann::json::array();
+  for (const auto& [why, objects] : totals.differences) {
+    differences.push_back({{"key", objects.first_key}, {"count", objects.count}, {"why", why}});
+    out.warn(counted(objects.count, "object", "objects") + ", such as " + remote::printable(objects.first_key) + ": " +
+             why);
+  }
+  out.put("differences", std::move(differences));
   out.put_all({{"copied", totals.copied},
                {"bytes", totals.bytes},
                {"unchanged", totals.unchanged},
@@ -87,7 +94,7 @@ Task<Status> run_import(remote::Remote& at, const cli::Invocation& invocation, c
   show_totals(job.totals, out);
   if (done.ok() && job.totals.problems.count > 0)
     done = Error(Code::failed, counted(job.totals.problems.count, "key was", "keys were") + " not imported completely");
-  if (done.ok()) co_return done;
+  if (done.ok() || done.is(Code::not_empty)) co_return done;
   co_return at.with_hint(done.error(), "run the same command again to continue; what was copied is not read again");
 }
 

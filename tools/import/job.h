@@ -1,6 +1,9 @@
 // What the parts of one import share.
 #pragma once
 
+#include <map>
+#include <set>
+
 #include "node/client/remote/client_parts.h"
 #include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/objects/version_label.h"
@@ -28,6 +31,13 @@ struct Totals {
   std::uint64_t bytes = 0;
   backup::Problems problems, caveats;
   std::vector<std::string> settings;  // that were copied
+
+  // Objects that were copied, but differ from the source, by the text that says how.
+  struct Difference {
+    std::string first_key;
+    std::uint64_t count = 0;
+  };
+  std::map<std::string, Difference> differences;
 };
 
 struct Job {
@@ -40,9 +50,14 @@ struct Job {
   // Set by prepare_bucket().
   bool with_versions = false, source_locks = false, source_is_minio = false;
   gateway::Versioning versioning = gateway::Versioning::off;  // in the cluster
+  std::set<std::string> classes;                              // its disk classes and tiers
+  // Set by copy_settings().
+  bool with_acls = false, has_public_acl = false;
 
   // The number of transfers limits the memory already.
   gateway::SharedLimit memory{cluster.env.loop(), SIZE_MAX / 4};
+
+  bool cluster_encrypts() const { return cluster.session.members().settings.require_encryption; }
 };
 
 // Creates the bucket if necessary, with the versioning and the object lock of the source.

@@ -54,18 +54,22 @@ Task<Status> compare_content(node::ClientParts& cluster, SourceObject& source, c
   co_return Status();
 }
 
-node::AttributeChange changed_tags_and_lock(const SourceObject& source, const node::Inode& file, bool releases) {
+node::AttributeChange changed_settings(const Job& job, const SourceObject& source, const node::Inode& file) {
   node::AttributeChange change;
-  const std::string_view tags = gateway::text_in(source.metadata(), gateway::kTagsAttribute);
-  if (tags != gateway::text_in(file.attributes.xattrs, gateway::kTagsAttribute))
-    change.xattrs.push_back(gateway::text_attribute(gateway::kTagsAttribute, tags));
+  auto follow = [&](std::string_view name) {
+    const std::string_view text = gateway::text_in(source.metadata(), name);
+    if (text != gateway::text_in(file.attributes.xattrs, name))
+      change.xattrs.push_back(gateway::text_attribute(name, text));
+  };
+  if (job.with_acls) follow(gateway::kAclAttribute);
+  follow(gateway::kTagsAttribute);
   const node::ObjectLock lock = file.lock.value_or(node::ObjectLock());
   const node::RetentionTerm term = source.lock().retention.value_or(node::RetentionTerm());
   if (!lock.retention.covers(term)) {
     change.lock.retention = {std::max(term.mode, lock.retention.mode), std::max(term.until, lock.retention.until)};
     change.lock.bypass_governance = true;
   }
-  const bool held = source.lock().legal_hold.value_or(false);
+  const bool held = source.lock().legal_hold.value_or(false), releases = job.options.deletes && job.source_locks;
   if (held != lock.legal_hold && (held || releases)) change.lock.legal_hold = held;
   return change;
 }
@@ -133,6 +137,8 @@ Task<Status> KeyImport::store(const ListedObject& object, const VersionLabel* la
   ++job_.totals.copied;
   job_.totals.bytes += object.size;
   if (!source.is_verified()) ++job_.totals.unverified;
+  for (const char* text : source.differences())
+    ++job_.totals.differences.try_emplace(text, Totals::Difference{object.key}).first->second.count;
   job_.progress.file(target.path(), object.size);
   co_return Status();
 }
@@ -143,7 +149,7 @@ Task<Status> KeyImport::revisit(const ListedObject& object, const ObjectFile& fi
     const std::string method = job_.options.verifies ? "GET" : "HEAD";
     CO_RETURN_IF_ERROR(co_await source.open(method));
     if (job_.options.verifies) CO_RETURN_IF_ERROR(co_await compare_content(cluster_, source, file));
-    node::AttributeChange change = changed_tags_and_lock(source, file.inode, job_.options.deletes && job_.source_locks);
+    node::AttributeChange change = changed_settings(job_, source, file.inode);
     if (!change.empty()) {
       CO_RETURN_IF_ERROR(co_await gateway::set_unchanged(cluster_, file, std::move(change)));
       // Its copy among the noncurrent versions needs the same.

@@ -6,7 +6,9 @@
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_parts.h"
 #include "node/gateway/s3/lock_settings.h"
+#include "node/gateway/s3/s3_encryption.h"
 #include "node/http/uri.h"
+#include "tools/import/canned_acl.h"
 
 namespace vnetfs::importer {
 
@@ -56,6 +58,33 @@ Task<Status> SourceObject::read_tags() {
   co_return Status();
 }
 
+Task<Status> SourceObject::read_acl() {
+  s3_client::Request request = request_for("GET");
+  request.query.push_back({"acl", ""});
+  const Result<http::Response> response = co_await job_.source.client().send(request);
+  if (response.is(Code::unsupported)) job_.with_acls = false;
+  if (response.is(Code::permission_denied)) differences_.push_back("the access control list may not be read");
+  if (response.is(Code::unsupported) || response.is(Code::permission_denied)) co_return Status();
+  CO_RETURN_IF_ERROR(response);
+  const CannedAcl acl = CannedAcl::of(response->text);
+  if (!acl.name.empty()) gateway::set_attribute(metadata_, gateway::text_attribute(gateway::kAclAttribute, acl.name));
+  if (acl.loses_grants || (!acl.name.empty() && !job_.has_public_acl))
+    differences_.push_back("the access control list grants less here; use a bucket policy");
+  co_return Status();
+}
+
+void SourceObject::note_storage(const gateway::HttpRequest& head) {
+  const std::string_view name = head.header(gateway::kStorageClassHeader);
+  if (!name.empty() && name != gateway::kStandardClass && !job_.classes.contains(node::class_of_s3(name)))
+    differences_.push_back("the storage class is only a label, since the cluster has no such disk class or tier");
+  if (head.header("x-amz-server-side-encryption").empty()) return;
+  if (job_.cluster_encrypts()) {
+    gateway::set_attribute(metadata_, gateway::text_attribute(gateway::kSseS3Attribute, gateway::kAes256));
+  } else {
+    differences_.push_back("encrypted in the source, but this cluster does not require encrypted disks");
+  }
+}
+
 Task<Status> SourceObject::find_part(std::size_t index) {
   s3_client::Request request = request_for("HEAD");
   request.query.push_back({"partNumber", std::to_string(index + 1)});
@@ -87,6 +116,8 @@ Task<Status> SourceObject::open(std::string method) {
   CO_ASSIGN_OR_RETURN(metadata_, gateway::metadata_in(head));
   if (head.header("x-amz-tagging").empty() && gateway::parse_number(head.header("x-amz-tagging-count")) > 0u)
     CO_RETURN_IF_ERROR(co_await read_tags());
+  if (job_.with_acls) CO_RETURN_IF_ERROR(co_await read_acl());
+  note_storage(head);
   CO_ASSIGN_OR_RETURN(lock_, gateway::lock_in_headers(head, 0));
   if (lock_.legal_hold == false) lock_.legal_hold.reset();
   // An object that is older than the default retention must not get it here.

@@ -22,11 +22,15 @@ class SourceObject final : public node::ByteSource {
   const node::LockChange& lock() const { return lock_; }
   gateway::ContentLabels labels() const;
   bool is_verified() const { return digests_.has_value(); }
+  // What its copy will lack.
+  const std::vector<const char*>& differences() const { return differences_; }
 
  private:
   s3_client::Request request_for(std::string method) const;
   Task<Status> send(std::string method);
   Task<Status> read_tags();
+  Task<Status> read_acl();
+  void note_storage(const gateway::HttpRequest& head);
   Task<Status> find_parts();
   Task<Status> find_part(std::size_t index);
   Task<Status> receive();
@@ -40,6 +44,7 @@ class SourceObject final : public node::ByteSource {
   std::uint64_t offset_ = 0;
   std::vector<node::Xattr> metadata_;
   node::LockChange lock_;
+  std::vector<const char*> differences_;
   std::optional<gateway::ObjectChecksum> checksum_;
   std::vector<gateway::PartChecksum> parts_;  // empty if it was stored in one piece, or they are unknown
 

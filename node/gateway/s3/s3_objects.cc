@@ -14,6 +14,7 @@
 #include "node/http/dates.h"
 #include "node/http/uri.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_origin.h"
 
 namespace vnetfs::gateway {
 
@@ -78,6 +79,7 @@ Task<std::optional<Reply>> copy_file(S3Request& request, const UnlockedSource& s
   node::StoreOptions options = object_options(request.client, content ? source.inode.size : 0);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
+  set_attribute(options.attributes.xattrs, text_attribute(node::kOriginAttribute, node::kCopyOrigin));
   std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0, whole_range(source));
   auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
   ObjectWriter writer(request.client, request.limits.uploads, labels);

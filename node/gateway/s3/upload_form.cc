@@ -12,6 +12,7 @@
 #include "node/gateway/s3/s3_request.h"
 #include "node/http/signature.h"
 #include "node/http/uri.h"
+#include "node/model/schema/object_origin.h"
 
 namespace vnetfs::gateway {
 
@@ -168,6 +169,7 @@ Task<Reply> UploadForm::store(S3Request& request) {
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(request.client, request.head.length);
   options.attributes.xattrs = std::move(*metadata);
+  set_attribute(options.attributes.xattrs, text_attribute(node::kOriginAttribute, node::kPostOrigin));
   const auto checksum = checksum_among(fields);
   if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
   HashedSource hashed(request.client.env, *this, *checksum);

@@ -75,9 +75,9 @@ Status NotificationTable::set_rules(const net::BucketNotifications& request, con
   for (const net::NotificationRule& rule : request.rules) {
     const net::Webhook* target = webhook(webhook_in(rule.target));
     if (!target || target->tenant != tenant)
-      return Error(
-          Code::invalid_argument,
-          "the destination is no webhook for this bucket; an administrator adds one with 'vortex webhook set'");
+      return Error(Code::invalid_argument,
+                   "'" + rule.target.substr(0, 2 * kWebhookNameMax) +
+                       "' is no webhook for this bucket; an administrator adds one with 'vortex webhook set'");
     if (rule.events.empty() || !std::ranges::all_of(rule.events, is_reported_event))
       return Error(
           Code::invalid_argument,

@@ -1,9 +1,13 @@
 #include "node/model/notifications/event_reader.h"
 
+#include <map>
+#include <set>
+
 #include "node/http/uri.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/object_names.h"
+#include "node/model/schema/object_origin.h"
 #include "node/model/schema/object_places.h"
 
 namespace vnetfs::node {
@@ -47,6 +51,19 @@ std::string version_id_in(const std::string& label) {
   return name.ends_with("-null") ? "null" : name;
 }
 
+std::string_view creation_event(const FeedChange& change) {
+  std::string_view origin = change.file.object_etag;
+  const std::string_view etag = gateway::take_until(origin, ' ');
+  if (change.moved || !change.from.empty()) return kObjectPut;
+  if (origin == kCopyOrigin) return kObjectCopied;
+  if (origin == kPostOrigin) return kObjectPosted;
+  return etag.find('-') == etag.npos ? kObjectPut : kUploadCompleted;
+}
+
+bool moves_directory(const FeedChange& change) {
+  return change.file.type == FileType::directory && (change.moved || !change.from.empty());
+}
+
 // What a client has done to a path must not hold up all later events.
 bool is_out_of_reach(const Error& error) {
   for (const Code code : {Code::not_found, Code::not_directory, Code::invalid_path, Code::permission_denied,
@@ -59,9 +76,13 @@ bool is_out_of_reach(const Error& error) {
 
 EventReader::EventReader(Files files, std::string bucket, std::vector<FeedChange> changes)
     : files_(std::move(files)), bucket_(std::move(bucket)) {
-  bool rescans = false;
+  std::map<Id, std::string> last_paths;
+  for (const FeedChange& change : changes)
+    if (moves_directory(change)) last_paths[change.file.id] = change.present_path;
+  std::set<std::string> rescanned;
   for (FeedChange& change : changes) {
-    const bool repeated = change.kind == ChangeKind::rescan && std::exchange(rescans, true);
+    if (moves_directory(change)) change.present_path = last_paths[change.file.id];
+    const bool repeated = change.kind == ChangeKind::rescan && !rescanned.insert(change.path).second;
     if (change.kind != ChangeKind::attributes && !repeated) pending_.push_back({std::move(change)});
   }
 }
@@ -98,34 +119,46 @@ Task<Status> EventReader::translate_file(const FeedChange& change) {
       co_return Status();
     event.name = kMarkerCreated;
   } else {
-    event.name = file.object_etag.find('-') == std::string::npos ? kObjectPut : kUploadCompleted;
-    event.etag = file.object_etag.empty() ? to_hex(file.etag) + "-1" : file.object_etag;
+    event.name = creation_event(change);
+    event.etag =
+        file.object_etag.empty() ? to_hex(file.etag) + "-1" : file.object_etag.substr(0, file.object_etag.find(' '));
     event.size = file.size;
   }
   events_.push_back(std::move(event));
   co_return Status();
 }
 
-// The files in a directory that was moved have new keys. They are taken from where the directory is now.
-Task<Status> EventReader::translate_directory(Pending directory) {
-  FeedChange& change = directory.change;
+bool EventReader::is_inside(const std::string& path) const { return (path + "/").starts_with(bucket_ + "/"); }
+
+// The files in a directory that was moved have new keys. They are taken from where the directory is now. Some may be
+// gone from there, so the former prefix has an event, too.
+Task<Status> EventReader::translate_directory(FeedChange change) {
   if (change.kind == ChangeKind::rescan) {
     if (change.path == "/" || bucket_.starts_with(change.path + "/")) change.path = change.present_path = bucket_;
-  } else if (change.from.empty() && !change.moved) {
-    co_return Status();
+    if (!is_inside(change.present_path)) co_return Status();
+  } else {
+    if (!moves_directory(change)) co_return Status();
+    const bool removed = change.kind == ChangeKind::removed;
+    const auto former = key_place_of(bucket_, removed ? change.path : change.from);
+    if (former)
+      events_.push_back({.name = kObjectDeleted, .key = former->key() + "/", .time = change.time, .is_prefix = true});
+    if (removed || change.present_path.empty() || (!former && !is_inside(change.path))) co_return Status();
+    const Result<Inode> there = co_await files_.stat(change.present_path);
+    if (!there.ok() && !is_out_of_reach(there.error())) co_return there.error();
+    if (!there.ok() || there->id != change.file.id) co_return Status();
   }
-  const bool removed = change.kind == ChangeKind::removed;
-  auto is_inside = [this](const std::string& path) { return (path + "/").starts_with(bucket_ + "/"); };
-  if (removed || !is_inside(change.path) || !is_inside(change.present_path)) {
-    if (const auto former = key_place_of(bucket_, removed ? change.path : change.from))
-      events_.push_back({kObjectDeleted, former->key() + "/", change.time});
-    co_return Status();
-  }
-  const Result<DetailedListing> page = co_await files_.list(change.present_path, directory.after);
+  pending_.push_front({std::move(change), ""});
+  co_return Status();
+}
+
+Task<Status> EventReader::list_directory(const FeedChange& change, std::string after) {
+  const Result<DetailedListing> page = co_await files_.list(change.present_path, std::move(after));
   if (!page.ok()) co_return is_out_of_reach(page.error()) ? Status() : page.error();
   if (page->more && !page->entries.empty()) pending_.push_front({change, page->entries.back().name});
   for (auto entry = page->entries.rbegin(); entry != page->entries.rend(); ++entry) {
     if (entry->name == kVersionsDirectory || entry->name == kUploadsDirectory) continue;
+    // What has happened elsewhere since must stay unknown to the readers of this bucket.
+    if (!is_inside(change.present_path) && entry->inode.attributes.changed > change.time) continue;
     FeedChange below = change;
     for (std::string* path : {&below.path, &below.from, &below.present_path})
       if (!path->empty()) *path += "/" + entry->name;
@@ -135,6 +168,7 @@ Task<Status> EventReader::translate_directory(Pending directory) {
       below.kind = ChangeKind::created;
     }
     pending_.push_front({std::move(below)});
+    if (entry->inode.type == FileType::directory) pending_.front().after.emplace();
   }
   co_return Status();
 }
@@ -143,8 +177,10 @@ Task<Result<std::vector<ObjectEvent>>> EventReader::next() {
   while (!pending_.empty() && events_.size() < kPage) {
     Pending first = std::move(pending_.front());
     pending_.pop_front();
-    if (first.change.kind == ChangeKind::rescan || first.change.file.type == FileType::directory) {
-      CO_RETURN_IF_ERROR(co_await translate_directory(std::move(first)));
+    if (first.after) {
+      CO_RETURN_IF_ERROR(co_await list_directory(first.change, std::move(*first.after)));
+    } else if (first.change.kind == ChangeKind::rescan || first.change.file.type == FileType::directory) {
+      CO_RETURN_IF_ERROR(co_await translate_directory(std::move(first.change)));
     } else if (first.change.file.type == FileType::regular) {
       CO_RETURN_IF_ERROR(co_await translate_file(first.change));
     }

@@ -26,10 +26,12 @@ class EventReader {
  private:
   struct Pending {
     FeedChange change;
-    std::string after;  // of a directory: the last name that was listed
+    std::optional<std::string> after;  // of a directory that is being listed: the last name so far
   };
   Task<Status> translate_file(const FeedChange& change);
-  Task<Status> translate_directory(Pending directory);
+  Task<Status> translate_directory(FeedChange change);
+  Task<Status> list_directory(const FeedChange& change, std::string after);
+  bool is_inside(const std::string& path) const;
   Task<Result<bool>> still_has_version(const FeedChange& removal);
 
   const Files files_;

@@ -11,8 +11,6 @@ namespace vnetfs::node {
 namespace {
 
 bool names_event(std::string_view pattern, std::string_view name) {
-  // A file does not show by which request it was stored.
-  if (pattern == "s3:ObjectCreated:Post" || pattern == "s3:ObjectCreated:Copy") return name == kObjectPut;
   return pattern.ends_with(":*") ? name.starts_with(pattern.substr(0, pattern.size() - 1)) : name == pattern;
 }
 
@@ -25,14 +23,17 @@ std::string sequencer_of(const ObjectEvent& event) {
 }  // namespace
 
 bool is_reported_event(std::string_view pattern) {
-  for (const std::string_view name : {kObjectPut, kUploadCompleted, kObjectDeleted, kMarkerCreated})
+  for (const std::string_view name :
+       {kObjectPut, kObjectCopied, kObjectPosted, kUploadCompleted, kObjectDeleted, kMarkerCreated})
     if (names_event(pattern, name)) return true;
   return false;
 }
 
 bool selects(const net::NotificationRule& rule, const ObjectEvent& event) {
   auto names_it = [&event](const std::string& pattern) { return names_event(pattern, event.name); };
-  return event.key.starts_with(rule.prefix) && event.key.ends_with(rule.suffix) &&
+  const bool within = event.key.starts_with(rule.prefix);
+  return (event.is_prefix ? within || rule.prefix.starts_with(event.key)
+                          : within && event.key.ends_with(rule.suffix)) &&
          std::ranges::any_of(rule.events, names_it);
 }
 

@@ -8,7 +8,8 @@
 
 namespace vnetfs::node {
 
-inline constexpr std::string_view kObjectPut = "s3:ObjectCreated:Put",
+inline constexpr std::string_view kObjectPut = "s3:ObjectCreated:Put", kObjectCopied = "s3:ObjectCreated:Copy",
+                                  kObjectPosted = "s3:ObjectCreated:Post",
                                   kUploadCompleted = "s3:ObjectCreated:CompleteMultipartUpload",
                                   kObjectDeleted = "s3:ObjectRemoved:Delete",
                                   kMarkerCreated = "s3:ObjectRemoved:DeleteMarkerCreated";
@@ -20,6 +21,7 @@ struct ObjectEvent {
   std::string version;
   std::string etag;  // empty for a removal
   std::uint64_t size = 0;
+  bool is_prefix = false;  // it concerns all keys that begin with this one
 };
 
 // Whether a rule with this name of an event can select any.

@@ -6,6 +6,7 @@
 #include "dht/partition/journal.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
+#include "node/model/schema/object_origin.h"
 
 namespace vnetfs::node {
 
@@ -21,6 +22,9 @@ ChangedFile ChangedFile::of(const Inode& file) {
     if (xattr.name == kVersionAttribute) changed.version_label = text.substr(0, kTextMax);
     if (xattr.name == kEtagAttribute && text.starts_with(to_hex(file.etag) + " "))
       changed.object_etag = text.substr(text.find(' ') + 1, kTextMax);
+    static_assert(kEtagAttribute < kOriginAttribute);
+    if (xattr.name == kOriginAttribute && !changed.object_etag.empty() && (text == kCopyOrigin || text == kPostOrigin))
+      changed.object_etag.append(" ").append(text);
   }
   return changed;
 }

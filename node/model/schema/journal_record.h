@@ -25,7 +25,7 @@ struct ChangedFile {
   FileType type = FileType::regular;
   std::uint64_t version = 0, size = 0;
   chunker::Etag etag{};
-  std::string version_label, object_etag;  // of an object of S3
+  std::string version_label, object_etag;  // of an object of S3; a space and its origin may follow the ETag
 
   static ChangedFile of(const Inode& file);
   static ChangedFile of(const Entry& entry) {

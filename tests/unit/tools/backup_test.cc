@@ -116,8 +116,9 @@ TEST_CASE("accounts and the ledger follow the fields of a summary") {
   Summary summary = decode_summary(without).value();
   summary.administration = {.access = {{"a", ByteVector(1, 7)}}, .ledger = {Id()}, .checkpoint = "c"};
   const ByteVector content = encode_summary(summary);
-  EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
-            "00000000024100000000010000000100000061010000000701000000" + Id().hex() + "0100000063080000000000000000");
+  EXPECT_EQ(
+      to_hex(ByteView(content).subspan(without.size())),
+      "00000000024500000000010000000100000061010000000701000000" + Id().hex() + "01000000630c000000000000000000000000");
   EXPECT_EQ(encode(decode_summary(content)->administration), encode(summary.administration));
 }
 

@@ -47,6 +47,26 @@ function websiteBody({xml}, data) {
   return content && `<WebsiteConfiguration>${content}</WebsiteConfiguration>`;
 }
 
+const queuesIn = xml => [...xml?.querySelectorAll('QueueConfiguration') ?? []];
+
+function queueText(queue) {
+  const events = [...queue.querySelectorAll('Event')].map(event => event.textContent.replace(/^s3:|:\*$/g, ''));
+  const filters = [...queue.querySelectorAll('FilterRule')]
+    .map(rule => `${textOf(rule, 'Name')} ${textOf(rule, 'Value')}`);
+  return `${textOf(queue, 'Queue').split(':')[4]}: ${[...events, ...filters].join(', ')}`;
+}
+
+function notificationBody({xml}, data) {
+  const queues = queuesIn(xml).filter((_, index) => data.has(`keep${index}`)).map(unchanged);
+  const each = (names, element) => names.filter(name => data.get(name)).map(name => toXml(element(name))).join('');
+  if (data.get('webhook'))
+    queues.push(`<QueueConfiguration>${toXml({Queue: `arn:vortex:sqs::${data.get('webhook')}:webhook`})}` +
+      `${each(['Created', 'Removed'], name => ({Event: `s3:Object${name}:*`}))}<Filter><S3Key>` +
+      `${each(['prefix', 'suffix'], Name => ({FilterRule: {Name, Value: data.get(Name)}}))}` +
+      '</S3Key></Filter></QueueConfiguration>');
+  return `<NotificationConfiguration>${queues.join('')}</NotificationConfiguration>`;
+}
+
 const publicPolicy = path => JSON.stringify({Version: '2012-10-17', Statement: [
   {Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: `arn:aws:s3:::${lastName(path)}/*`}]}, null, 2);
 
@@ -115,5 +135,15 @@ export const SETTINGS = {
         ${field('Error document', 'error', textOf(xml, 'ErrorDocument > Key'), 'none')}</div>
       ${field('Or redirect all requests to the host', 'host', textOf(xml, 'RedirectAllRequestsTo > HostName'))}`,
     body: websiteBody,
+  },
+  notification: {
+    title: 'Notifications', purpose: 'Sends events to webhooks',
+    summary: ({xml}) => queuesIn(xml).map(queueText).join('\n'),
+    fields: ({xml}) => html`${queuesIn(xml).map((queue, index) => checkbox(queueText(queue), `keep${index}`, true))}
+      <h3>Add a rule</h3>${field('Webhook', 'webhook', '', 'its name')}
+      <div class="row">${field('Prefix', 'prefix', '', 'any')}${field('Suffix', 'suffix', '', 'any')}</div>
+      ${checkbox('Stored objects', 'Created', true)}${checkbox('Removed objects', 'Removed', true)}
+      <small>An administrator adds webhooks with <code>vortex webhook set</code>.</small>`,
+    body: notificationBody,
   },
 };
