@@ -46,11 +46,10 @@ add_custom_command(OUTPUT ${pages_dir}/vortex.1 ${pages_dir}/vortex-node.8 ${pag
 add_custom_target(pages ALL DEPENDS ${pages_dir}/vortex.1)
 # Everything that `cmake --install` needs.
 add_custom_target(installable DEPENDS vortex vortex-node libvortex vortex-preload pages)
-# Only with `--component grpc`, so that the package does not depend on the libraries of gRPC.
 if(TARGET vortex-grpc)
-  install(TARGETS vortex-grpc RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT grpc EXCLUDE_FROM_ALL)
-  install(FILES ${CMAKE_SOURCE_DIR}/tools/grpc/vortex.proto DESTINATION ${CMAKE_INSTALL_DATADIR}/vortex
-          COMPONENT grpc EXCLUDE_FROM_ALL)
+  add_dependencies(installable vortex-grpc)
+  install(TARGETS vortex-grpc RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+  install(FILES ${CMAKE_SOURCE_DIR}/tools/grpc/vortex.proto DESTINATION ${CMAKE_INSTALL_DATADIR}/vortex)
 endif()
 if(VORTEX_DIST)
   include(shared_library)

@@ -56,13 +56,14 @@ vortex_use_jemalloc(vortex-node)
 vortex_precompile(vortex-node)
 
 # The headers of its libraries change with a sanitizer, and would not match their binaries.
-if(VORTEX_GRPC AND NOT VORTEX_DIST AND NOT VORTEX_SANITIZE)
+if(VORTEX_GRPC AND NOT VORTEX_SANITIZE)
   add_subdirectory(grpc)
 endif()
 
 if(VORTEX_DIST)
-  target_sources(vortex PRIVATE static_runtime.cc)
-  target_sources(vortex-node PRIVATE static_runtime.cc)
+  foreach(program vortex vortex-node vortex-grpc)
+    target_sources(${program} PRIVATE static_runtime.cc)
+  endforeach()
 endif()
 
 # Manual pages and completions; run by the build.

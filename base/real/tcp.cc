@@ -294,6 +294,15 @@ Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect_one(Address to, Ad
   co_return std::make_unique<TcpConnection>(loop_, std::move(socket));
 }
 
+Result<std::unique_ptr<Connection>> adopt_socket(Loop& loop, int descriptor) {
+  TcpSocket socket(loop.context());
+  asio::error_code error;
+  socket.assign(tcp::v6(), descriptor, error);  // the protocol matters only for opening
+  if (!error) return std::make_unique<TcpConnection>(loop, std::move(socket));
+  ::close(descriptor);
+  return system_error(error.value(), "use", "a socket");
+}
+
 Result<int> open_listening_socket(Loop& loop, const Address& at) {
   Address endpoint{"0.0.0.0", at.port};
   if (is_numeric(at.host)) {

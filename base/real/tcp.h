@@ -30,6 +30,9 @@ class TcpNetwork final : public Network {
   SharedListener* const shared_;
 };
 
+// Takes ownership of a connected stream socket, also if it fails. The addresses have a meaning only for TCP.
+Result<std::unique_ptr<Connection>> adopt_socket(Loop& loop, int descriptor);
+
 // For a SharedListener. The caller owns the descriptor.
 Result<int> open_listening_socket(Loop& loop, const Address& at);
 

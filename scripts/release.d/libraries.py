@@ -12,9 +12,9 @@ import tempfile
 from pathlib import Path
 
 ARCHIVES = ["libc6-dev", "libssl-dev", "libxxhash-dev", "liblz4-dev", "zlib1g-dev", "libjemalloc-dev", "libfuse3-dev",
-            "libpugixml-dev"]
+            "libpugixml-dev", "libgrpc++-dev", "libgrpc-dev", "libprotobuf-dev", "libabsl-dev", "libre2-dev", "libc-ares-dev"]
 FOR_SHARED_LIBRARY = ["libssl3", "libxxhash0", "liblz4-1"]
-HEADERS = ["libasio-dev", "libboost1.74-dev", "nlohmann-json3-dev"]
+HEADERS = ["libasio-dev", "libboost1.74-dev", "nlohmann-json3-dev", "grpc-proto"]
 RUNTIME = {"amd64": ["libstdc++-12-dev"], "arm64": ["libstdc++-12-dev-arm64-cross"]}
 VERSION_FORMAT = "${Package} ${Version}\n"
 INTRODUCTION = """The programs contain code from the Debian 12 packages below; `apt-get source PACKAGE` fetches its source.

@@ -1,7 +1,8 @@
 """A driver is a small program that executes commands through one SDK.
 
-It connects to VORTEX_ADDRESSES with VORTEX_ACCESS_KEY, and reads one command per line. Paths, names and data are
-hexadecimal. It answers `ok` with the results, or `error` with the name of the code.
+It connects to VORTEX_ADDRESSES with VORTEX_ACCESS_KEY, through TLS if VORTEX_TLS names a certificate, and reads one
+command per line. Paths, names and data are hexadecimal. It answers `ok` with the results, or `error` with the name of
+the code.
 
     store PATH LOCAL any|absent|VERSION -> VERSION     stat PATH -> file|directory SIZE VERSION
     fetch PATH LOCAL                                   list PATH -> NAME...

@@ -4,7 +4,9 @@
 import argparse
 import contextlib
 import json
+import math
 import os
+import pathlib
 import shutil
 import subprocess
 import sys
@@ -35,6 +37,48 @@ def check_io_fs(cases):
     cases.do("fstest", cases.top, "a/one")
 
 
+def check_tls(cases):
+    both, public = pathlib.Path(__file__).parents[1] / "smoke/localhost.pem", cases.cluster.file("public.pem")
+    run("openssl", "x509", "-in", both, "-out", public)
+    trust = dict.fromkeys(("VORTEX_TLS", "SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"), public)
+    flags = ["--http-cert", str(both), "--http-key", str(both), "--partitions", "4"]
+    with (Cluster(os.path.dirname(cases.cluster.vortex_program), 1, flags=flags, grpc=True) as cluster,
+          contextlib.closing(Driver(cases.sdk._replace(environment=cases.sdk.environment | trust), cluster)) as driver):
+        driver("append", "/a", "secret" * 100_000)
+        assert driver.read("/a") == b"secret" * 100_000
+
+
+def check_lock_is_lost_with_its_node(cases):
+    driver = cases.driver()
+    driver("trylock", cases.a)
+    cases.kill_first_node(driver)
+    driver("stat", cases.a)
+    driver.refuses("expired", "unlock")
+
+
+def check_used_stream_is_not_sent_again(cases):
+    """The function for the content returns the same stream to the second attempt."""
+    driver, pipe = cases.driver(), cases.cluster.file("pipe")
+    os.mkfifo(pipe)
+    cases.callback(os.remove, pipe)
+    driver.send("storeonce", cases.a, pipe)
+    with open(pipe, "wb", buffering=0) as content:
+        content.write(bytes(8 * MIB))
+        cases.kill_first_node(driver)
+        feeding = subprocess.Popen(["head", "-c", "64M", "/dev/zero"], stdout=content)
+    cases.callback(feeding.wait)
+    cases.callback(feeding.kill)
+    assert driver.receive("error") == ["invalid_argument"] and cases.do.list(cases.top) == []
+
+
+def check_wrong_numbers(cases):
+    cases.do("append", cases.a, "kept")
+    for number in (-1, math.nan):
+        cases.do.refuses("invalid_argument", "resize", cases.a, number)
+        cases.do.refuses("invalid_argument", "write", cases.a, number, "x")
+    assert cases.do.read(cases.a) == b"kept"
+
+
 def check_cargo_test(cases):
     run("cargo", "test", "--offline", "--release", cwd=SDKS / "rust", **environment_for(cases.sdk, cases.cluster))
 
@@ -56,9 +100,15 @@ def check_grpcurl(cluster):
     print("grpcurl: passed", flush=True)
 
 
+OWN_CHECKS = {"go": [check_io_fs], "rust": [check_cargo_test], "java": [check_used_stream_is_not_sent_again],
+              "typescript": [check_used_stream_is_not_sent_again, check_wrong_numbers]}
+
+
 def passes(cluster, language, sdk, options):
     checks = [check for name, check in vars(Cases).items() if name.startswith("check_")]
-    checks += [check_example, *{"go": [check_io_fs], "rust": [check_cargo_test]}.get(language, [])]
+    checks += [check_example, *OWN_CHECKS.get(language, [])]
+    if sdk.port == "grpc":
+        checks += [check_tls, check_lock_is_lost_with_its_node]
     passed, driver = True, Driver(sdk, cluster)
     for check in (each for each in checks if options.case in each.__name__):
         name, began = check.__name__.removeprefix("check_"), time.monotonic()

@@ -51,6 +51,7 @@ foreach(name tools/console/id_token tools/console/session_token node/http/digest
   target_sources(id_token_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/${name}.cc)
 endforeach()
 target_link_libraries(id_token_fuzz PRIVATE nlohmann_json::nlohmann_json)
+target_sources(grpc_frames_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/grpc/frame_filter.cc)
 target_sources(handles_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/handle_table.cc)
 target_sources(tier_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/node/server/tiers/object_format.cc)
 target_sources(area_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/mount/area_writes.cc)

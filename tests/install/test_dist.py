@@ -181,6 +181,11 @@ def library(scratch):
     test_install.use_examples(prefix, scratch)
 
 
+def grpc(scratch):
+    """the static gRPC server passes its tests"""
+    subprocess.run([sys.executable, "-B", SOURCE / "tests/smoke/grpc_test.py", unpack("amd64", scratch) / "bin"], check=True)
+
+
 def mixed(scratch):
     """nodes and clients of both architectures exchange copies and shards, and the nodes exchange their disks"""
     arm, native = emulated(scratch), unpack("amd64", scratch) / "bin"
@@ -241,7 +246,7 @@ def arm64_units(scratch, *modules):
 
 
 STEPS = {step.__name__.replace("_", "-"): step
-         for step in (files, chroot, image, packages, library, mixed, arm64_funny, arm64_units)}
+         for step in (files, chroot, image, packages, library, grpc, mixed, arm64_funny, arm64_units)}
 
 
 def main(words):

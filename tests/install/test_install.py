@@ -123,6 +123,7 @@ def main(build, source):
         expect(sorted(headers) == sorted(os.listdir(f"{source}/node/api/vortex")), f"the public headers, not {headers}")
         build_with_pkg_config(source, prefix, scratch)
         configure_with_cmake(source, prefix, scratch)
+        expect(os.path.exists(f"{prefix}/bin/vortex-grpc") == os.path.exists(f"{build}/bin/vortex-grpc"), "vortex-grpc, if built")
         check_pages(prefix)
         check_preload(prefix)
         check_service(prefix)

@@ -12,6 +12,8 @@ import struct
 import sys
 import time
 import uuid
+import zlib
+from unittest import mock
 
 import fsspec
 import grpc
@@ -20,6 +22,7 @@ from grpc import StatusCode
 from vortexnetfs import messages as pb
 from vortexnetfs.nodes import Attempt
 
+import http2_client as h2
 from cluster import WAIT_SECONDS, Cluster, until
 from python_sdk import grpc_server_of
 
@@ -38,10 +41,6 @@ def raised(kind, function, *arguments, **options):
 def refusal(function, *arguments):
     error = raised(grpc.RpcError, function, *arguments)
     return error.code(), dict(error.trailing_metadata() or ()).get("vortex-error")
-
-
-def frame(kind, flags, stream, payload=b""):
-    return len(payload).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + payload
 
 
 class Checks:
@@ -81,6 +80,10 @@ class Checks:
         request = pb.WriteRequest(target={"path": "/unfinished"}, data=b"half")
         assert refusal(self.single(), "Write", iter([request])) == (StatusCode.INVALID_ARGUMENT, "invalid_argument")
         raised(ZeroDivisionError, self.client.store, "/unfinished", Failing(bytes(3 * MIB)))
+        raised(TypeError, self.client.store, "/unfinished", None)
+        raised(TypeError, self.client.write_at, "/unfinished", None, b"not the whole file")
+        with mock.patch("tempfile.tempdir", "/missing"), contextlib.closing(self.client.open("/unfinished", "wb")) as file:
+            raised(OSError, file.write, bytes(9 * MIB))
         raised(FileNotFoundError, self.client.stat, "/unfinished")
 
     def check_names_and_attributes(self):
@@ -173,15 +176,40 @@ class Checks:
         for name, (path, _) in pb.METHODS.items():
             assert refusal(self.channel().unary_unary(path), b"") == (StatusCode.UNAUTHENTICATED, "unauthenticated"), name
 
+    def check_tenants(self):
+        self.cluster.run("tenant", "create", "acme")
+        self.cluster.run("user", "create", "acme/ada", "--groups", "acme/admins")
+        self.client.store("/secret", b"secret")
+        tenant = self.connect(self.cluster.json("key", "create", "--user", "acme/ada")["key"])
+        assert tenant.store("/tenants/acme/a", b"a").uid != 0
+        tenant.call("MakeSymlink", path="/tenants/acme/link", target="/secret")
+        raised(PermissionError, tenant.fetch, "/tenants/acme/link")
+        raised(PermissionError, tenant.copy, "/secret", "/tenants/acme/b")
+        raised(PermissionError, tenant.lock("/secret", shared=True).__enter__)
+        raised(PermissionError, tenant.call, "SetQuota", path="/tenants/acme")
+        for method in ("List", "Changes", "ListTrash"):
+            raised(PermissionError, tenant.call, method, path="/")
+        assert {key.user for key in tenant.call("ListKeys").keys} == {"acme/ada"}
+        requests = queue.SimpleQueue()
+        requests.put(pb.OpenRequest(open={"path": "/tenants/acme/a"}))
+        idle = self.single(key=tenant.call("CreateKey").key)("Open", iter(requests.get, None))
+        next(idle)
+        self.cluster.run("tenant", "set", "acme", "--disable")
+        until("the open file of a disabled tenant stays", idle.done)
+        requests.put(None)
+        until("a disabled tenant is served", lambda: raised(OSError, tenant.stat, "/secret").code == "unauthenticated")
+
     def check_fsspec(self):
         options = {"addresses": self.addresses, "key": self.key, "plaintext": True, "timeout": 120}
         with fsspec.open("vortex://table/part/0.csv", "w", **options) as file:
             file.write("a,b\n1,2\n")
         system = fsspec.filesystem("vortex", **options)
         system.mv("/table/part", "/table/done")
-        system.cp_file("/table/done/0.csv", "/table/done/1.csv")
+        system.cp_file("/table/done/0.csv", "/table/new/1.csv")
+        system.mv("/table/new/1.csv", "/table/done")
         assert system.glob("/table/*/*.csv") == ["/table/done/0.csv", "/table/done/1.csv"]
         assert system.cat_file("vortex://table/done/1.csv", 4, 7) == b"1,2"
+        raised(FileExistsError, system.open, "/table/done/0.csv", "xb")
         system.rm("/table", recursive=True)
         assert not system.exists("/table")
 
@@ -211,20 +239,34 @@ class Checks:
         return socket.create_connection(tuple(self.addresses[0].split(":")), WAIT_SECONDS)
 
     def check_endless_message(self):
-        headers = {":method": "POST", ":scheme": "http", ":path": HEALTH + "Check", ":authority": "a", "te": "trailers",
-                   "content-type": "application/grpc"}
-        block = b"".join(b"\0" + b"".join(bytes([len(each)]) + each.encode() for each in pair) for pair in headers.items())
-        sent, windows = 5, [65530, 65530]  # of the connection and of the stream
-        with self.raw_connection() as raw, raw.makefile("rb") as incoming, contextlib.suppress(ConnectionError):
-            raw.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0) + frame(1, 4, 1, block) + frame(0, 0, 1, b"\0\x7f\0\0\0"))
-            while len(head := incoming.read(9)) == 9 and head[3] not in (3, 7):
-                payload = incoming.read(int.from_bytes(head[:3], "big"))
-                if head[3] == 8:
-                    windows[head[8]] += int.from_bytes(payload, "big")
-                while size := min(16384, *windows):
-                    raw.sendall(frame(0, 0, 1, bytes(size)))
-                    sent, windows = sent + size, [each - size for each in windows]
-                assert sent < 1024 * MIB, "the server keeps a message of any size"
+        for headers in (h2.headers_of(HEALTH + "Check"), h2.headers_of(pb.METHODS["Write"][0], ("authorization", "Bearer " + self.key))):
+            assert MIB < h2.call(self.addresses[0], headers, b"\0\x7f" + bytes(16 * MIB)) < 8 * MIB
+
+    def check_messages_that_grow_in_memory(self):
+        def peak():
+            return int(pathlib.Path(f"/proc/{grpc_server_of(self.nodes[0])}/status").read_text().split("VmHWM:")[1].split()[0]) << 10
+
+        packer, before = zlib.compressobj(), peak()
+        first, further = (packer.compress(bytes(MIB)) + packer.flush(zlib.Z_FULL_FLUSH) for _ in range(2))
+        bomb = first + 900 * further
+        h2.call(self.addresses[0], h2.headers_of(HEALTH + "Check", ("grpc-encoding", "deflate")), struct.pack(">BI", 1, len(bomb)) + bomb)
+        assert peak() - before < 400 * MIB, "the message was decompressed"
+        unknown_fields = b"\x7a\0" * 200_000
+        assert refusal(self.channel().unary_unary(HEALTH + "Check"), unknown_fields[:10_000])[1] == "too_large"
+        assert refusal(self.single(), "Ping", pb.Empty.FromString(unknown_fields))[1] == "too_large"
+
+    def check_floods_of_frames(self):
+        """They cost only their own connection. The server counts the streams of this address for a moment longer."""
+        address, headers = self.addresses[1], h2.headers_of(HEALTH + "Check")
+        begun = h2.frame(h2.HEADERS, 0, 1, headers)
+        with vortexnetfs.Client(address, self.key, plaintext=True, timeout=120) as client, client.lock("/kept"):
+            for frames, accepted in ((10, True), (10_000, False)):
+                more = frames * h2.frame(h2.CONTINUATION, 0, 1) + h2.frame(h2.CONTINUATION, h2.END_HEADERS, 1)
+                assert h2.accepts(address, begun + more) == accepted
+            resets = (h2.frame(h2.HEADERS, h2.END_HEADERS, each) + h2.frame(h2.RESET, 0, each, bytes(4)) for each in range(1, 200_000, 2))
+            assert not h2.accepts(address, b"".join(resets))
+            client.stat("/kept")
+        until("the address stays locked out", lambda: h2.accepts(address, h2.frame(h2.HEADERS, h2.END_HEADERS, 1, headers)))
 
     def check_limits_of_calls_and_connections(self):
         channel = self.channel()

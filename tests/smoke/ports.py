@@ -33,7 +33,8 @@ def reserve_ports():
         reservation = _listen(first + GRPC_OFFSET + BLOCK - 1)
         if reservation is None:
             continue
-        if all(_is_free(port) and _is_free(port + HTTP_OFFSET) for port in range(first, first + BLOCK)):
+        ports = [first + offset + index for offset in (0, HTTP_OFFSET, GRPC_OFFSET) for index in range(BLOCK)]
+        if all(map(_is_free, ports[:-1])):
             _reservations.append(reservation)
             return first
         reservation.close()

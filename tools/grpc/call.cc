@@ -5,6 +5,7 @@
 #include "base/deadline.h"
 #include "node/client/remote/remote_metadata_client.h"
 #include "node/model/schema/quota.h"
+#include "tools/grpc/frame_filter.h"
 #include "tools/grpc/names.h"
 
 namespace vnetfs::rpc {
@@ -14,6 +15,7 @@ namespace {
 // As over HTTP: waiting for the client uses up its timeout, and each byte earns time at the minimum rate.
 constexpr Duration kSlowClientTimeout = seconds(60);
 constexpr std::uint64_t kRateMin = 4 * kKiB;
+constexpr std::size_t kAnonymousMessageMax = 4 * kKiB;
 // Clients accept 8 KiB of trailers, in which a byte may take three.
 constexpr std::size_t kErrorTextMax = 1024;
 
@@ -80,7 +82,12 @@ Task<bool> Completion::join() {
 }
 
 Call::Call(Env& env)
-    : env_(env), reading_(env.loop()), writing_(env.loop()), done_(env.loop()), timeout_(kSlowClientTimeout) {}
+    : env_(env),
+      reading_(env.loop()),
+      writing_(env.loop()),
+      done_(env.loop()),
+      message_bytes_max_(kAnonymousMessageMax),
+      timeout_(kSlowClientTimeout) {}
 
 Task<bool> Call::accept(grpc::AsyncGenericService& service, grpc::ServerCompletionQueue& queue) {
   context_.AsyncNotifyWhenDone(done_.begin());
@@ -119,14 +126,7 @@ std::string_view Call::header(const char* name) const {
   return {found->second.data(), found->second.size()};
 }
 
-// From "ipv4:10.0.0.7:123" or "ipv6:%5B::1%5D:123".
-Address Call::peer() const {
-  const std::string uri = context_.peer();
-  const std::size_t begin = uri.find(':') + 1, colon = uri.rfind(':');
-  std::string host = uri.substr(begin, colon - begin);
-  if (host.starts_with("%5B")) host = host.substr(3, host.find('%', 3) - 3);
-  return {host, static_cast<std::uint16_t>(std::atoi(uri.substr(colon + 1).c_str()))};
-}
+void Call::allow_large_messages() { message_bytes_max_ = kMessageBytesMax; }
 
 Task<Status> Call::limit_wait(Task<Status> transfer) {
   const Instant deadline = env_.now() + timeout_;
@@ -145,8 +145,12 @@ Task<Status> Call::receive_whenever(Message& into) {
   stream_.Read(&incoming_, reading_.begin());
   CO_RETURN_IF_ERROR(co_await reading_.wait());
   received_ += incoming_.Length();
+  if (incoming_.Length() > message_bytes_max_) co_return Error(Code::too_large, "the message is too large");
   if (!grpc::SerializationTraits<Message>::Deserialize(&incoming_, &into).ok())
     co_return Error(Code::bad_message, "the message is not a valid " + into.GetTypeName());
+  // An empty field takes two bytes in the message, and forty in memory.
+  if (into.SpaceUsedLong() > 2 * message_bytes_max_)
+    co_return Error(Code::too_large, "the message has too many fields");
   co_return Status();
 }
 

@@ -5,7 +5,6 @@
 #include <grpcpp/generic/async_generic_service.h>
 
 #include "base/env.h"
-#include "base/network.h"
 #include "base/task_group.h"
 
 namespace vnetfs::rpc {
@@ -44,10 +43,14 @@ class Call {
   const std::string& method() const { return context_.method(); }
   // Empty if it is missing.
   std::string_view header(const char* name) const;
-  Address peer() const;
+  // The name of its connection.
+  std::string peer() const { return context_.peer(); }
+  void cancel() { context_.TryCancel(); }
   // Whether the client may have had the same change executed by an earlier call.
   bool is_retry() const { return !header("vortex-retry").empty(); }
 
+  // For a call with a key. Others may send only a few KiB at once.
+  void allow_large_messages();
   // These fail with `timed_out` if the client is too slow. `end_of_stream`: it has no more messages, or is gone.
   Task<Status> receive(Message& into);
   Task<Status> send(const Message& message);
@@ -69,7 +72,8 @@ class Call {
   Completion reading_, writing_, done_;
   std::uint64_t received_ = 0, sent_ = 0;
   std::uint64_t credited_ = 0;  // of these bytes, in `timeout_`
-  Duration timeout_;            // for the next transfer
+  std::size_t message_bytes_max_;
+  Duration timeout_;  // for the next transfer
 };
 
 }  // namespace vnetfs::rpc

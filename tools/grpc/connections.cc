@@ -1,16 +1,14 @@
 #include "tools/grpc/connections.h"
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <poll.h>
+#include <openssl/ssl.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 
-#include "base/limits.h"
 #include "base/real/readable.h"
+#include "base/real/tcp.h"
 
 namespace vnetfs::rpc {
 
@@ -18,102 +16,117 @@ namespace {
 
 // As over HTTP.
 constexpr std::size_t kConnectionsMax = 1024, kPeerConnectionsMax = 256;
-constexpr Duration kAcceptPause = milliseconds(100), kCheckEvery = milliseconds(100);
-// From a connection that has not shown a key. The library checks the size of a message only when it has all of it.
-constexpr std::uint64_t kAnonymousBytesMax = 32 * kMiB;
+constexpr unsigned kStalledClientTimeoutMs = 60'000;
+// Far above the limits of calls, so that only a flood gets no answer.
+constexpr std::size_t kStreamsMax = 8192;
+constexpr Duration kAcceptPause = milliseconds(100), kResetsCountFor = milliseconds(250);
+constexpr Duration kLoadCertificateEvery = seconds(5), kLastResponsesTimeout = seconds(1);
 
-// As the library names it: without a scope, and IPv4 in its own form.
-Address address_of(const sockaddr* peer, socklen_t size) {
-  constexpr std::string_view kMapped = "::ffff:";
-  char name[NI_MAXHOST] = "", port[NI_MAXSERV] = "";
-  ::getnameinfo(peer, size, name, sizeof(name), port, sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
-  std::string_view host = name;
-  if (host.starts_with(kMapped)) host.remove_prefix(kMapped.size());
-  return {std::string(host.substr(0, host.find('%'))), static_cast<std::uint16_t>(std::atoi(port))};
+int select_http2(SSL*, const unsigned char** out, unsigned char* size, const unsigned char* offered, unsigned length,
+                 void*) {
+  static constexpr unsigned char kOwn[] = {2, 'h', '2'};
+  const int found = SSL_select_next_proto(const_cast<unsigned char**>(out), size, kOwn, sizeof(kOwn), offered, length);
+  return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
 }  // namespace
 
-// A second descriptor, since the library does not tell when it closes its own.
-struct Connections::Socket {
-  Socket(int original, Instant now) : descriptor(::dup(original)), used(now) {}
-  ~Socket() { ::close(descriptor); }
-  bool closed() const {
-    pollfd state{descriptor, POLLRDHUP, 0};
-    return ::poll(&state, 1, 0) > 0;
-  }
-  std::uint64_t received() const {
-    // The kernel has more fields than the struct of the C library.
-    constexpr std::size_t kBytesReceived = 16;
-    std::uint64_t info[kBytesReceived + 1] = {};
-    socklen_t size = sizeof(info);
-    ::getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, info, &size);
-    return info[kBytesReceived];
-  }
+Connections::Connections(Env& env, const ServerOptions& options)
+    : env_(env),
+      options_(options),
+      anonymous_streams_(kStreamsMax, "streams"),
+      authenticated_streams_(kStreamsMax, "streams"),
+      relaying_(env.loop()) {}
 
-  const int descriptor;
-  bool anonymous = true;
-  Instant used;
-};
+Status Connections::load_certificate() {
+  if (options_.certificate.empty()) return Status();
+  ASSIGN_OR_RETURN(certificate_, gateway::TlsCertificate::load(options_.certificate, options_.key));
+  SSL_CTX_set_alpn_select_cb(certificate_->context(), select_http2, nullptr);
+  return Status();
+}
 
 Task<void> Connections::accept(int listener, std::function<void(int)> serve) {
   Readable readable(env_.loop(), listener);
   while (true) {
     const Status waited = co_await readable.wait();
     if (!waited.ok()) co_return;
-    sockaddr_storage storage;
-    auto* from = reinterpret_cast<sockaddr*>(&storage);
-    socklen_t size = sizeof(storage);
-    const int socket = ::accept4(listener, from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int socket = ::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (socket < 0) {
       if (errno != EAGAIN) (void)co_await sleep_for(env_, kAcceptPause);
       continue;
     }
-    const Address peer = address_of(from, size);
-    auto own = std::make_shared<Socket>(socket, env_.now());
-    if (own->descriptor < 0 || !make_space_for(peer.host)) {
-      ::close(socket);
-      continue;
-    }
-    const int on = 1;
-    ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    sockets_.emplace(std::pair(peer.host, peer.port), std::move(own));
-    serve(socket);
+    ::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &kStalledClientTimeoutMs, sizeof(kStalledClientTimeoutMs));
+    auto client = adopt_socket(env_.loop(), socket);
+    if (client.ok() && make_space_for((*client)->peer().host)) relaying_.spawn(relay(std::move(*client), serve));
   }
+}
+
+Task<void> Connections::relay(std::unique_ptr<Connection> client, std::function<void(int)> serve) {
+  if (certificate_) client = std::make_unique<gateway::HttpsStream>(env_.loop(), *certificate_, std::move(client));
+  const auto own = std::make_shared<Relay>(env_, std::move(client), anonymous_streams_);
+  by_host_.emplace(own->host(), own);
+  Relay::Serve name_and_serve = [&](int socket, const std::string& name) {
+    by_peer_[name] = own;
+    serve(socket);
+  };
+  co_await own->run(std::move(name_and_serve));
+  auto is_own = [&own](const auto& each) { return each.second.lock() == own; };
+  std::erase_if(by_host_, is_own);
+  std::erase_if(by_peer_, is_own);
+  // Closing a connection resets its streams.
+  if (own->has_streams()) (void)co_await sleep_for(env_, kResetsCountFor);
 }
 
 // Closes the connection that has been without an authenticated call for the longest time.
 bool Connections::make_space_for(const std::string& host) {
-  auto first = sockets_.lower_bound({host, 0}), last = sockets_.upper_bound({host, UINT16_MAX});
+  auto [first, last] = by_host_.equal_range(host);
   if (std::cmp_less(std::distance(first, last), kPeerConnectionsMax)) {
-    if (sockets_.size() < kConnectionsMax) return true;
-    first = sockets_.begin();
-    last = sockets_.end();
+    if (by_host_.size() < kConnectionsMax) return true;
+    first = by_host_.begin();
+    last = by_host_.end();
   }
-  const auto oldest = std::ranges::min_element(
-      first, last, {}, [](const auto& each) { return std::pair(each.second.use_count(), each.second->used); });
+  const auto oldest = std::ranges::min_element(first, last, {}, [](const auto& each) {
+    const long owners = each.second.use_count();
+    return std::pair(owners, each.second.lock()->used());
+  });
   if (oldest->second.use_count() > 1) return false;
-  ::shutdown(oldest->second->descriptor, SHUT_RDWR);
-  sockets_.erase(oldest);
+  by_host_.extract(oldest).mapped().lock()->close();
   return true;
 }
 
 Task<void> Connections::watch() {
+  Instant loaded = env_.now();
   for (Status slept; slept.ok();) {
-    for (const auto& [peer, socket] : sockets_)
-      if (socket->anonymous && socket->received() > kAnonymousBytesMax) ::shutdown(socket->descriptor, SHUT_RDWR);
-    std::erase_if(sockets_, [](const auto& each) { return each.second->closed(); });
-    slept = co_await sleep_for(env_, kCheckEvery);
+    for (const auto& each : by_host_) each.second.lock()->forget_resets();
+    if (env_.now() - loaded >= kLoadCertificateEvery) {
+      (void)load_certificate();
+      loaded = env_.now();
+    }
+    slept = co_await sleep_for(env_, kResetsCountFor);
   }
 }
 
-std::shared_ptr<void> Connections::protect(const Address& peer) {
-  const auto [first, last] = sockets_.equal_range({peer.host, peer.port});
-  if (first == last) return nullptr;
-  const std::shared_ptr<Socket>& latest = std::prev(last)->second;
-  latest->used = env_.now();
-  latest->anonymous = false;
-  return latest;
+Task<void> Connections::stop() {
+  auto close_all = [this] {
+    for (const auto& each : std::exchange(by_host_, {})) each.second.lock()->close();
+  };
+  const TimerId timer = env_.clock().call_at(env_.now() + kLastResponsesTimeout, UniqueFunction<void()>(close_all));
+  co_await relaying_.join();
+  env_.clock().cancel(timer);
+}
+
+Result<std::string> Connections::host_of(const std::string& peer) const {
+  const auto found = by_peer_.find(peer);
+  if (found == by_peer_.end()) return Code::closed;
+  return found->second.lock()->host();
+}
+
+std::shared_ptr<void> Connections::protect(const std::string& peer, const std::string& party) {
+  const auto found = by_peer_.find(peer);
+  if (found == by_peer_.end()) return nullptr;
+  const std::shared_ptr<Relay> connection = found->second.lock();
+  connection->authenticate(authenticated_streams_, party);
+  return connection;
 }
 
 }  // namespace vnetfs::rpc

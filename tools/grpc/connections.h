@@ -1,31 +1,44 @@
-// Accepts connections for the gRPC library, which does not limit their number.
+// Accepts and decrypts connections for the gRPC library, which does not limit their number.
 #pragma once
 
 #include <functional>
 #include <map>
 #include <memory>
 
-#include "base/env.h"
-#include "base/network.h"
+#include "node/http/https_stream.h"
+#include "tools/grpc/link.h"
+#include "tools/grpc/relay.h"
 
 namespace vnetfs::rpc {
 
 class Connections {
  public:
-  explicit Connections(Env& env) : env_(env) {}
+  Connections(Env& env, const ServerOptions& options);
+  // After a failure, the previous one stays in use.
+  Status load_certificate();
 
   // These two run until they are cancelled. `serve` takes ownership of a socket.
   Task<void> accept(int listener, std::function<void(int socket)> serve);
   Task<void> watch();
-  // While the result is held, the connection from this address is not closed to make room for another one.
-  std::shared_ptr<void> protect(const Address& peer);
+  // After the library has stopped. Gives clients a moment to take its last responses.
+  Task<void> stop();
+
+  // `peer` is that of a call. `closed` if its connection has ended.
+  Result<std::string> host_of(const std::string& peer) const;
+  // For a call with a key. While the result is held, the connection is not closed to make room for another one.
+  std::shared_ptr<void> protect(const std::string& peer, const std::string& party);
 
  private:
-  struct Socket;
+  Task<void> relay(std::unique_ptr<Connection> client, std::function<void(int socket)> serve);
   bool make_space_for(const std::string& host);
 
   Env& env_;
-  std::multimap<std::pair<std::string, std::uint16_t>, std::shared_ptr<Socket>> sockets_;  // by peer
+  const ServerOptions options_;
+  std::shared_ptr<const gateway::TlsCertificate> certificate_;  // may be null
+  CallLimit anonymous_streams_, authenticated_streams_;
+  std::multimap<std::string, std::weak_ptr<Relay>> by_host_;  // the open ones; their tasks and calls own them
+  std::map<std::string, std::weak_ptr<Relay>> by_peer_;
+  TaskGroup relaying_;
 };
 
 }  // namespace vnetfs::rpc

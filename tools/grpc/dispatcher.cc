@@ -7,6 +7,7 @@ namespace vnetfs::rpc {
 namespace {
 
 constexpr std::size_t kCallsMax = 1024, kAnonymousCallsMax = 256;
+constexpr Duration kCheckKeyEvery = seconds(10);
 constexpr std::size_t kOperationIdMin = 16, kOperationIdMax = 128;
 
 // The id is mixed with the secret, so that no client can take the id of another one, or learn its result.
@@ -55,31 +56,46 @@ Task<void> Dispatcher::serve(std::unique_ptr<Call> call) {
 }
 
 Task<Status> Dispatcher::handle(Call& call) {
+  CO_ASSIGN_OR_RETURN(const std::string host, connections_.host_of(call.peer()));
   if (const auto open = public_methods_.find(call.method()); open != public_methods_.end()) {
-    CO_ASSIGN_OR_RETURN(const auto slot, anonymous_.admit(call.peer().host));
+    CO_ASSIGN_OR_RETURN(const auto slot, anonymous_.admit(host));
     co_return co_await open->second(call);
   }
   const auto method = methods_.find(call.method());
   if (method == methods_.end()) co_return Code::unknown_method;
-  CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await authenticate(call));
+  CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await authenticate(call, host));
   const std::string id = node::AccessKeyText::id_of(key.secret), tenant(key.rights->tenant());
   const std::string party = net::share_of(key.rights.get(), id);
   CO_ASSIGN_OR_RETURN(const auto slot, authenticated_.admit(party, key.rights->administrator()));
-  const auto connection = connections_.protect(call.peer());
+  const auto connection = connections_.protect(call.peer(), party);
   CO_ASSIGN_OR_RETURN(const auto client, co_await keys_.client(id, key.secret, tenant));
   CO_ASSIGN_OR_RETURN(const auto operation, operation_of(call, key));
-  Context context{call, client->parts, transfers_, {call.env(), client->parts.files, operation}};
-  co_return co_await method->second(context);
+  Context context{call, host, client->parts, transfers_, {call.env(), client->parts.files, operation}};
+  call.allow_large_messages();
+  TaskGroup checking(call.env().loop());
+  checking.spawn(cancel_when_revoked(call, id));
+  const Status result = co_await method->second(context);
+  co_await checking.stop();
+  co_return result;
 }
 
-Task<Result<net::AccessKey>> Dispatcher::authenticate(Call& call) {
+// Nodes refuse such a key. But an idle open file and the read of a hole ask no node, and would keep their shares.
+Task<void> Dispatcher::cancel_when_revoked(Call& call, std::string key) {
+  while (true) {
+    const Status slept = co_await sleep_for(call.env(), kCheckKeyEvery);
+    if (!slept.ok()) co_return;
+    const auto found = co_await parent_.find_key(key);
+    if (found.is(Code::not_found)) co_return call.cancel();
+  }
+}
+
+Task<Result<net::AccessKey>> Dispatcher::authenticate(Call& call, std::string host) {
   constexpr std::string_view kBearer = "Bearer ";
   const std::string_view header = call.header("authorization");
   if (!header.starts_with(kBearer))
     co_return Error(Code::unauthenticated, "send an access key in the metadata, as 'authorization: Bearer KEY'");
   const auto given = node::AccessKeyText::parse(header.substr(kBearer.size()));
   if (!given.ok()) co_return Error(Code::unauthenticated, std::string(given.error().message()));
-  const std::string host = call.peer().host;
   CO_ASSIGN_OR_RETURN(const auto slot, authenticating_.admit(host));
   auto key = co_await keys_.find(given->id(), host);
   if (key.is(Code::not_found) || (key.ok() && !(key->secret == given->secret)))

@@ -17,7 +17,8 @@ class Dispatcher {
 
  private:
   Task<Status> handle(Call& call);
-  Task<Result<net::AccessKey>> authenticate(Call& call);
+  Task<Result<net::AccessKey>> authenticate(Call& call, std::string host);
+  Task<void> cancel_when_revoked(Call& call, std::string key);
 
   ParentNode& parent_;
   gateway::KeyClients& keys_;

@@ -6,7 +6,6 @@
 
 #include "base/real/runner.h"
 #include "base/real/signals.h"
-#include "node/http/https_stream.h"
 #include "tools/grpc/server.h"
 
 // As in vortex-node.
@@ -19,7 +18,6 @@ namespace {
 Result<node::SessionOptions> check_options(const Result<ServerOptions>& options, const std::string& node_version) {
   if (node_version != VORTEX_VERSION || !options.ok())
     return Error(Code::bad_config, "vortex-grpc has version " VORTEX_VERSION ", but the node has " + node_version);
-  if (!options->certificate.empty()) RETURN_IF_ERROR(gateway::TlsCertificate::load(options->certificate, options->key));
   node::SessionOptions cluster;
   ASSIGN_OR_RETURN(cluster.addresses.emplace_back(), Address::parse(options->node));
   cluster.key.cluster = options->cluster;
@@ -27,19 +25,26 @@ Result<node::SessionOptions> check_options(const Result<ServerOptions>& options,
   return cluster;
 }
 
+int refuse_to_start(Link& link, const Error& error) {
+  link.send(std::string(error.message()));
+  return 2;
+}
+
 Task<int> run(Env& env, std::string node_version) {
   Signals signals(env.loop(), {SIGTERM});
   Link link(env.loop(), kLinkDescriptor);
   const auto options = co_await link.receive<ServerOptions>();
   const auto cluster = check_options(options, node_version);
-  link.send(std::string(cluster.ok() ? "" : cluster.error().message()));
-  if (!cluster.ok()) co_return 2;
+  if (!cluster.ok()) co_return refuse_to_start(link, cluster.error());
+  Connections connections(env, *options);
+  if (const Status loaded = connections.load_certificate(); !loaded.ok())
+    co_return refuse_to_start(link, loaded.error());
+  link.send(std::string());
 
   ParentNode parent(env, link);
   gateway::KeyClients keys(env, std::bind_front(&ParentNode::find_key, &parent), *cluster);
-  Connections connections(env);
   Dispatcher dispatcher(env, parent, keys, connections);
-  Server server(env, *options, dispatcher);
+  Server server(env, dispatcher);
   TaskGroup background(env.loop()), accepting(env.loop());
   background.spawn(parent.receive_answers());
   background.spawn(parent.report_and_probe());
@@ -49,6 +54,7 @@ Task<int> run(Env& env, std::string node_version) {
   (void)co_await signals.next();
   co_await accepting.stop();
   co_await server.stop();
+  co_await connections.stop();
   co_await background.stop();
   co_await keys.stop();
   co_return 0;

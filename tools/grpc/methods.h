@@ -21,6 +21,7 @@ inline constexpr std::size_t kMessageDataMax = 1 * kMiB;
 // A call that has proven an access key.
 struct Context {
   Call& call;
+  const std::string& host;    // of the client
   node::ClientParts& client;  // of that key
   gateway::TransferLimits& limits;
   node::RemoteNamespace names;  // for one change, with the caller's operation id

@@ -97,7 +97,7 @@ Task<Status> serve_open_file(Context& context) {
   if (!request.has_open()) co_return Error(Code::invalid_argument, "the first request must have `open`");
   const std::string path = from_utf8(request.open().path()), given = from_utf8(request.open().directory());
   CO_ASSIGN_OR_RETURN(auto directory, node::Path::parse(given.empty() ? path.substr(0, path.rfind('/') + 1) : given));
-  const node::ClientDescription program{.program = "gRPC client " + context.call.peer().host,
+  const node::ClientDescription program{.program = "gRPC client " + context.host,
                                         .mount_point = directory.to_string(),
                                         .process = static_cast<std::uint64_t>(::getpid())};
   node::ProgramSession session(context.client, std::move(directory), program);

@@ -7,14 +7,20 @@ namespace vnetfs::rpc {
 
 namespace {
 
-// For what clients have sent and no handler has read. Beyond it, the library ends calls.
-constexpr std::size_t kTransportMemory = 512 * kMiB;
+// For what clients have sent and no handler has read. Beyond it, the library ends the calls of any client, so it is
+// more than a message and a window for each call that is admitted.
+constexpr std::size_t kTransportMemory = 3 * kGiB;
 constexpr auto kStopTimeout = std::chrono::seconds(5);
-constexpr unsigned kCertificateCheckSeconds = 5;
 constexpr int kCallsAcceptedAtOnce = 16;
 
 constexpr std::pair<const char*, int> kTransportSettings[] = {
     {GRPC_ARG_MAX_CONCURRENT_STREAMS, 512},
+    // A fixed window. The library would let it grow to many MiB, also for calls that wait.
+    {GRPC_ARG_HTTP2_BDP_PROBE, 0},
+    {GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 512 * kKiB},
+    {GRPC_ARG_HTTP2_MAX_FRAME_SIZE, 512 * kKiB},
+    // It would decompress a message before it checks the size, even with an algorithm that is disabled.
+    {GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0},
     {GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, 20'000},
     {GRPC_ARG_MAX_CONNECTION_IDLE_MS, 60'000},
     // Releases the locks of a client that has vanished.
@@ -25,30 +31,19 @@ constexpr std::pair<const char*, int> kTransportSettings[] = {
     {GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 5'000},
 };
 
-std::shared_ptr<grpc::ServerCredentials> credentials_for(const ServerOptions& options) {
-  if (options.certificate.empty()) return grpc::InsecureServerCredentials();
-  grpc::experimental::TlsServerCredentialsOptions tls(
-      std::make_shared<grpc::experimental::FileWatcherCertificateProvider>(options.key, options.certificate,
-                                                                           kCertificateCheckSeconds));
-  tls.watch_identity_key_cert_pairs();
-  return grpc::experimental::TlsServerCredentials(tls);
-}
-
 }  // namespace
 
-Server::Server(Env& env, const ServerOptions& options, Dispatcher& dispatcher)
-    : env_(env), dispatcher_(dispatcher), calls_(env.loop()) {
+Server::Server(Env& env, Dispatcher& dispatcher) : env_(env), dispatcher_(dispatcher), calls_(env.loop()) {
   grpc::ServerBuilder builder;
   for (const auto& [name, value] : kTransportSettings) builder.AddChannelArgument(name, value);
-  builder.SetMaxReceiveMessageSize(kMessageDataMax + 64 * kKiB);
+  builder.SetMaxReceiveMessageSize(kMessageBytesMax);
   builder.SetResourceQuota(grpc::ResourceQuota().Resize(kTransportMemory));
-  // The library would decompress a message before it checks the size.
   builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_GZIP, false);
   builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_DEFLATE, false);
   builder.RegisterAsyncGenericService(&service_);
   queue_ = builder.AddCompletionQueue();
   acceptor_ = builder.experimental().AddExternalConnectionAcceptor(
-      grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, credentials_for(options));
+      grpc::ServerBuilder::experimental_type::ExternalConnectionType::FROM_FD, grpc::InsecureServerCredentials());
   server_ = builder.BuildAndStart();
   CHECK(server_ != nullptr);
   poller_ = std::jthread([this] { poll(); });

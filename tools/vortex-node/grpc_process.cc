@@ -30,8 +30,9 @@ Result<std::string> find_grpc_program() {
   std::error_code ignored;
   const std::string path = std::filesystem::read_symlink("/proc/self/exe", ignored).replace_filename("vortex-grpc");
   if (path.starts_with('/') && ::access(path.c_str(), X_OK) == 0) return path;
-  return Error(Code::bad_config, "setting \"grpc\": this installation is without gRPC: " + path +
-                                     " is missing. Build it with 'scripts/setup grpc' and 'scripts/build'");
+  return Error(Code::bad_config,
+               "setting \"grpc\": this installation is without gRPC: " + path +
+                   " is missing. Copy it from the archive of this release, or build it after 'scripts/setup grpc'");
 }
 
 Status listen_for_grpc(NodeSettings& settings) {

@@ -1,3 +1,4 @@
+import io.grpc.TlsChannelCredentials;
 import java.io.*;
 import java.nio.charset.StandardCharsets;
 import java.util.*;
@@ -8,8 +9,7 @@ import vortexnetfs.v1.*;
 /** The commands of sdk_cases.py, through the Java SDK. */
 public class Driver {
   static final HexFormat HEX = HexFormat.of();
-  static final VortexClient client = VortexClient
-      .builder(List.of(System.getenv("VORTEX_ADDRESSES").split(",")), System.getenv("VORTEX_ACCESS_KEY")).plaintext().build();
+  static VortexClient client;
   static Closeable lock;
 
   static String text(String word) {
@@ -33,6 +33,13 @@ public class Driver {
     String path = words.length > 1 ? text(words[1]) : "";
     switch (words[0]) {
       case "store" -> answer.add(Long.toUnsignedString(store(path, new File(text(words[2])), words[3]).getVersion()));
+      case "storeonce" -> {
+        var stream = new FileInputStream(text(words[2])) {
+          @Override
+          public void close() {}
+        };
+        client.store(path, () -> stream);
+      }
       case "fetch" -> {
         try (var in = client.newInputStream(path); var out = new FileOutputStream(text(words[2]))) {
           in.transferTo(out);
@@ -68,6 +75,10 @@ public class Driver {
   }
 
   public static void main(String[] arguments) throws IOException {
+    var builder = VortexClient.builder(List.of(System.getenv("VORTEX_ADDRESSES").split(",")), System.getenv("VORTEX_ACCESS_KEY"));
+    String certificate = System.getenv("VORTEX_TLS");
+    client = (certificate == null ? builder.plaintext()
+        : builder.credentials(TlsChannelCredentials.newBuilder().trustManager(new File(certificate)).build())).build();
     var input = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = input.readLine()) != null; ) {
       try {

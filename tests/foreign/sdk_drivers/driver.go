@@ -14,14 +14,18 @@ import (
 	"strings"
 	"testing/fstest"
 
+	"google.golang.org/grpc/metadata"
+
 	"vortexnetfs.example/vortex"
 	pb "vortexnetfs.example/vortex/vortexpb"
 )
 
 var (
-	ctx    = context.Background()
+	// As in a server that passes on the metadata of its own clients. The SDK must not use them.
+	ctx    = metadata.AppendToOutgoingContext(context.Background(), "authorization", "other", "vortex-operation-id", "other")
 	client = must(vortex.NewClient(vortex.Options{
-		Addresses: strings.Split(os.Getenv("VORTEX_ADDRESSES"), ","), Key: os.Getenv("VORTEX_ACCESS_KEY"), Plaintext: true}))
+		Addresses: strings.Split(os.Getenv("VORTEX_ADDRESSES"), ","), Key: os.Getenv("VORTEX_ACCESS_KEY"),
+		Plaintext: os.Getenv("VORTEX_TLS") == ""}))
 	unlock func() error
 )
 

@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { Client, VortexError } from "vortexnetfs";
 
 const addresses = process.env.VORTEX_ADDRESSES.split(",");
-const client = new Client({ addresses, key: process.env.VORTEX_ACCESS_KEY, plaintext: true });
+const client = new Client({ addresses, key: process.env.VORTEX_ACCESS_KEY, plaintext: !process.env.VORTEX_TLS });
 const text = (word) => Buffer.from(word, "hex").toString();
 const large = { highWaterMark: 1 << 20 };
 let lock;
@@ -17,6 +17,10 @@ const commands = {
     if (statSync(text(local)).isFile()) return [(await client.store(path, content, conditions)).version];
     await pipeline(content(), client.createWriteStream(path, conditions));
     return [(await client.stat(path)).version];
+  },
+  async storeonce(path, local) {
+    const stream = (async function* () { yield* createReadStream(text(local), large); })();
+    await client.store(path, () => stream);
   },
   async stat(path) {
     const { type, size, version } = await client.stat(path);

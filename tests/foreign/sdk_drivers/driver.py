@@ -7,7 +7,7 @@ import sys
 
 import vortexnetfs
 
-client = vortexnetfs.Client(os.environ["VORTEX_ADDRESSES"], os.environ["VORTEX_ACCESS_KEY"], plaintext=True)
+client = vortexnetfs.Client(os.environ["VORTEX_ADDRESSES"], os.environ["VORTEX_ACCESS_KEY"], plaintext="VORTEX_TLS" not in os.environ)
 locks = contextlib.ExitStack()
 
 

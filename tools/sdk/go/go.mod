@@ -1,6 +1,6 @@
 module vortexnetfs.example/vortex
 
-go 1.19
+go 1.25.0
 
 require (
 	google.golang.org/grpc v1.83.2

@@ -66,7 +66,12 @@ func (n *nodes) run(ctx context.Context, path string, action func(*attempt) erro
 	if _, err := rand.Read(id[:]); err != nil {
 		return err
 	}
-	ctx = metadata.AppendToOutgoingContext(n.withKey(ctx), "vortex-operation-id", hex.EncodeToString(id[:]))
+	// These replace what a server passes on from the requests of its own clients.
+	headers, _ := metadata.FromOutgoingContext(ctx)
+	headers = headers.Copy()
+	headers.Set("authorization", "Bearer "+n.key)
+	headers.Set("vortex-operation-id", hex.EncodeToString(id[:]))
+	ctx = metadata.NewOutgoingContext(ctx, headers)
 	var deadline time.Time
 	inDoubt, pause := false, 10*time.Millisecond
 	for err = fs.ErrClosed; !n.closed.Load() && (deadline.IsZero() || time.Now().Before(deadline)); {
@@ -105,10 +110,6 @@ func (n *nodes) run(ctx context.Context, path string, action func(*attempt) erro
 		return &Error{Code: ErrOutcomeUnknown, Path: path, Message: message, cause: ctx.Err()}
 	}
 	return err
-}
-
-func (n *nodes) withKey(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+n.key)
 }
 
 func onlyReads(method string) bool {

@@ -6,7 +6,7 @@ import type { FileInfo__Output } from "./generated/vortex/v1/FileInfo";
 import type { FilesDefinition } from "./generated/vortex/v1/Files";
 import type { WriteTarget } from "./generated/vortex/v1/WriteTarget";
 import { ClientOptions, methods, Nodes } from "./nodes";
-import { Content, download, ReadRange, Spool, upload } from "./streams";
+import { byteCount, Content, download, ReadRange, Spool, upload } from "./streams";
 
 /** As in vortex.proto. The version is a string, like all numbers of 64 bits but the size. */
 export type FileInfo = Omit<FileInfo__Output, "size" | "modified"> & { size: number; modified: Date };
@@ -66,12 +66,12 @@ export class Client {
     return this.#write({ ...conditions, path, append: true }, content);
   }
 
-  writeAt(path: string, offset: number, content: Content, conditions?: Conditions): Promise<FileInfo> {
-    return this.#write({ ...conditions, path, offset }, content);
+  async writeAt(path: string, offset: number, content: Content, conditions?: Conditions): Promise<FileInfo> {
+    return this.#write({ ...conditions, path, offset: byteCount(offset, path) }, content);
   }
 
   async resize(path: string, size: number): Promise<FileInfo> {
-    return describe(await this.call("Resize", { path, size }));
+    return describe(await this.call("Resize", { path, size: byteCount(size, path) }));
   }
 
   async fetch(path: string, range?: ReadRange): Promise<Buffer> {

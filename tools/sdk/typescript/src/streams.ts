@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Writable } from "node:stream";
 
-import { errorOf } from "./errors";
+import { errorOf, VortexError } from "./errors";
 import type { FileInfo__Output } from "./generated/vortex/v1/FileInfo";
 import type { WriteTarget } from "./generated/vortex/v1/WriteTarget";
 import type { Attempt, Nodes } from "./nodes";
@@ -19,6 +19,22 @@ export interface ReadRange {
   length?: number;
 }
 
+const usedStreams = new WeakSet<object>();
+
+/** A stream that an earlier attempt has read would give only the rest of the content. */
+function unused<T extends object>(stream: T, path: string): T {
+  if (usedStreams.has(stream))
+    throw new VortexError("invalid_argument", path, "the content is a used stream; open a new one, or use createWriteStream()");
+  usedStreams.add(stream);
+  return stream;
+}
+
+/** The encoder would send 0 for NaN and for negative numbers. */
+export function byteCount(value: number, path: string): number {
+  if (Number.isSafeInteger(value) && value >= 0) return value;
+  throw new VortexError("invalid_argument", path, `${value} is not a size or an offset`);
+}
+
 export async function upload(attempt: Attempt, target: WriteTarget, content: Content): Promise<FileInfo__Output> {
   let call!: ReturnType<Attempt["files"]["Write"]>, ended = false, wake = () => {};
   const result = new Promise<FileInfo__Output>((resolve, reject) => {
@@ -30,12 +46,13 @@ export async function upload(attempt: Attempt, target: WriteTarget, content: Con
   });
   try {
     const bytes = typeof content === "string" ? Buffer.from(content) : content;
-    if (typeof bytes !== "function" && bytes.length <= PIECE) {
+    if (bytes instanceof Uint8Array && bytes.length <= PIECE) {
       call.end({ target, data: bytes, commit: true });
     } else {
       call.write({ target });
-      for await (const part of typeof bytes === "function" ? bytes() : [bytes]) {
-        if (!(part instanceof Uint8Array)) throw new TypeError("the content must be a stream of bytes");
+      for await (const part of typeof bytes === "function" ? unused(bytes(), target.path!) : [bytes]) {
+        if (!(part instanceof Uint8Array))
+          throw new TypeError("the content must be a string, bytes, or a function that opens a stream");
         for (let at = 0; at < part.length && !ended; at += PIECE)
           await new Promise<void>((resolve) => call.write({ data: part.subarray(at, at + PIECE) }, (wake = resolve)));
         if (ended) return result;
@@ -52,6 +69,7 @@ export async function upload(attempt: Attempt, target: WriteTarget, content: Con
 
 /** Yields the pieces of one content. After a failure it continues at another node. */
 export async function* download(nodes: Nodes, path: string, { offset = 0, length }: ReadRange): AsyncGenerator<Buffer> {
+  for (const count of [offset, length ?? 0]) byteCount(count, path);
   for (let ifEtag = ""; ; ) {
     const { call, responses, first } = await nodes.run(path, async ({ files, metadata }) => {
       const call = files.Read({ path, range: { offset, length }, ifEtag }, metadata);

@@ -1,6 +1,7 @@
 """The operations on files."""
 
 import io
+import operator
 import shutil
 
 import grpc
@@ -15,7 +16,7 @@ class Client:
     """A connection to a cluster, for any number of threads. Files are described by messages.FileInfo.
 
     addresses: the gRPC addresses of some nodes, as a list or separated by commas.
-    root_certificates: PEM as bytes; by default those of the system. With `plaintext`, nothing is encrypted.
+    root_certificates: PEM as bytes; by default those of grpcio. With `plaintext`, nothing is encrypted.
     timeout: seconds for a short call, and for retries after the first failure.
     """
 
@@ -47,8 +48,10 @@ class Client:
         return self._nodes.run(fields.get("path"), send)
 
     def _write(self, data, **target):
+        if data is None:
+            raise TypeError("the data must be bytes or a binary file, not None")
         source = data if hasattr(data, "read") else io.BytesIO(data)
-        if source.seekable():
+        if hasattr(source, "seekable") and source.seekable():
             return upload(self._nodes, messages.WriteTarget(**target), source)
         with Writer(self._nodes, messages.WriteTarget(**target)) as writer:
             shutil.copyfileobj(source, writer, PIECE)
@@ -63,10 +66,10 @@ class Client:
         return self._write(data, path=path, append=True, if_version=if_version)
 
     def write_at(self, path, offset, data, *, if_version=None):
-        return self._write(data, path=path, offset=offset, if_version=if_version)
+        return self._write(data, path=path, offset=operator.index(offset), if_version=if_version)
 
     def resize(self, path, size, *, if_version=None):
-        return self.call("Resize", path=path, size=size, if_version=if_version)
+        return self.call("Resize", path=path, size=operator.index(size), if_version=if_version)
 
     def fetch(self, path, offset=0, length=None, *, if_etag=""):
         """Returns the bytes of a file or a range."""

@@ -1,13 +1,15 @@
 """vortex:// for fsspec, and so for pandas, Dask and PyArrow."""
 
+import contextlib
 import datetime
+import posixpath
 
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem
 from fsspec.utils import stringify_path
 
 from . import messages
 from .client import Client
-from .errors import NotDirectory, NotFound, make_error
+from .errors import NotDirectory, NotFound, PermissionDenied, make_error
 
 TYPES = {messages.FILE_TYPE_REGULAR: "file", messages.FILE_TYPE_DIRECTORY: "directory",
          messages.FILE_TYPE_SYMLINK: "link"}
@@ -67,6 +69,11 @@ class VortexFileSystem(AbstractFileSystem):
         else:
             self.mkdir(path)
 
+    def _make_parents(self, path):
+        """The copies of fsspec rely on this. A key may have the right to write the file, but not its directory."""
+        with contextlib.suppress(PermissionDenied):
+            self.makedirs(self._parent(path), exist_ok=True)
+
     def rmdir(self, path):
         self.client.remove_directory(self._strip_protocol(path))
 
@@ -80,19 +87,26 @@ class VortexFileSystem(AbstractFileSystem):
             (self.client.remove_tree if recursive else self.client.remove)(each)
 
     def mv(self, path1, path2, **_):
-        """Renames a file or directory atomically."""
-        self.client.rename(self._strip_protocol(path1), self._strip_protocol(path2))
+        """Renames a file or directory atomically, or moves it into an existing directory."""
+        path, to = self._strip_protocol(path1), self._strip_protocol(path2)
+        if path != to and self.isdir(to):
+            to = posixpath.join(to, posixpath.basename(path))
+        self.client.rename(path, to)
 
     def cp_file(self, path1, path2, **_):
         if self.isdir(path1):
             self.makedirs(path2, exist_ok=True)
         else:
+            self._make_parents(path2)
             self.client.copy(self._strip_protocol(path1), self._strip_protocol(path2))
 
     def _open(self, path, mode="rb", block_size=None, autocommit=True, cache_options=None, **options):
         if not autocommit and mode != "rb":
             raise NotImplementedError("transactions are not supported: write to a directory, and rename it")
+        if mode == "xb" and self.exists(path):
+            raise make_error("exists", "the file exists", path)
         if mode != "rb":
+            self._make_parents(path)
             return self.client.open(path, mode)
         file = RangeFile(self, path, mode, block_size, cache_options=cache_options, **options)
         if file.details["type"] == "directory":

@@ -119,7 +119,11 @@ class Writer(io.BufferedIOBase):
         return self._spool.tell()
 
     def write(self, data):
-        return self._spool.write(data)
+        try:
+            return self._spool.write(data)
+        except OSError:
+            self.discard()  # or close() would store a part
+            raise
 
     def close(self):
         try:
@@ -130,8 +134,8 @@ class Writer(io.BufferedIOBase):
             self.discard()
 
     def discard(self):
-        self._spool.close()
         super().close()
+        self._spool.close()
 
     def __exit__(self, kind, *_):
         return self.discard() if kind else self.close()

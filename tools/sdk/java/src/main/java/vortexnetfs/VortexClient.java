@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import vortexnetfs.VortexException.Code;
 import vortexnetfs.v1.*;
@@ -104,8 +105,13 @@ public final class VortexClient implements AutoCloseable {
 
   /** The general form of store(), append() and writeAt(). */
   public FileInfo write(WriteTarget target, Content content) throws IOException {
+    var previous = new AtomicReference<InputStream>();
     return nodes.run(target.getPath(), attempt -> {
       try (var source = content.open(); var call = new BlockingCall<>(attempt.channel, FilesGrpc.getWriteMethod())) {
+        if (previous.getAndSet(source) == source) {
+          throw new VortexException(Code.INVALID_ARGUMENT, target.getPath(),
+              "cannot repeat the write: the content is a used stream; open a new one, or use newOutputStream()", null);
+        }
         for (var request = WriteRequest.newBuilder().setTarget(target); !attempt.sent; request.clear()) {
           var piece = new byte[PIECE];
           int count = source.readNBytes(piece, 0, PIECE);
