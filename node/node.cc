@@ -355,6 +355,9 @@ bool Node::requires_encryption() const { return parts_->membership->settings().r
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);
 }
+Task<Result<dht::Commit>> Node::commit_records(dht::Batch batch) {
+  return parts_->files->service().names().tree().records().commit(std::move(batch), kLookupTimeout);
+}
 Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::string after) {
   constexpr std::size_t kPage = 1000;
   Namespace& names = parts_->files->service().names();

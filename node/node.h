@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "dht/records.h"
 #include "net/credentials.h"
 #include "net/messages/problem.h"
 #include "node/options.h"
@@ -73,6 +74,8 @@ class Node {
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.
   Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
+  // For records that belong to the caller, and not to files.
+  Task<Result<dht::Commit>> commit_records(dht::Batch batch);
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
   Task<Result<net::EncodedChunk>> encode_chunk(const std::string& key, net::EncodeChunkRequest request, Buffer stored,
                                                Duration timeout);

@@ -162,13 +162,14 @@ if(NOT VORTEX_SANITIZE STREQUAL "thread")
   file(GLOB smoke_tests CONFIGURE_DEPENDS RELATIVE ${here}/smoke smoke/*_test.py)
   list(TRANSFORM smoke_tests REPLACE "\\.py$" "")
   if(VORTEX_SANITIZE)
-    # One measures the allocator, and the other preloads a library: the sanitizer replaces the first and refuses the second.
-    list(REMOVE_ITEM smoke_tests memory_test kill_points_test)
+    # One measures the allocator, and the others preload a library: the sanitizer replaces the first and refuses the second.
+    list(REMOVE_ITEM smoke_tests memory_test kill_points_test webhdfs_retry_test)
     list(REMOVE_ITEM smoke_tests guides_test)  # runs several clusters at once
     list(REMOVE_ITEM smoke_tests system_calls_test compare_test)  # measure the release programs
   else()
     add_library(end_at_point MODULE kill/end_at_point.cc)
     set(kill_points_test_arguments $<TARGET_FILE:end_at_point>)
+    set(webhdfs_retry_test_arguments $<TARGET_FILE:end_at_point>)
   endif()
   foreach(name ${smoke_tests})
     vortex_test(cluster smoke_${name} ${python} ${here}/smoke/${name}.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${${name}_arguments})

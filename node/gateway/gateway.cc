@@ -131,6 +131,8 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   background.spawn(lifecycle.run(problems_of("lifecycle")));
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
+  service.keep_retry_cache(
+      [this](dht::Batch batch) { return ask_node<dht::Commit>([=, this] { return node_.commit_records(batch); }); });
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
   if (options_.pages)
     background.spawn(service.add_pages(options_.pages(accounts()), env, keys).watch(problems_of("console")));

@@ -22,6 +22,7 @@ class HttpService {
     return *pages_;
   }
   void serve_metrics_from(std::function<std::string()> text) { metrics_text_ = std::move(text); }
+  void keep_retry_cache(webhdfs::CommitRecords commit) { webhdfs_.keep_retry_cache(std::move(commit)); }
   void stop_pages() {
     if (pages_) pages_->stop();
   }

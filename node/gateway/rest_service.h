@@ -18,6 +18,7 @@ class RestService {
   Task<bool> may_read_everything(HttpConnection& http);
   // Like PUT, for a caller that was authenticated in another way.
   Task<Reply> store_body(HttpConnection& http, node::ClientParts& client, net::AccessKey key, std::string path);
+  VersionedTree tree_of(node::ClientParts& client) const { return VersionedTree(client, versioning_); }
 
  private:
   Task<Reply> answer(HttpConnection& http);

@@ -82,7 +82,10 @@ runSteps({
     for (const name of ['monday', 'tuesday']) await submit(page, button('Take…'), {Name: name}, 'Take snapshot');
     await submit(page, button('Delete the snapshot tuesday'), {}, 'Delete');
     assert.deepEqual(names('/home/ada/.snapshots'), ['monday']);
-    await change(page, 'Policy', {Schedule: '1h:24'});
+    vortex('policy', 'set', '/home/ada', 'class=hdd', '--force');
+    await page.reload();
+    await change(page, 'Policy', {Schedule: '1h:24', 'Disk class': 'any'});
+    assert.equal(vortex('policy', 'get', '/home/ada').class, 'any');
     assert.equal(vortex('policy', 'get', '/home/ada').snapshots, '1h:24');
   },
 
@@ -114,7 +117,9 @@ runSteps({
     await submit(page, button('Delete'), {}, 'Delete');
     await upload(page, 'plan +ü.txt', 'first');
     await button('plan +ü.txt').waitFor();
-    assert.deepEqual(names('/home/ada'), ['plan +ü.txt']);
+    assert.deepEqual([...(await s3(page, 'GET', '/home', 'prefix=ada/')).matchAll(/<Key>(.*?)</g)].map(found => found[1]),
+      ['ada/plan +ü.txt']);
+    await button('Delete old').waitFor({state: 'hidden'});
   },
 
   async 'a replaced version is viewed, downloaded and restored, and so is a deleted object'(page) {
@@ -133,8 +138,12 @@ runSteps({
     await s3(page, 'DELETE', path);
     await button('Close the details').click();
     await button('Deleted objects…').click();
-    await submit(page, inDialog('Restore this version'), {}, 'Restore');
+    const restorer = hasText => page.getByRole('dialog').getByRole('listitem').filter({hasText}).getByRole('button').last();
+    await submit(page, restorer(name), {}, 'Restore');
     assert.equal(content(path), 'first');
+    await button('Deleted objects…').click();
+    await submit(page, restorer('old/deep/e'), {}, 'Restore');
+    assert.equal(content('/home/ada/old/deep/e'), 'e'.repeat(1024));
   },
 
   async 'she changes her password, and stays signed in'(page) {

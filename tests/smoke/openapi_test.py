@@ -94,6 +94,9 @@ def files(api):
     api.call(204, "patch", path, {"offset": 1}, b"N")
     expect(api.call(200, "get", path).body == b"oNetwo\0\0" + large, "writes in place")
     latest = {"If-Match": api.call(204, "patch", path, {"size": 4}).headers["ETag"]}
+    api.call(412, "patch", path, {"move-to": "/d/below"})
+    api.call(201, "patch", "/d/below", {"copy-to": "/d/other"})
+    api.call(204, "patch", "/d/other", {"move-to": "/d/below"}, headers={"Overwrite": "T"})
     api.call(201, "patch", path, {"copy-to": "/d/f"})
     api.call(412, "patch", path, {"move-to": "/d/f"}, headers={"Overwrite": "F"})
     api.call(204, "patch", path, {"move-to": "/d/f"}, headers=latest)
@@ -117,6 +120,18 @@ def changes(api):
         return ("created", "/d/new") in [(each["kind"], each["path"]) for each in pages[-1]["changes"]]
 
     until("a new file is not among the changes", is_reported)
+
+
+def unreadable_file(cluster, api):
+    os.mkdir(cluster.file("tier"))
+    cluster.run("tier", "add", "nas", cluster.file("tier"))
+    cluster.run("mkdir", "/cold")
+    cluster.run("policy", "set", "/cold", "class=nas")
+    api.call(201, "put", "/cold/f", body=os.urandom(100_000))
+    cluster.run("policy", "apply", "/cold", "--wait")
+    os.rename(cluster.file("tier"), cluster.file("unmounted"))
+    until("the file can still be read", lambda: api.call(None, "get", "/cold/f").status == 503)
+    os.rename(cluster.file("unmounted"), cluster.file("tier"))
 
 
 def is_missing(response):
@@ -165,6 +180,7 @@ def main(programs):
         api = Api(cluster.json("dev", "status")["nodes"][0]["http"], cluster.json("key", "create", "rwa:/")["key"])
         files(api)
         changes(api)
+        unreadable_file(cluster, api)
         served_operations_are_described(api)
         described_operations_exist(api)
     subprocess.run(VALIDATOR, input=json.dumps(api.to_validate), text=True, check=True)

@@ -175,7 +175,28 @@ def races(nodes, path):
         results = list(pool.map(lambda fs: fs.exception("CREATE", path, b"-"), nodes))
         expect(results.count(None) == 1, f"one client creates the file: {results}")
         list(pool.map(lambda fs, letter: fs("APPEND", path, letter), nodes, (b"a", b"b", b"c")))
-    expect(bytes(sorted(nodes[0]("OPEN", path))) == b"-abc", "each append counts once")
+        results = list(pool.map(lambda fs: fs("RENAME", path, destination=path + "-taken"), nodes))
+        expect(results.count(True) == 1, f"one client renames the file: {results}")
+    expect(bytes(sorted(nodes[0]("OPEN", path + "-taken"))) == b"-abc", "each append counts once")
+
+
+def stores_during_renames(fs, key):
+    s3, stored = S3(fs.address, key["s3_access_key_id"], key["s3_secret_access_key"]), set()
+
+    def rename():
+        for _ in range(25):
+            fs("CREATE", "/kept/source", b"moved", overwrite="true")
+            expect(fs.exception("RENAME", "/kept/source", destination="/kept/target", renameoptions="OVERWRITE") in (None, "Retriable"), "a rename")
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        renames = pool.submit(rename)
+        while not renames.done() and len(stored) < 200:
+            answer = s3.ask("PUT", "/kept/target", body=os.urandom(8))
+            if answer.status == 200:
+                stored.add(answer.headers["etag"])
+        renames.result()
+    lost = stored - set(s3.ask("GET", "/kept", {"versions": "", "prefix": "target"}).texts("ETag"))
+    expect(not lost, f"renames have destroyed {len(lost)} of {len(stored)} versions")
 
 
 def versions(cluster, fs, key):
@@ -185,6 +206,11 @@ def versions(cluster, fs, key):
         found, text, _ = plain(method, "/kept/v/" + name, body, Authorization="Bearer " + key["key"], **headers)
         expect(found == status, f"{method} {name}: {found} {text}")
 
+    def command(method, line):
+        status, text, _ = plain(method, "/_/api/" + line.replace("@", "/kept/v/"), None, Authorization="Bearer " + key["key"])
+        expect(status == 200, f"{line}: {status} {text}")
+        return json.loads(text)
+
     def expect_history(name, wanted):
         """From the earliest version on; - is a delete marker."""
         ids = s3.ask("GET", "/kept", {"versions": "", "prefix": "v/" + name}).texts("VersionId")
@@ -193,6 +219,12 @@ def versions(cluster, fs, key):
         expect(found == wanted, f"the versions of {name}: {found}")
 
     ask(201, "MKCOL", "")
+    for name in ("one", "two"):
+        fs("CREATE", "/kept/v/page/" + name, name.encode())
+    command("POST", "mv?arg=@page/one&arg=@page/two")
+    expect(command("POST", "rm?arg=@page&recursive")["removed"] == 1 and command("GET", "list?path=@")["entries"] == [], "commands")
+    expect_history("page/two", "two one -")
+    command("POST", "mkdir?arg=@page")
     cluster.run("store", "-", "/kept/v/a", stdin=b"command")
     ask(412, "PUT", "a", b"wrong", **{"If-Match": '"other"'})
     ask(204, "PUT", "a", b"rest", **{"If-Match": s3.ask("HEAD", "/kept/v/a").headers["etag"]})
@@ -212,6 +244,9 @@ def versions(cluster, fs, key):
     ask(204, "COPY", "d/f", Destination="/kept/v/b")
     s3.ask("PUT", "/kept/v/e/f", body=b"replaced")
     ask(204, "COPY", "d/", Destination="/kept/v/e")
+    ask(204, "DELETE", "d/")
+    s3.ask("PUT", "/kept/v/implied/f")
+    expect(fs("RENAME", "/kept/v/implied", destination="/kept/v/d"), "an implied directory gets the name of a deleted one")
     s3.ask("PUT", "/kept/v/x//y", body=b"escaped")
     ask(204, "DELETE", "")
     ask(404, "PROPFIND", "", Depth="0")
@@ -250,6 +285,7 @@ def main(programs):
             renames_and_deletions(fs, top + "/names")
             races(nodes, top + "/raced")
         versions(cluster, fs, writer)
+        stores_during_renames(fs, writer)
         killed_node(cluster, *nodes[:2])
 
 

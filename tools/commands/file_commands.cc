@@ -2,6 +2,9 @@
 #include <nlohmann/json.hpp>
 
 #include "node/client/remote/copy_tree.h"
+#include "node/gateway/objects/versioned_tree.h"
+#include "node/model/access/bucket_paths.h"
+#include "node/model/schema/path.h"
 #include "tools/cli/output.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
@@ -16,10 +19,25 @@ namespace {
 using remote::Attempt;
 using remote::Remote;
 
+// Whether the command keeps versions at this path, which it then normalizes. A bucket itself goes with its versions.
+Task<Result<bool>> keeps_versions(Remote& at, std::string& path) {
+  const auto parsed = node::Path::parse(path);
+  if (!at.versions || !parsed.ok() || parsed->root() || node::is_bucket_path(parsed->to_string())) co_return false;
+  path = parsed->to_string() + (parsed->directory ? "/" : "");
+  CO_ASSIGN_OR_RETURN(const gateway::Versioning state, co_await at.versions->versioning(path));
+  co_return state != gateway::Versioning::off;
+}
+
+Task<Status> mkdir_one(Remote& to, std::string path, bool parents) {
+  CO_ASSIGN_OR_RETURN(const bool versioned, co_await keeps_versions(to, path));
+  if (versioned) co_return co_await to.versions->make_directory(path, parents, 0755);
+  CO_RETURN_IF_ERROR(co_await to.names.make_directory(path, parents, remote::new_attributes(to.env, 0755), to.timeout));
+  co_return Status();
+}
+
 Task<Status> mkdir(Remote& to, const cli::Invocation& invocation, cli::Output&) {
   for (const std::string& path : invocation.arguments) {
-    node::Attributes attributes = remote::new_attributes(to.env, 0755);
-    auto made = co_await to.names.make_directory(path, invocation.has("--parents"), attributes, to.timeout);
+    const Status made = co_await mkdir_one(to, path, invocation.has("--parents"));
     if (!made.ok()) co_return to.failed(Attempt::create_directory, path, made.error());
   }
   co_return Status();
@@ -36,6 +54,14 @@ Task<Status> rmdir(Remote& to, const cli::Invocation& invocation, cli::Output&) 
 
 // Returns the number of removed entries.
 Task<Result<std::uint64_t>> rm_one(Remote& to, std::string path, bool recursive) {
+  CO_ASSIGN_OR_RETURN(const bool versioned, co_await keeps_versions(to, path));
+  if (versioned) {
+    const std::uint64_t before = to.versions->objects_deleted();
+    Status removed = co_await to.versions->remove(path, node::Precondition());
+    if (recursive && removed.is(Code::is_directory)) removed = co_await to.versions->remove_directory(path, true);
+    if (!removed.ok()) co_return removed.error();
+    co_return to.versions->objects_deleted() - before;
+  }
   if (recursive) co_return co_await to.names.remove_tree(path, to.timeout);
   CO_RETURN_IF_ERROR(co_await to.names.remove(path, node::RemoveWhat::file, to.timeout));
   co_return std::uint64_t(1);
@@ -76,6 +102,14 @@ Task<bool> is_link_to(Remote& at, std::string source, std::string target) {
   co_return reached.ok() && reached->id == file->id;
 }
 
+Task<Status> mv_one(Remote& at, std::string from, std::string to, bool no_replace) {
+  CO_ASSIGN_OR_RETURN(const bool at_source, co_await keeps_versions(at, from));
+  CO_ASSIGN_OR_RETURN(const bool at_target, co_await keeps_versions(at, to));
+  if (!at_source && !at_target) co_return co_await at.names.rename(from, to, no_replace, at.timeout);
+  const node::RenameMode mode = no_replace ? node::RenameMode::no_replace : node::RenameMode::replace;
+  co_return co_await at.versions->rename(from, to, mode, node::Precondition());
+}
+
 Task<Status> mv(Remote& to, const cli::Invocation& invocation, cli::Output&) {
   const std::size_t sources = invocation.arguments.size() - 1;
   CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
@@ -84,7 +118,7 @@ Task<Status> mv(Remote& to, const cli::Invocation& invocation, cli::Output&) {
     std::string path = target.for_source(source);
     const bool same = co_await is_link_to(to, source, path);
     Status moved = Error(Code::invalid_argument, "they are the same file");
-    if (!same) moved = co_await to.names.rename(source, path, invocation.has("--no-clobber"), to.timeout);
+    if (!same) moved = co_await mv_one(to, source, path, invocation.has("--no-clobber"));
     if (!moved.ok()) co_return co_await explain_pair(to, Attempt::rename, source, path, moved.error());
   }
   co_return Status();

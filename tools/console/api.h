@@ -8,6 +8,7 @@
 #include "node/client/remote/client_parts.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
+#include "node/gateway/objects/versioned_tree.h"
 #include "tools/console/authenticator.h"
 
 namespace vnetfs::console {
@@ -23,6 +24,7 @@ struct ApiRequest {
   const gateway::HttpRequest& head;
   const Viewer& viewer;
   node::ClientParts& client;  // with the rights of the viewer's key
+  gateway::VersionedTree& tree;
 };
 
 // The parameter `expires`, such as "12h", from one second to a week.

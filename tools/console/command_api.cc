@@ -177,6 +177,7 @@ Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& requ
   std::ostringstream text;
   cli::Output out(true, text, text);
   remote::Remote remote(request.client, kApiTimeout);
+  remote.versions = &request.tree;
   const Duration limit = command.effect == Effect::files ? kFileCommandTime : kCommandTime;
   const Status done = co_await with_timeout(env_, limit, run_command(command, remote, *invocation, out));
   out.finish(done);

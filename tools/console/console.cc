@@ -129,7 +129,8 @@ class Console final : public gateway::NodePages {
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
     const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
     if (!client.ok()) co_return error_reply(client.error());
-    ApiRequest request{http, http.request(), *viewer, (*client)->parts};
+    gateway::VersionedTree tree = rest_.tree_of((*client)->parts);
+    ApiRequest request{http, http.request(), *viewer, (*client)->parts, tree};
     if (route == "GET list") co_return co_await list_files(request);
     if (route == "GET changes") co_return co_await list_changes(request);
     if (route == "GET search") co_return co_await search_files(request);

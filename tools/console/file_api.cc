@@ -90,12 +90,19 @@ std::string presign(const ApiRequest& request, gateway::HttpRequest s3, std::int
 
 Task<Reply> list_files(ApiRequest& request) {
   const std::string path = request.parameter("path");
-  auto page = co_await request.client.names.list(path, request.parameter("after"), kListed, kApiTimeout);
-  if (!page.ok()) co_return file_error(request, Attempt::list, path, page.error());
+  node::DirectoryCursor cursor(request.client.names, path, kApiTimeout, request.parameter("after"));
   nlohmann::json entries = nlohmann::json::array();
-  for (const auto& entry : page->entries)
-    entries.push_back(node::file_json(remote::below(path, entry.name), entry.inode));
-  co_return entries_reply(std::move(entries), page->more);
+  while (entries.empty() && cursor.more()) {
+    const auto page = co_await cursor.next(kListed);
+    if (!page.ok()) co_return file_error(request, Attempt::list, path, page.error());
+    for (const auto& entry : *page) {
+      const std::string below = remote::below(path, entry.name);
+      const auto deleted = co_await request.tree.is_deleted(below, entry.inode);
+      if (!deleted.ok()) co_return file_error(request, Attempt::list, path, deleted.error());
+      if (!*deleted) entries.push_back(node::file_json(below, entry.inode));
+    }
+  }
+  co_return entries_reply(std::move(entries), cursor.more());
 }
 
 Task<Reply> list_changes(ApiRequest& request) {

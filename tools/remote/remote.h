@@ -10,6 +10,10 @@
 #include "tools/cli/connection.h"
 #include "tools/remote/failure.h"
 
+namespace vnetfs::gateway {
+class VersionedTree;
+}
+
 namespace vnetfs::remote {
 
 struct Remote {
@@ -37,7 +41,8 @@ struct Remote {
   node::RemoteNamespace& names = parts.names;
   const Duration timeout;  // for one request
   const net::Transport transport;
-  std::optional<Failure> explained;  // the first one; its hint is printed if the command ends with it
+  gateway::VersionedTree* versions = nullptr;  // of a command that was sent over HTTP
+  std::optional<Failure> explained;            // the first one; its hint is printed if the command ends with it
 
  private:
   Remote(std::unique_ptr<node::ClientParts> own, net::Transport used);

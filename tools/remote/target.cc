@@ -1,5 +1,6 @@
 #include "tools/remote/target.h"
 
+#include "node/gateway/objects/versioned_tree.h"
 #include "node/model/schema/path.h"
 #include "tools/remote/file_text.h"
 
@@ -10,7 +11,8 @@ std::string Target::for_source(const std::string& source) const {
 }
 
 Task<Result<Target>> find_target(Remote& at, std::string path, std::size_t sources) {
-  auto found = co_await at.names.stat(path, true, at.timeout);
+  auto lookup = at.versions ? at.versions->stat(path, true) : at.names.stat(path, true, at.timeout);
+  auto found = co_await std::move(lookup);
   // A key may permit writing without reading. Then the path is used as it was given.
   const bool hidden = found.is(Code::permission_denied);
   if (!found.ok() && !hidden && !found.is(Code::not_found)) co_return at.failed(Attempt::read, path, found.error());

@@ -55,6 +55,7 @@ inline constexpr S3Error kPreconditionFailed{"PreconditionFailed", 412, "A condi
 inline constexpr S3Error kQuotaExceeded{"QuotaExceeded", 507, "The request would exceed a quota"};
 inline constexpr S3Error kRequestTimeTooSkewed{"RequestTimeTooSkewed", 403, "The clocks differ too much"};
 inline constexpr S3Error kSignatureDoesNotMatch{"SignatureDoesNotMatch", 403, "The signature does not match"};
+inline constexpr S3Error kServiceUnavailable{"ServiceUnavailable", 503, "The object cannot be read now"};
 inline constexpr S3Error kSlowDown{"SlowDown", 503, "The cluster is busy; try again"};
 inline constexpr S3Error kStorageFull{"StorageFull", 507, "The cluster has no space left"};
 inline constexpr S3Error kUnverifiableChecksum{

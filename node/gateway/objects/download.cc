@@ -68,21 +68,29 @@ struct Compressor {
   ByteVector output;
 };
 
-// Writes the body of a response whose header has been sent, as it is or compressed with gzip.
+// Writes a response, as it is or compressed with gzip. The header waits for the first bytes, so that a file that
+// cannot be read gets an error.
 class BodyWriter final : public node::ByteSink {
  public:
-  BodyWriter(HttpConnection& http, bool gzip)
-      : http_(http), compressor_(gzip ? std::make_unique<Compressor>() : nullptr) {}
+  BodyWriter(HttpConnection& http, HttpResponse head, std::optional<std::uint64_t> length, bool gzip)
+      : http_(http),
+        head_(std::move(head)),
+        length_(length),
+        compressor_(gzip ? std::make_unique<Compressor>() : nullptr) {}
 
   Task<Status> write(std::uint64_t, Buffer bytes) override { co_return co_await add(bytes.view()); }
   Task<Status> hole(std::uint64_t offset, std::uint64_t length) override;
   Task<Status> add(ByteView bytes);
   Task<Status> finish();
+  Task<Status> begin() { return http_.begin_response(*std::exchange(head_, std::nullopt), length_); }
+  bool has_begun() const { return !head_; }
 
  private:
   Task<Status> compress(ByteView bytes, bool last);
 
   HttpConnection& http_;
+  std::optional<HttpResponse> head_;
+  const std::optional<std::uint64_t> length_;
   std::unique_ptr<Compressor> compressor_;  // null without compression
 };
 
@@ -104,6 +112,7 @@ Task<Status> BodyWriter::compress(ByteView bytes, bool last) {
 }
 
 Task<Status> BodyWriter::add(ByteView bytes) {
+  if (head_) CO_RETURN_IF_ERROR(co_await begin());
   if (!compressor_) co_return co_await http_.write(bytes);
   while (!bytes.empty()) {
     const ByteView part = bytes.first(std::min(bytes.size(), kConvertedAtOnce));
@@ -124,6 +133,7 @@ Task<Status> BodyWriter::hole(std::uint64_t, std::uint64_t length) {
 }
 
 Task<Status> BodyWriter::finish() {
+  if (head_) CO_RETURN_IF_ERROR(co_await begin());
   if (compressor_) CO_RETURN_IF_ERROR(co_await compress(ByteView(), true));
   co_return co_await http_.end_body();
 }
@@ -287,10 +297,12 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
     response_header(response, "etag")->value.insert(0, "W/");
     response.add("Content-Encoding", "gzip");
   }
-  Status sent = co_await http.begin_response(std::move(response), length);
-  if (!sent.ok() || !whole_answer) co_return already_sent();
-  BodyWriter body(http, compression.has_value());
-  sent = co_await send_body(body, client, file, plan, options.cipher);
+  BodyWriter body(http, std::move(response), length, compression.has_value());
+  auto sending = whole_answer ? send_body(body, client, file, plan, options.cipher) : body.begin();
+  const Status sent = co_await std::move(sending);
+  // Not with its own code: a missing chunk must not look like a missing file.
+  if (!body.has_begun() && !sent.is(Code::cancelled))
+    co_return refuse(s3::kServiceUnavailable, "cannot read the file: " + std::string(sent.error().message()));
   // The client notices that bytes are missing.
   if (!sent.ok()) http.close();
   co_return already_sent();

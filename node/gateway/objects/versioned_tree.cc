@@ -6,6 +6,7 @@
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/model/access/bucket_paths.h"
+#include "node/model/protocol/kill_points.h"
 #include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
@@ -37,10 +38,11 @@ bool has_lost_race(const Result<node::Inode>& changed, const node::Precondition&
 }
 
 Task<Status> rename_if(node::ClientParts& client, std::string from, std::string to, node::RenameMode mode,
-                       node::Precondition only_if) {
+                       node::Precondition only_if, std::optional<std::uint64_t> replaced_version = std::nullopt) {
   node::Change change = client.names.change(client.timeout);
   change.only_if = std::move(only_if);
-  return client.files.apply_for_status(std::move(from), node::op::Rename{std::move(to), mode}, std::move(change));
+  node::op::Rename rename{.to = std::move(to), .mode = mode, .replaced_version = replaced_version};
+  return client.files.apply_for_status(std::move(from), std::move(rename), std::move(change));
 }
 
 }  // namespace
@@ -199,21 +201,26 @@ Task<Status> VersionedTree::make_directory(std::string path, bool parents, std::
   co_return Status();
 }
 
-// The versions in a deleted directory must keep their paths, so no other directory can replace it.
 Task<Status> VersionedTree::move_entries(std::string from, std::string to) {
   if (to.starts_with(from + "/")) co_return Error(Code::invalid_argument, "cannot move a directory into itself");
-  CO_RETURN_IF_ERROR(co_await make_directory(to, false, 0755));
+  CO_RETURN_IF_ERROR(co_await make_directory(to, true, 0755));
   node::DirectoryCursor cursor(client_.names, from, client_.timeout);
   while (cursor.more()) {
     CO_ASSIGN_OR_RETURN(const auto page, co_await cursor.next(kRecursionPage));
     for (const node::ListedInode& entry : page) {
       if (entry.name == kVersionsDirectory) continue;
-      const Status moved = co_await rename(from + "/" + entry.name, to + "/" + entry.name, node::RenameMode::no_replace,
-                                           node::Precondition());
+      const std::string source = from + "/" + entry.name, target = to + "/" + entry.name;
+      Status moved = co_await rename(source, target, node::RenameMode::no_replace, node::Precondition());
+      if (moved.is(Code::exists) && entry.inode.type == node::FileType::directory)
+        moved = co_await move_entries(source, target);
       if (!moved.ok() && !moved.is(Code::not_found)) co_return moved;
+      node::kill_point(client_.env, node::kill_points::kGatewayEntryMoved);
     }
   }
-  co_return co_await remove_directory(from, from.find("/" + std::string(kTemporaryCopyPrefix)) != from.npos);
+  const Status removed =
+      co_await remove_directory(from, from.find("/" + std::string(kTemporaryCopyPrefix)) != from.npos);
+  // An implied directory goes with its last entry.
+  co_return removed.is(Code::not_found) ? Status() : removed;
 }
 
 // `stale` after a conflict.
@@ -224,12 +231,13 @@ Task<Status> VersionedTree::try_rename(std::string from, std::string to, node::R
   const bool of_directory = source.type == node::FileType::directory;
   if (target.ok()) {
     CO_ASSIGN_OR_RETURN(const bool deleted, co_await is_deleted(to, *target));
-    if (deleted && of_directory) co_return co_await move_entries(from, to);
+    if (deleted && of_directory) co_return co_await move_entries(without_final_slash(from), to);
     if (deleted) co_return Error(Code::in_use, to + " is a deleted directory that still has versions");
     if (mode == node::RenameMode::no_replace) co_return Code::exists;
   }
   if (of_directory || (target.ok() && (target->id == source.id || target->type == node::FileType::directory)))
     co_return co_await rename_if(client_, from, to, mode, only_if);
+  CO_RETURN_IF_ERROR(node::check(only_if, source));
   Kept left, replaced;
   left.unchanged = only_if;
   if (source.type == node::FileType::regular) {
@@ -240,9 +248,9 @@ Task<Status> VersionedTree::try_rename(std::string from, std::string to, node::R
     CO_ASSIGN_OR_RETURN(replaced, co_await keep(to, node::Precondition(), false));
   }
   const node::RenameMode needed = replaced.unchanged.absent ? node::RenameMode::no_replace : mode;
-  const Status renamed = co_await rename_if(client_, from, to, needed, left.unchanged);
+  const Status renamed = co_await rename_if(client_, from, to, needed, left.unchanged, replaced.unchanged.version);
   if (renamed.is(Code::exists) && needed != mode) co_return Code::stale;
-  if (renamed.is(Code::precondition_failed) && left.next && !only_if.any()) co_return Code::stale;
+  if (renamed.is(Code::precondition_failed) && (left.next || replaced.next)) co_return Code::stale;
   if (!renamed.ok()) co_return renamed;
   co_await conclude(from, left, nullptr);
   const auto arrived = co_await client_.names.stat(to, false, client_.timeout);
@@ -275,6 +283,7 @@ Task<Status> VersionedTree::remove(std::string path, node::Precondition only_if)
   CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of_file(path));
   ObjectVersions versions(client_, paths);
   CO_RETURN_IF_ERROR(co_await versions.remove_current(state, conditions));
+  ++objects_deleted_;
   co_return Status();
 }
 

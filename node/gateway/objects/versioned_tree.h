@@ -23,7 +23,9 @@ class VersionedTree {
   node::ClientParts& client() const { return client_; }
   Task<Result<Versioning>> versioning(std::string path);
 
-  // A *deleted* directory exists only because noncurrent versions are below it. These two hide both.
+  // A *deleted* directory exists only because noncurrent versions are below it.
+  Task<Result<bool>> is_deleted(std::string path, const node::Inode& inode);
+  // These two hide such directories, and the versions.
   Task<Result<node::Inode>> stat(std::string path, bool follow);
   Task<Result<std::vector<node::ListedInode>>> next_page(node::DirectoryCursor& cursor, std::string directory);
 
@@ -36,8 +38,12 @@ class VersionedTree {
   Task<Status> make_directory(std::string path, bool parents, std::uint32_t mode);
   // `only_if`: concerns `from`.
   Task<Status> rename(std::string from, std::string to, node::RenameMode mode, node::Precondition only_if);
+  // How a directory gets the name of a deleted one, whose versions must keep their paths. Can be resumed.
+  Task<Status> move_entries(std::string from, std::string to);
   Task<Status> remove(std::string path, node::Precondition only_if);
   Task<Status> remove_directory(std::string path, bool recursive);
+  // By these two, in buckets with versions.
+  std::uint64_t objects_deleted() const { return objects_deleted_; }
 
  private:
   struct Kept {
@@ -49,13 +55,12 @@ class VersionedTree {
   Task<Result<Kept>> keep(std::string path, node::Precondition only_if, bool appends);
   // After the change: gives `file` its label, or adds a delete marker if it is null.
   Task<void> conclude(std::string path, Kept kept, const node::Inode* file);
-  Task<Result<bool>> is_deleted(std::string path, const node::Inode& inode);
   Task<Result<bool>> holds_only_versions(std::string directory);
   Task<Status> try_rename(std::string from, std::string to, node::RenameMode mode, node::Precondition only_if);
-  Task<Status> move_entries(std::string from, std::string to);
 
   node::ClientParts& client_;
   const FindBucketVersioning find_;
+  std::uint64_t objects_deleted_ = 0;
 };
 
 }  // namespace vnetfs::gateway

@@ -375,6 +375,15 @@ Task<Reply> move_or_copy(const HttpRequest& request, VersionedTree& tree, DavGua
   auto target_file = co_await client.names.stat(destination, false, client.timeout);
   const bool same = moves && target_file.ok() && target_file->id == original->id;
   if (same) co_return text_reply(403, "both paths name the same file");
+  // A script that names a directory usually means to move something into it, as mv does.
+  if (request.method == "PATCH" && request.header("overwrite").empty()) {
+    const auto present = co_await tree.stat(destination, true);
+    if (!present.ok() && code_info(present.error().code()).retry_may_help)
+      co_return explain(present.error(), s3::kNoParent);
+    if (present.ok() && is_collection(*present))
+      co_return text_reply(
+          412, destination + " is a directory: name the new path in it, or send 'Overwrite: T' to replace it");
+  }
   const bool overwrite = request.header("overwrite") != "F", deep = request.header("depth") != "0";
   CO_RETURN_IF_REFUSED(co_await check_tree(guard, destination));
   if (moves) CO_RETURN_IF_REFUSED(co_await check_tree(guard, source));

@@ -1,11 +1,14 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/hash.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_body.h"
+#include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
 #include "node/gateway/webhdfs/operations.h"
 #include "node/http/uri.h"
+#include "node/model/protocol/kill_points.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway::webhdfs {
@@ -44,6 +47,29 @@ Task<Status> prepare_creation(Call& call, bool overwrite) {
   if (call.parameters.createparent.value_or(true))
     made = co_await call.tree.make_directory(parent_of(call.path), true, 0755);
   co_return made.is(Code::permission_denied) ? Status() : made;
+}
+
+// Begins the ETag of a file of this size that ends with these sources, so that a repeated request adds nothing.
+std::string mark_of_join(const std::vector<node::SourceRange>& ranges, std::uint64_t size) {
+  Sha256 digest;
+  digest.update(as_bytes(std::to_string(size)));
+  for (std::size_t i = 1; i < ranges.size(); ++i)
+    digest.update(as_bytes("," + std::to_string(ranges[i].version) + ranges[i].path));
+  return digest.finish().hex().substr(0, 16);
+}
+
+Task<Status> join_files(Call& call, const std::vector<node::SourceRange>& ranges) {
+  std::uint64_t size = 0;
+  for (const node::SourceRange& range : ranges) size += range.length;
+  // Like that of an upload in parts, the ETag is no MD5.
+  const ContentLabels labels{.etag =
+                                 mark_of_join(ranges, size) + call.client.env.random().id().hex().substr(0, 16) + "-1"};
+  ObjectWriter writer(call.client, call.limits.uploads, [&labels] { return labels; });
+  writer.use_tree(call.tree);
+  node::StoreOptions options = object_options(call.client, 0);
+  options.change.only_if.version = ranges.front().version;
+  CO_RETURN_IF_ERROR(co_await writer.join(call.path, ranges, std::move(options)));
+  co_return Status();
 }
 
 }  // namespace
@@ -113,6 +139,7 @@ Answer concat(Call& call) {
   std::vector<std::string_view> paths = split_at(sources, ',');
   paths.insert(paths.begin(), call.path);
   std::vector<node::SourceRange> ranges;
+  std::string etag;  // of the target
   for (const std::string_view text : paths) {
     CO_ASSIGN_OR_RETURN(const std::string path, normalized(text));
     if (parent_of(path) != parent_of(call.path) || std::ranges::count(ranges, path, &node::SourceRange::path) > 0)
@@ -120,18 +147,12 @@ Answer concat(Call& call) {
     CO_RETURN_IF_ERROR(call.require(node::Permission::write, path));
     CO_ASSIGN_OR_RETURN(const node::Inode file, co_await call.tree.stat(path, false));
     CO_RETURN_IF_ERROR(check_regular(file));
+    if (ranges.empty()) etag = etag_of(file);
     ranges.push_back({path, file.version, 0, file.size});
   }
-  // Like that of an upload in parts, the ETag is no MD5.
-  const ContentLabels labels{.etag = call.client.env.random().id().hex().substr(0, 32) + "-1"};
-  ObjectWriter writer(call.client, call.limits.uploads, [&labels] { return labels; });
-  writer.use_tree(call.tree);
-  node::StoreOptions options = object_options(call.client, 0);
-  options.change.only_if.version = ranges.front().version;
-  const auto joined = co_await writer.join(call.path, ranges, std::move(options));
-  // From here on, no error may make the client repeat the request.
-  if (joined.is(Code::outcome_unknown)) co_return Error(Code::failed, std::string(joined.error().message()));
-  if (!joined.ok()) co_return joined.error();
+  if (!etag.starts_with(mark_of_join(ranges, ranges.front().length)))
+    CO_RETURN_IF_ERROR(co_await join_files(call, ranges));
+  node::kill_point(call.client.env, node::kill_points::kGatewayJoined);
   for (std::size_t i = 1; i < ranges.size(); ++i) {
     node::Precondition unchanged;
     unchanged.version = ranges[i].version;

@@ -9,6 +9,7 @@
 #include "node/gateway/objects/versioned_tree.h"
 #include "node/gateway/s3/bucket_cache.h"
 #include "node/gateway/webhdfs/parameters.h"
+#include "node/gateway/webhdfs/retry_cache.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway::webhdfs {
@@ -25,6 +26,7 @@ struct Call {
   VersionedTree& tree;
   TransferLimits& limits;
   BucketCache& buckets;
+  RetryCacheEntry& retries;
   const std::string path;
   const Parameters& parameters;
 

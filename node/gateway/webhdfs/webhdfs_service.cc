@@ -198,7 +198,7 @@ Task<Result<Authenticated>> Service::authenticate(HttpConnection& http, std::str
   co_return caller;
 }
 
-Task<Result<Reply>> Service::answer(HttpConnection& http, std::string path) {
+Task<Result<Reply>> Service::answer(HttpConnection& http, std::string path, RetryCacheEntry& retries) {
   const HttpRequest& request = http.request();
   CO_ASSIGN_OR_RETURN(const Parameters parameters, Parameters::parse(request.query));
   CO_ASSIGN_OR_RETURN(const Authenticated caller, co_await authenticate(http, parameters.text("delegation")));
@@ -213,7 +213,7 @@ Task<Result<Reply>> Service::answer(HttpConnection& http, std::string path) {
   CO_ASSIGN_OR_RETURN(path, normalized(path));
   CO_ASSIGN_OR_RETURN(const auto client, co_await admit_request(keys_, http, caller));
   VersionedTree tree(client->parts, std::bind_front(&BucketCache::versioning, &buckets_));
-  Call call{http, caller, *rights, client->parts, tree, limits_, buckets_, path, parameters};
+  Call call{http, caller, *rights, client->parts, tree, limits_, buckets_, retries, path, parameters};
   if (request.method != "GET") CO_RETURN_IF_ERROR(call.require(node::Permission::create, path));
   auto reply = co_await route->run(call);
   // For a reader, there is nothing below a file.
@@ -227,13 +227,16 @@ Task<void> Service::serve(HttpConnection& http) {
   http.add_response_headers(std::move(always));
   std::string path = http.request().path.substr(kPathPrefix.size());
   if (path.empty()) path.push_back('/');
-  auto reply = co_await answer(http, path);
+  RetryCacheEntry retries(http.env(), commit_);
+  auto reply = co_await answer(http, path, retries);
   // The client notices that the end of the response is missing.
   if (!reply.ok() && http.status() != 0) co_return http.close();
   if (!reply.ok()) reply = exception_reply(reply.error(), path);
   if (reply->sent) co_return;
+  const bool will_be_repeated = reply->head.status == 503;
   const Status sent = co_await http.respond(std::move(reply->head), std::move(reply->body));
-  if (!sent.ok()) http.close();
+  if (!sent.ok()) co_return http.close();
+  if (!will_be_repeated) co_await retries.end();
 }
 
 }  // namespace vnetfs::gateway::webhdfs

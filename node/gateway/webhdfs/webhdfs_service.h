@@ -5,6 +5,7 @@
 #include "node/gateway/http/reply.h"
 #include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/s3/bucket_cache.h"
+#include "node/gateway/webhdfs/retry_cache.h"
 
 namespace vnetfs::gateway::webhdfs {
 
@@ -17,15 +18,17 @@ class Service {
   Service(KeyClients& keys, TransferLimits& limits, BucketCache& buckets)
       : keys_(keys), limits_(limits), buckets_(buckets) {}
   Task<void> serve(HttpConnection& http);
+  void keep_retry_cache(CommitRecords commit) { commit_ = std::move(commit); }
 
  private:
-  Task<Result<Reply>> answer(HttpConnection& http, std::string path);
+  Task<Result<Reply>> answer(HttpConnection& http, std::string path, RetryCacheEntry& retries);
   // `delegation`: the token of the request; may be empty.
   Task<Result<Authenticated>> authenticate(HttpConnection& http, std::string delegation);
 
   KeyClients& keys_;
   TransferLimits& limits_;
   BucketCache& buckets_;
+  CommitRecords commit_;
 };
 
 }  // namespace vnetfs::gateway::webhdfs

@@ -76,7 +76,8 @@ struct Rename {
   std::string to;
   RenameMode mode = RenameMode::replace;
   std::optional<Attributes> whiteout;  // the old name becomes the character device 0:0, as overlayfs needs it
-  VORTEX_FIELDS(to, mode, kExtensions, whiteout)
+  std::optional<std::uint64_t> replaced_version;  // a file that is replaced must have it
+  VORTEX_FIELDS(to, mode, kExtensions, whiteout, replaced_version)
 };
 // For a directory in `.snapshots`, deletes that snapshot.
 struct Remove {

@@ -48,6 +48,12 @@ inline constexpr std::array kAll = {
     kCopiesAdded,  kCommitting,   kCommitted,      kConfirming,     kFileOpened,      kChunkRead,    kClientBegins,
     kClientStaged, kClientSynced, kClientRecorded, kClientUploaded, kClientCommitted, kClientOpened, kClientRead};
 
+// In gateways, before the response.
+inline constexpr std::string_view kGatewayRenamed = "gateway: renamed";
+inline constexpr std::string_view kGatewayDeleted = "gateway: deleted";
+inline constexpr std::string_view kGatewayJoined = "gateway: files joined";
+inline constexpr std::string_view kGatewayEntryMoved = "gateway: one entry moved";
+
 // On the leader that converts a chunk, or repairs its shards.
 inline constexpr std::string_view kConversionBegins = "conversion: about to encode";
 inline constexpr std::string_view kConversionStaged = "conversion: shards staged";

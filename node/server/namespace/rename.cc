@@ -195,9 +195,10 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
     co_return co_await plan_move(tx, plan, to, from.location, source, options);
   }
   if (to.exists()) {
-    const Precondition none;
+    Precondition only_if;
+    only_if.version = options.replaced_version;
     const Tree::Trash not_kept;
-    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, none, not_kept));
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, only_if, not_kept));
     if (FileEvent* noted = is_directory(to) ? note_event(tx, plan, target, "remove") : nullptr) noted->of(to.entry);
   } else {
     plan.name_free(to.location);

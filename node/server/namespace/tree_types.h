@@ -42,6 +42,7 @@ struct RenameOptions {
   std::string other_name;              // no file may have it (Precondition::other_name); empty: no such condition
   bool keeps_version = true;           // kVersionAttribute stays
   std::optional<Attributes> whiteout;  // as in op::Rename
+  std::optional<std::uint64_t> replaced_version;
   MoverRights mover;
   RenameOptions() {}
 };

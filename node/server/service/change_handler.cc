@@ -110,6 +110,7 @@ Task<Status> ChangeExecutor::operator()(op::Rename& rename) {
   RenameOptions how;
   how.no_replace = rename.mode == RenameMode::no_replace;
   how.exchange = rename.mode == RenameMode::exchange;
+  how.replaced_version = rename.replaced_version;
   how.whiteout = std::move(rename.whiteout);
   if (how.whiteout) caller_.own(*how.whiteout);
   return names_.rename(caller_, path_, rename.to, how, options_);

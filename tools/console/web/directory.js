@@ -43,6 +43,8 @@ const changePolicy = (policy, changed) => dialog({
       <label>Compression${select('compression', COMPRESSIONS, setting(policy, 'compression'))}</label>
     </div>
     <label>Erasure code, such as 4+2, or none<input name="code" value=${policy.code} required></label>
+    ${field('Disk class or tier for new data, or any', 'class', policy.class)}
+    ${field('Classes for older data, such as 30d:hdd,180d:cold, or none', 'after', policy.after)}
     <label>Keep deleted files in the trash for
       ${select('trash', [['', `${trashTime(policy)} (unchanged)`], ...TRASH_TIMES], '')}</label>
     ${may('a') ? field('Schedule of snapshots, such as 1h:24,1d:7, or none', 'snapshots', policy.snapshots) : nothing}
@@ -51,7 +53,7 @@ const changePolicy = (policy, changed) => dialog({
     // What is not changed stays inherited.
     const audit = data.has('audit');
     data.set('audit', !maySetAudit(policy) || audit === Boolean(policy.audit) ? '' : audit ? 'on' : 'off');
-    if (data.get('snapshots') === policy.snapshots) data.delete('snapshots');
+    for (const name of ['snapshots', 'class', 'after']) if (data.get(name) === policy[name]) data.delete(name);
     const settings = [...data].filter(([, value]) => value).map(pair => pair.join('='));
     const now = await post('policy/set', {arg: [policy.path, ...settings]});
     await changed();
@@ -88,6 +90,7 @@ const policyPart = ({path, policy}) => part('Policy', policy.value && may('w', p
     ['Copies', now.replicas], ['Durable before success', now.min_replicas],
     ['Compression', setting(now, 'compression')],
     ['Chunk size', setting(now, 'chunk')], ['Erasure code', now.code], ['Kept in the trash for', trashTime(now)],
+    ['Disk class or tier', now.class], ['For older data', now.after],
     ['Schedule of snapshots', now.snapshots], ['Changes in the ledger', now.audit ? 'yes' : 'no']])));
 
 function snapshotPart(directory) {

@@ -4,6 +4,7 @@ import {deleteWithUndo, finishDeletions, isDeleted} from './deletion.js';
 import {directoryView, inspectDirectory} from './directory.js';
 import {fileView, inspect, kindOf} from './inspector.js';
 import {html, nothing} from './lib/lit-html.js';
+import {keepsVersions} from './s3.js';
 import {focusOn, may, parseRule, state, update} from './state.js';
 import {address, below, counted, date, lastName, namesOf, parent, period, size} from './text.js';
 import {droppedFiles, enqueue, whenStored} from './uploads.js';
@@ -112,7 +113,8 @@ async function downloadAll(files) {
   }
 }
 
-function afterDeletion(policy) {
+function afterDeletion(policy, versioned) {
+  if (versioned) return 'Its files stay as earlier versions, under “Deleted objects”, and still take space.';
   if (!policy) return 'It may not be possible to restore it.';
   if (!policy.trash_s) return 'The trash is turned off here, so it cannot be restored.';
   return `It can be restored from the trash for ${period(policy.trash_s)}, unless space is scarce or a subdirectory ` +
@@ -128,8 +130,9 @@ async function remove(entries) {
   const directory = entries.find(entry => entry.type === 'directory');
   if (!directory) return run();
   const policy = await get('policy/get', {arg: directory.path}).catch(() => null);
+  const versioned = await keepsVersions(parent(directory.path)).catch(() => false);
   dialog({title: `Delete ${namesOf(entries)}?`, action: 'Delete', danger: true, submit: run,
-    body: () => html`<p>A directory is deleted with everything in it. ${afterDeletion(policy)}</p>`});
+    body: () => html`<p>A directory is deleted with everything in it. ${afterDeletion(policy, versioned)}</p>`});
 }
 
 const store = (into, files) =>

@@ -6,7 +6,7 @@ import {may, state} from './state.js';
 import {capital, counted, shortId} from './text.js';
 import {icon, snippet} from './widgets.js';
 
-const FINDINGS_SHOWN = 2;
+const FINDINGS_SHOWN = 2, HEADLINE_MAX = 100;
 
 // "Machine beta is", "2 machines are" or "3 nodes are".
 function those(holds) {
@@ -45,11 +45,14 @@ export function health() {
     return say(level, 'Degraded',
       `${down}, ${status.chunks_underreplicated ? `and ${under}` : 'but no copy is missing'}.`);
   }
-  if (gravest !== 'note') return say(gravest, 'Needs attention', `${capital(findings[0].message)}.`);
+  if (gravest !== 'note') {
+    const {message} = findings[0], brief = message.length > HEADLINE_MAX ? message.split(': ')[0] : message;
+    return say(gravest, 'Needs attention', `${capital(brief)}.`);
+  }
   if (status.rebalance?.left && !status.rebalance.paused)
     return say('busy', 'Rebalancing', 'The cluster is moving chunks to their new owners.');
   if (status.chunks_converting && !status.chunks_underreplicated)
-    return say('busy', 'Converting', 'The cluster is converting chunks between copies and shards.');
+    return say('busy', 'Converting', 'The cluster is converting chunks between copies, shards and tiers.');
   if (problem && (status.repair || status.nodes_alive < nodes.length))
     return say('busy', 'Recovering', `${capital(problem)}.`);
   const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;

@@ -19,6 +19,7 @@ export const kindOf = ({path, type}) =>
 async function beginning(entry, link) {
   if (!entry.size) return '';
   const response = await fetch(link, {headers: {Range: `bytes=0-${TEXT_BYTES - 1}`}});
+  if (response.status === 503) throw new Error('the content cannot be read now');
   const text = response.ok ? await response.text() : '\0';
   return text.includes('\0') ? null : text;
 }
@@ -111,5 +112,6 @@ export function fileView(selection, close, changed) {
         ? html`<button @click=${() => share(entry)}>${icon('link')}Share…</button>` : nothing}
     </div>
     ${versionsView(versions, version, show, changed)}
-    ${problem ? html`<p class="problem">${problem}</p>` : placement(selection)}`;
+    ${problem ? html`<p class="problem">${problem}</p>` : nothing}
+    ${problem && !selection.where ? nothing : placement(selection)}`;
 }

@@ -173,7 +173,7 @@ function encryption(nodes) {
 
 const nodeRow = (node, whole) => row(node, {
   open: node.id === state.node,
-  about: [node.address, node.class, encryption([node])].filter(Boolean).join(' · '),
+  about: [node.address, node.class, node.read_only && 'read-only', encryption([node])].filter(Boolean).join(' · '),
   gauge: hasTotals(node) ? meter(fill(node)) : nothing, content: () => details(node, whole),
 });
 

@@ -82,11 +82,12 @@ const conversionRow = work => html`<li><div><strong>Conversion</strong>
     ${work.paused ? 'paused' : work.waits || pace(work)}</span>${meter(progress(work), 'busy')}</div></li>`;
 
 function mirrorRow({name, source, target, state: phase, lag_s: lag, failure, incoming}) {
-  const action = phase === 'paused' ? 'resume' : 'pause';
+  const action = phase === 'paused' ? 'resume' : 'pause', steerable = !incoming && phase !== 'promoted';
   const behind = lag === null ? 'the first copy is not complete' : `${duration(Math.ceil(lag))} behind`;
+  const facts = phase === 'promoted' ? [phase] : [phase, behind, failure];
   return html`<li><div><strong>Mirror ${name}</strong>
-      <span class="muted">${source} → ${target} · ${phase} · ${behind}${failure ? ` · ${failure}` : ''}</span></div>
-    ${may('a') && !incoming ? html`<button class="small" aria-label="${capital(action)} mirror ${name}"
+      <span class="muted">${source} → ${target} · ${facts.filter(Boolean).join(' · ')}</span></div>
+    ${may('a') && steerable ? html`<button class="small" aria-label="${capital(action)} mirror ${name}"
       @click=${() => post(`mirror/${action}`, {arg: name}).catch(complain)}>${capital(action)}</button>` : nothing}
   </li>`;
 }

@@ -2,14 +2,14 @@
 import {html, nothing} from './lib/lit-html.js';
 import {objectAt, presign, s3, textOf} from './s3.js';
 import {inSnapshot, may} from './state.js';
-import {below, date, lastName, size} from './text.js';
+import {below, date, lastName, parent, size} from './text.js';
 import {complain, dialog, download, iconButton, toast} from './widgets.js';
 
 const VERSIONS_SHOWN = 100;
 
 // By key, and the latest first.
-async function list(bucket, prefix, max) {
-  const query = {versions: '', prefix, delimiter: '/', 'max-keys': max, 'encoding-type': 'url'};
+async function list(bucket, prefix, max, more = {}) {
+  const query = {versions: '', prefix, 'max-keys': max, 'encoding-type': 'url', ...more};
   const {xml} = await s3('GET', bucket, query);
   const versions = [...xml.querySelectorAll('Version, DeleteMarker')].map(one => ({
     path: below(bucket, decodeURIComponent(textOf(one, 'Key'))), id: textOf(one, 'VersionId'),
@@ -21,7 +21,8 @@ async function list(bucket, prefix, max) {
 export async function versionsOf(path) {
   const object = objectAt(path);
   if (!object?.key || inSnapshot(path)) return [];
-  return (await list(object.bucket, object.key, VERSIONS_SHOWN)).versions.filter(one => one.path === path);
+  const {versions} = await list(object.bucket, object.key, VERSIONS_SHOWN, {delimiter: '/'});
+  return versions.filter(one => one.path === path);
 }
 
 export const linkTo = ({path, id}, more) => presign('GET', path, {versionId: id, ...more});
@@ -60,13 +61,15 @@ export function versionsView(versions, shown, show, changed) {
     <ul class="items">${versions.map(row)}</ul></section>`;
 }
 
-// These objects are not in the trash.
+// These objects are not in the trash. Those of subdirectories are included, which may have been deleted, too.
 export async function showDeletedObjects(directory, changed) {
-  const {bucket, key} = objectAt(directory), {versions, more} = await list(bucket, key && `${key}/`, 1000);
+  const {bucket, key} = objectAt(directory), prefix = key && `${key}/`;
+  const [own, all] = await Promise.all([list(bucket, prefix, 1000, {delimiter: '/'}), list(bucket, prefix, 1000)]);
+  const versions = [...own.versions, ...all.versions.filter(one => parent(one.path) !== directory)], {more} = all;
   const gone = versions.filter(one => one.latest && one.deleted)
     .flatMap(({path}) => versions.find(one => one.path === path && !one.deleted) ?? []);
   dialog({title: 'Deleted objects with versions', body: () => html`<ul class="items">${gone.map(version => html`
-      <li><span>${lastName(version.path)}</span><small>${size(version.size)}</small>
+      <li><span>${version.path.slice(directory.length + 1)}</span><small>${size(version.size)}</small>
         ${tools(version, changed)}</li>`)}</ul>
     <p class="muted">${more ? 'Only the first 1,000 versions were read.' : gone.length ? '' : 'There are none.'}</p>`});
 }
