@@ -43,10 +43,11 @@ std::string TokenFormat::to_text(ByteView fields) const {
 Result<ByteVector> TokenFormat::parse(std::string_view text) const {
   std::string named(what), begins(name);
   auto bad = [](const std::string& why) { return Error(Code::invalid_argument, why); };
-  if (text.size() > kTextMax) return bad("not a " + named + ": the text is too long");
+  const std::string refusal = (named.starts_with('a') ? "not an " : "not a ") + named;
+  if (text.size() > kTextMax) return bad(refusal + ": the text is too long");
   std::string word = without_spaces(text);
   if (word.empty()) return bad("the " + named + " is empty");
-  if (!word.starts_with(begins)) return bad("not a " + named + ": it must begin with \"" + begins + "\"");
+  if (!word.starts_with(begins)) return bad(refusal + ": it must begin with \"" + begins + "\"");
   std::string prefix = begins + version;
   if (!word.starts_with(prefix)) return bad("the " + named + " was made by an incompatible version");
   auto bytes = from_base32(std::string_view(word).substr(prefix.size()));

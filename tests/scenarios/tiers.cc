@@ -282,13 +282,14 @@ class Story {
   template <class Function, class... Arguments>
   void step(const std::string& what, Function function, Arguments... arguments) {
     if (world_.failure() != FailureKind::none) return;
-    Status last = Code::timed_out;
-    admin_->start(program(repeat_step, &shared_, Step(std::bind_front(function, arguments...)), &last));
-    world_.run_until([&last] { return last.ok() || last.is(Code::internal); }, kStepWithin);
     admin_->kill();
-    if (!last.ok())
-      run_.expect(false, last.is(Code::internal) ? FailureKind::safety : FailureKind::liveness,
-                  what + ": " + last.error().to_string());
+    last_ = Code::timed_out;
+    admin_->start(program(repeat_step, &shared_, Step(std::bind_front(function, arguments...)), &last_));
+    world_.run_until([this] { return last_.ok() || last_.is(Code::internal); }, kStepWithin);
+    admin_->kill();
+    if (!last_.ok())
+      run_.expect(false, last_.is(Code::internal) ? FailureKind::safety : FailureKind::liveness,
+                  what + ": " + last_.error().to_string());
   }
   void move_to(const std::string& wanted) {
     step("policy", set_classes, wanted, "none");
@@ -309,6 +310,7 @@ class Story {
   const std::shared_ptr<ArmedPoint> point_ = std::make_shared<ArmedPoint>();
   Machine *admin_ = nullptr, *reader_ = nullptr;
   Status reads_ = Code::timed_out;
+  Status last_;  // of the latest step, whose program the end of the faults starts again
   KilledAtEnd killed_;
 };
 

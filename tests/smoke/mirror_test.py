@@ -120,6 +120,7 @@ def disaster_and_back(source, target, point):
     expect(s3_of(target).ask("PUT", "/data/object", body=b"four").status == 200, "a new version of a locked object")
     source.run("dev", "start", "1")
     until("the source does not notice the promotion", lambda: state(source)["state"] == "promoted")
+    refused(source, 4, "has ended", "mirror", "resume", "m")
     source.run("mirror", "remove", "m")
     target.run("mirror", "create", "back", "/data", *target_options(source), "--overwrite")
     expect(caught_up(target, "back")["bytes_sent"] < MIB, "the way back sends only the differences")

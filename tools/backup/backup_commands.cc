@@ -133,7 +133,10 @@ Result<std::unique_ptr<Repository>> open_repository(Env& env, const cli::Invocat
   if (const auto file = invocation.text("--passphrase-file")) {
     ASSIGN_OR_RETURN(passphrase, read_passphrase(*file));
   }
-  if (!cli::is_s3_url(directory)) return Repository::open(local_storage(directory), use, passphrase, env.random());
+  // A mistyped URL must not leave the backup on this machine.
+  const bool is_url = directory.starts_with("s3:") || directory.find("://") != std::string::npos;
+  if (!is_url && !invocation.has("--endpoint"))
+    return Repository::open(local_storage(directory), use, passphrase, env.random());
   ASSIGN_OR_RETURN(const s3_client::Location location, cli::s3_location(invocation, directory));
   ASSIGN_OR_RETURN(const Duration timeout, cli::timeout_of(invocation));
   ASSIGN_OR_RETURN(std::unique_ptr<Storage> storage, s3_storage(location, timeout));

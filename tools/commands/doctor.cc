@@ -79,6 +79,7 @@ class Doctor {
     check_total_space();
     check_writable_disks();
     check_chunks();
+    check_tiers();
     check_work();
     compare_views();
     compare_versions();
@@ -313,6 +314,18 @@ class Doctor {
     find(fail ? Severity::critical : Severity::warning,
          std::string("so many disks are read-only that ") + (fail ? "stores fail" : "new files get too few copies"),
          "add disks, or restart the nodes without read-only=yes");
+  }
+
+  void check_tiers() {
+    for (const net::TierCounts& tier : state_.counts.tiers) {
+      auto fails = [&](const net::MaintenanceReport& node) {
+        return std::ranges::count(node.failing_tiers, tier.tier);
+      };
+      if (tier.chunks > 0 && std::ranges::any_of(state_.maintenance, fails))
+        find(Severity::critical,
+             counted(tier.chunks, "chunk is", "chunks are") + " only in tier " + tier.tier + ", which is failing",
+             "repair its store; until then, files with data in it may be unreadable");
+    }
   }
 
   void check_chunks() {

@@ -83,10 +83,14 @@ Task<Status> control_mirror(node::MirrorAction action, remote::Remote& at, const
     request.target = invocation.arguments.back();
     request.overwrite = invocation.has("--overwrite");
   }
+  if (action == node::MirrorAction::resume) {
+    CO_ASSIGN_OR_RETURN(const Mirrors named, co_await list_mirrors(at, request.name));
+    if (std::ranges::count(named, net::MirrorState::promoted, &net::MirrorReport::state) > 0)
+      co_return at.with_hint(Error(Code::precondition_failed, "the mirror has ended, since its target was promoted"),
+                             "use 'vortex mirror remove', and create another one");
+  }
   auto done = co_await at.files.call<net::ControlMirror>(request, false, at.timeout);
-  if (!done.ok())
-    co_return at.with_hint(remote::about("mirror " + remote::printable(request.name), done.error()),
-                           "'vortex mirror status' lists the mirrors of a cluster");
+  if (!done.ok()) co_return remote::about("mirror " + remote::printable(request.name), done.error());
   out.put("name", request.name);
   if (action == node::MirrorAction::create)
     out.text("created the mirror " + request.name + "; 'vortex mirror status' shows its progress\n");

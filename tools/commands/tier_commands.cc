@@ -21,17 +21,34 @@ net::TierCounts counts_of_tier(const remote::ClusterState& state, const std::str
   return found == state.counts.tiers.end() ? net::TierCounts() : *found;
 }
 
+// All nodes keep the certificates. AWS_CA_BUNDLE often names all those of the system, which nodes have themselves.
+Status limit_authorities(s3_client::Location& location, const cli::Invocation& invocation, cli::Output& out) {
+  constexpr std::size_t kBytesMax = 32 * kKiB;
+  if (location.authorities.size() <= kBytesMax) return Status();
+  if (invocation.has("--ca-file"))
+    return Error(Code::too_large,
+                 "--ca-file is larger than " + human_size(kBytesMax) + "; give only the authority of the store");
+  out.warn(
+      "AWS_CA_BUNDLE is too large for a tier: the nodes trust the certificates of their systems, unless you give "
+      "--ca-file");
+  location.authorities.clear();
+  return Status();
+}
+
 Task<Status> tier_add(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   net::AddTierRequest request{invocation.arguments[0], invocation.arguments[1]};
   if (cli::is_s3_url(request.url)) {
-    CO_ASSIGN_OR_RETURN(const s3_client::Location location, cli::s3_location(invocation, request.url));
+    CO_ASSIGN_OR_RETURN(s3_client::Location location, cli::s3_location(invocation, request.url));
+    CO_RETURN_IF_ERROR(limit_authorities(location, invocation, out));
     request.url = location.url();
     request.access = encode(location);
   } else if (!request.url.starts_with('/') && request.url.find("://") == std::string::npos) {
     co_return Error(Code::invalid_argument,
                     "expected s3://BUCKET/PREFIX, or the absolute path of a directory on the nodes");
   }
-  CO_RETURN_IF_ERROR(co_await at.session.ask<net::AddTier>(request, at.timeout));
+  const auto added = co_await at.session.ask<net::AddTier>(request, at.timeout);
+  if (!added.ok() && request.url.starts_with("http")) out.hint("for S3, write s3://BUCKET --endpoint URL");
+  CO_RETURN_IF_ERROR(added);
   out.put("name", request.name);
   out.put("url", request.url);
   out.text("tier " + request.name + " is ready; 'vortex policy set PATH after=30d:" + request.name + "' uses it\n");
@@ -93,7 +110,9 @@ Task<Status> tier_remove(Remote& at, const cli::Invocation& invocation, cli::Out
   RepeatedStep step = [&] { return try_tier_removal(at, request); };
   const Status removed = co_await repeat_until_done(at, std::move(step), out);
   if (removed.is(Code::busy))
-    out.hint("the cluster continues; repeat the command to finish, or 'vortex tier add' to cancel");
+    out.hint(
+        "the cluster continues; repeat the command to finish, or 'vortex tier add' to cancel; --force gives up a lost "
+        "store");
   if (!removed.ok()) co_return removed;
   out.put("name", request.name);
   out.text("removed tier " + request.name + "\n");

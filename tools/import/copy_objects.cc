@@ -60,6 +60,7 @@ class BucketImport {
         }
         CO_RETURN_IF_ERROR(co_await advance());
       }
+      job_.totals.source_is_empty = versions.empty() && greatest.empty();
       if (versions.empty()) break;
       const std::string key = versions.back().key;
       const bool known = present_ && present_->key == key, is_new = !known && key > greatest;

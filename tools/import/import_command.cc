@@ -69,6 +69,7 @@ void show_totals(const Totals& totals, cli::Output& out) {
   if (!settings.empty()) out.text(settings + "\n");
   out.text("copied " + counted(totals.copied, "object", "objects") + ", " + human_size(totals.bytes) + "; " +
            std::to_string(totals.unchanged) + " unchanged, " + std::to_string(totals.removed) + " removed\n");
+  if (totals.source_is_empty) out.warn("the source has no objects; a prefix must name a folder, not an object");
   if (totals.unverified > 0)
     out.warn(counted(totals.unverified, "object", "objects") +
              " could not be checked by the ETag; to compare the bytes, run again with --verify");
@@ -82,6 +83,7 @@ Task<Status> run_import(remote::Remote& at, const cli::Invocation& invocation, c
   remote::Progress progress(at.env.clock(), !out.json());
   Job job{at.parts, *source, progress, options};
   Status done = co_await prepare_bucket(job);
+  if (done.is(Code::invalid_argument)) co_return done;
   if (!done.ok())
     co_return at.with_hint(done.error(),
                            "check the endpoint, the bucket, the AWS_ variables and the rights of both keys");

@@ -29,6 +29,7 @@ struct Totals {
   std::uint64_t copied = 0, unchanged = 0, removed = 0;
   std::uint64_t unverified = 0;  // among the copied ones: their ETags are no digests
   std::uint64_t bytes = 0;
+  bool source_is_empty = false;
   backup::Problems problems, caveats;
   std::vector<std::string> settings;  // that were copied
 

@@ -42,6 +42,7 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
     case Code::permission_denied:
       if (error.message().find("object lock") != std::string_view::npos)
         return "'vortex help retention set' explains object lock";
+      if (error.message().find("target of a mirror") != std::string_view::npos) return "change it at the source";
       return error.message().find("(SSE-C)") == std::string_view::npos ? kUseOtherKey : "";
     case Code::no_space:
       if (node::is_quota_exceeded(error))

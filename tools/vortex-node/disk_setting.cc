@@ -1,5 +1,6 @@
 #include "tools/vortex-node/disk_setting.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <set>
 #include <sstream>
@@ -12,6 +13,8 @@ namespace vnetfs {
 namespace {
 
 Status set_disk_option(DiskSetting& disk, const std::string& name, const std::string& value) {
+  if (name == "class" && std::ranges::any_of(value, [](unsigned char letter) { return std::isupper(letter); }))
+    return Error(Code::bad_config, "the name of a class has no capitals");
   if (name == "name" || name == "class") {
     (name == "name" ? disk.name : disk.disk_class) = value;
     return node::check_name(value, node::kDiskNameMax);

@@ -189,7 +189,10 @@ Task<void> MirrorManager::run_only(std::vector<OutgoingMirror> mirrors) {
     const auto wanted = std::ranges::find(mirrors, worker->first, &OutgoingMirror::name);
     if (wanted != mirrors.end() && wanted->revision == worker->second->current().revision) continue;
     co_await worker->second->stop();
-    if (wanted != mirrors.end() && wanted->paused) wanted->progress = worker->second->current().progress;
+    const OutgoingMirror& ended = worker->second->current();
+    if (wanted != mirrors.end() && wanted->source == ended.source && wanted->target == ended.target &&
+        wanted->settings.key->cluster == ended.settings.key->cluster)
+      wanted->progress = ended.progress;
     workers_.erase(worker);
   }
   for (const OutgoingMirror& mirror : mirrors)

@@ -134,7 +134,9 @@ Task<Result<net::ControlMirrorResponse>> SourceService::answer(Caller caller, ne
     CO_ASSIGN_OR_RETURN(OutgoingMirror created, co_await create(caller, request, timeout));
     mirror = all.insert(all.end(), std::move(created));
   }
-  if (mirror == all.end()) co_return Error(Code::not_found, "this cluster sends no mirror with this name");
+  if (mirror == all.end())
+    co_return Error(Code::not_found,
+                    "this cluster sends no mirror with this name; at a target, use 'vortex mirror promote'");
   if (request.action == MirrorAction::resume) {
     CO_RETURN_IF_ERROR(change_settings(mirror->settings, request.settings));
     if (request.use_own_key) mirror->reader = caller.key;

@@ -90,7 +90,9 @@ void Tiering::publish() {
         .set(health.ok() ? 0 : 1);
     if (health.ok()) continue;
     problems.push_back({"cannot use " + std::string(health.error().message()),
-                        "check the store and the network; repeat 'vortex tier add' to renew the credentials"});
+                        tier.url.starts_with('/')
+                            ? "check that the directory is mounted and writable on all machines"
+                            : "check the store and the network; repeat 'vortex tier add' to renew the credentials"});
   }
   if (scrubbed_.orphans > 0 && !registry_.stores().empty())
     problems.push_back({"a tier has objects that no file needs", "'vortex scrub start' erases them"});

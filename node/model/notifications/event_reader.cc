@@ -1,7 +1,6 @@
 #include "node/model/notifications/event_reader.h"
 
 #include <map>
-#include <set>
 
 #include "node/http/uri.h"
 #include "node/model/access/unfinished_uploads.h"
@@ -79,11 +78,9 @@ EventReader::EventReader(Files files, std::string bucket, std::vector<FeedChange
   std::map<Id, std::string> last_paths;
   for (const FeedChange& change : changes)
     if (moves_directory(change)) last_paths[change.file.id] = change.present_path;
-  std::set<std::string> rescanned;
   for (FeedChange& change : changes) {
     if (moves_directory(change)) change.present_path = last_paths[change.file.id];
-    const bool repeated = change.kind == ChangeKind::rescan && !rescanned.insert(change.path).second;
-    if (change.kind != ChangeKind::attributes && !repeated) pending_.push_back({std::move(change)});
+    if (change.kind != ChangeKind::attributes) pending_.push_back({std::move(change)});
   }
 }
 

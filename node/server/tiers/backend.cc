@@ -16,7 +16,9 @@ class DirectoryBackend final : public Backend {
     CO_ASSIGN_OR_RETURN(const Permit call, co_await calls_.acquire(1));
     const std::string folder = path(name.substr(0, name.find('/')));
     // A missing root is not created: its file system may not be mounted.
-    CO_RETURN_IF_ERROR(co_await disk_.space(root_));
+    const auto space = co_await disk_.space(root_);
+    if (space.is(Code::not_found)) co_return Error(Code::not_found, "the directory " + root_ + " does not exist");
+    CO_RETURN_IF_ERROR(space);
     CO_RETURN_IF_ERROR(co_await disk_.make_directories(folder));
     OpenOptions options;
     options.create = true;
