@@ -204,8 +204,8 @@ Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, Protec
 
 Task<Status> ChunkRecords::mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout) {
   Change mark = [proven = std::move(proven)](std::optional<ChunkRecord>& record) -> Result<bool> {
-    if (!record) return Code::not_found;
-    if (record->checked) return false;
+    // The garbage collector may have removed the record while the holders verified their copies.
+    if (!record || record->checked) return false;
     record->checked = true;
     auto doubtful = [&proven](const Holder& holder) { return std::ranges::find(proven, holder.node) == proven.end(); };
     std::erase_if(record->holders, doubtful);
