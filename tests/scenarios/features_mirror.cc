@@ -48,14 +48,10 @@ Task<Status> with_both_sites(Env& env, node::SessionOptions source, node::Sessio
   co_return status;
 }
 
-Task<void> idle_site_client(Env& env) { (void)(co_await sleep_for(env, std::chrono::hours(24))).ok(); }
-
 bool work_on_sites(Run& run, const ZonedCluster& cluster, const node::SessionOptions& target, SiteWork work) {
   Machine& machine = run.world().add_machine();
   const Status done = run.world().run(machine, with_both_sites,
                                       session_options(cluster.plan(), cluster.keys().at(Key::admin)), target, work);
-  // The end of the faults starts all machines again.
-  machine.start(program(idle_site_client));
   return done.ok() || run.expect(false, FailureKind::safety, "the mirror: " + done.error().to_string());
 }
 

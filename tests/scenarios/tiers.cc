@@ -108,6 +108,12 @@ Task<Status> has_objects(std::size_t count, FullClient&, Shared& shared) {
   co_return shared.store->chunks() == count ? Status() : not_yet(std::to_string(shared.store->chunks()) + " objects");
 }
 
+Task<Status> has_empty_disks(FullClient& client, Shared& shared) {
+  CO_ASSIGN_OR_RETURN(const auto report, co_await client.session.report(net::status::kNodes, kAskTimeout));
+  const auto empty = std::ranges::count(report.nodes, 0u, &net::NodeReport::chunks);
+  co_return std::cmp_equal(empty, shared.plan.nodes) ? Status() : not_yet("a node has a copy");
+}
+
 Task<Status> reports(bool failing, std::uint64_t lost, FullClient& client, Shared&) {
   CO_ASSIGN_OR_RETURN(const auto report, co_await client.session.report(net::status::kMaintenance, kAskTimeout));
   for (const net::MaintenanceReport& node : report.maintenance) lost -= node.counts.lost;
@@ -190,8 +196,8 @@ class Story {
   }
 
   void age() {
-    // The clocks differ by up to two minutes.
-    step("policy", set_classes, "ssd", "3m:hdd,6m:cold");
+    // The clock of a leader may be two minutes before or behind that of the node that has stored the chunk.
+    step("policy", set_classes, "ssd", "3m:hdd,8m:cold");
     for (std::size_t file = 0; file < kFiles; ++file) step("storing", store_file, file);
     for (const char* reached : {"ssd", "hdd", "cold"}) step("aging", are_in, reached);
     for (const std::size_t file : {std::size_t(0), kCompressedFile}) {
@@ -233,6 +239,7 @@ class Story {
     run_.expect(reads_.ok(), FailureKind::safety, reads_.ok() ? "" : "reading: " + reads_.error().to_string());
     cut_power_and_restart(world_, shared_.plan);
     move_to("cold");
+    step("erasing the copies of interrupted moves", has_empty_disks);
     read_all();
   }
 

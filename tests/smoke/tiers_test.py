@@ -212,10 +212,10 @@ def recovery(cluster):
     recover(cluster, survivor)
     cluster.check_files("after the recovery")
     cluster.wait_in("nas", "/file")
-    cluster.run("policy", "apply", "/young")
-    expect(not any(chunk["class"] for chunk in cluster.chunks("/young")), "a chunk whose age is lost is not taken for old")
     cluster.run("rm", "/file")
     until("the objects of a removed file remain", lambda: not cluster.objects())
+    cluster.run("policy", "apply", "/")
+    expect(not any(chunk["class"] for chunk in cluster.chunks("/young")), "a chunk whose age is lost is not taken for old")
 
 
 def main(programs):

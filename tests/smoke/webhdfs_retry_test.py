@@ -69,7 +69,6 @@ def main(programs, library):
         repeated("files joined", "CONCAT", "/lake/table/a", sources="/lake/table/b")
         expect(fs("OPEN", "/lake/table/a") == b"ab" and fs.names("/lake/table") == ["a"], "files are joined once")
         expect(repeated("deleted", "DELETE", "/lake/table", recursive="true") and fs.names("/lake") == [], "a repeated deletion succeeds")
-        fs("DELETE")
         expect(repeated("one entry moved", "RENAME", "/kept/task", destination="/kept/table"), "an interrupted rename succeeds")
         found = [fs.names("/kept" + path) for path in ("", "/table", "/table/deep")]
         expect(found == [["table"], ["deep"], ["a", "b"]], f"and is finished: {found}")
