@@ -22,7 +22,7 @@ struct CannedAcl {
         all_write = true;
       } else if (right.ends_with("/AuthenticatedUsers READ")) {
         users_read = true;
-      } else if (!group.empty() || xml_text(grant, "ID") != owner) {
+      } else if (!group.empty() || (!owner.empty() && xml_text(grant, "ID") != owner)) {  // Garage names no owner
         others = true;
       }
     }
