@@ -19,11 +19,12 @@ constexpr std::size_t kFetchWindow = 16 * kMiB;
 
 class ResponseSink final : public node::ByteSink {
  public:
-  explicit ResponseSink(Call& call) : call_(call) {}
+  explicit ResponseSink(Call& call) : call_(call), begun_(call.env().now()) {}
 
   Task<Status> write(std::uint64_t, Buffer bytes) override {
-    for (std::size_t at = 0; at < bytes.size(); at += kSentAtOnce)
-      CO_RETURN_IF_ERROR(co_await call_.send(serialize(bytes.slice(at, std::min(kSentAtOnce, bytes.size() - at)))));
+    const std::size_t piece = is_fast() ? kMessageDataMax : kSentAtOnce;
+    for (std::size_t at = 0; at < bytes.size(); at += piece)
+      CO_RETURN_IF_ERROR(co_await call_.send(serialize(bytes.slice(at, std::min(piece, bytes.size() - at)))));
     co_return Status();
   }
 
@@ -36,6 +37,11 @@ class ResponseSink final : public node::ByteSink {
   }
 
  private:
+  // The first bytes only fill buffers, and say nothing about the client.
+  bool is_fast() const {
+    return std::cmp_greater(call_.sent() / kFetchWindow, 1 + (call_.env().now() - begun_) / seconds(1));
+  }
+
   // A ReadResponse that refers to the data. The generated code would copy them twice.
   static grpc::ByteBuffer serialize(Buffer data) {
     constexpr int kLengthDelimited = 2;
@@ -48,6 +54,7 @@ class ResponseSink final : public node::ByteSink {
   }
 
   Call& call_;
+  const Instant begun_;
 };
 
 class RequestSource final : public node::ByteSource {

@@ -1,4 +1,5 @@
 // vortex-grpc: the process in which a node serves gRPC.
+#include <absl/synchronization/mutex.h>
 #include <grpc/support/log.h>
 #include <signal.h>
 
@@ -72,6 +73,8 @@ int main(int argc, char** argv) {
   // Any client could fill the log with the libraries' complaints about it.
   if (!std::getenv("GRPC_VERBOSITY")) gpr_set_log_function([](gpr_log_func_args*) {});
   google::protobuf::SetLogHandler(nullptr);
+  // Debian's build of it checks the order of mutexes at each lock.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   vnetfs::RealOptions real;
   real.log_level = vnetfs::LogLevel::error;
   vnetfs::Runner runner(real);

@@ -111,6 +111,30 @@ func (f *File) Read(into []byte) (int, error) {
 	return count, nil
 }
 
+// WriteTo saves io.Copy a copy of the data.
+func (f *File) WriteTo(w io.Writer) (total int64, err error) {
+	if f.closed {
+		return 0, fs.ErrClosed
+	}
+	for ; err == nil; err = f.receive() {
+		if len(f.rest) == 0 {
+			continue
+		}
+		count, err := w.Write(f.rest)
+		f.rest, f.position, total = f.rest[count:], f.position+int64(count), total+int64(count)
+		if err != nil {
+			return total, err
+		}
+		if len(f.rest) > 0 {
+			return total, io.ErrShortWrite
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return total, err
+}
+
 // ReadAt transfers only the range, and may be called concurrently.
 func (f *File) ReadAt(into []byte, offset int64) (int, error) {
 	if offset < 0 {
