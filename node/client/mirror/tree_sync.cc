@@ -16,8 +16,8 @@ namespace vnetfs::node {
 
 namespace {
 
-// A small file takes two round trips, so these are 2,500 a second over a link of 50 ms.
-constexpr std::size_t kSyncedAtOnce = 256, kLinkMutexes = 64;
+// A small file takes two round trips, so these are 5,000 a second over a link of 50 ms.
+constexpr std::size_t kSyncedAtOnce = 512, kLinkMutexes = 64;
 constexpr std::uint32_t kSyncPageEntries = 256;
 // Files of which some names were copied in a pass, and others not yet. Further ones become separate files.
 constexpr std::size_t kLinkedMax = 1024 * 1024;
