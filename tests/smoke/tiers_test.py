@@ -183,6 +183,15 @@ def damage(cluster):
     cluster.wait_in("nas", "/hot/file")
 
 
+def unmounted(cluster):
+    cluster.store("/hot/small", b"inline")
+    os.rename(cluster.file("tier"), cluster.file("away"))
+    cluster.refuses("1 file is unavailable", "verify", "/hot")
+    cluster.refuses("ended with 7", "backup", "create", "/hot", cluster.file("partial"))
+    expect(len(cluster.json("backup", "list", cluster.file("partial"))["backups"]) == 1, "a backup has the other files")
+    os.rename(cluster.file("away"), cluster.file("tier"))
+
+
 def salvage(cluster):
     cluster.wait_replicas_equal()
     cluster.run("dev", "kill", "1")
@@ -229,6 +238,7 @@ def main(programs):
         outage(cluster, second, store)
         moving_back(cluster, store)
         damage(cluster)
+        unmounted(cluster)
         salvage(cluster)
     with TieredCluster(programs, 2, "--replicas", "1", "--min-replicas", "1", partitions=64) as cluster:
         recovery(cluster)

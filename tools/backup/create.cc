@@ -308,7 +308,9 @@ Status TreeSaver::leave_out(const std::string& path, const Error& error) {
   const bool gone = error.is(Code::not_found) || error.is(Code::not_directory) || error.is(Code::is_directory);
   if (gone && !summary_.from_snapshot) return Status();
   const bool unreachable = error.is(Code::unreachable) && ++unreachable_in_row_ < kUnreachableInRowMax;
-  if (!gone && !unreachable && !error.is(Code::damaged) && !error.is(Code::invalid_path))
+  // `io_error` is that of a tier: errors of the backup's own disk were returned above.
+  const bool of_file = error.is(Code::damaged) || error.is(Code::io_error) || error.is(Code::invalid_path);
+  if (!gone && !unreachable && !of_file)
     return from_.failed(remote::Attempt::read, path_below(summary_.path, path), error);
   created_.left_out.add(path_below(summary_.path, path), error);
   return Status();

@@ -75,8 +75,9 @@ Task<Status> VerifyWalk::file(std::string path, std::string address, std::uint64
     ++seen_.checked;
     if (seen_.progress && read.ok()) seen_.progress->file(path, read->size);
     if (gone) seen_.damaged.push_back(path);
-    if (read.is(Code::unreachable)) seen_.unreadable.push_back(path);
-    if (!read.ok() && !gone && !read.is(Code::unreachable)) co_return from_.failed(Attempt::read, path, read.error());
+    const bool unavailable = read.is(Code::unreachable) || read.is(Code::io_error);
+    if (unavailable) seen_.unreadable.push_back(path);
+    if (!read.ok() && !gone && !unavailable) co_return from_.failed(Attempt::read, path, read.error());
     co_return Status();
   }
   seen_.unreadable.push_back(path);

@@ -229,9 +229,9 @@ Task<Status> verify(Remote& from, const cli::Invocation& invocation, cli::Output
   if (!seen.damaged.empty())
     co_return Error(Code::damaged, counted(seen.damaged.size(), "file is", "files are") + " damaged");
   if (!seen.unreadable.empty()) {
-    out.hint("'vortex nodes' shows which nodes are down");
+    out.hint("'vortex doctor' shows which are down");
     co_return Error(Code::unreachable, counted(seen.unreadable.size(), "file is", "files are") +
-                                           " unavailable: the nodes that have the data do not respond");
+                                           " unavailable: the nodes or tiers that have the data do not respond");
   }
   co_return Status();
 }
