@@ -89,7 +89,8 @@ def failures(source, target):
     point = fetched(source, "/data")
     target.run("quota", "set", "/data/empty", "--bytes", "1")
     run_all(source, "store - /data/empty/refused", "store - /data/accepted")
-    until("status does not warn", lambda: any("empty/refused" in text for text in source.json("status")["warnings"]))
+    for site in (source, target):
+        until("status does not warn", lambda: any("empty/refused" in text for text in site.json("status")["warnings"]))
     until("one file stops the mirror", lambda: b"accepted" in target.run("ls", "/data"))
     target.run("quota", "remove", "/data/empty")
     target.run("dev", "kill", "1")
@@ -113,7 +114,8 @@ def objects_and_locks(source, target):
 
 def disaster_and_back(source, target, point):
     source.run("dev", "kill", "1")
-    target.run("mirror", "promote", "m", "--consistent")
+    later = target.json("mirror", "promote", "m", "--consistent")["later_changes"]
+    target.run("stat", f"/data/.snapshots/{later}/accepted")
     expect_same(fetched(target, "/data"), point, "the consistent point")
     refused(target, 6, "legal hold", "rm", "/data/held")
     run_all(target, "store - /data/meanwhile")
@@ -130,21 +132,25 @@ def disaster_and_back(source, target, point):
 
 
 def whole_site(source, target):
-    run_all(source, "mkdir /shop", "store - /shop/secret", "user create alice", "quota set /shop --files 50")
+    run_all(source, "mkdir /shop", "store - /shop/secret", "user create alice", "user create eve", "quota set /shop --files 50")
     source.run("store", "-", "/shop/large", stdin=os.urandom(MIB))
     deny_reading(source, "/shop", "secret")
     target.wait_healthy()
     source.run("mirror", "create", "other", "/shop", "/elsewhere", *target_options(target), "--points", "none")
     expect(caught_up(source, "other")["bytes_sent"] < 2 * MIB, "a chunk crosses the link once for three copies")
+    caught_up(target, "other")
     refused(target, 4, "will not be in force", "mirror", "promote", "other")
     run_all(target, "mirror promote other --force", "user create mallory")
     source.run("mirror", "create", "all", "/", *target_options(target), "--overwrite", "--points", "none")
+    caught_up(source, "all")
+    source.run("user", "remove", "eve")
     caught_up(source, "all")
     refused(target, 4, "user mallory", "mirror", "promote", "all")
     run_all(target, "user remove mallory", "mirror promote all")
     key = ("--key", target.json("key", "create", "r:/shop")["key"])
     target.run(*key, "fetch", "/shop/large", "-")
     refused(target, 6, "denied", *key, "fetch", "/shop/secret", "-")
+    expect(b"eve" not in target.run("user", "list").split(), "a mirror that has caught up has the changes of accounts")
     expect(b"alice" in target.run("user", "list") and b"/shop" in target.run("quota", "list"), "accounts and quotas")
 
 

@@ -94,7 +94,7 @@ Task<Status> control_mirror(node::MirrorAction action, remote::Remote& at, const
   out.put("name", request.name);
   if (action == node::MirrorAction::create)
     out.text("created the mirror " + request.name + "; 'vortex mirror status' shows its progress\n");
-  if (action == node::MirrorAction::remove) out.text("removed; its target stays read-only until it is promoted\n");
+  if (action == node::MirrorAction::remove) out.text("removed; its target is writable only after a promotion\n");
   if (action == node::MirrorAction::pause || action == node::MirrorAction::remove)
     co_return co_await await_stopped(at, request.name);
   co_return Status();
@@ -120,6 +120,7 @@ Task<Status> mirror_status(remote::Remote& at, const cli::Invocation& invocation
   while (true) {
     const Duration waited = at.env.now() - begun;
     CO_ASSIGN_OR_RETURN(const Mirrors all, co_await list_mirrors(at, name));
+    if (all.empty() && invocation.has("--wait")) co_return Error(Code::not_found, "there is no mirror to wait for");
     auto behind = [waited](const net::MirrorReport& each) {
       return std::cmp_greater_equal(each.lag_ms.value_or(UINT64_MAX), waited / milliseconds(1));
     };
@@ -127,7 +128,8 @@ Task<Status> mirror_status(remote::Remote& at, const cli::Invocation& invocation
     if (done || waited >= at.timeout) show_mirrors(all, out);
     if (done) co_return Status();
     if (waited >= at.timeout)
-      co_return at.with_hint(Error(Code::timed_out, "a mirror has not caught up"), "--timeout gives it more time");
+      co_return at.with_hint(Error(Code::timed_out, "a mirror has not caught up"),
+                             "if its state is copying or following, --timeout gives it more time");
     CO_RETURN_IF_ERROR(co_await sleep_for(at.env, kMirrorPolledEvery));
   }
 }

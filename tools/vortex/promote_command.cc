@@ -154,6 +154,10 @@ Task<Status> mirror_promote(remote::Remote& at, const cli::Invocation& invocatio
     out.put("complete_until", node::time_text(reached->complete_at));
     out.text("it has all changes until " + node::time_text(reached->complete_at) + " UTC\n");
   }
+  if (to_point) {
+    out.put("later_changes", node::snapshot_after(*reached));
+    out.text("later changes are kept in its snapshot " + remote::printable(node::snapshot_after(*reached)) + "\n");
+  }
   out.text(
       "next: create access keys and passwords, set lifecycle rules and notifications again, and check 'vortex key "
       "list'\n");

@@ -20,7 +20,7 @@ constexpr Duration kSaveEvery = seconds(5);
 constexpr Duration kRetryFilesAfter = seconds(5), kRetryPointAfter = seconds(60);
 // Repeating what has failed takes at most one part in so many of the time.
 constexpr int kRetryShare = 10;
-constexpr std::size_t kLockedAtOnce = 64;
+constexpr std::size_t kLockedAtOnce = 64, kSavedFailureMax = 1024;
 
 std::string point_name(FileTime at) {
   std::string name = "mirror-" + time_text(at);
@@ -87,8 +87,8 @@ Task<Status> MirrorRun::follow() {
     // While directories are created all the time, each round defers others.
     if (read_all && earlier != 0 &&
         std::ranges::none_of(left_.deferred.all(), std::bind_front(&ChangedPaths::covers, &previous_->pending())))
-      link_.progress.complete_at = earlier;
-    if (read_all && complete) link_.progress.complete_at = at;
+      link_.progress.complete_at = std::min(earlier, policies_.complete_at());
+    if (read_all && complete) link_.progress.complete_at = std::min(at, policies_.complete_at());
     earlier = read_all ? at : 0;
     if (!previous_ || !previous_->empty() || env_.now() - saved_at_ >= kSaveEvery) CO_RETURN_IF_ERROR(co_await save());
     if (previous_ && is_point_due()) CO_RETURN_IF_ERROR(co_await make_point());
@@ -155,6 +155,7 @@ Task<Status> MirrorRun::save() {
   std::vector<std::string>& pending = link_.progress.pending;
   pending.clear();
   std::ranges::set_union(left_.deferred.all(), left_.failed.all(), std::back_inserter(pending));
+  link_.progress.failure = failure().substr(0, kSavedFailureMax);
   saved_at_ = env_.now();
   return link_.control(TargetAction::save, options_.mirror);
 }
@@ -238,6 +239,10 @@ Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string pat
   CO_RETURN_IF_ERROR(co_await link.control(TargetAction::seize, any));
   if (to_point) {
     if (link.progress.points.empty()) co_return Error(Code::precondition_failed, "the mirror has no consistent point");
+    // After a disaster, the later changes exist nowhere else.
+    auto kept = co_await client.names.create_snapshot(link.target, snapshot_after(link.progress), client.timeout);
+    if (!kept.ok() && !kept.is(Code::exists))
+      co_return std::move(kept).error().with_context("cannot keep the later changes in a snapshot");
     const ChangedPaths all{.whole = true};
     SyncResult result;
     TreeSync sync(link, {.source = snapshot_address(link.target, link.progress.points.back()), .is_copy = true}, all,

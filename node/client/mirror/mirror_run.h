@@ -55,6 +55,9 @@ class MirrorRun {
   std::string point_failure_;
 };
 
+// The name of the snapshot that a promotion takes before it goes back to the latest point.
+inline std::string snapshot_after(const MirrorProgress& progress) { return "after-" + progress.points.back(); }
+
 // Makes a target writable, with the object locks of its source. `to_point`: first takes it back to its latest
 // consistent point. Can be repeated after an interruption. Returns how far the mirror had come. `prepare`, if set,
 // runs last before the target becomes writable.

@@ -7,8 +7,10 @@
 namespace vnetfs::node {
 
 namespace {
-constexpr Duration kPoliciesCopiedEvery = seconds(10);
-}
+constexpr Duration kPoliciesCopiedEvery = seconds(1), kPoliciesPauseMax = seconds(10);
+// The pause is so many times as long as the comparison.
+constexpr int kPoliciesPauseFactor = 3;
+}  // namespace
 
 Task<Result<MirroredPolicies>> read_mirrored_policies(ClientParts& at, std::string target) {
   net::ControlTargetRequest request{.action = TargetAction::list_policies, .path = std::move(target)};
@@ -56,6 +58,7 @@ Task<Status> PolicyCopy::store(std::vector<MirroredPolicy> policies) {
 }
 
 Task<Status> PolicyCopy::copy() {
+  const FileTime at = link_.env.clock().wall_now().time_since_epoch().count();
   if (!stored_ || uncertain_) {
     CO_ASSIGN_OR_RETURN(stored_, co_await read_mirrored_policies(link_.to, link_.target));
   }
@@ -68,14 +71,19 @@ Task<Status> PolicyCopy::copy() {
   stored_ = std::move(wanted);
   const Status done = co_await store(std::move(changed));
   uncertain_ = uncertain_ || !done.ok();
+  if (done.ok()) complete_at_ = at;
   co_return done;
 }
 
 Task<void> PolicyCopy::keep_copying() {
+  Duration took(0);
   for (Status done; !done.is(Code::cancelled);) {
     failure_ = done.ok() ? "" : "cannot copy the accounts and policies: " + std::string(done.error().message());
-    done = co_await sleep_for(link_.env, kPoliciesCopiedEvery);
+    done =
+        co_await sleep_for(link_.env, std::clamp(kPoliciesPauseFactor * took, kPoliciesCopiedEvery, kPoliciesPauseMax));
+    const Instant begun = link_.env.now();
     if (done.ok()) done = co_await copy();
+    took = link_.env.now() - begun;
   }
 }
 

@@ -21,6 +21,8 @@ class PolicyCopy {
   Task<void> keep_copying();
   // Empty if the last attempt has succeeded.
   const std::string& failure() const { return failure_; }
+  // The target has all changes of policies before this time.
+  FileTime complete_at() const { return complete_at_; }
 
  private:
   Task<Result<MirroredPolicies>> read_source();
@@ -31,6 +33,7 @@ class PolicyCopy {
   std::optional<MirroredPolicies> stored_;  // none: unknown
   bool uncertain_ = false;                  // a request that was given up may still change them
   std::string failure_;
+  FileTime complete_at_ = 0;
 };
 
 }  // namespace vnetfs::node

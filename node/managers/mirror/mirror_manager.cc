@@ -19,9 +19,9 @@ std::optional<net::Problem> problem_with(const net::MirrorReport& mirror) {
     return net::Problem{subject + " has ended, since its target was promoted",
                         "stop writing to " + mirror.source + ", and run 'vortex mirror remove " + mirror.name + "'"};
   if (!mirror.failure.empty())
-    return net::Problem{
-        subject + " is failing: " + mirror.failure,
-        "it keeps trying; 'vortex mirror resume " + mirror.name + "' can give it other keys or addresses"};
+    return net::Problem{subject + " is failing: " + mirror.failure,
+                        "it keeps trying; 'vortex mirror resume " + mirror.name +
+                            "' at its source can give it other keys or addresses"};
   if (mirror.lag_ms.value_or(0) < std::uint64_t(kMirrorLagMax / milliseconds(1))) return std::nullopt;
   return net::Problem{subject + " is more than " + std::to_string(kMirrorLagMax.count()) + " minutes behind",
                       "'vortex mirror status' at its source shows whether it is paused or limited; if that cluster is "

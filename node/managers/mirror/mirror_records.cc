@@ -9,6 +9,7 @@ namespace {
 net::MirrorReport with_progress(net::MirrorReport report, const MirrorProgress& progress, FileTime now) {
   if (progress.complete_at > 0)
     report.lag_ms = static_cast<std::uint64_t>(Duration(std::abs(now - progress.complete_at)) / milliseconds(1));
+  report.failure = progress.failure;
   report.files_sent = progress.files_sent;
   report.bytes_sent = progress.bytes_sent;
   if (!progress.points.empty()) report.point = progress.points.back();

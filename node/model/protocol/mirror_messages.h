@@ -41,7 +41,9 @@ struct MirrorProgress {
   std::vector<std::string> points;  // the names of the consistent snapshots, the oldest first
   std::string unfinished_point;     // one that may exist, and may be inconsistent
   FileTime point_at = 0;
-  VORTEX_FIELDS(cursor, pending, complete_at, files_sent, bytes_sent, points, unfinished_point, point_at, kExtensions)
+  std::string failure;  // in spite of which the mirror continues
+  VORTEX_FIELDS(cursor, pending, complete_at, files_sent, bytes_sent, points, unfinished_point, point_at, failure,
+                kExtensions)
 };
 
 // What governs the source and is not in its tree. The target keeps it for the promotion.
