@@ -118,7 +118,7 @@ runSteps({
     await upload(page, 'plan +ü.txt', 'first');
     await button('plan +ü.txt').waitFor();
     assert.deepEqual([...(await s3(page, 'GET', '/home', 'prefix=ada/')).matchAll(/<Key>(.*?)</g)].map(found => found[1]),
-      ['ada/plan +ü.txt']);
+      ['ada/', 'ada/plan +ü.txt']);
     await button('Delete old').waitFor({state: 'hidden'});
   },
 
