@@ -77,16 +77,20 @@ def measure_lag(source, seconds, rate):
         return time.monotonic() - began
 
     began, lags = time.monotonic(), []
+    complete_at = began
     with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
         writers = [pool.submit(put, writer) for writer in range(WRITERS)]
         while concurrent.futures.wait(writers, 0.5).not_done:
-            lags.append(state(source)["lag_s"])
+            # A node that has just taken over the mirror does not know its lag yet.
+            if (lag := state(source)["lag_s"]) is not None:
+                complete_at = time.monotonic() - lag
+            lags.append(time.monotonic() - complete_at)
     before, rest = timed(caught_up, source)
     print(f"{seconds * rate / max(each.result() for each in writers):.0f} changes a second: the lag is "
           f"{sorted(lags)[len(lags) // 2]:.1f} s, at most {max(lags):.1f} s; all have arrived {rest:.1f} s after the last")
     source.run("mv", "/data/all", "/data/renamed")
     after, took = timed(caught_up, source)
-    print(f"renaming {before['files_sent']} files takes {took:.1f} s and sends {after['bytes_sent'] - before['bytes_sent']} bytes")
+    print(f"renaming {seconds * rate} files takes {took:.1f} s and sends {after['bytes_sent'] - before['bytes_sent']} bytes")
 
 
 def mirror(programs, seconds, rate=1000):
@@ -105,6 +109,8 @@ def mirror(programs, seconds, rate=1000):
             until("there is no consistent point", lambda: state(source)["point"])
             caught_up(source)
             measure_lag(source, seconds, int(rate))
+            copied = source.run("--connect", far, "--key", data + "/root.key", "du", "/data/renamed")
+            expect(f" {seconds * int(rate)} files".encode() in copied, f"the target has all files: {copied}")
         finally:
             for process in processes:
                 process.kill()
