@@ -39,3 +39,23 @@ function(vortex_unity_groups target units)
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
   endforeach()
 endfunction()
+
+# vortex_separate_edited_sources(): compiles the files in edited_sources.txt, which scripts/build maintains, outside their
+# unity files. Call it after all targets are defined.
+function(vortex_separate_edited_sources)
+  set(list ${CMAKE_BINARY_DIR}/edited_sources.txt)
+  if(NOT EXISTS ${list})
+    file(TOUCH ${list})
+  endif()
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${list})
+  file(STRINGS ${list} sources)
+  list(TRANSFORM sources PREPEND ${CMAKE_SOURCE_DIR}/)
+  # Each directory has its own properties of a source file.
+  set(directories ${CMAKE_SOURCE_DIR})
+  while(sources AND directories)
+    list(POP_FRONT directories directory)
+    set_source_files_properties(${sources} DIRECTORY ${directory} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+    get_directory_property(below DIRECTORY ${directory} SUBDIRECTORIES)
+    list(APPEND directories ${below})
+  endwhile()
+endfunction()
