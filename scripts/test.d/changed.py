@@ -1,4 +1,5 @@
 """changed.py MINUTES: runs the sanitizers and fuzz targets on what has changed, the largest changes first, until the time is up.
+The steps in MINIMUM come first, and run to their end whatever has changed and however long they take.
 
 The change is what differs from $VORTEX_BASE. The default is the point where the branch left origin/main, or, on that branch
 itself, the last commit that is four hours older than the newest. The summary names every step that did not run to its end.
@@ -38,6 +39,9 @@ STEPS = [
     Step("fuzz targets", "fuzz", [], ".", ("net/", "wal/", "chunker/", "dht/partition/", "node/model/schema/", "node/gateway/",
                                            "tools/backup/", "tools/salvage/", "tests/fuzz/")),
 ]
+# The code that parses bytes from networks and disks, and all code with threads. It builds in a few minutes.
+MINIMUM = {"unit tests of base", "unit tests of net", "unit tests of wal", "unit tests of chunker", "threads"}
+HANGS_AFTER_SECONDS = 3600
 # A third of the cases of the longest random tests, which take five times as long under a sanitizer.
 FEWER_CASES = {"VORTEX_STRESS_SEEDS": "60", "VORTEX_RAFT_SEEDS": "1..20", "VORTEX_POWER_CUTS": "210", "VORTEX_TEST_CASES": "200"}
 # An interrupted test would leave its nodes running. So these tests begin only if this much time is left, and may overrun.
@@ -119,14 +123,16 @@ def main(minutes):
     deadline = time.monotonic() + 60 * int(minutes)
     changes = changed_lines(base_commit())
     weights = [(sum(lines for path, lines in changes.items() if path.startswith(step.paths)), step) for step in STEPS]
-    summary = []
-    for lines, step in sorted(weights, key=lambda pair: -pair[0]):
-        if lines > 0:
+    summary, failed = [], False
+    for lines, step in sorted(weights, key=lambda pair: (pair[1].name not in MINIMUM, -pair[0])):
+        required = step.name in MINIMUM
+        if required or lines > 0:
             began = time.monotonic()
-            result = run_step(step, deadline)
+            result = run_step(step, began + HANGS_AFTER_SECONDS if required else deadline)
+            failed = failed or result == "FAILED" or (required and result != "passed")
             summary.append(f"{step.name:<22} {step.preset:<10} {lines:>6} lines changed  {time.monotonic() - began:>5.0f} s  {result}")
-    print("\n".join(summary) or "no C++ file has changed")
-    return any(line.endswith("FAILED") for line in summary)
+    print("\n".join(summary))
+    return failed
 
 
 if __name__ == "__main__":
