@@ -154,6 +154,9 @@ Task<Status> Node::Parts::open_chunks() {
   chunk_options.on_damage = [this](const wal::values::Damage& damage) {
     if (managers) managers->damaged(damage);
   };
+  chunk_options.on_readable = [this](const Id& value) {
+    if (managers) managers->readable(value);
+  };
   Env& chunk_env = device ? device->env() : env;
   CO_ASSIGN_OR_RETURN(chunks, co_await ChunkStore::open(chunk_env, path("chunks"), chunk_options));
   co_return Status();

@@ -133,7 +133,7 @@ ByteVector index_from(Input& in, const Cipher* cipher) {
       segment.end = in.number();
       segment.flags = in.byte() % 4;
       if (in.byte() % 2 == 1) segment.copied_from.push_back(in.byte() % 8);
-      if (in.byte() % 2 == 1) segment.torn.emplace_back().length = in.number();
+      if (in.byte() % 2 == 1) segment.gaps.emplace_back().length = in.number();
       if (in.byte() % 2 == 1) segment.tombstones.emplace_back().first_holder = in.byte() % 8;
       add_block(out, 2, 1, encode(segment), index++, cipher);
       ++end.segments;

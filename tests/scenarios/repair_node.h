@@ -132,7 +132,7 @@ class RepairNode final : private RosterView, public StorageNode {
   Task<void> close(bool orderly) override;
   void add_services() override;
   void damaged(const wal::values::Damage& damage) override {
-    if (managers_ && damage.id) managers_->inventory.lost(*damage.id);
+    if (managers_ && damage.id) managers_->inventory.changed(*damage.id);
   }
   NodeId self() const { return roster_.id(number_); }
 

@@ -40,11 +40,8 @@ nlohmann::json chunk_json(const wal::values::ValueInspection& chunk) {
 }
 
 nlohmann::json damage_json(const wal::values::Damage& damage) {
-  nlohmann::json out = {{"segment", damage.segment},
-                        {"offset", damage.offset},
-                        {"length", damage.length},
-                        {"what", damage.what},
-                        {"kept", damage.kept}};
+  nlohmann::json out = {
+      {"segment", damage.segment}, {"offset", damage.offset}, {"length", damage.length}, {"what", damage.what}};
   if (damage.id) out["chunk"] = damage.id->hex();
   return out;
 }

@@ -134,7 +134,7 @@ void Catalog::apply(const RecordHeader& header, Segment& segment, std::uint64_t 
     case RecordKind::quarantine: {
       // A tombstone that was only copied does not affect newer copies.
       Location was = index_.find(header.id);
-      if (was && of(was).number == header.old_segment &&
+      if (was && touch_number(header.id) <= header.number && of(was).number == header.old_segment &&
           was.offset() == std::uint64_t(header.old_offset) * kRecordAlignment)
         forget(header.id);
       keep_tombstones(segment, header.old_segment, header.length);

@@ -82,7 +82,7 @@ CheckpointSegment describe(const Segment& from) {
                        .flags = static_cast<std::uint8_t>((from.sealed ? CheckpointSegment::kSealed : 0) |
                                                           (from.pinned ? CheckpointSegment::kPinned : 0))};
   to.copied_from.assign(from.copied_from.begin(), from.copied_from.end());
-  to.torn = from.torn;
+  to.gaps = from.gaps;
   for (auto& [holders, records] : from.tombstones) to.tombstones.push_back({holders.first, holders.second, records});
   return to;
 }
@@ -159,7 +159,7 @@ Task<Status> write_checkpoint(File& file, const CheckpointHead& head, const Cata
   std::set<std::uint32_t> described_numbers;
   for (auto& segment : catalog.segments()) {
     CheckpointSegment described = describe(*segment);
-    if (described.tombstones.size() > kListMax || described.torn.size() > kListMax ||
+    if (described.tombstones.size() > kListMax || described.gaps.size() > kListMax ||
         described.copied_from.size() > kListMax)
       co_return Error(Code::too_large, "the lists of a segment are too long for an index checkpoint");
     described_numbers.insert(described.number);

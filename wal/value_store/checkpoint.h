@@ -32,9 +32,9 @@ struct CheckpointSegment {
   std::uint64_t end = 0;
   std::uint8_t flags = 0;
   std::vector<std::uint32_t> copied_from;
-  std::vector<TornRegion> torn;
+  std::vector<Gap> gaps;
   std::vector<CheckpointTombstones> tombstones;
-  VORTEX_FIELDS(number, ordinal, epoch, end, flags, copied_from, torn, tombstones)
+  VORTEX_FIELDS(number, ordinal, epoch, end, flags, copied_from, gaps, tombstones)
 
   static constexpr std::uint8_t kSealed = 1, kPinned = 2;
   bool sealed() const { return (flags & kSealed) != 0; }

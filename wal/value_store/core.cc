@@ -56,6 +56,22 @@ CopyNumber StoreCore::next_number() {
   return CopyNumber(epoch, ++last_sequence);
 }
 
+Task<Result<CopyNumber>> StoreCore::append_touch(Id id) {
+  CHECK(!quarantine.find(id));
+  const Location location = catalog.find(id);
+  const CopyNumber number = next_number();
+  PendingRecord record(env.loop());
+  record.header = RecordHeader{.kind = RecordKind::touch, .number = number.packed(), .id = id};
+  record.header.refer_to(catalog.at(location.ordinal())->number, location.offset());
+  CO_RETURN_IF_ERROR(co_await appender->append(record));
+  co_return number;
+}
+
+void StoreCore::report_readable(const Id& id) {
+  env.log().info(options.name, "readable again", Field("value", stored_id(id, options.cipher)));
+  if (options.on_readable) options.on_readable(id);
+}
+
 void StoreCore::report(const Damage& damage) {
   Metrics& metrics = env.metrics();
   if (damage.torn) {
@@ -67,11 +83,8 @@ void StoreCore::report(const Damage& damage) {
   }
   const Field fields[] = {
       Field("value", damage.id ? stored_id(*damage.id, options.cipher).hex() : std::string("unknown")),
-      Field("segment", damage.segment),
-      Field("offset", damage.offset),
-      Field("length", damage.length),
-      Field("what", damage.what),
-      Field("kept", damage.kept)};
+      Field("segment", damage.segment), Field("offset", damage.offset), Field("length", damage.length),
+      Field("what", damage.what)};
   env.log().write(damage.torn ? LogLevel::warn : LogLevel::error, options.name, damage.torn ? "torn" : "damaged",
                   fields);
   if (options.on_damage) options.on_damage(damage);

@@ -5,7 +5,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "base/env.h"
@@ -15,6 +14,7 @@
 #include "wal/value_store/appender.h"
 #include "wal/value_store/key_locks.h"
 #include "wal/value_store/options.h"
+#include "wal/value_store/quarantine.h"
 #include "wal/value_store/segment_files.h"
 #include "wal/value_store/space.h"
 #include "wal/value_store/syncer.h"
@@ -33,9 +33,12 @@ struct StoreCore {
   // Running reads keep the file open.
   void remove_segment(Segment& segment);
   CopyNumber next_number();
-  CopyNumber last_number() const { return CopyNumber(epoch, last_sequence); }
+  // Gives a value of the index a new copy number. The caller must hold its lock.
+  Task<Result<CopyNumber>> append_touch(Id id);
   // Counts and logs the damage, and calls options.on_damage.
   void report(const Damage& damage);
+  // Logs that the value is intact again, and calls options.on_readable.
+  void report_readable(const Id& id);
 
   bool encrypted() const { return options.cipher != nullptr; }
   // Whether checksumming or encrypting so many bytes takes longer than handing them to the pool.
@@ -69,14 +72,10 @@ struct StoreCore {
   std::uint32_t index_number = 0;      // of the newest index checkpoint, 0: none
   std::vector<std::uint32_t> indexes;  // numbers of existing index checkpoint files
   std::uint64_t quarantine_bytes = 0;  // size of the quarantine directory
-  // Damaged copies that were reported, but whose quarantine record could not be written yet.
-  struct Unrecorded {
-    Location location;
-    bool kept = false;
-  };
-  std::unordered_map<Id, Unrecorded> unrecorded;
-  std::uint64_t foreground = 0;  // running client operations
-  std::uint64_t damage_count = 0, quarantined = 0, reclaimed_segments = 0, checkpoints = 0;
+  Quarantine quarantine{*this};
+  Event maintenance{env.loop()};  // wakes the task that reclaims space and writes index checkpoints
+  std::uint64_t foreground = 0;   // running client operations
+  std::uint64_t damage_count = 0, reclaimed_segments = 0, checkpoints = 0;
   Status broken;
   bool stopping = false;
   Event checkpoint_done;
@@ -104,24 +103,5 @@ std::optional<StoredValue> read_cached_value(StoreCore& core, Segment& segment, 
 Task<Result<StoredValue>> read_value(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location,
                                      std::uint64_t offset, std::uint64_t length);
 Task<Result<RecordHeader>> read_header(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location);
-
-// --- quarantine ---
-
-// Quarantines the damaged copy at `location`: saves its bytes, writes a quarantine record, and removes it from the
-// index. The caller must hold the value's lock and have checked that the index still refers to `location`. If no record
-// can be written, the copy stays in the index, as a restart would find it again.
-Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string what);
-// Reads the copy again, since a read error may be transient, and quarantines it if it is damaged, or unreadable on a
-// disk that works otherwise. Returns whether it was quarantined. Same preconditions.
-Task<Result<bool>> quarantine_if_damaged(StoreCore& core, Id id, Location location);
-// The same without holding the lock. Does nothing if the value was moved or erased meanwhile.
-Task<void> recheck(StoreCore& core, Id id, Location location);
-// Handles a region of a segment without readable records: quarantines the values that the index has there. With `save`,
-// tries to save all of its bytes. Returns whether that succeeded; otherwise the segment is kept.
-Task<bool> quarantine_region(StoreCore& core, std::shared_ptr<Segment> segment, std::uint64_t offset,
-                             std::uint64_t length, bool save);
-// Saves the bytes of a damaged record that is not live. Returns false if that failed, so that the segment must be kept.
-Task<bool> save_damaged_bytes(StoreCore& core, std::shared_ptr<Segment> segment, std::uint64_t offset,
-                              std::uint64_t length);
 
 }  // namespace vnetfs::wal::values

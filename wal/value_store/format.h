@@ -92,15 +92,12 @@ enum class RecordKind : std::uint8_t {
   value = 1,       // a value
   touch = 2,       // a new copy number for an existing value, whose record stays where it is
   tombstone = 3,   // all copies up to `number` are erased
-  quarantine = 4,  // the same, because the copy was damaged and has been quarantined
+  quarantine = 4,  // the same, because a quarantined copy was replaced
 };
-
-// Flag of a quarantine record: the damaged bytes could not be saved elsewhere, so their segment must be kept.
-inline constexpr std::uint16_t kKeepSegment = 1;
 
 struct RecordHeader {
   RecordKind kind = RecordKind::value;
-  std::uint16_t form = 0;    // for a value, defined by the caller; for a quarantine record, kKeepSegment or 0
+  std::uint16_t form = 0;    // for a value, defined by the caller
   std::uint64_t number = 0;  // CopyNumber::packed()
   Id id;
   // For a value, its length. For a tombstone, another segment that may hold the erased record (0: none).

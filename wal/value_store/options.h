@@ -16,11 +16,10 @@ namespace vnetfs::wal::values {
 
 // A damaged record, or a region without a readable record. Damaged data is never returned to readers.
 struct Damage {
-  std::optional<Id> id;  // the value whose copy is lost; nothing if no value is known to be here
+  std::optional<Id> id;  // the value whose copy is affected; nothing if no value is known to be here
   std::uint32_t segment = 0;
   std::uint64_t offset = 0, length = 0;
   std::string what;
-  bool kept = false;  // the damaged bytes were saved to the quarantine directory
   // The data may never have been synced, so it may be an interrupted write rather than damage.
   bool torn = false;
 };
@@ -51,13 +50,13 @@ struct ValueStoreOptions {
   double reclaim_dead_share = 0.4;
   // I/O rate of reclaiming, reads and writes together; 0: unlimited, but clients go first.
   double reclaim_bytes_per_second = 64 * kMiB;
-  // Reclaim space and write index checkpoints automatically.
+  // Reclaim space, write index checkpoints and retry quarantined copies automatically.
   bool background = true;
   // Write an index checkpoint after at least so many new records or bytes. Larger stores use a share of their size
   // instead.
   std::uint64_t checkpoint_records_min = 16 * 1024;
   std::uint64_t checkpoint_bytes_min = 256 * kMiB;
-  // Maximum size of the quarantine directory. Beyond it, damaged bytes stay in their segments.
+  // Maximum size of the quarantine directory. Beyond it, segments with damaged gaps are kept.
   std::uint64_t quarantine_bytes_max = kGiB;
   std::size_t open_files_max = 256;
   // Maximum number of records that opening the store holds in memory, at about 256 bytes each. If more records follow
@@ -69,6 +68,8 @@ struct ValueStoreOptions {
   std::function<bool(const Id&, std::uint16_t form, ByteView value)> matches_id;
   // Called on the loop thread, once for every damage found.
   std::function<void(const Damage&)> on_damage;
+  // Called on the loop thread for a value that was damaged or unreadable, and is intact again.
+  std::function<void(const Id&)> on_readable;
   // Encrypts values and ids, and must outlive the store. A store keeps the key that it was created with, or none.
   const Cipher* cipher = nullptr;
 

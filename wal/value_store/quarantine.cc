@@ -1,35 +1,23 @@
+#include "wal/value_store/quarantine.h"
+
+#include <algorithm>
+
+#include "base/deadline.h"
+#include "base/decrease.h"
 #include "base/log.h"
 #include "wal/value_store/core.h"
-#include "wal/value_store/options.h"
-#include "wal/value_store/scanner.h"
+#include "wal/value_store/gaps.h"
 
 namespace vnetfs::wal::values {
 
 namespace {
-// Maximum size of a file in the quarantine directory.
-constexpr std::uint64_t kQuarantineFileBytes = 8 * kMiB;
 constexpr std::string_view kReadError = "read error";
-
-// Copies the bytes to a file in the quarantine directory. The file name tells where they were.
-Task<Status> save_to_quarantine(StoreCore& core, std::shared_ptr<Segment> segment, std::uint64_t offset,
-                                std::uint64_t length, std::string suffix) {
-  const std::uint64_t bytes = std::min(length, segment->end - offset);
-  if (core.quarantine_bytes + bytes > core.options.quarantine_bytes_max)
-    co_return Error(Code::no_space, "the quarantine directory is full");
-  CO_RETURN_IF_ERROR(co_await core.space.refresh());
-  if (core.space.last().available < bytes + core.options.reserve_bytes / 2)
-    co_return Error(Code::no_space, "not enough disk space for the quarantine");
-  CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, co_await core.files.open(segment));
-  WindowReader reader(*file, segment->end, static_cast<std::size_t>(bytes));
-  CO_ASSIGN_OR_RETURN(ByteView found, co_await reader.at(offset, static_cast<std::size_t>(bytes)));
-  ByteVector raw = to_vector(found.first(std::min(found.size(), static_cast<std::size_t>(bytes))));
-  const std::string folder = core.path("quarantine");
-  CO_RETURN_IF_ERROR(co_await core.env.disk().make_directories(folder));
-  std::string name = segment_name(segment->number) + "-" + std::to_string(offset) + suffix;
-  CO_RETURN_IF_ERROR(co_await replace_file(core.env.disk(), folder + "/" + name, std::move(raw)));
-  core.quarantine_bytes += bytes;
-  co_return Status();
-}
+// Between these bounds, the pause between two rounds of retries is as long as the newest fault has lasted.
+constexpr Duration kRetryPauseMin = seconds(1), kRetryPauseMax = std::chrono::minutes(10);
+// A hard disk needs seconds to give up on a bad sector. So the pause is also this many times as long as the last round.
+constexpr int kRetryPauseFactor = 10;
+// Wrong bytes can pass, too. After this time, reclaiming may move gaps that are readable to files of their own.
+constexpr Duration kWrongBytesRetriedFor = std::chrono::hours(24);
 
 // Reads another file of the store, bypassing the page cache if possible, to tell a bad sector from a failing disk.
 Task<bool> disk_answers(StoreCore& core) {
@@ -44,95 +32,135 @@ Task<bool> disk_answers(StoreCore& core) {
 }
 }  // namespace
 
-Task<Status> quarantine(StoreCore& core, Id id, Location location, std::string what) {
-  auto segment = core.catalog.at(location.ordinal());
-  auto before = core.unrecorded.find(id);
-  const bool reported = before != core.unrecorded.end() && before->second.location.same_record(location);
-  bool kept = reported && before->second.kept;
-  if (!kept) {
-    Status saved = co_await save_to_quarantine(core, segment, location.offset(), core.catalog.record_bytes(location),
-                                               "-" + stored_id(id, core.options.cipher).hex());
-    kept = saved.ok();
-  }
-  // If the bytes could not be saved, their segment is kept.
-  if (!kept) segment->pinned = segment->quarantine_failed = true;
-  PendingRecord note(core.env.loop());
-  // At least the copy's own number, since no newer copy can exist while its lock is held.
-  note.header = RecordHeader{.kind = RecordKind::quarantine, .number = core.last_number().packed(), .id = id};
-  note.header.form = kept ? 0 : kKeepSegment;
-  note.header.refer_to(segment->number, location.offset());
-  auto header = co_await read_header(core, segment, id, location);
-  if (header.ok() && core.catalog.exists(header->old_segment)) note.header.length = header->old_segment;
-  Status noted = co_await core.appender->append(note);
-  if (noted.ok()) {
-    core.unrecorded.erase(id);
-    ++core.quarantined;
-  } else {
-    core.env.log().warn(core.options.name, "cannot write a quarantine record",
-                        Field("value", stored_id(id, core.options.cipher)), Field("error", noted.error()));
-    core.unrecorded[id] = StoreCore::Unrecorded{location, kept};
-  }
-  if (!reported)
-    core.report(
-        Damage{id, segment->number, location.offset(), core.catalog.record_bytes(location), std::move(what), kept});
-  co_return noted;
-}
-
 bool unreadable(const Damage& damage) { return damage.what.starts_with(kReadError); }
 
-Task<Result<bool>> quarantine_if_damaged(StoreCore& core, Id id, Location location) {
-  auto segment = core.catalog.at(location.ordinal());
-  auto again = co_await read_value(core, segment, id, location, 0, kValueBytesMax);
-  if (again.ok()) co_return false;
-  if (again.is(Code::io_error)) {
-    // Only a disk that works otherwise shows that the data itself is unreadable.
-    bool answers = co_await disk_answers(core);
+Quarantine::Quarantine(StoreCore& core)
+    : core_(core), opened_(core.env.now()), last_added_(opened_), added_(core.env.loop()) {}
+
+const QuarantinedCopy* Quarantine::find(const Id& id) const {
+  const auto found = copies_.find(id);
+  return found == copies_.end() ? nullptr : &found->second;
+}
+
+Task<void> Quarantine::add(Id id, std::string reason) {
+  const Location location = core_.catalog.find(id);
+  QuarantinedCopy copy{.segment = core_.catalog.at(location.ordinal()), .location = location};
+  const auto header = co_await read_header(core_, copy.segment, id, location);
+  if (header.ok()) {
+    copy.header = *header;
+    copy.header.number = std::max(header->number, core_.catalog.touch_number(id));
+  } else {
+    copy.header = RecordHeader{.number = core_.next_number().packed(), .id = id, .length = location.length_hint()};
+  }
+  CHECK(core_.catalog.find(id).same_record(location));
+  CHECK(copies_.emplace(id, copy).second);
+  ++copy.segment->quarantined;
+  last_added_ = core_.env.now();
+  added_.notify_all();
+  core_.report(Damage{id, copy.segment->number, location.offset(), core_.catalog.record_bytes(location),
+                      std::move(reason), copy.may_be_torn()});
+}
+
+Task<void> Quarantine::add_wrong_content(Id id) {
+  if (!find(id)) co_await add(id, "content does not match its id");
+  copies_.at(id).wrong_content = true;
+}
+
+void Quarantine::forget(const Id& id) {
+  const auto found = copies_.find(id);
+  if (found == copies_.end()) return;
+  decrease(found->second.segment->quarantined);
+  copies_.erase(found);
+  core_.maintenance.notify_all();
+}
+
+void Quarantine::release(const Id& id) {
+  if (!find(id)) return;
+  forget(id);
+  core_.report_readable(id);
+}
+
+Task<bool> Quarantine::verify(Id id) {
+  const QuarantinedCopy* known = find(id);
+  if (known && known->wrong_content) co_return true;
+  const Location location = core_.catalog.find(id);
+  CHECK(location);
+  const auto segment = core_.catalog.at(location.ordinal());
+  auto read = co_await read_value(core_, segment, id, location, 0, kValueBytesMax);
+  if (read.is(Code::io_error) && !known) {
+    // A disk that fails as a whole says nothing about this copy.
+    const bool answers = co_await disk_answers(core_);
     if (!answers) co_return false;
-    again = co_await read_value(core, segment, id, location, 0, kValueBytesMax);
+    read = co_await read_value(core_, segment, id, location, 0, kValueBytesMax);
   }
-  if (!maybe_damaged(again)) co_return false;
-  std::string what(again.error().message());
-  if (again.is(Code::io_error)) what = std::string(kReadError) + ": " + what;
-  CO_RETURN_IF_ERROR(co_await quarantine(core, id, location, std::move(what)));
-  co_return true;
-}
-
-Task<void> recheck(StoreCore& core, Id id, Location location) {
-  auto lock = co_await core.locks.acquire(id);
-  if (!lock.ok()) co_return;
-  Location now = core.catalog.find(id);
-  if (!now || !now.same_record(location)) co_return;
-  auto damaged = co_await quarantine_if_damaged(core, id, now);
-  (void)damaged;  // a later access will try again
-}
-
-Task<bool> save_damaged_bytes(StoreCore& core, std::shared_ptr<Segment> segment, std::uint64_t offset,
-                              std::uint64_t length) {
-  for (std::uint64_t done = 0; done < length; done += kQuarantineFileBytes) {
-    const std::uint64_t bytes = std::min(kQuarantineFileBytes, length - done);
-    Status saved = co_await save_to_quarantine(core, segment, offset + done, bytes, std::string());
-    if (saved.ok()) continue;
-    segment->pinned = segment->quarantine_failed = true;
-    co_return false;
+  if (read.ok()) {
+    release(id);
+  } else if (maybe_damaged(read) && !known) {
+    std::string reason(read.error().message());
+    if (read.is(Code::io_error)) reason = std::string(kReadError) + ": " + reason;
+    co_await add(id, std::move(reason));
   }
-  co_return true;
+  co_return copies_.contains(id);
 }
 
-Task<bool> quarantine_region(StoreCore& core, std::shared_ptr<Segment> segment, std::uint64_t offset,
-                             std::uint64_t length, bool save) {
-  bool kept = false;
-  if (save) kept = co_await save_damaged_bytes(core, segment, offset, length);
-  if (!kept) segment->pinned = true;
+Task<void> Quarantine::recheck(Id id, Location location) {
+  const auto lock = co_await core_.locks.acquire(id);
+  if (lock.ok() && core_.catalog.find(id).same_record(location)) co_await verify(id);
+}
+
+Task<void> Quarantine::recheck_region(std::shared_ptr<Segment> segment, Gap region) {
   std::vector<std::pair<Id, Location>> inside;
-  core.catalog.index().for_each([&](const ValueIndex::Entry& entry) {
-    Location location = Location::from_bits(entry.location);
-    if (location.ordinal() == segment->ordinal && location.offset() >= offset && location.offset() < offset + length)
+  core_.catalog.index().for_each([&](const ValueIndex::Entry& entry) {
+    const Location location = Location::from_bits(entry.location);
+    if (location.ordinal() == segment->ordinal && region.contains(location.offset()))
       inside.emplace_back(entry.id, location);
   });
-  for (auto& [id, location] : inside) co_await recheck(core, id, location);
-  const std::string what = std::string(kReadError) + ": no readable records";
-  if (inside.empty()) core.report(Damage{std::nullopt, segment->number, offset, length, what, kept});
-  co_return kept;
+  for (auto& [id, location] : inside) co_await recheck(id, location);
+  // Gaps were reported when the store was opened.
+  if (!inside.empty() || segment->has_gap_at(region.offset)) co_return;
+  core_.report(Damage{std::nullopt, segment->number, region.offset, region.length,
+                      std::string(kReadError) + ": no readable records"});
+}
+
+bool Quarantine::has_work() const {
+  return !copies_.empty() || std::ranges::any_of(core_.catalog.segments(), &Segment::retries_gaps);
+}
+
+Task<Status> Quarantine::retry() {
+  for (const auto& segment : core_.catalog.segments()) {
+    if (!segment->retries_gaps) continue;
+    const Status read = co_await read_gaps(core_, segment);
+    if (read.is(Code::cancelled)) co_return read;
+    if (read.ok() && core_.env.now() - opened_ >= kWrongBytesRetriedFor) segment->retries_gaps = false;
+    if (!segment->retries_gaps) core_.maintenance.notify_all();
+  }
+  for (auto next = copies_.begin(); next != copies_.end();) {
+    const Id id = next->first;
+    co_await recheck(id, next->second.location);
+    CO_RETURN_IF_ERROR(co_await sleep_for(core_.env, Duration(0)));
+    next = copies_.upper_bound(id);
+  }
+  co_return Status();
+}
+
+Task<void> Quarantine::keep_retrying() {
+  Env& env = core_.env;
+  Instant ended = env.now();
+  Duration took(0);
+  for (Status status; !status.is(Code::cancelled);) {
+    const Duration pause = std::clamp<Duration>(ended - last_added_, kRetryPauseMin, kRetryPauseMax);
+    const Instant now = env.now(), due = ended + std::max(pause, kRetryPauseFactor * took);
+    if (!has_work()) {
+      status = co_await added_.notified();
+      ended = env.now();
+    } else if (now < due) {
+      status = co_await with_deadline<void>(env, due, added_.notified());
+    } else {
+      status = co_await retry();
+      ended = env.now();
+      took = ended - now;
+    }
+  }
 }
 
 }  // namespace vnetfs::wal::values

@@ -5,6 +5,7 @@
 #include "base/endian.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "wal/value_store/gaps.h"
 
 namespace vnetfs::wal::values {
 
@@ -45,7 +46,7 @@ void Reclaimer::set_rate(double bytes_per_second) { rate_.set_rate(bytes_per_sec
 
 bool Reclaimer::eligible(const Segment& segment) const {
   // While the source of copied records exists, a tombstone must refer to both segments.
-  return segment.sealed && !segment.open_failed && !(segment.pinned && segment.quarantine_failed) &&
+  return segment.sealed && !segment.reclaim_failed && !segment.retries_gaps && segment.quarantined == 0 &&
          segment.durable >= segment.end && segment.copied_from.empty();
 }
 
@@ -117,7 +118,7 @@ Task<Result<ReclaimReport>> Reclaimer::step() {
       co_return std::move(status).error();
     }
     // Tombstones that are still needed have been copied; the others go with the file.
-    if (status.ok() && segment->values == 0 && segment->touches == 0 && !segment->pinned) emptied.push_back(segment);
+    if (status.ok() && segment->values == 0 && segment->touches == 0) emptied.push_back(segment);
   }
   writer_.seal();
   if (emptied.empty()) co_return report;
@@ -151,15 +152,26 @@ Task<Status> Reclaimer::throttle(std::uint64_t bytes) {
   co_return co_await sleep_for(core_.env, kClientPause);
 }
 
-// Copies all live records, and tombstones that are still needed, to other segments.
+// Opens the segment, and rescues what its damaged gaps hold.
+Task<Result<std::shared_ptr<File>>> Reclaimer::prepare(std::shared_ptr<Segment> segment) {
+  if (segment->pinned) {
+    CO_RETURN_IF_ERROR(co_await read_gaps(core_, segment));
+    CO_RETURN_IF_ERROR(co_await save_gaps(core_, segment));
+    segment->pinned = false;
+  }
+  co_return co_await core_.files.open(segment);
+}
+
+// Copies all live records, and tombstones that are still needed, to other segments. Fails with `damaged` if this
+// segment must be kept.
 Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport& report) {
-  auto opening = co_await core_.files.open(segment);
+  auto opening = co_await prepare(segment);
   if (!opening.ok()) {
     if (opening.is(Code::cancelled) || opening.is(Code::closed)) co_return std::move(opening).error();
-    core_.env.log().error(core_.options.name, "cannot open a segment, so it is not reclaimed",
+    core_.env.log().error(core_.options.name, "a segment is not reclaimed before the next start",
                           Field("path", segment->path), Field("error", opening.error()));
-    segment->open_failed = true;
-    co_return Error(Code::damaged, "cannot open a segment");
+    segment->reclaim_failed = true;
+    co_return Code::damaged;
   }
   std::shared_ptr<File> file = std::move(opening).value();
   SegmentScanner scanner(*file, segment->checksum_seed, kSegmentHeaderBytes, segment->end, kReadBytes,
@@ -168,19 +180,20 @@ Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport
   std::size_t bytes = 0;
   std::uint64_t paid = 0;
   bool gaps = false;
-  while (segment->pinned || !segment->empty()) {
+  while (!segment->empty()) {
+    if (segment->quarantined > 0) co_return Code::damaged;
     ScanItem item;
     CO_ASSIGN_OR_RETURN(bool more, co_await scanner.next(item));
     if (!more) break;
     if (!item.record) {
       CO_RETURN_IF_ERROR(co_await flush(moves, report));
-      CO_ASSIGN_OR_RETURN(bool damaged, co_await save_if_damaged(segment, scanner, item));
-      gaps = gaps || damaged;
+      const Gap region{item.offset, item.length};
+      co_await core_.quarantine.recheck_region(segment, region);
+      gaps = true;
       continue;
     }
     auto move = std::make_unique<Move>(core_.env.loop());
     CO_ASSIGN_OR_RETURN(bool needed, co_await still_needed(segment, scanner, item, move->lock, moves, report));
-    if (!needed && segment->pinned) CO_RETURN_IF_ERROR(co_await save_if_damaged(segment, scanner, item));
     if (!needed) continue;
     RecordHeader& header = move->record.header;
     header = *item.record;
@@ -209,25 +222,7 @@ Task<Status> Reclaimer::evacuate(std::shared_ptr<Segment> segment, ReclaimReport
   }
   CO_RETURN_IF_ERROR(co_await flush(moves, report));
   if (gaps) CO_RETURN_IF_ERROR(co_await rewrite_touches(segment, report));
-  // All damaged bytes are in quarantine now.
-  if (!segment->quarantine_failed) segment->pinned = false;
   co_return co_await throttle(scanner.bytes_read() - paid);
-}
-
-// Saves a record that is not live if it is damaged, and a region without records unless it is a torn write. Returns an
-// error if that fails, so that the segment must be kept. True for a damaged region.
-Task<Result<bool>> Reclaimer::save_if_damaged(std::shared_ptr<Segment> segment, SegmentScanner& scanner,
-                                              const ScanItem& item) {
-  bool saved = true;
-  if (!item.record) {
-    if (segment->torn_at(item.offset)) co_return false;
-    saved = co_await quarantine_region(core_, segment, item.offset, item.length, true);
-  } else if (item.record->kind == RecordKind::value) {
-    CO_ASSIGN_OR_RETURN(std::optional<ByteView> intact, co_await scanner.intact_value(item));
-    if (!intact) saved = co_await save_damaged_bytes(core_, segment, item.offset, item.length);
-  }
-  if (!saved) co_return Error(Code::damaged, "cannot save damaged bytes to the quarantine directory");
-  co_return !item.record;
 }
 
 // Writes touches again whose records are unreadable, but which the index still has.
@@ -256,7 +251,13 @@ Task<Result<bool>> Reclaimer::still_needed(std::shared_ptr<Segment> segment, Seg
                                            const ScanItem& item, KeyLock& lock, Moves& moves, ReclaimReport& report) {
   const RecordHeader& header = *item.record;
   Catalog& catalog = core_.catalog;
-  if (header.erases()) co_return catalog.needs_tombstone(*segment, header.old_segment, header.length);
+  if (header.erases()) {
+    // If opening could not read the tombstone, its value is in use again. A copy would erase it, without its lock.
+    const Location live = catalog.find(header.id);
+    const bool is_void = live && catalog.at(live.ordinal())->number == header.old_segment &&
+                         live.offset() == std::uint64_t(header.old_offset) * kRecordAlignment;
+    co_return !is_void && catalog.needs_tombstone(*segment, header.old_segment, header.length);
+  }
   auto lives = [&] {
     if (header.kind == RecordKind::touch) {
       auto touch = catalog.touches().find(header.id);
@@ -279,11 +280,11 @@ Task<Result<bool>> Reclaimer::still_needed(std::shared_ptr<Segment> segment, Seg
   }
   if (header.kind == RecordKind::touch) co_return true;
   CO_ASSIGN_OR_RETURN(ByteView bytes, co_await scanner.bytes(item));
-  if (!item.repaired && !item.truncated && record_intact(header, bytes)) co_return true;
-  auto damaged = co_await quarantine_if_damaged(core_, header.id, catalog.find(header.id));
+  if (!item.repaired && !item.truncated && record_intact(header, bytes) && !core_.quarantine.find(header.id))
+    co_return true;
+  const bool quarantined = co_await core_.quarantine.verify(header.id);
   lock.release();
-  if (!damaged.ok()) co_return std::move(damaged).error();
-  if (!*damaged) co_return Error(Code::io_error, "transient read error");
+  if (!quarantined) co_return Error(Code::io_error, "transient read error");
   co_return false;
 }
 

@@ -33,13 +33,13 @@ class Reclaimer {
   double dead_share_wanted() const;
   std::vector<std::shared_ptr<Segment>> choose() const;
   bool eligible(const Segment& segment) const;
+  Task<Result<std::shared_ptr<File>>> prepare(std::shared_ptr<Segment> segment);
   Task<Status> evacuate(std::shared_ptr<Segment> segment, ReclaimReport& report);
   struct Move;
   using Moves = std::vector<std::unique_ptr<Move>>;
   Task<Result<bool>> still_needed(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item,
                                   KeyLock& lock, Moves& moves, ReclaimReport& report);
   Task<Status> flush(Moves& moves, ReclaimReport& report);
-  Task<Result<bool>> save_if_damaged(std::shared_ptr<Segment> segment, SegmentScanner& scanner, const ScanItem& item);
   Task<Status> rewrite_touches(std::shared_ptr<Segment> segment, ReclaimReport& report);
   void forget(Segment& segment, ReclaimReport& report);
   Task<Status> throttle(std::uint64_t bytes);

@@ -186,8 +186,8 @@ Status Recovery::segment(const CheckpointSegment& described) {
   auto segment = core_.catalog.add_segment(described.number);
   core_.catalog.grow(*segment, described.end);
   segment->epoch = described.epoch;
-  segment->torn = described.torn;
-  segment->pinned = described.pinned();
+  segment->gaps = described.gaps;
+  segment->pinned = segment->retries_gaps = described.pinned();
   segment->copied_from = std::set<std::uint32_t>(described.copied_from.begin(), described.copied_from.end());
   return Status();
 }

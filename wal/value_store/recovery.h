@@ -34,6 +34,7 @@ struct TailState {
   std::uint64_t erased_to = 0;
   RecordPosition erased;  // the record that the highest tombstone refers to
   std::vector<Value> values;
+  std::vector<Value> doubtful;  // with wrong checksums: torn, or synced and then damaged
   std::vector<TouchSeen> touches;
 
   // The newest touch of the value at this position.
@@ -71,7 +72,6 @@ class Recovery final : private CheckpointVisitor {
   Task<Status> read_tail(std::shared_ptr<Segment> segment);
   void take_gap(Segment& segment, const ScanItem& item);
   Task<Status> take_record(Segment& segment, SegmentScanner& scanner, const ScanItem& item);
-  void take_erasure(Segment& segment, const RecordHeader& header);
   Task<Status> take_value(Segment& segment, SegmentScanner& scanner, const ScanItem& item);
   bool in_pass(const Id& id) const;
   void report_lost_entries();
@@ -79,6 +79,8 @@ class Recovery final : private CheckpointVisitor {
   Task<Status> merge_pass();
   bool merge_new(const Id& id, const TailState& state);
   Task<Status> merge(Id id, TailState state);
+  void keep_doubtful(const Id& id, const TailState& state);
+  void list_doubtful();
   // Returns nothing if the header is unreadable.
   Task<Result<std::optional<std::uint64_t>>> number_at(Id id, Location location);
   Task<Status> raise_epoch();

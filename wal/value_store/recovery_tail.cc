@@ -15,6 +15,12 @@ constexpr std::uint64_t kPassesMax = 64 * kKiB;
 RecordPosition old_position(const RecordHeader& header) {
   return {header.old_segment, std::uint64_t(header.old_offset) * kRecordAlignment};
 }
+
+void add_gap(Segment& segment, const ScanItem& item, bool damaged) {
+  const Gap gap{item.offset, item.length};
+  if (std::ranges::count(segment.gaps, gap) == 0) segment.gaps.push_back(gap);
+  if (damaged) segment.pinned = segment.retries_gaps = true;
+}
 }  // namespace
 
 void Recovery::open_segments() {
@@ -154,6 +160,7 @@ Task<Status> Recovery::read_tails(std::uint64_t records) {
     reserve_for_tail();
     CO_RETURN_IF_ERROR(co_await merge_pass());
   }
+  list_doubtful();
   co_return Status();
 }
 
@@ -179,12 +186,15 @@ Task<Status> Recovery::read_tail(std::shared_ptr<Segment> segment) {
       take_gap(*segment, item);
       // An unreadable block is damage, not a torn write, so the segment continues behind it.
       if (item.unreadable) end = item.offset + item.length;
+    } else if (item.unreadable || item.offset < range.durable) {
+      // The first pass may have read it, but has taken only a part of the ids.
+      add_gap(*segment, item, true);
     }
   }
   report_.bytes_read += scanner.bytes_read();
   if (pass_ != 0) co_return Status();
   // Gaps behind the last record are not part of the segment.
-  while (!segment->torn.empty() && segment->torn.back().offset >= end) segment->torn.pop_back();
+  while (!segment->gaps.empty() && segment->gaps.back().offset >= end) segment->gaps.pop_back();
   core_.catalog.grow(*segment, std::max(end, segment->end));
   co_return Status();
 }
@@ -193,11 +203,7 @@ void Recovery::take_gap(Segment& segment, const ScanItem& item) {
   const bool damaged = item.unreadable || item.offset < tails_[segment.number].durable;
   note(damaged ? report_.damaged : report_.torn, segment.number, item.offset, item.length, std::nullopt,
        item.unreadable ? "disk read error" : "no readable records");
-  if (damaged) {
-    segment.pinned = true;
-    return;
-  }
-  segment.torn.push_back({.offset = item.offset, .length = item.length});
+  add_gap(segment, item, damaged);
 }
 
 Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, const ScanItem& item) {
@@ -209,7 +215,7 @@ Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, co
     core_.tail_bytes += item.length;
     // Never reuse an epoch that occurs in a record, even if the STORE file is outdated.
     epoch_seen_ = std::max(epoch_seen_, CopyNumber::unpack(header.number).epoch);
-    if (header.erases()) take_erasure(segment, header);
+    if (header.erases()) core_.catalog.keep_tombstones(segment, header.old_segment, header.length);
   }
   if (!in_pass(header.id)) co_return Status();
   if (header.kind == RecordKind::value) co_return co_await take_value(segment, scanner, item);
@@ -221,12 +227,6 @@ Task<Status> Recovery::take_record(Segment& segment, SegmentScanner& scanner, co
     state.erased = old_position(header);
   }
   co_return Status();
-}
-
-void Recovery::take_erasure(Segment& segment, const RecordHeader& header) {
-  core_.catalog.keep_tombstones(segment, header.old_segment, header.length);
-  if (header.kind != RecordKind::quarantine || header.form != kKeepSegment) return;
-  if (auto holder = core_.catalog.find_segment(header.old_segment)) holder->pinned = true;
 }
 
 Task<Status> Recovery::take_value(Segment& segment, SegmentScanner& scanner, const ScanItem& item) {
@@ -241,6 +241,12 @@ Task<Status> Recovery::take_value(Segment& segment, SegmentScanner& scanner, con
   if (!intact) {
     note(synced || unreadable ? report_.damaged : report_.torn, segment.number, item.offset, item.length, header.id,
          unreadable ? "disk read error" : "the value does not match its checksum");
+    if (synced || unreadable) {
+      add_gap(segment, item, true);
+    } else if (!item.truncated) {
+      add_gap(segment, item, false);
+      tail_[header.id].doubtful.push_back({header.number, Location(segment.ordinal, item.offset, header.length)});
+    }
     co_return Status();
   }
   if (header.old_segment != 0 && header.old_segment != segment.number && core_.catalog.exists(header.old_segment))
@@ -287,10 +293,34 @@ Task<Status> Recovery::merge_pass() {
       ++at;
       continue;
     }
-    if (!merge_new(at->first, at->second)) CO_RETURN_IF_ERROR(co_await merge(at->first, std::move(at->second)));
+    if (!merge_new(at->first, at->second)) CO_RETURN_IF_ERROR(co_await merge(at->first, at->second));
+    keep_doubtful(at->first, at->second);
     at = tail_.erase(at);
   }
   co_return Status();
+}
+
+// Only the user of the store knows whether the value was acknowledged. So it is quarantined, unless it has another
+// copy.
+void Recovery::keep_doubtful(const Id& id, const TailState& state) {
+  if (state.doubtful.empty() || core_.catalog.find(id)) return;
+  const TailState::Value newest = std::ranges::max(state.doubtful, {}, &TailState::Value::number);
+  if (newest.number <= state.erased_to) return;
+  core_.catalog.set_location(id, newest.location);
+  const RecordPosition position{core_.catalog.at(newest.location.ordinal())->number, newest.location.offset()};
+  if (const TailState::TouchSeen* touch = state.touch_of(position))
+    core_.catalog.set_touch(id, touch->number, *core_.catalog.at(touch->ordinal));
+}
+
+// Includes those that earlier starts have found.
+void Recovery::list_doubtful() {
+  const Catalog& catalog = core_.catalog;
+  if (std::ranges::all_of(catalog.segments(), [](const auto& segment) { return segment->gaps.empty(); })) return;
+  catalog.index().for_each([&](const ValueIndex::Entry& entry) {
+    const Location location = Location::from_bits(entry.location);
+    if (catalog.at(location.ordinal())->has_gap_at(location.offset()))
+      report_.to_quarantine.emplace_back(entry.id, location);
+  });
 }
 
 void Recovery::reserve_for_tail() {

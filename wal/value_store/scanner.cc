@@ -37,6 +37,7 @@ Task<Result<std::size_t>> WindowReader::fill(std::uint64_t offset, std::size_t w
     if (!got.is(Code::io_error)) co_return std::move(got).error();
     std::memset(into.data() + have, 0, piece);
     bad_blocks_.insert(block);
+    ++failed_blocks_;
     have += piece;
   }
   co_return have;
@@ -81,6 +82,7 @@ Task<Result<bool>> SegmentScanner::record_at(std::uint64_t offset, bool may_repa
 Task<Result<bool>> SegmentScanner::next(ScanItem& item) {
   item = ScanItem();
   if (at_ >= end_) co_return false;
+  const std::uint64_t failed_before = reader_.failed_blocks();
   CO_ASSIGN_OR_RETURN(bool found, co_await record_at(at_, true, item));
   for (int attempt = 1; attempt < kReads && (!found || item.repaired); ++attempt) {
     item = ScanItem();
@@ -94,7 +96,8 @@ Task<Result<bool>> SegmentScanner::next(ScanItem& item) {
     item.offset = at_;
     item.length = std::min(next, again) - at_;
   }
-  item.unreadable = reader_.unreadable(item.offset, item.offset + item.length);
+  // An error that has passed by now may have hidden a record.
+  item.unreadable = unreadable(item) || (!found && reader_.failed_blocks() > failed_before);
   at_ = item.offset + item.length;
   co_return true;
 }

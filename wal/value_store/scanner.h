@@ -22,6 +22,7 @@ class WindowReader {
   // the next call.
   Task<Result<ByteView>> at(std::uint64_t offset, std::size_t bytes);
   std::uint64_t bytes_read() const { return bytes_read_; }
+  std::uint64_t failed_blocks() const { return failed_blocks_; }  // so far; each attempt counts
   // Discards the buffer, so that the next call reads from disk.
   void discard() { held_ = 0; }
   // True if any byte that was read in this range was unreadable.
@@ -38,7 +39,7 @@ class WindowReader {
   ByteVector buffer_;
   std::uint64_t begin_ = 0;
   std::size_t held_ = 0;
-  std::uint64_t bytes_read_ = 0;
+  std::uint64_t bytes_read_ = 0, failed_blocks_ = 0;
 };
 
 struct ScanItem {

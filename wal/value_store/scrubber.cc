@@ -66,7 +66,8 @@ Task<Status> Scrub::read_segment(std::shared_ptr<Segment> segment, std::uint64_t
     } else {
       bool unreadable = co_await still_unreadable(segment, file, item);
       if (!unreadable) continue;
-      co_await quarantine_region(core_, segment, item.offset, item.length, false);
+      const Gap region{item.offset, item.length};
+      co_await core_.quarantine.recheck_region(segment, region);
     }
     if (std::uint64_t due = scanner.bytes_read() - paid; due >= kWindowBytes) {
       paid += due;
@@ -85,8 +86,8 @@ Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScann
   if (!location || location.ordinal() != segment->ordinal || location.offset() != item.offset) co_return Status();
   CO_ASSIGN_OR_RETURN(ByteView bytes, co_await scanner.bytes(item));
   ++report_.values;
-  if (item.repaired || !record_intact(header, bytes)) {
-    co_await recheck(core_, header.id, location);
+  if (item.repaired || !record_intact(header, bytes) || core_.quarantine.find(header.id)) {
+    co_await core_.quarantine.recheck(header.id, location);
     co_return Status();
   }
   if (!options_.matches_id) co_return Status();
@@ -102,8 +103,7 @@ Task<Status> Scrub::verify_record(std::shared_ptr<Segment> segment, SegmentScann
   CO_ASSIGN_OR_RETURN(KeyLock lock, co_await core_.locks.acquire(header.id));
   Location now = core_.catalog.find(header.id);
   if (!now || !now.same_record(location)) co_return Status();
-  Status quarantined = co_await quarantine(core_, header.id, now, "content does not match its id");
-  (void)quarantined;  // the damage has been reported in any case
+  co_await core_.quarantine.add_wrong_content(header.id);
   co_return Status();
 }
 
@@ -120,7 +120,7 @@ Task<Status> Scrub::cross_check(Id id, std::uint16_t form) {
 }
 
 Task<bool> Scrub::still_unreadable(std::shared_ptr<Segment> segment, std::shared_ptr<File> file, ScanItem item) {
-  if (segment->torn_at(item.offset)) co_return false;
+  if (segment->has_gap_at(item.offset)) co_return false;
   SegmentScanner again(*file, segment->checksum_seed, item.offset, item.offset + item.length, kWindowBytes,
                        core_.options.cipher);
   ScanItem second;

@@ -31,10 +31,21 @@ Value value_of(StoredValue&& stored, std::uint64_t touched) {
 }
 
 // Reserves space for a write. If there is none, wakes the maintenance task to reclaim some.
-Task<Result<Space::Claim>> admit(StoreCore& core, Event& maintenance, std::uint64_t bytes) {
+Task<Result<Space::Claim>> admit(StoreCore& core, std::uint64_t bytes) {
   auto claim = co_await core.space.claim(bytes);
-  if (claim.is(Code::no_space) && core.options.background) maintenance.notify_all();
+  if (claim.is(Code::no_space)) core.maintenance.notify_all();
   co_return claim;
+}
+
+// `erased`: the header of the value's record, with its current copy number.
+Task<Status> append_erasure(StoreCore& core, RecordKind kind, RecordHeader erased, std::uint32_t segment,
+                            std::uint64_t offset) {
+  PendingRecord record(core.env.loop());
+  record.header = RecordHeader{.kind = kind, .number = erased.number, .id = erased.id};
+  record.header.refer_to(segment, offset);
+  // The segment from which the value was copied may still hold it.
+  if (core.catalog.exists(erased.old_segment)) record.header.length = erased.old_segment;
+  co_return co_await core.appender->append(record);
 }
 
 }  // namespace
@@ -66,7 +77,6 @@ void ValueStore::operation_ended() {
 ValueStore::ValueStore(Env& env, std::string directory, ValueStoreOptions options)
     : core_(std::make_unique<StoreCore>(env, std::move(directory), std::move(options))),
       drained_(env.loop()),
-      maintenance_(env.loop()),
       group_(env.loop()) {}
 
 ValueStore::~ValueStore() { CHECK_MSG(stopped_, "call stop() before destroying a value store"); }
@@ -95,18 +105,21 @@ Task<Status> ValueStore::start() {
   core.appender = std::make_unique<Appender>(core);
   reclaimer_ = std::make_unique<Reclaimer>(core);
   core.on_tail_growth = [this] {
-    if (core_->options.background && checkpoint_due()) maintenance_.notify_all();
+    if (core_->options.background && checkpoint_due()) core_->maintenance.notify_all();
   };
   for (const Damage& damage : report_.damaged) core.report(damage);
   // Some of these values may have been synced just before the last process ended; only the user of the store can tell.
   for (const Damage& damage : report_.torn)
     if (damage.id && !core.catalog.find(*damage.id)) core.report(damage);
-  for (auto& [id, location] : report_.to_quarantine) co_await values::recheck(core, id, location);
+  for (auto& [id, location] : report_.to_quarantine) co_await core.quarantine.recheck(id, location);
   core.env.log().info(core.options.name, "open", Field("directory", core.directory), Field("epoch", core.epoch),
                       Field("values", core.catalog.index().size()), Field("segments", core.catalog.segment_count()),
                       Field("tail_records", report_.records_read), Field("damaged", report_.damaged.size()),
                       Field("torn", report_.torn.size()));
-  if (core.options.background) group_.spawn(maintain());
+  if (core.options.background) {
+    group_.spawn(maintain());
+    group_.spawn(core.quarantine.keep_retrying());
+  }
   co_return core.usable();
 }
 
@@ -153,14 +166,39 @@ Task<Result<PutResult>> ValueStore::put_locked(Id id, Buffer bytes, std::uint16_
     if (matches) known = bytes;
     CO_ASSIGN_OR_RETURN(std::optional<PutResult> touched, co_await touch_locked(id, std::move(known)));
     if (touched) co_return *touched;
+    co_return co_await replace_quarantined(id, std::move(bytes), form, matches);
   }
   CO_RETURN_IF_ERROR(core.space.check_index());
+  co_return co_await append_value(id, std::move(bytes), form, matches);
+}
+
+// The old copy may be the last one, and may become readable again. It gives way only to verified and durable bytes.
+Task<Result<PutResult>> ValueStore::replace_quarantined(Id id, Buffer bytes, std::uint16_t form, bool matches) {
+  StoreCore& core = *core_;
+  CHECK(core.quarantine.find(id));
+  const QuarantinedCopy old = *core.quarantine.find(id);
+  if (!matches && core.options.matches_id && !old.wrong_content) {
+    auto work = [&] { return core.options.matches_id(id, form, bytes); };
+    matches = co_await core.env.pool().run(work);
+    if (!matches) co_return Error(Code::invalid_argument, "the bytes of the value do not match its id");
+  }
+  CO_ASSIGN_OR_RETURN(const PutResult result, co_await append_value(id, std::move(bytes), form, matches));
+  core.quarantine.forget(id);
+  CO_RETURN_IF_ERROR(co_await core.syncer.sync());
+  // The put has succeeded without it, since the new copy has the higher number.
+  (void)(co_await append_erasure(core, RecordKind::quarantine, old.header, old.segment->number, old.location.offset()))
+      .ok();
+  co_return result;
+}
+
+Task<Result<PutResult>> ValueStore::append_value(Id id, Buffer bytes, std::uint16_t form, bool matches) {
+  StoreCore& core = *core_;
   const RecordHeader header{
       .form = form, .id = id, .length = static_cast<std::uint32_t>(bytes.size()), .encrypted = core.encrypted()};
   const std::uint64_t size = header.record_bytes();
   Space::Claim claim = core.space.try_claim(size);
   if (!claim) {
-    CO_ASSIGN_OR_RETURN(claim, co_await admit(core, maintenance_, size));
+    CO_ASSIGN_OR_RETURN(claim, co_await admit(core, size));
   }
   PendingRecord record(core.env.loop());
   record.header = header;
@@ -190,12 +228,13 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
   StoreCore& core = *core_;
   std::optional<PutResult> none;
   Location location = core.catalog.find(id);
-  if (!location) co_return none;
+  const QuarantinedCopy* suspect = core.quarantine.find(id);
+  if (!location || (suspect && suspect->wrong_content)) co_return none;
   auto segment = core.catalog.at(location.ordinal());
   // A new copy number promises that the value exists, so its bytes are verified.
   auto stored = co_await read_value(core, segment, id, location, 0, kValueBytesMax);
   if (maybe_damaged(stored)) {
-    CO_ASSIGN_OR_RETURN(bool damaged, co_await quarantine_if_damaged(core, id, location));
+    const bool damaged = co_await core.quarantine.verify(id);
     if (damaged) co_return none;
     co_return Error(Code::io_error, "transient read error");
   }
@@ -207,18 +246,15 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
     };
     bool right = co_await core.env.pool().run(work);
     if (!right) {
-      CO_RETURN_IF_ERROR(co_await quarantine(core, id, location, "content does not match its id"));
+      co_await core.quarantine.add_wrong_content(id);
       co_return none;
     }
     core.verified.put(id, true);
   }
-  CO_ASSIGN_OR_RETURN(Space::Claim claim, co_await admit(core, maintenance_, kRecordHeaderBytes));
-  PutResult result{
-      .number = core.next_number(), .existed = true, .length = stored->header.length, .form = stored->header.form};
-  PendingRecord record(core.env.loop());
-  record.header = RecordHeader{.kind = RecordKind::touch, .number = result.number.packed(), .id = id};
-  record.header.refer_to(segment->number, location.offset());
-  CO_RETURN_IF_ERROR(co_await core.appender->append(record));
+  core.quarantine.release(id);
+  CO_ASSIGN_OR_RETURN(Space::Claim claim, co_await admit(core, kRecordHeaderBytes));
+  PutResult result{.existed = true, .length = stored->header.length, .form = stored->header.form};
+  CO_ASSIGN_OR_RETURN(result.number, co_await core.append_touch(id));
   co_return std::optional<PutResult>(result);
 }
 
@@ -255,6 +291,8 @@ Task<Result<Value>> ValueStore::get(Id id, std::uint64_t offset, std::uint64_t l
   for (int attempt = 0;; ++attempt) {
     Location location = core.catalog.find(id);
     if (!location) co_return Code::not_found;
+    const QuarantinedCopy* suspect = core.quarantine.find(id);
+    if (suspect && (suspect->wrong_content || suspect->may_be_torn())) co_return Code::not_found;
     std::uint64_t touched = location.touched() ? core.catalog.touch_number(id) : 0;
     auto quick = read_cached_value(core, *core.catalog.at(location.ordinal()), id, location, offset, length);
     if (quick) {
@@ -272,8 +310,10 @@ Task<Result<Value>> ValueStore::get(Id id, std::uint64_t offset, std::uint64_t l
     // The value was moved meanwhile, or the read error was transient.
     Location now = core.catalog.find(id);
     const bool moved = !now || !now.same_record(location);
+    if (!moved && maybe_damaged(stored) && core.quarantine.find(id))
+      co_return Error(Code::damaged, std::string(stored.error().message()));
     if (attempt < (moved ? 8 : 1)) continue;
-    if (maybe_damaged(stored)) group_.spawn(values::recheck(core, id, location));
+    if (maybe_damaged(stored)) group_.spawn(core.quarantine.recheck(id, location));
     co_return std::move(stored).error();
   }
 }
@@ -284,15 +324,21 @@ Task<Result<ValueInfo>> ValueStore::stat(Id id) {
   Operation operation(*this);
   CO_ASSIGN_OR_RETURN(KeyLock lock, co_await core.locks.acquire(id));
   Location location = core.catalog.find(id);
-  if (!location) co_return Code::not_found;
+  if (!has(id)) co_return Code::not_found;
   auto header = co_await read_header(core, core.catalog.at(location.ordinal()), id, location);
-  if (maybe_damaged(header)) group_.spawn(values::recheck(core, id, location));
+  if (maybe_damaged(header)) group_.spawn(core.quarantine.recheck(id, location));
   if (!header.ok()) co_return std::move(header).error();
   const CopyNumber number = CopyNumber::unpack(std::max(header->number, core.catalog.touch_number(id)));
   co_return ValueInfo{header->length, header->form, number};
 }
 
-bool ValueStore::has(const Id& id) const { return static_cast<bool>(core_->catalog.find(id)); }
+bool ValueStore::has(const Id& id) const { return core_->catalog.find(id) && !core_->quarantine.find(id); }
+
+std::optional<ValueInfo> ValueStore::quarantined(const Id& id) const {
+  const QuarantinedCopy* copy = core_->quarantine.find(id);
+  if (!copy) return std::nullopt;
+  return ValueInfo{copy->header.length, copy->header.form, CopyNumber::unpack(copy->header.number)};
+}
 
 bool ValueStore::recently_verified(const Id& id) const {
   return !core_->options.matches_id || core_->verified.contains(id);
@@ -324,20 +370,15 @@ Task<Result<Erased>> ValueStore::erase_locked(Id id, CopyNumber up_to) {
   auto segment = core.catalog.at(location.ordinal());
   auto header = co_await read_header(core, segment, id, location);
   if (maybe_damaged(header)) {
-    // Its copy number is unreadable, and the copy is not wanted any more.
-    CO_ASSIGN_OR_RETURN(bool damaged, co_await quarantine_if_damaged(core, id, location));
-    if (damaged) co_return Erased::done;
+    const bool damaged = co_await core.quarantine.verify(id);
+    if (damaged) header = core.quarantine.find(id)->header;
   }
   if (!header.ok()) co_return std::move(header).error();
-  const std::uint64_t number = std::max(header->number, core.catalog.touch_number(id));
-  if (number > up_to.packed()) co_return Erased::newer;
-  PendingRecord record(core.env.loop());
-  record.header = RecordHeader{.kind = RecordKind::tombstone, .number = number, .id = id};
-  record.header.refer_to(segment->number, location.offset());
-  // The segment from which the value was copied may still hold it.
-  if (core.catalog.exists(header->old_segment)) record.header.length = header->old_segment;
-  CO_RETURN_IF_ERROR(co_await core.appender->append(record));
-  if (core.options.background) maintenance_.notify_all();
+  header->number = std::max(header->number, core.catalog.touch_number(id));
+  if (header->number > up_to.packed()) co_return Erased::newer;
+  CO_RETURN_IF_ERROR(co_await append_erasure(core, RecordKind::tombstone, *header, segment->number, location.offset()));
+  core.quarantine.forget(id);
+  core.maintenance.notify_all();
   co_return Erased::done;
 }
 
@@ -450,7 +491,7 @@ Task<void> ValueStore::maintain() {
       continue;
     }
     if (!idle) continue;
-    bool woken = co_await maintenance_.wait();
+    bool woken = co_await core.maintenance.wait();
     if (!woken) co_return;
   }
 }
@@ -471,7 +512,7 @@ ValueStoreStats ValueStore::stats() const {
                          .index_bytes = core.catalog.index().bytes(),
                          .disk_available = core.space.last().available,
                          .damaged = core.damage_count,
-                         .quarantined = core.quarantined,
+                         .quarantined = core.quarantine.size(),
                          .quarantine_bytes = core.quarantine_bytes,
                          .reclaimed_segments = core.reclaimed_segments,
                          .checkpoints = core.checkpoints,

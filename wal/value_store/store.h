@@ -41,7 +41,7 @@ struct ValueInfo {
 enum class Erased : std::uint8_t {
   done,    // erased durably
   absent,  // it did not exist
-  newer,   // kept: its copy number is above the given one
+  newer,   // kept: its copy number is above the given one, or is unreadable and may be
 };
 
 struct ValueStoreStats {
@@ -55,8 +55,11 @@ struct ValueStoreStats {
 
 // Loop thread only. Ids should be uniformly distributed, like hashes. The value of an id never changes.
 //
-// Errors: `no_space` affects puts only. `damaged` means that this node's copy was damaged and has been quarantined. A
-// failed sync ends the process. After stop() every call returns `closed`.
+// Errors: `no_space` affects puts only. `damaged` means that this node's copy is damaged or unreadable. A failed sync
+// ends the process. After stop() every call returns `closed`.
+//
+// A damaged copy is quarantined, and never dropped. For has(), stat() and touch() it does not exist, and put() replaces
+// it. list() and erase() include it, and get() returns what is intact.
 class ValueStore {
  public:
   // Creates the store if the directory is new. Errors: `in_use` if another process has opened it,
@@ -86,6 +89,9 @@ class ValueStore {
   Task<Result<Value>> get(Id id, std::uint64_t offset = 0, std::uint64_t length = kValueBytesMax);
   Task<Result<ValueInfo>> stat(Id id);
   bool has(const Id& id) const;
+  // Nothing unless the copy is quarantined. If its header is unreadable, number and length are upper bounds, and the
+  // form is 0.
+  std::optional<ValueInfo> quarantined(const Id& id) const;
   // True if options.matches_id has accepted the value recently.
   bool recently_verified(const Id& id) const;
   // At most `max` ids above `after`, in order.
@@ -114,6 +120,8 @@ class ValueStore {
   ValueStore(Env& env, std::string directory, ValueStoreOptions options);
   Task<Status> start();
   Task<Result<PutResult>> put_locked(Id id, Buffer bytes, std::uint16_t form, bool matches);
+  Task<Result<PutResult>> append_value(Id id, Buffer bytes, std::uint16_t form, bool matches);
+  Task<Result<PutResult>> replace_quarantined(Id id, Buffer bytes, std::uint16_t form, bool matches);
   // `known`: bytes that match the id; may be empty.
   Task<Result<std::optional<PutResult>>> touch_locked(Id id, Buffer known);
   Task<Result<Erased>> erase_locked(Id id, CopyNumber up_to);
@@ -132,7 +140,6 @@ class ValueStore {
   bool stopped_ = false;
   bool reclaiming_ = false;
   WaitPoint drained_;
-  Event maintenance_;
   TaskGroup group_;
 };
 

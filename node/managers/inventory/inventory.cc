@@ -9,10 +9,11 @@ namespace vnetfs::node {
 
 namespace {
 
-// Limits for orphaned copies being watched and for lost copies to be reported. The next inventory finds the rest.
+// Limits for orphaned copies being watched and for changed copies to be reported. The next inventory finds the rest.
 constexpr std::size_t kOrphansMax = 256 * 1024;
-constexpr std::size_t kLostMax = 64 * 1024;
-constexpr Duration kIndexUpdateDelay = milliseconds(200);
+constexpr std::size_t kChangedMax = 64 * 1024;
+// Copies tend to fail together, and a chunk may change again before it is reported.
+constexpr Duration kChangesCollectedFor = milliseconds(200);
 constexpr Duration kTryAgain = seconds(2);
 // Stores record their copies within a minute. A slower one has to send the chunk again.
 constexpr Duration kOrphanGraceMin = std::chrono::minutes(2);
@@ -29,17 +30,16 @@ Id next_id(Id id) {
   return id;
 }
 
-// The same for a chunk and its shards, and not above any of their ids.
-Id stem_of(Id value) {
-  std::fill(value.bytes.begin() + dht::kPartitionedBytes, value.bytes.end(), 0);
-  return value;
-}
-
 net::CopyId copy_id_of(const Id& value, const wal::values::ValueInfo& info) {
   return {chunk_of(value, info.form), info.number.epoch, info.number.sequence, shard_of(info.form)};
 }
 
 }  // namespace
+
+Id stem_of(Id value) {
+  std::fill(value.bytes.begin() + dht::kPartitionedBytes, value.bytes.end(), 0);
+  return value;
+}
 
 Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
                                                               std::uint32_t partitions, NodeId holder,
@@ -95,20 +95,20 @@ Inventory::Inventory(Env& env, ChunkStore& store, InventoryPort& port, Inventory
       store_(store),
       port_(port),
       options_(options),
-      lost_more_(env.loop()),
+      more_changed_(env.loop()),
       request_(env.loop()),
       tasks_(env.loop()) {}
 
 void Inventory::start() {
   tasks_.spawn(run());
-  tasks_.spawn(report_lost());
+  tasks_.spawn(report_changed());
 }
 Task<void> Inventory::stop() { return tasks_.stop(); }
 
-void Inventory::lost(const ChunkId& chunk) {
-  if (lost_.size() >= kLostMax) return;
-  lost_.insert(chunk);
-  lost_more_.notify_all();
+void Inventory::changed(const ChunkId& chunk) {
+  if (changed_.size() >= kChangedMax) return;
+  changed_.insert(chunk);
+  more_changed_.notify_all();
 }
 
 Task<void> Inventory::run() {
@@ -170,6 +170,10 @@ Task<Status> Inventory::pass() {
     to.bytes.fill(0xff);
     if (!last) after = to = held.back();
     stats_.chunks += held.size();
+    // A quarantined copy is missing if it is recorded, and an orphan if it is not. That takes two comparisons.
+    std::vector<ChunkId> intact = held;
+    std::erase_if(intact, [this](const ChunkId& chunk) { return !store_.has(chunk); });
+    if (intact.size() < held.size()) CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(intact)));
     CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(held)));
     from = next_id(to);
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
@@ -246,6 +250,7 @@ Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse dif
 
 Task<std::optional<net::CopyId>> Inventory::orphan_past_grace(ChunkId chunk) {
   auto info = co_await store_.stat(chunk);
+  if (const auto quarantined = store_.quarantined(chunk)) info = *quarantined;
   if (!info.ok()) co_return std::nullopt;
   if (orphans_.size() >= kOrphansMax && !orphans_.contains(chunk)) co_return std::nullopt;
   OrphanedCopy& stray = orphans_[chunk];
@@ -256,28 +261,26 @@ Task<std::optional<net::CopyId>> Inventory::orphan_past_grace(ChunkId chunk) {
   co_return copy_id_of(chunk, *info);
 }
 
-Task<void> Inventory::report_lost() {
+Task<void> Inventory::report_changed() {
   while (true) {
-    while (lost_.empty()) {
-      bool woken = co_await lost_more_.wait();
+    while (changed_.empty()) {
+      bool woken = co_await more_changed_.wait();
       if (!woken) co_return;
     }
-    // Give the store time to remove the copy from its index.
-    Status waited = co_await sleep_for(env_, kIndexUpdateDelay);
+    Status waited = co_await sleep_for(env_, kChangesCollectedFor);
     if (!waited.ok()) co_return;
-    std::set<ChunkId> lost = std::exchange(lost_, {});
-    for (const ChunkId& chunk : lost) {
-      if (store_.has(chunk)) continue;
-      // An inventory of one chunk that does not exist.
+    const std::set<ChunkId> changed = std::exchange(changed_, {});
+    for (const ChunkId& chunk : changed) {
+      // An inventory of one chunk.
       std::set<dht::PartitionNumber> open;
       open.insert(dht::partition_of(chunk, port_.partitions()));
-      std::vector<ChunkId> none;
-      Status reported = co_await report_partitions(chunk, chunk, none, open);
+      const std::vector<ChunkId> held(store_.has(chunk) ? 1 : 0, chunk);
+      Status reported = co_await report_partitions(chunk, chunk, held, open);
       if (reported.ok() && open.empty()) continue;
-      lost_.insert(chunk);
+      changed_.insert(chunk);
       if (!open.empty()) (void)(co_await port_.find_leader(*open.begin())).ok();
     }
-    if (!lost_.empty()) waited = co_await sleep_for(env_, kTryAgain);
+    if (!changed_.empty()) waited = co_await sleep_for(env_, kTryAgain);
     if (!waited.ok()) co_return;
   }
 }

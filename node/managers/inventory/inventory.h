@@ -16,6 +16,9 @@
 
 namespace vnetfs::node {
 
+// The same for a chunk and its shards, and not above any of their ids.
+Id stem_of(Id value);
+
 // The leader's part: compares what `holder` has with the records of the partitions led here. `partitions` is the number
 // of partitions of the cluster.
 Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
@@ -69,8 +72,8 @@ class Inventory {
 
   // A copy of this chunk is about to be recorded: if it is not, it counts as orphaned from now on.
   void expected(const ChunkId& chunk) { orphans_.erase(chunk); }
-  // The copy or shard with this value id was damaged and has been removed: reports it soon.
-  void lost(const ChunkId& chunk);
+  // The copy or shard with this value id was lost or quarantined, or is intact again: reports it soon.
+  void changed(const ChunkId& chunk);
   // The records may have lost copies of this node: has an inventory begin as soon as after a start.
   void schedule() { scheduled_ = env_.now() + options_.first; }
   // Runs one inventory now. Fails only with `cancelled`.
@@ -93,7 +96,7 @@ class Inventory {
   // As they are now: shorter than configured while space is scarce.
   Duration orphan_grace() const;
   Duration period() const;
-  Task<void> report_lost();
+  Task<void> report_changed();
   // Sends the chunks with ids in [from, to] to the leaders of their records.
   Task<Status> report_range(Id from, Id to, std::vector<ChunkId> held);
   // The same for the partitions in `open`. Partitions that a leader has compared are removed from it.
@@ -109,8 +112,8 @@ class Inventory {
   InventoryStats stats_;
   std::map<ChunkId, OrphanedCopy> orphans_;
   std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
-  std::set<ChunkId> lost_;
-  Event lost_more_;
+  std::set<ChunkId> changed_;
+  Event more_changed_;
   std::uint64_t listed_ = 0;  // by the last inventory, if it was complete and found nothing missing
   bool confirmed_ = false;
   bool requested_ = false;  // the next inventory is to begin at once

@@ -4,6 +4,7 @@
 
 #include "net/channel.h"
 #include "net/typed_handlers.h"
+#include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
 
@@ -16,6 +17,11 @@ constexpr std::size_t kCopiesPerReport = 4096;
 // Copies for which a node was busy are retried before the next inventory.
 constexpr int kReconcileRounds = 4;
 constexpr Duration kReportRetryDelay = milliseconds(500);
+
+// The form for which value_id(chunk, form) is `value`, if there is one. Both must have the same stem.
+ValueForm form_between(const ChunkId& chunk, const Id& value) {
+  return static_cast<ValueForm>((chunk.bytes[30] ^ value.bytes[30]) << 8 | (chunk.bytes[31] ^ value.bytes[31]));
+}
 
 }  // namespace
 
@@ -69,7 +75,29 @@ Task<Status> InventoryServer::restore_stripe(ChunkId chunk) {
   co_return co_await chunks_.add_holders(std::move(shards), kRecordTimeout);
 }
 
+// A holder that cannot read the header of a shard reports it as a copy of a chunk that does not exist. Finds the chunk
+// that it belongs to, so that it is dropped only if that can do without it.
+Task<Result<InventoryServer::ReportedCopy>> InventoryServer::identify(ReportedCopy copy) {
+  if (copy.shard != 0) co_return copy;
+  if (leaders_.partitions() == 0) co_return Code::not_leader;
+  const Id value = copy.chunk;
+  auto visit = [&copy, &value](const dht::PackedRecord& stored) {
+    const ChunkId chunk = stored.key().partition_key;
+    if (stem_of(chunk) != stem_of(value)) return false;
+    const auto record = chunk_record_in(stored);
+    const ValueForm form = form_between(chunk, value);
+    if (!record.ok() || !*record || (*record)->unreferenced_since != 0 || form != shard_of(form)) return true;
+    copy.chunk = chunk;
+    copy.shard = form;
+    return chunk != value;
+  };
+  const dht::RecordRange chunks = section_with(RecordKind::chunk, stem_of(value));
+  CO_RETURN_IF_ERROR(co_await walk_records(env_, led_, dht::partition_of(value, leaders_.partitions()), chunks, visit));
+  co_return copy;
+}
+
 Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
+  CO_ASSIGN_OR_RETURN(copy, co_await identify(copy));
   CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
   bool may_be_needed = known.record && known.record->unreferenced_since == 0;
   if (may_be_needed && port_.tiers && placement_.in_tier(*known.record) && !known.record->on_nodes()) {

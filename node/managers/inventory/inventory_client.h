@@ -36,6 +36,7 @@ class InventoryServer {
   // Appends the copies to `open`, starting at a random one.
   Status take(std::vector<ReportedCopy>& open, const std::vector<net::CopyId>& names, bool gone);
   Task<Status> process_one(NodeId holder, ReportedCopy reported);
+  Task<Result<ReportedCopy>> identify(ReportedCopy copy);
   Task<Status> process_orphan(NodeId holder, ReportedCopy copy);
   Task<Status> restore_stripe(ChunkId chunk);
   // Whether the record names all copies that the chunk should have, or all shards.

@@ -307,9 +307,14 @@ void Managers::damaged(const wal::values::Damage& damage) {
   if (!damage.id) return;
   // An interrupted write is no damage. If the copy was recorded nevertheless, the leader of its record reports it
   // missing.
-  if (damage.torn) return inventory_.lost(*damage.id);
+  if (damage.torn) return inventory_.changed(*damage.id);
   events_.add("damage", "the local copy of chunk " + damage.id->short_hex() + " is damaged: " + damage.what);
-  inventory_.lost(*damage.id);
+  inventory_.changed(*damage.id);
+}
+
+void Managers::readable(const Id& value) {
+  events_.add("damage", "the local copy of chunk " + value.short_hex() + " is readable again");
+  inventory_.changed(value);
 }
 
 void Managers::member_changed(const dht::Member& now, const dht::MemberChange& change) {

@@ -61,6 +61,8 @@ class Managers {
   void restored(const std::string& replicas);
   // The chunk store has found and removed a damaged copy.
   void damaged(const wal::values::Damage& damage);
+  // A local copy that was damaged or unreadable is intact again.
+  void readable(const Id& value);
 
   MaintenanceScanner& scanner() { return scanner_; }
   Inventory& inventory() { return inventory_; }

@@ -225,8 +225,9 @@ Task<Status> NodeRemoval::may_evict(Nodes nodes, const dht::ClusterDecisions& al
     if (in_service) co_return refused(nodes, "is running and not draining" + also);
     if (needed) co_return Error(Code::busy, to_move);
     if (found.unreadable > 0)
-      co_return refused(nodes, "may hold the only copies of chunks: " + number_of(found.unreadable, "chunk record") +
-                                   " cannot be read" + also);
+      co_return refused(
+          nodes, "may hold the only copies of chunks: " + number_of(found.unreadable, "chunk record") +
+                     " cannot be read, or no intact copy is known ('vortex doctor --deep' names the files)" + also);
     if (!lost.empty()) co_return refused(nodes, "does not respond, and " + lost);
     // Members begin to refuse at different times, so the counts are complete only after all have.
     if (std::exchange(all_refuse, request.step == net::RemovalStep::last_check)) co_return Status();

@@ -25,6 +25,9 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   if (!decoded.ok() || !*decoded) return;
   const std::optional<ChunkRecord>& chunk = *decoded;
   if (chunk->unreferenced_since != 0 || (placement.in_tier(*chunk) && !chunk->on_nodes())) return;
+  // Its last copy may be quarantined on a node that is being evicted, and may become readable again.
+  if (!chunk->readable() && request.step == net::RemovalStep::last_check && !request.running.empty())
+    ++found.unreadable;
   found.replicas = std::max(found.replicas, chunk->replicas);
   found.bytes_once += chunk->stored_size;
   const std::uint64_t saved = bytes_saved(*chunk);

@@ -112,15 +112,9 @@ Task<Result<net::Fingerprint>> Copier::check_bytes(ChunkId chunk, std::uint32_t 
 }
 
 // Verifies an existing value, which may be old, before it gets a new number and a receipt.
-Task<Result<Receipt>> Copier::take_over(Id value, CopyNumber number, net::Fingerprint& fingerprint) {
-  auto verified = co_await check(value, fingerprint);
-  // Erase wrong bytes, so that correct ones can be stored. A value stored meanwhile has a higher number and is kept.
-  if (verified.is(Code::damaged)) {
-    CO_RETURN_IF_ERROR(co_await store_.erase(value, number));
-    co_return Code::not_found;
-  }
-  if (!verified.ok()) co_return verified.error();
-  fingerprint = verified->fingerprint;
+Task<Result<Receipt>> Copier::take_over(Id value, net::Fingerprint& fingerprint) {
+  CO_ASSIGN_OR_RETURN(const VerifiedCopy verified, co_await check(value, fingerprint));
+  fingerprint = verified.fingerprint;
   CO_ASSIGN_OR_RETURN(Receipt staged, co_await service_.touch(value));
   co_return co_await durable(std::move(staged));
 }
@@ -274,11 +268,13 @@ Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request) {
     CO_ASSIGN_OR_RETURN(held, co_await obtain(request, copied));
   }
   Result<Receipt> receipt = Code::not_found;
-  if (before.ok()) receipt = co_await take_over(value, before->number, copied.fingerprint);
-  if (receipt.is(Code::not_found)) {
+  if (before.ok()) receipt = co_await take_over(value, copied.fingerprint);
+  if (receipt.is(Code::not_found) || receipt.is(Code::damaged)) {
     if (request.shard == 0) {
       CO_ASSIGN_OR_RETURN(held, co_await obtain(request, copied));
     }
+    // Wrong bytes are erased only now that the correct ones are at hand. A value stored meanwhile has a higher number.
+    if (receipt.is(Code::damaged)) CO_RETURN_IF_ERROR(co_await store_.erase(value, before->number));
     receipt = co_await keep(request.chunk, std::move(held), request.urgent, std::move(memory));
     // Read it back: the put may have met another shard.
     if (receipt.ok() && request.shard != 0) {

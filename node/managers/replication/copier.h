@@ -57,7 +57,7 @@ class Copier {
   Task<Result<VerifiedCopy>> check(ChunkId chunk, net::Fingerprint known);
   Task<Result<net::Fingerprint>> check_bytes(ChunkId chunk, std::uint32_t length, std::uint16_t form_bits,
                                              Buffer stored, net::Fingerprint known);
-  Task<Result<Receipt>> take_over(Id value, CopyNumber number, net::Fingerprint& fingerprint);
+  Task<Result<Receipt>> take_over(Id value, net::Fingerprint& fingerprint);
   Task<Result<Receipt>> durable(Receipt staged);
   Task<Result<HeldBytes>> read(const net::CopyChunkRequest& request, Holder source, Duration timeout);
   Task<Result<Buffer>> read_shard(const net::CopyChunkRequest& request, Holder source, Duration timeout);

@@ -161,7 +161,7 @@ TEST_CASE("an encoder stores nothing for a wrong request") {
     stored = Buffer();
   }
   EXPECT(!at.run(at.first().encoder.encode(at.request, stored)).ok());
-  EXPECT_EQ(at.first().store->stats().values, 0);
+  EXPECT_EQ(at.first().store->stats().values, at.first().store->stats().quarantined);
 }
 
 TEST_CASE("the fingerprints of an encoder are those of the stored shards") {

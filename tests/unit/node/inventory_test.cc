@@ -229,14 +229,29 @@ TEST_CASE("an orphaned copy that cannot be resolved does not delay others, and a
     EXPECT_EQ(rig.record(stray.chunk).drops.size(), stray.chunk == others.silent ? 0 : 1);
 }
 
+TEST_CASE("a shard with an unreadable header is not dropped while its chunk may need it") {
+  FileRig rig(5);
+  REQUIRE(rig.store("/f", random_bytes(40'960, 1)).ok());
+  BusyNodes others;
+  others.silent = *rig.chunks_of("/f").begin();
+  net::ReconcileCopiesRequest told;
+  told.strays.push_back({value_id(others.silent, shard_form({.code = {2, 1}}, 1)), 1, 1});
+  MemoryInventoryPort leaders(rig);
+  InventoryServer port(rig.machine.env(), rig.led, rig.chunk_records, rig.placement, others, leaders);
+  EXPECT(rig.run([&](Env&) { return port.process(MemoryHolders::id(5), told); }).is(Code::failed));
+  const ChunkId chunk = std::exchange(others.silent, ChunkId());
+  EXPECT(rig.run([&](Env&) { return port.process(MemoryHolders::id(5), told); }).ok());
+  EXPECT_EQ(rig.record(chunk).drops.size(), 1);
+}
+
 TEST_CASE("a damaged copy is reported immediately") {
   InventoryRig all;
   all.put(1, true);
   all.say_held(100);
   auto report_copies = [](Env& env, InventoryRig* of) -> Task<Status> {
     of->inventory.start();
-    of->inventory.lost(of->chunk(1));
-    of->inventory.lost(of->chunk(100));
+    of->inventory.changed(of->chunk(1));
+    of->inventory.changed(of->chunk(100));
     co_return co_await sleep_for(env, seconds(2));
   };
   REQUIRE(all.rig.world.run(all.rig.machine, report_copies, &all).ok());

@@ -125,7 +125,7 @@ TEST_CASE("no value and no id is found in segments, index checkpoints or the qua
     REQUIRE(rig.checkpoint().ok());
     const DiskImage image = image_of(rig.machine);
     EXPECT_EQ(reveals(image, kKnownText), rig.key == 0);
-    EXPECT_EQ(reveals(image, model_id(2).hex()), rig.key == 0);
+    EXPECT(!reveals(image, model_id(2).hex()));
     for (std::uint64_t n = 0; n < 4; ++n)
       EXPECT_EQ(reveals(image, as_text(model_id(n).bytes).substr(0, 8)), rig.key == 0);
     REQUIRE(rig.close().ok());

@@ -162,7 +162,7 @@ TEST_CASE("an unreadable sector affects only the values in it, which are set asi
       }
       ++gone;
       REQUIRE(ids_of(rig.damages).count(model_id(n)) == 1);
-      REQUIRE(rig.get(model_id(n)).is(Code::not_found));
+      REQUIRE(!rig.store->has(model_id(n)));
     }
     EXPECT_LE(gone, 2);
     EXPECT_GE(gone, 1);
@@ -288,9 +288,9 @@ TEST_CASE("a copy with an unreadable number that an erasure may refer to is set 
   REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 30, 1).ok());
   REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 40, 2).ok());
   REQUIRE(rig.open().ok());
-  EXPECT(rig.get(model_id(1)).is(Code::not_found));
+  EXPECT(rig.store->quarantined(model_id(1)));
   REQUIRE_EQ(rig.damages.size(), 1);
-  EXPECT((rig.damages[0].id == model_id(1) && rig.damages[0].kept));
+  EXPECT(rig.damages[0].id == model_id(1));
 }
 
 TEST_CASE("a segment with damaged data is also kept by later starts") {
@@ -300,7 +300,6 @@ TEST_CASE("a segment with damaged data is also kept by later starts") {
     StoreRig rig;
     rig.device_bytes = device_bytes;
     rig.options.writers = 1;
-    rig.options.quarantine_bytes_max = 0;
     REQUIRE(rig.open().ok());
     std::vector<CopyNumber> numbers;
     for (std::uint64_t n = 0; n < 10; ++n) numbers.push_back(rig.put(model_id(n), pattern(2000, n))->number);
@@ -311,7 +310,6 @@ TEST_CASE("a segment with damaged data is also kept by later starts") {
     EXPECT(rig.get(model_id(0)).is(Code::damaged));
     rig.world.run_for(seconds(1));
     REQUIRE_EQ(rig.damages.size(), 1);
-    EXPECT(!rig.damages[0].kept);
     rig.store->seal_segments();
     for (std::uint64_t n = 1; n < 10; ++n) REQUIRE(*rig.erase(model_id(n), numbers[n]) == Erased::done);
     REQUIRE(rig.close().ok());

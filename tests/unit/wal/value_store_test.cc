@@ -168,7 +168,7 @@ TEST_CASE("concurrent syncs are combined") {
   EXPECT_LE(rig.store->stats().syncs - before, 2);
 }
 
-TEST_CASE("a damaged copy is never returned, is set aside and reported, and can be stored again") {
+TEST_CASE("a damaged copy is never returned, is quarantined and reported, and can be stored again") {
   StoreRig rig;
   rig.key = wal::plain_or_encrypted();
   REQUIRE(rig.open().ok());
@@ -179,15 +179,12 @@ TEST_CASE("a damaged copy is never returned, is set aside and reported, and can 
   const std::string segment = rig.files("segment-").front();
   REQUIRE(rig.machine.drive().flip_bit(segment, 70'000, 3).ok());
   EXPECT(rig.get(id_of(1)).is(Code::damaged));
-  // A range without damage can still be read.
   rig.world.run_for(seconds(1));
   REQUIRE_EQ(rig.damages.size(), 1);
   EXPECT(rig.damages[0].id == id_of(1));
-  EXPECT(rig.damages[0].kept);
-  EXPECT(rig.get(id_of(1)).is(Code::not_found));
-  EXPECT_EQ(rig.machine.drive().files().list("values/quarantine")->size(), 1);
+  EXPECT(!rig.store->has(id_of(1)));
   REQUIRE(rig.reopen().ok());
-  EXPECT(rig.get(id_of(1)).is(Code::not_found));
+  EXPECT(rig.get(id_of(1)).is(Code::damaged));
   auto put = rig.put(id_of(1), bytes);
   REQUIRE(put.ok());
   EXPECT(!put->existed);
@@ -207,6 +204,8 @@ TEST_CASE("ranges without damage are returned, ranges with damage are not") {
   EXPECT(rig.get(id_of(1), 0, 100'000).ok());
   EXPECT(rig.get(id_of(1), 263'000, 10'000).ok());
   EXPECT(rig.get(id_of(1), 190'000, 10'000).is(Code::damaged));
+  REQUIRE(rig.world.run_until([&rig] { return !rig.store->has(id_of(1)); }, seconds(1)));
+  EXPECT(rig.get(id_of(1), 0, 100'000).ok());
 }
 
 TEST_CASE("a put verifies existing bytes before it acknowledges them") {
@@ -490,8 +489,8 @@ TEST_CASE("a scrub finds damaged values, and continues where an earlier one stop
   REQUIRE(whole.ok());
   EXPECT_EQ(whole->damaged, 1);
   REQUIRE_EQ(rig.damages.size(), 3);
-  for (auto& damage : rig.damages) EXPECT((damage.id && damage.kept));
-  EXPECT_EQ(rig.store->stats().values, 397);
+  for (auto& damage : rig.damages) EXPECT((damage.id && !rig.store->has(*damage.id)));
+  EXPECT_EQ(rig.store->stats().quarantined, 3);
 }
 
 TEST_CASE("a scrub goes on behind a segment that cannot be opened, and then fails") {

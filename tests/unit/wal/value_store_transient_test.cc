@@ -121,6 +121,8 @@ TEST_CASE("an erasure of a damaged value is refused while the disk accepts no re
     // The header of the first record, so that its number is unknown.
     for (unsigned bit : {1u, 2u}) REQUIRE(rig.stored().flip_bit(path, kSegmentHeaderBytes + 20, bit).ok());
     rig.machine.drive().options().cached = 0;
+    EXPECT(*rig.erase(model_id(0), number) == Erased::newer);
+    number = rig.store->quarantined(model_id(0))->number;
     rig.machine.drive().fail(no_space_for(full));
     for (int attempt = 0; attempt < 3; ++attempt) {
       auto erased = rig.erase(model_id(0), number);
@@ -178,8 +180,6 @@ TEST_CASE("damage in a segment prevents neither its own compaction nor that of t
   REQUIRE(rig.reclaim().ok());
   EXPECT(std::ranges::count(rig.files("segment-"), paths[1]) == 0);
   EXPECT_EQ(rig.damages.size(), 2);
-  for (const wal::values::Damage& damage : rig.damages) EXPECT(damage.kept);
-  EXPECT_EQ(rig.machine.drive().files().list("values/quarantine")->size(), 2);
   auto expect_rest = [&] {
     for (std::uint64_t n = 0; n < 80; ++n) {
       CAPTURE(n);
