@@ -356,8 +356,10 @@ Task<Result<std::vector<DirectoryEntry>>> PosixDisk::list(std::string path) {
       DirectoryEntry entry{.name = found->d_name};
       if (entry.name == "." || entry.name == "..") continue;
       struct stat status;
-      if (::fstatat(::dirfd(directory.get()), found->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0)
-        continue;  // removed in the meantime
+      if (::fstatat(::dirfd(directory.get()), found->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) {
+        if (errno == ENOENT) continue;  // removed in the meantime
+        return file_error(errno, "list", path);
+      }
       entry.directory = S_ISDIR(status.st_mode);
       entry.size = entry.directory ? 0 : static_cast<std::uint64_t>(status.st_size);
       entries.push_back(std::move(entry));
