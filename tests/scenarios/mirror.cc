@@ -1,5 +1,6 @@
 // A mirror between two clusters, while clients change and rename few names in every way, nodes of both crash, and links
 // are cut. Both trees end equal, every consistent point shows one state, and the feed names each change once.
+// A source that returns to an old image of its disks changes nothing at the target.
 #include <map>
 
 #include "node/client/mirror/mirror_run.h"
@@ -31,6 +32,7 @@ struct MirrorModel {
   std::uint64_t moves = 0;
   std::set<std::string> moves_seen;
   std::uint64_t changes = 0, points = 0;
+  MirroredTree newest;  // the target, before the source returned to old disks
   std::size_t working = 0;
   bool ending = false;
 };
@@ -52,8 +54,11 @@ class MirrorClient {
   Task<Status> watch();
   Task<Status> compare();
   Task<Status> promote();
+  Task<Status> remember_target();
+  Task<Status> resist_old_source();
 
  private:
+  Task<Status> control(node::MirrorAction action, bool overwrite);
   std::string any_path(const char* last_names);
   Task<Status> change_once();
   Task<Result<bool>> read_moves(Duration timeout);
@@ -91,24 +96,25 @@ Task<Status> MirrorClient::prepare() {
   }
   CO_RETURN_IF_ERROR(co_await source_.names.make_symlink("token", token_path(0), usual, kMirrorLongTimeout));
   for (int i = 0; i < 30; ++i) (void)(co_await change_once()).ok();
-  CO_RETURN_IF_ERROR(co_await read_moves(kMirrorLongTimeout));
-  co_return co_await create();
+  co_return co_await node::without_response(read_moves(kMirrorLongTimeout));
 }
 
-Task<Status> MirrorClient::create() {
+Task<Status> MirrorClient::control(node::MirrorAction action, bool overwrite) {
   const MirrorSite& target = model_.target;
-  net::ControlMirrorRequest request{.action = node::MirrorAction::create,
-                                    .name = "m",
-                                    .source = model_.source.top,
-                                    .target = target.top,
-                                    .overwrite = true};
+  net::ControlMirrorRequest request{
+      .action = action, .name = "m", .source = model_.source.top, .target = target.top, .overwrite = overwrite};
   request.settings = {.addresses = session_options(target.plan, target.key).addresses,
                       .key = node::TargetKey{target.key.cluster, target.key.secret},
                       .rate = model_.rate,
                       .point_every_s = node::kMirrorPointEveryMinS};
-  CO_RETURN_IF_ERROR(co_await source_.files.call<net::ControlMirror>(request, false, kMirrorLongTimeout));
+  co_return co_await node::without_response(source_.files.call<net::ControlMirror>(request, false, kMirrorLongTimeout));
+}
+
+Task<Status> MirrorClient::create() {
+  CO_RETURN_IF_ERROR(co_await control(node::MirrorAction::create, true));
   const node::Attributes usual;
-  const auto made = co_await target_.names.make_directory(target.top + "/foreign", false, usual, kMirrorLongTimeout);
+  const auto made =
+      co_await target_.names.make_directory(model_.target.top + "/foreign", false, usual, kMirrorLongTimeout);
   co_return made.is(Code::permission_denied) ? Status() : Error(Code::damaged, "the target is not protected");
 }
 
@@ -247,6 +253,28 @@ Task<Status> MirrorClient::promote() {
   co_return made.ok() ? Status() : Error(Code::damaged, "after the promotion: " + made.error().to_string());
 }
 
+Task<Status> MirrorClient::remember_target() {
+  std::map<Id, std::string> first_names;
+  co_return co_await describe_tree(target_, model_.target.top, "", model_.newest, first_names);
+}
+
+Task<Status> MirrorClient::resist_old_source() {
+  // In some runs, the journals grow beyond the cursors.
+  for (std::uint64_t left = env_.random().below(2) * 1000; left > 0; --left) (void)(co_await change_once()).ok();
+  node::ChangeFeed feed(env_, source_.files, kMirrorLongTimeout);
+  const auto page = co_await feed.read(model_.source.top, model_.cursor);
+  if (!page.is(Code::expired) || !feed.rolled_back()) co_return Error(Code::damaged, "the feed hides the rollback");
+  CO_RETURN_IF_ERROR(co_await sleep_for(env_, seconds(10)));
+  const Status removed = co_await control(node::MirrorAction::remove, false);
+  if (!removed.ok() && !removed.is(Code::not_found)) co_return removed;
+  const Status again = co_await control(node::MirrorAction::create, false);
+  const MirroredTree before = std::exchange(model_.newest, MirroredTree());
+  CO_RETURN_IF_ERROR(co_await remember_target());
+  if (model_.newest != before) co_return Error(Code::damaged, "an old source has changed the target");
+  if (!again.is(Code::failed)) co_return Error(Code::damaged, "the target accepts an old source");
+  co_return co_await create();
+}
+
 // The end of the faults starts all machines again, so a client stays.
 Task<void> mirror_client(Env& env, Run* run, MirrorModel* model, MirrorClient::Work work) {
   const auto client = std::make_unique<MirrorClient>(env, *model);
@@ -278,6 +306,24 @@ std::vector<std::string> start_mirror_sites(World& world, MirrorModel& model) {
   return machines;
 }
 
+// By the numbers of the machines.
+using SiteImage = std::map<std::size_t, Backup>;
+
+SiteImage take_image(World& world, const MirrorSite& site) {
+  SiteImage image;
+  for (const std::size_t number : site.plan.contacts) image[number] = world.machine(number).drive().back_up();
+  return image;
+}
+
+void return_to_image(World& world, const SiteImage& image) {
+  for (const auto& [number, disk] : image) {
+    world.machine(number).power_cut();
+    world.machine(number).drive().restore(disk);
+    world.machine(number).start();
+  }
+  for (const auto& each : image) world.run_until([&] { return takes_part(world, each.first); }, seconds(60));
+}
+
 void mirror_scenario(Run& run) {
   World& world = run.make_world(WorldOptions());
   MirrorModel model{.rate = run.seed() % 7 < 3 ? 4 * kKiB : 0};
@@ -301,10 +347,14 @@ void mirror_scenario(Run& run) {
   };
   world.run_for(seconds(2));
   if (!perform(&MirrorClient::prepare)) return;
+  SiteImage image = take_image(world, model.source);
+  if (!perform(&MirrorClient::create)) return;
   for (const auto work :
        {&MirrorClient::change, &MirrorClient::change, &MirrorClient::move_token, &MirrorClient::watch})
     start(work);
-  world.run_for(seconds(6));
+  world.run_for(seconds(3));
+  if (run.seed() % 9 != 4) image = take_image(world, model.source);
+  world.run_for(seconds(3));
   run.inject_faults(faults);
   world.run_for(seconds(14));
   run.stop_faults();
@@ -312,7 +362,13 @@ void mirror_scenario(Run& run) {
   if (!finish()) return;
   // Requests that the clients have given up may still take effect.
   world.run_for(2 * kMirrorTimeout);
-  if (!perform(&MirrorClient::compare) || !perform(&MirrorClient::promote)) return;
+  if (!perform(&MirrorClient::compare)) return;
+  if (run.seed() % 3 == 1) {
+    if (!perform(&MirrorClient::remember_target)) return;
+    return_to_image(world, image);
+    if (!perform(&MirrorClient::resist_old_source) || !perform(&MirrorClient::compare)) return;
+  }
+  if (!perform(&MirrorClient::promote)) return;
   run.measure("changes", model.changes + model.moves);
   run.measure("consistent points", model.points);
   if (run.seed() % 5 != 1) return;

@@ -16,23 +16,47 @@ MirrorLink::MirrorLink(ClientParts& source_client, ClientParts& target_client, s
       large_memory(env.loop(), kMemory) {}
 
 Task<Status> MirrorLink::control(TargetAction action, Id mirror) {
-  net::ControlTargetRequest request{.action = action, .path = target, .mirror = mirror, .token = token};
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await controlling_.acquire(1));
+  co_return co_await send_control(action, mirror);
+}
+
+Task<Status> MirrorLink::advance() {
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await controlling_.acquire(1));
+  CO_RETURN_IF_ERROR(control_status_);
+  const Result<std::uint64_t> raised = co_await raise_generation();
+  if (!raised.ok()) co_return control_status_ = raised.error();
+  generation = *raised;
+  const Id any;
+  co_return co_await send_control(TargetAction::advance, any);
+}
+
+Task<Status> MirrorLink::report_rollback() {
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await controlling_.acquire(1));
+  generation = 0;
+  const Id any;
+  co_return co_await send_control(TargetAction::advance, any);
+}
+
+Task<Status> MirrorLink::send_control(TargetAction action, Id mirror) {
+  CO_RETURN_IF_ERROR(control_status_);
+  net::ControlTargetRequest request{
+      .action = action, .path = target, .mirror = mirror, .token = token, .generation = generation};
   if (action == TargetAction::save) request.progress = progress;
   request.sent_at = env.clock().wall_now().time_since_epoch().count();
-  // A `save` that was given up could arrive after the next one. So the mirror claims the target again instead.
-  const bool repeatable = action != TargetAction::save;
-  CO_ASSIGN_OR_RETURN(auto response,
-                      co_await to.files.call<net::ControlTarget>(std::move(request), repeatable, to.timeout));
-  if (response.token == 0) co_return Status();
-  token = response.token;
-  progress = std::move(response.progress);
+  const bool repeatable = action != TargetAction::save && action != TargetAction::advance;
+  auto response = co_await to.files.call<net::ControlTarget>(std::move(request), repeatable, to.timeout);
+  if (!response.ok()) co_return control_status_ = response.error();
+  if (response->token == 0) co_return Status();
+  token = response->token;
+  progress = std::move(response->progress);
   co_return Status();
 }
 
 Task<Result<Inode>> MirrorLink::apply(std::string path, FileOperation operation) {
+  if (!control_status_.ok()) co_return Error(Code::superseded, std::string(control_status_.error().message()));
   Change change = to.names.change(to.timeout);
   change.mirror_token = token;
-  return to.files.apply_for_inode(std::move(path), std::move(operation), std::move(change));
+  co_return co_await to.files.apply_for_inode(std::move(path), std::move(operation), std::move(change));
 }
 
 Task<Status> MirrorLink::remove(std::string path) {

@@ -17,6 +17,7 @@ namespace {
 
 // Also without changes, so that the cursor stays valid, and both sides know that the other is there.
 constexpr Duration kSaveEvery = seconds(5);
+constexpr Duration kAdvanceEvery = seconds(1);
 constexpr Duration kRetryFilesAfter = seconds(5), kRetryPointAfter = seconds(60);
 // Repeating what has failed takes at most one part in so many of the time.
 constexpr int kRetryShare = 10;
@@ -68,9 +69,19 @@ Task<Status> MirrorRun::run() {
   CO_RETURN_IF_ERROR(co_await policies_.copy());
   TaskGroup beside(env_.loop());
   beside.spawn(policies_.keep_copying());
+  beside.spawn(advance_while_copying());
   const Status ended = co_await follow();
   co_await beside.stop();
   co_return ended;
+}
+
+// A round can take days, and copies what was written after it began. If this fails, so does the next change of the
+// target.
+Task<void> MirrorRun::advance_while_copying() {
+  for (Status status; status.ok();) {
+    status = co_await sleep_for(env_, kAdvanceEvery);
+    if (status.ok() && copying_) status = co_await link_.advance();
+  }
 }
 
 const std::string& MirrorRun::failure() const {
@@ -106,6 +117,8 @@ Task<Result<FeedPage>> MirrorRun::read_changes(std::string source, RoundPlan& pl
     for (const FeedChange& change : std::exchange(page->changes, {})) plan.add(change, page->directory);
   }
   if (page.is(Code::expired)) {
+    // The generation shows this only for the partition that stores it.
+    if (feed_.rolled_back()) CO_RETURN_IF_ERROR(co_await link_.report_rollback());
     plan.add_pending("");
     page = co_await feed_.read(source, std::string());
   }
@@ -129,6 +142,8 @@ Task<Result<bool>> MirrorRun::round(std::string source) {
   }
   state_ = plan.changed().whole ? net::MirrorState::copying : net::MirrorState::following;
   if (!plan.empty()) {
+    CO_RETURN_IF_ERROR(co_await link_.advance());
+    copying_ = true;
     const RoundPlan* previous = previous_ && !end.more ? &*previous_ : nullptr;
     CO_RETURN_IF_ERROR(co_await plan.replay_renames(link_, previous));
     SyncOptions options{.source = source, .due = &plan.pending()};
@@ -140,6 +155,7 @@ Task<Result<bool>> MirrorRun::round(std::string source) {
       LargeFiles large(link_, options, end.cursor, result);
       CO_RETURN_IF_ERROR(co_await large.run());
     }
+    copying_ = false;
     changed_since_point_ = true;
   }
   if (retries && !left_.failure.empty())

@@ -29,6 +29,7 @@ class MirrorRun {
 
  private:
   Task<Status> follow();
+  Task<void> advance_while_copying();
   // Copies the next changes of the source, or of its snapshot. Returns whether nothing is left but failures.
   Task<Result<bool>> round(std::string source);
   // Returns the last page, without its changes.
@@ -51,6 +52,7 @@ class MirrorRun {
   std::optional<RoundPlan> previous_;  // if it has read the feed to its end
   SyncResult left_;
   Instant saved_at_{}, retry_at_{}, point_retry_at_{};
+  bool copying_ = false;  // a round is changing the target
   bool changed_since_point_ = true;
   std::string point_failure_;
 };

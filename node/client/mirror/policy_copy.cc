@@ -48,6 +48,7 @@ Task<Result<MirroredPolicies>> PolicyCopy::read_source() {
 
 Task<Status> PolicyCopy::store(std::vector<MirroredPolicy> policies) {
   net::ControlTargetRequest request{.action = TargetAction::store_policies, .path = link_.target, .token = link_.token};
+  if (!policies.empty()) CO_RETURN_IF_ERROR(co_await link_.advance());
   for (MirroredPolicy& each : policies) {
     request.policies.push_back(std::move(each));
     if (request.policies.size() < kMirroredPoliciesAtOnce && &each != &policies.back()) continue;

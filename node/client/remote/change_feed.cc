@@ -8,7 +8,10 @@ Task<Result<FeedPage>> ChangeFeed::read(std::string path, std::string cursor, Du
   const Instant begun = env_.now();
   net::ReadChangesRequest request{std::move(path), std::move(cursor)};
   while (true) {
-    CO_ASSIGN_OR_RETURN(FeedPage page, co_await files_.call<net::ReadChanges>(request, true, timeout_));
+    auto response = co_await files_.call<net::ReadChanges>(request, true, timeout_);
+    rolled_back_ = response.is(Code::precondition_failed);
+    if (rolled_back_) co_return Error(Code::expired, std::string(response.error().message()));
+    CO_ASSIGN_OR_RETURN(FeedPage page, std::move(response));
     const Duration left = wait - (env_.now() - begun);
     if (!page.changes.empty() || left <= Duration(0)) co_return page;
     request.cursor = std::move(page.cursor);

@@ -17,11 +17,15 @@ class ChangeFeed {
   // stands for the present. For DIR/.snapshots/NAME, the feed of DIR ends at that snapshot. `expired`: the changes are
   // not known any more, or the cursor is that of another directory.
   Task<Result<FeedPage>> read(std::string path, std::string cursor, Duration wait = Duration(0));
+  // Whether the last read() failed with `expired` because the cursor has passed changes that the feed does not contain,
+  // as after a return to old disks.
+  bool rolled_back() const { return rolled_back_; }
 
  private:
   Env& env_;
   RemoteMetadataClient& files_;
   const Duration timeout_;
+  bool rolled_back_ = false;
 };
 
 }  // namespace vnetfs::node

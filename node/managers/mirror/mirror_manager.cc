@@ -20,8 +20,8 @@ std::optional<net::Problem> problem_with(const net::MirrorReport& mirror) {
                         "stop writing to " + mirror.source + ", and run 'vortex mirror remove " + mirror.name + "'"};
   if (!mirror.failure.empty())
     return net::Problem{subject + " is failing: " + mirror.failure,
-                        "it keeps trying; 'vortex mirror resume " + mirror.name +
-                            "' at its source can give it other keys or addresses"};
+                        "remove that cause; if it is a key or an address, 'vortex mirror resume " + mirror.name +
+                            "' at its source can change them"};
   if (mirror.lag_ms.value_or(0) < std::uint64_t(kMirrorLagMax / milliseconds(1))) return std::nullopt;
   return net::Problem{subject + " is more than " + std::to_string(kMirrorLagMax.count()) + " minutes behind",
                       "'vortex mirror status' at its source shows whether it is paused or limited; if that cluster is "
@@ -89,6 +89,8 @@ Task<Status> MirrorManager::Worker::run(ClientParts& source, ClientParts& target
   if (!connected.ok()) co_return std::move(connected).error().with_context("cannot connect to the target");
   const MirrorSettings& settings = mirror_.settings;
   MirrorLink link(source, target, mirror_.target, *settings.rate);
+  CO_ASSIGN_OR_RETURN(link.generation, co_await read_generation(manager_.tree_, mirror_, kMirrorRecordTimeout));
+  link.raise_generation = [this] { return raise_generation(manager_.tree_, mirror_, kMirrorRequestTimeout); };
   MirrorRun running(link, {mirror_.id(manager_.membership_.cluster()), mirror_.source, seconds(*settings.point_every_s),
                            *settings.points_kept});
   link_ = &link;
@@ -99,6 +101,11 @@ Task<Status> MirrorManager::Worker::run(ClientParts& source, ClientParts& target
   current();
   link_ = nullptr;
   run_ = nullptr;
+  if (link.token == 0 && ended.is(Code::failed)) {
+    // A former leader may have raised the generation just before the claim.
+    CO_ASSIGN_OR_RETURN(const auto generation, co_await read_generation(manager_.tree_, mirror_, kMirrorRecordTimeout));
+    if (generation != link.generation) co_return mirror_superseded();
+  }
   co_return ended;
 }
 

@@ -16,6 +16,11 @@ net::MirrorReport with_progress(net::MirrorReport report, const MirrorProgress& 
   return report;
 }
 
+Result<dht::Key> generation_key(Tree& tree, const OutgoingMirror& mirror) {
+  ASSIGN_OR_RETURN(const Id bin, first_bin(tree));
+  return key_of(bin, RecordKind::mirrors, sha256(as_bytes(mirror.settings.key->cluster.hex() + mirror.target)).bytes);
+}
+
 }  // namespace
 
 Id OutgoingMirror::id(const ClusterId& cluster) const { return sha256(as_bytes(cluster.hex() + name + source)); }
@@ -52,6 +57,24 @@ Task<Status> write_outgoing(Tree& tree, StoredRecord<OutgoingMirrors> mirrors, d
   batch.writes.push_back({key_of(bin, RecordKind::mirrors), encode_record(mirrors.value)});
   CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree.records().commit(std::move(batch), timeout));
   co_return commit.done ? Status() : Code::busy;
+}
+
+Task<Result<std::uint64_t>> read_generation(Tree& tree, const OutgoingMirror& mirror, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const dht::Key key, generation_key(tree, mirror));
+  CO_ASSIGN_OR_RETURN(const auto stored, co_await read_stored<MirrorGeneration>(tree.records(), key, timeout));
+  co_return stored.value.number;
+}
+
+Task<Result<std::uint64_t>> raise_generation(Tree& tree, const OutgoingMirror& mirror, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const dht::Key key, generation_key(tree, mirror));
+  CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<MirrorGeneration>(tree.records(), key, timeout));
+  ++stored.value.number;
+  dht::Batch batch;
+  batch.conditions.push_back({.key = key, .version = stored.version});
+  batch.writes.push_back({key, encode_record(stored.value)});
+  CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await tree.records().commit(std::move(batch), timeout));
+  if (!commit.done) co_return Code::busy;
+  co_return stored.value.number;
 }
 
 Task<Result<StoredRecord<IncomingMirror>>> read_incoming(Tree& tree, std::string target, Duration timeout) {

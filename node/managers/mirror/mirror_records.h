@@ -29,13 +29,21 @@ struct OutgoingMirrors {
   VORTEX_FIELDS(all, kExtensions)
 };
 
+// Raised at the source before the target gets new data. It outlives its OutgoingMirror, which may be created again.
+struct MirrorGeneration {
+  static constexpr std::uint8_t kFormat = 1;
+  std::uint64_t number = 0;
+  VORTEX_FIELDS(number, kExtensions)
+};
+
 // Exists as long as its MirrorTarget.
 struct IncomingMirror {
   static constexpr std::uint8_t kFormat = 1;
   std::string name, source;
   ClusterId cluster;
   MirrorProgress progress;
-  VORTEX_FIELDS(name, source, cluster, progress, kExtensions)
+  std::uint64_t generation = 0;  // a source with a lower one may lack what the target has
+  VORTEX_FIELDS(name, source, cluster, progress, kExtensions, generation)
 
   static dht::Key key(const Id& bin, const std::string& target);
 };
@@ -43,6 +51,9 @@ struct IncomingMirror {
 Task<Result<StoredRecord<OutgoingMirrors>>> read_outgoing(Tree& tree, Duration timeout);
 // In one step with the batch. `busy` if the record has another version.
 Task<Status> write_outgoing(Tree& tree, StoredRecord<OutgoingMirrors> mirrors, dht::Batch batch, Duration timeout);
+// The mirror must outlive these two. raise_generation() returns the new one, or `busy` if another node was faster.
+Task<Result<std::uint64_t>> read_generation(Tree& tree, const OutgoingMirror& mirror, Duration timeout);
+Task<Result<std::uint64_t>> raise_generation(Tree& tree, const OutgoingMirror& mirror, Duration timeout);
 Task<Result<StoredRecord<IncomingMirror>>> read_incoming(Tree& tree, std::string target, Duration timeout);
 Task<Result<std::vector<net::MirrorReport>>> report_incoming(Tree& tree, ChangeRules rules, Duration timeout);
 

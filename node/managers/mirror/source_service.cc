@@ -56,15 +56,17 @@ Task<Status> check_no_cycle(Tree& tree, ClusterId own, const OutgoingMirror& mir
   co_return Status();
 }
 
-Task<Status> ask_to_protect(Env& env, ClusterId own, const OutgoingMirror& mirror, bool overwrite, Duration timeout) {
+Task<Status> ask_to_protect(Tree& tree, ClusterId own, const OutgoingMirror& mirror, bool overwrite, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const std::uint64_t generation, co_await read_generation(tree, mirror, timeout));
   const net::ControlTargetRequest request{.action = TargetAction::protect,
                                           .path = mirror.target,
                                           .mirror = mirror.id(own),
                                           .name = mirror.name,
                                           .source = mirror.source,
                                           .cluster = own,
-                                          .overwrite = overwrite};
-  const auto target = std::make_unique<ClientParts>(env, mirror.target_session(), timeout);
+                                          .overwrite = overwrite,
+                                          .generation = generation};
+  const auto target = std::make_unique<ClientParts>(tree.env(), mirror.target_session(), timeout);
   Status done = co_await target->session.connect(timeout / 4);
   if (done.ok()) done = co_await without_response(target->files.call<net::ControlTarget>(request, true, timeout / 2));
   co_await target->session.stop();
@@ -110,7 +112,7 @@ Task<Result<OutgoingMirror>> SourceService::create(const Caller& caller, const n
   mirror.source = source->path.to_string();
   mirror.target = target.to_string();
   CO_RETURN_IF_ERROR(co_await check_no_cycle(tree_, membership_.cluster(), mirror, timeout));
-  CO_RETURN_IF_ERROR(co_await ask_to_protect(tree_.env(), membership_.cluster(), mirror, request.overwrite, timeout));
+  CO_RETURN_IF_ERROR(co_await ask_to_protect(tree_, membership_.cluster(), mirror, request.overwrite, timeout));
   co_return mirror;
 }
 

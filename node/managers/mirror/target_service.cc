@@ -25,7 +25,11 @@ class TargetControl {
 
  private:
   Task<Status> protect();
+  Task<Status> protect_again(MirrorTarget& target);
   Task<Status> provide_directory();
+  Task<Status> advance();
+  // Always fails. The reports of this cluster show the reason, too.
+  Task<Status> refuse_older_source();
   Task<Status> take_over(MirrorTarget& target);
   Task<Status> save();
   Task<Status> store_policies();
@@ -79,9 +83,8 @@ Task<Status> TargetControl::protect() {
   std::vector<MirrorTarget>& targets = rules_.value.targets;
   if (request_.mirror.is_zero() || request_.name.size() > kNameMax || request_.source.size() > kPathMax)
     co_return Code::invalid_argument;
-  for (const MirrorTarget& other : targets) {
-    if (other.path == request_.path && other.mirror == request_.mirror)
-      co_return co_await publish_rules(tree_, timeout_);
+  for (MirrorTarget& other : targets) {
+    if (other.path == request_.path && other.mirror == request_.mirror) co_return co_await protect_again(other);
     if (paths_overlap(other.path, request_.path))
       co_return Error(Code::exists, other.path + " is the target of another mirror, until it is promoted");
   }
@@ -94,7 +97,48 @@ Task<Status> TargetControl::protect() {
   co_return co_await publish("mirror receive");
 }
 
+Task<Status> TargetControl::protect_again(MirrorTarget& target) {
+  IncomingMirror& incoming = incoming_.value;
+  if (!request_.overwrite) {
+    if (request_.generation < incoming.generation) co_return co_await refuse_older_source();
+    co_return co_await publish_rules(tree_, timeout_);
+  }
+  target.token = tree_.env().random().next() | 1;
+  incoming.generation = 0;
+  incoming.progress.cursor.clear();
+  incoming.progress.failure.clear();
+  incoming.progress.complete_at = 0;
+  plan_.write(key(), encode_record(incoming));
+  co_return co_await publish("mirror receive");
+}
+
+Task<Status> TargetControl::refuse_older_source() {
+  IncomingMirror& incoming = incoming_.value;
+  incoming.progress.failure =
+      "the source has returned to an earlier state, and the target has newer data. To keep that, run 'vortex mirror "
+      "promote " +
+      incoming.name + "' at the target; to discard it, remove the mirror and create it with --overwrite";
+  plan_.require_version(key(), incoming_.version);
+  plan_.write(key(), encode_record(incoming));
+  CO_RETURN_IF_ERROR(co_await commit());
+  co_return Error(Code::failed, incoming.progress.failure);
+}
+
+Task<Status> TargetControl::advance() {
+  std::uint64_t& generation = incoming_.value.generation;
+  if (request_.generation <= generation) {
+    // The source has passed the claim, so its next one might pass, too.
+    generation = UINT64_MAX;
+    return refuse_older_source();
+  }
+  generation = request_.generation;
+  plan_.write(key(), encode_record(incoming_.value));
+  return commit();
+}
+
 Task<Status> TargetControl::take_over(MirrorTarget& target) {
+  if (request_.action == TargetAction::claim && request_.generation < incoming_.value.generation)
+    co_return co_await refuse_older_source();
   if (request_.action == TargetAction::seize) target.mirror = Id();
   response_.token = target.token = tree_.env().random().next() | 1;
   CO_RETURN_IF_ERROR(co_await publish(nullptr));
@@ -191,6 +235,8 @@ Task<Result<net::ControlTargetResponse>> TargetControl::run() {
     done = mirror_superseded();
   } else if (action == TargetAction::save) {
     done = co_await save();
+  } else if (action == TargetAction::advance) {
+    done = co_await advance();
   } else if (action == TargetAction::store_policies) {
     done = co_await store_policies();
   } else {

@@ -69,8 +69,9 @@ enum class TargetAction : std::uint8_t {
   release,  // ends the promotion
   store_policies,
   list_policies,  // needs no token
+  advance,  // stores a higher generation. After any other, the target refuses the mirror until `protect` overwrites it
 };
-constexpr TargetAction max_enum_value(TargetAction) { return TargetAction::list_policies; }
+constexpr TargetAction max_enum_value(TargetAction) { return TargetAction::advance; }
 
 }  // namespace vnetfs::node
 
@@ -95,7 +96,7 @@ struct ControlTargetRequest {
   node::TargetAction action = node::TargetAction::claim;
   std::string path;
   Id mirror;                      // protect, claim
-  std::uint64_t token = 0;        // save, release, store_policies
+  std::uint64_t token = 0;        // save, release, store_policies, advance
   node::MirrorProgress progress;  // save
   // protect:
   std::string name, source;
@@ -104,8 +105,9 @@ struct ControlTargetRequest {
   node::FileTime sent_at = 0;                  // save: by the clock of the source
   std::vector<node::MirroredPolicy> policies;  // store_policies
   ByteVector from;                             // list_policies
+  std::uint64_t generation = 0;                // protect, claim, advance: that of the source
   VORTEX_FIELDS(action, path, mirror, token, progress, name, source, cluster, overwrite, sent_at, policies, from,
-                kExtensions)
+                kExtensions, generation)
 };
 struct ControlTargetResponse {
   std::uint64_t token = 0;

@@ -10,6 +10,12 @@ namespace {
 constexpr std::size_t kJournalsReadAtOnce = 32;
 // Pages double, since the caller may stop before it needs the records of most partitions.
 constexpr std::uint32_t kJournalPageMin = 2 * kKiB, kJournalPageMax = 128 * kKiB;
+
+Error cursor_ahead() {
+  return Error(Code::precondition_failed,
+               "this cursor has passed changes that the directory does not contain: the cluster has returned to an "
+               "earlier state, or the snapshot is older");
+}
 }  // namespace
 
 Error cursor_expired() {
@@ -27,6 +33,16 @@ Task<Status> read_journal_end(dht::Records& records, Id bin, dht::JournalPositio
   co_return Status();
 }
 
+// Journals are trimmed from the front. So if an earlier record remains, the position belongs to another history.
+Task<Status> JournalReader::explain_missing(const Source& source) {
+  const ByteVector end = dht::JournalPosition{positions_[source.partition].offset + 1}.name();
+  const dht::ScanLimits one{.records = 1};
+  CO_ASSIGN_OR_RETURN(const dht::Page page, co_await records_.scan(bins_[source.partition],
+                                                                   begin_of(RecordKind::journal), end, one, timeout_));
+  const bool diverged = !page.records.empty() && page.records.front().key.name != positions_[source.partition].name();
+  co_return diverged ? cursor_ahead() : cursor_expired();
+}
+
 Task<Status> JournalReader::fetch(Source& source) {
   dht::JournalPosition at = positions_[source.partition];
   if (at.offset >= source.end.offset) co_return cursor_expired();
@@ -34,7 +50,7 @@ Task<Status> JournalReader::fetch(Source& source) {
   const dht::ScanLimits limits{.bytes = source.page_bytes};
   CO_ASSIGN_OR_RETURN(const dht::Page page,
                       co_await records_.scan(bins_[source.partition], at.name(), source.end.name(), limits, timeout_));
-  if (page.records.empty()) co_return cursor_expired();
+  if (page.records.empty() || page.records.front().key.name != at.name()) co_return co_await explain_missing(source);
   for (const dht::Record& stored : page.records) {
     if (stored.key.name != at.name()) co_return cursor_expired();
     at = at.after(stored.value);
@@ -48,6 +64,9 @@ Task<Status> JournalReader::open(JournalPositions from, JournalPositions to) {
   positions_ = std::move(from);
   for (std::size_t partition = 0; partition < bins_.size(); ++partition)
     if (positions_[partition] != to[partition]) sources_.push_back({.partition = partition, .end = to[partition]});
+  // First, so that a trimmed journal does not hide it.
+  for (const Source& source : sources_)
+    if (positions_[source.partition].offset >= source.end.offset) co_return cursor_ahead();
   BoundedTasks tasks(env_.loop(), kJournalsReadAtOnce);
   for (Source& source : sources_) co_await tasks.start(fetch(source));
   co_return co_await tasks.join();

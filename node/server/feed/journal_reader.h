@@ -21,7 +21,8 @@ class JournalReader {
   JournalReader(Env& env, dht::Records& records, const std::vector<Id>& bins, Duration timeout)
       : env_(env), records_(records), bins_(bins), timeout_(timeout) {}
 
-  // This and next() fail with `expired` if a record between the positions is gone.
+  // This and next() fail with `expired` if a record between the positions is gone, and with
+  // `precondition_failed` if a journal has never reached its position in `from`.
   Task<Status> open(JournalPositions from, JournalPositions to);
   bool more() const { return !sources_.empty(); }
   // Requires more().
@@ -41,6 +42,8 @@ class JournalReader {
     std::deque<Fetched> fetched;  // never empty between calls
   };
   Task<Status> fetch(Source& source);
+  // The error for a position at which no record begins.
+  Task<Status> explain_missing(const Source& source);
 
   Env& env_;
   dht::Records& records_;

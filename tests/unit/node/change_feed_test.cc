@@ -114,7 +114,7 @@ Task<Status> trim_journals(FeedRig& rig) {
   CO_RETURN_IF_ERROR(co_await expect_feed(rig, second, "created /b;"));
   JournalPositions other_history = second;
   for (dht::JournalPosition& position : other_history) position.checksum -= position.offset > 0;
-  CO_RETURN_IF_ERROR(co_await expect_feed(rig, other_history, "expired"));
+  CO_RETURN_IF_ERROR(co_await expect_feed(rig, other_history, "precondition_failed"));
   JournalTrimmer small(std::make_unique<BothPartitions>(rig.partitions), rig.tree, kKiB);
   CO_RETURN_IF_ERROR(co_await small.round());
   co_return co_await expect_feed(rig, second, "expired");
