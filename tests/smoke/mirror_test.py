@@ -7,6 +7,7 @@ usage: mirror_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
 import json
 import os
+import shutil
 import sys
 import time
 
@@ -154,6 +155,36 @@ def whole_site(source, target):
     expect(b"alice" in target.run("user", "list") and b"/shop" in target.run("quota", "list"), "accounts and quotas")
 
 
+def source_from_an_old_image(source, target):
+    create = ("mirror", "create", "r", "/restored", *target_options(target), "--points", "none")
+    data, image = source.json("dev", "status")["nodes"][0]["data"], source.file("image")
+    backups = source.file("backups")
+    source.run("mkdir", "/restored")
+    source.run("store", "-", "/restored/plan", stdin=b"old")
+    source.run(*create)
+    caught_up(source, "r")
+    source.run("dev", "stop", "1")
+    shutil.copytree(data, image)
+    source.run("dev", "start", "1")
+    source.run("store", "-", "/restored/plan", stdin=b"new")
+    caught_up(source, "r")
+    source.run("backup", "create", "/restored", backups)
+    source.run("dev", "kill", "1")
+    shutil.rmtree(data)
+    os.rename(image, data)
+    source.run("dev", "start", "1")
+    for site in (source, target):
+        until("a site does not warn", lambda: "earlier state" in json.dumps(site.json("status")["warnings"]))
+    source.run("backup", "create", "/restored", backups)
+    expect(source.json("backup", "prune", backups, "--keep-last", "1")["removed"] == [], "the backup of the newer file stays")
+    source.run("mirror", "remove", "r")
+    refused(source, 1, "--overwrite", *create)
+    expect(target.run("cat", "/restored/plan") == b"new", "the target keeps its newer file")
+    source.run(*create, "--overwrite")
+    caught_up(source, "r")
+    expect(target.run("cat", "/restored/plan") == b"old", "until the administrator decides otherwise")
+
+
 def main(programs):
     flags = ("--partitions", "4")
     with Cluster(programs, 1, flags=flags) as source, Cluster(programs, 1, flags=flags) as target:
@@ -162,6 +193,7 @@ def main(programs):
         objects_and_locks(source, target)
         paused_and_limited(source, target)
         disaster_and_back(source, target, failures(source, target))
+        source_from_an_old_image(source, target)
         source.check_deeply()
         target.check_deeply()
     with Cluster(programs, 1, flags=flags) as source, Cluster(programs, 3, flags=flags) as target:

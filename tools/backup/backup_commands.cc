@@ -158,7 +158,7 @@ Result<std::vector<Summary>> read_summaries(const Repository& repository, Proble
     if (!summary.ok() && !summary.is(Code::damaged)) return summary.error();
     if (!summary.ok()) damaged.add("backup " + std::to_string(number), summary.error());
     if (!summary.ok()) continue;
-    summary->administration = SavedAdministration();
+    summary->administration = {.follows_rollback = summary->administration.follows_rollback};
     all.emplace_back(std::move(*summary)).pages = std::vector<Id>();
   }
   return all;
@@ -316,6 +316,7 @@ Task<Status> run_verify(Env& env, const cli::Invocation& invocation, cli::Output
   out.put("damaged_backups", found.damaged_backups);
   show_problems(found.damaged_objects, "damaged_objects", out);
   show_problems(found.damaged_files, "damaged_files", out);
+  if (found.backups == 0) co_return Error(Code::not_found, repository->directory() + " has no backup");
   const bool intact = found.damaged_objects.count == 0 && found.damaged_backups.empty();
   out.text(counted(found.backups, "backup", "backups") + ", " + counted(found.objects, "object", "objects") + ", " +
            human_size(found.bytes) + (intact ? ": no damage found\n" : "\n"));

@@ -129,7 +129,9 @@ struct SavedAdministration {
   // Of the change feed: the tree has all changes before it. May be empty. It holds for the access key with this id.
   std::string cursor, reader;
   std::vector<net::BucketNotifications> notifications;
-  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions, cursor, reader, notifications)
+  bool follows_rollback = false;  // the cluster has lost changes that the previous backup has
+  VORTEX_FIELDS(access_unknown, access, ledger, checkpoint, kExtensions, cursor, reader, notifications,
+                follows_rollback)
 };
 
 // The file `backups/NUMBER`.

@@ -121,12 +121,15 @@ class LocalStorage final : public Storage {
     ASSIGN_OR_RETURN(remote::Descriptor file, open_local(settings, use == Use::remove ? O_RDWR : O_RDONLY));
     RETURN_IF_ERROR(take_lock(file, use == Use::remove ? LOCK_EX : LOCK_SH, directory()));
     settings_file_.emplace(std::move(file));
+    removes_ = use == Use::remove;
     return Status();
   }
 
   Result<ByteVector> read(const std::string& file, std::size_t bytes_max) override {
     auto bytes = read_local(path(file), bytes_max);
     if (bytes.ok() || bytes.is(Code::permission_denied)) return bytes;
+    // A read error may pass, so it is no reason to delete anything.
+    if (removes_ && !bytes.is(Code::not_found)) return bytes;
     return Error(Code::damaged, std::string(bytes.error().message()));
   }
 
@@ -191,6 +194,7 @@ class LocalStorage final : public Storage {
   std::string staged_path(const Id& name) const { return path("incoming/" + name.hex()); }
 
   std::optional<remote::Descriptor> lock_, settings_file_;  // both are locked
+  bool removes_ = false;
 };
 
 }  // namespace

@@ -24,16 +24,21 @@ Task<Result<std::unique_ptr<PreviousBackup>>> PreviousBackup::find(remote::Remot
                                                                    std::string read_at, bool full, Summary& next) {
   auto read_summary = [&] { return repository.summary(next.number - 1); };
   Result<Summary> last = Code::not_found;
-  if (!full && next.number > 1) last = co_await from.env.pool().run(read_summary);
+  if (next.number > 1) last = co_await from.env.pool().run(read_summary);
   next.administration.reader = from.session.key_id();
-  if (last.ok() && last->left_out == 0 && !last->administration.cursor.empty() &&
+  node::ChangeFeed feed(from.env, from.files, from.timeout);
+  if (last.ok() && !last->administration.cursor.empty()) {
+    const auto page = co_await feed.read(read_at, last->administration.cursor);
+    if (page.is(Code::cancelled)) co_return Code::cancelled;
+    next.administration.follows_rollback = feed.rolled_back();
+  }
+  if (!full && last.ok() && last->left_out == 0 && !last->administration.cursor.empty() &&
       last->administration.reader == next.administration.reader) {
     auto previous = std::make_unique<PreviousBackup>(from.env, repository, std::move(*last));
     auto cursor = co_await previous->read_changes(from, read_at);
     if (cursor.ok()) next.administration.cursor = std::move(*cursor);
     if (cursor.ok() && !previous->changed_.whole) co_return std::move(previous);
   }
-  node::ChangeFeed feed(from.env, from.files, from.timeout);
   auto now = co_await feed.read(read_at, std::string());
   if (now.is(Code::cancelled)) co_return Code::cancelled;
   if (now.ok() && !now->partial) next.administration.cursor = std::move(now->cursor);

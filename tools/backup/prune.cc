@@ -6,6 +6,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 
 #include "node/model/schema/file_description.h"
 #include "tools/backup/entry_reader.h"
@@ -28,7 +29,7 @@ std::int64_t number_of_month(const Summary& backup) {
 }
 
 // Keeps the latest complete backup of each of the latest `count` periods, and incomplete ones of periods without one.
-void keep_periods(const std::vector<Summary>& backups, std::uint64_t count, std::int64_t (*period_of)(const Summary&),
+void keep_periods(std::span<const Summary> backups, std::uint64_t count, std::int64_t (*period_of)(const Summary&),
                   std::set<std::uint32_t>& kept) {
   for (const bool only_complete : {true, false}) {
     std::set<std::int64_t> periods;
@@ -84,6 +85,13 @@ std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, 
   keep_periods(backups, retention.daily, number_of_day, kept);
   keep_periods(backups, retention.weekly, number_of_week, kept);
   keep_periods(backups, retention.monthly, number_of_month, kept);
+  for (std::size_t i = 1; i < backups.size(); ++i) {
+    const bool rolled_back = backups[i].administration.follows_rollback;
+    if (rolled_back || backups[i].cluster != backups[i - 1].cluster)
+      keep_periods(std::span(backups).first(i), 1, number_of_backup, kept);
+    // Only this backup tells later runs about the rollback.
+    if (rolled_back) kept.insert(backups[i].number);
+  }
   std::vector<std::uint32_t> expired;
   for (const Summary& backup : backups)
     if (!kept.contains(backup.number)) expired.push_back(backup.number);

@@ -18,7 +18,8 @@ struct Retention {
 };
 
 // Takes the backups in the order of their numbers, and returns the numbers of those that no rule keeps. The latest one
-// is always kept. A backup with files left out does not take the place of a complete one.
+// is always kept. A backup with files left out does not take the place of a complete one. Nor does one of another
+// cluster, or one after a return to old disks, take the place of the last backup before it.
 std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const Retention& retention);
 
 // The last nanosecond of "2026-12-22", "2026-12-22 02:08" or "2026-12-22 02:08:30". A T may replace the space.

@@ -414,6 +414,15 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
     CO_RETURN_IF_ERROR(done_.unreadable(names.error()));
     co_return true;
   }
+  // A disk that is not mounted looks like this.
+  if (depth == 0 && names->empty() && parameters_.remove_others && exists) {
+    CO_ASSIGN_OR_RETURN(const TreeEntries::Entry* first, co_await there_.peek(depth));
+    if (first)
+      co_return Error(
+          Code::not_empty,
+          "the local directory " + source +
+              " is empty, so --delete would remove everything; check that its disk is mounted, or use 'vortex rm -r'");
+  }
   for (const std::string& name : *names) {
     if (name == node::kSnapshotsName) {
       const std::string reserved = "cannot store " + local_file(below(source, name)) + ": the name is reserved";

@@ -116,10 +116,14 @@ TEST_CASE("accounts and the ledger follow the fields of a summary") {
   Summary summary = decode_summary(without).value();
   summary.administration = {.access = {{"a", ByteVector(1, 7)}}, .ledger = {Id()}, .checkpoint = "c"};
   const ByteVector content = encode_summary(summary);
-  EXPECT_EQ(
-      to_hex(ByteView(content).subspan(without.size())),
-      "00000000024500000000010000000100000061010000000701000000" + Id().hex() + "01000000630c000000000000000000000000");
+  EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
+            "00000000024600000000010000000100000061010000000701000000" + Id().hex() +
+                "01000000630d00000000000000000000000000");
   EXPECT_EQ(encode(decode_summary(content)->administration), encode(summary.administration));
+  // As written before the last extension was added.
+  const std::string older = to_hex(without) + "00000000024500000000010000000100000061010000000701000000" + Id().hex() +
+                            "01000000630c000000000000000000000000";
+  EXPECT_EQ(encode(decode_summary(golden_bytes(older.c_str()))->administration), encode(summary.administration));
 }
 
 TEST_CASE("an object of a backup is refused if a byte, its name or the key differs") {
@@ -163,6 +167,14 @@ TEST_CASE("retention keeps the latest backup of each day, week and month") {
   EXPECT_EQ(expired_backups(backups, {.last = 2, .monthly = 9}), Numbers{1, 3, 4});
   backups[4].left_out = backups[5].left_out = 1;
   EXPECT_EQ(expired_backups(backups, {.last = 1}), Numbers{1, 2, 3, 5});
+}
+
+TEST_CASE("retention keeps the last backup before a rollback, and the last one of a former cluster") {
+  auto backups = backups_at({"2026-12-01", "2026-12-02", "2026-12-03", "2026-12-04", "2026-12-05", "2026-12-06"});
+  backups[0].cluster.bytes[0] = backups[1].cluster.bytes[0] = 1;
+  EXPECT_EQ(expired_backups(backups, {.last = 1}), Numbers{1, 3, 4, 5});
+  backups[4].administration.follows_rollback = true;
+  EXPECT_EQ(expired_backups(backups, {.last = 1}), Numbers{1, 3});
 }
 
 TEST_CASE("the time of a backup to restore includes the whole day, minute or second") {
