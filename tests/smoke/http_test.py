@@ -264,6 +264,21 @@ def copies(s3):
     expect(in_host.body == b"two", "the bucket as a host name")
 
 
+def unknown_virtual_host(s3):
+    """Outside the domain, the key of an object looks like the name of a bucket."""
+    configuration = b"<CreateBucketConfiguration><LocationConstraint>x</LocationConstraint></CreateBucketConfiguration>"
+    expect_status(s3.ask("PUT", "/unused", body=configuration), 200, "a bucket with a configuration")
+    for method, path, query, headers, body in (
+            ("PUT", "/backup.tar.gz", {}, {}, b"data"), ("PUT", "/backup.tar.gz", {}, {}, bytes(70_000)),
+            ("PUT", "/backup.tar.gz", {"x-id": "PutObject"}, {}, b""), ("POST", "/backup.tar.gz", {"uploads": ""}, {}, b""),
+            ("PUT", "/backup.tar.gz", {}, {"x-amz-copy-source": "photos/o"}, b""), ("PUT", "/unused", {}, {}, b"<a/>"),
+            ("DELETE", "/unused", {"x-id": "DeleteObject"}, {}, b""), ("GET", "/", {"list-type": "2"}, {}, b"")):
+        answer = s3.ask(method, path, query, {"host": "photos.other.test", **headers}, body)
+        expect(answer.status == 400 and b"--http-domain" in answer.body, f"{method} {path} {query} is refused: {answer.body}")
+    expect_status(s3.ask("HEAD", "/backup.tar.gz"), 404, "no bucket was created")
+    expect_status(s3.ask("DELETE", "/unused"), 204, "nor was one deleted")
+
+
 def refusals(cluster, s3):
     expect_refusal(s3.ask("PUT", "/photos/x", body=b"1", payload=hashlib.sha256(b"2").hexdigest()), "XAmzContentSHA256Mismatch", "another body")
     expect(s3.ask("HEAD", "/photos/x").status == 404, "it is not stored")
@@ -508,6 +523,7 @@ def main(programs):
         objects(cluster, s3, other)
         replaced_as_a_whole(s3)
         directory_keys(s3)
+        unknown_virtual_host(s3)
         conditional_uploads(s3)
         large_objects(cluster, s3, other)
         completed_twice(s3)

@@ -9,11 +9,13 @@
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/noncurrent_versions.h"
+#include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/gateway/s3/s3_access.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
+#include "node/gateway/s3/virtual_host.h"
 #include "node/http/dates.h"
 #include "node/http/uri.h"
 #include "node/model/access/bucket_paths.h"
@@ -88,6 +90,22 @@ Task<void> forget_bucket(S3Request& request) {
   (void)(co_await request.buckets.wait_for_all_nodes()).ok();
 }
 
+// Any other body than a configuration is an object, which the client would take for stored.
+Task<Reply> check_creation_body(S3Request& request) {
+  constexpr std::size_t kConfigurationMax = 64 * kKiB;
+  ObjectBody body(request.http, request.signatures);
+  BodyText document;
+  Reply read =
+      co_await read_body_text(body, request.client, request.limits, kConfigurationMax, kConfigurationMax, document);
+  if (read.error == &s3::kEntityTooLarge) co_return refuse(s3::kInvalidRequest, kMisaddressedHint);
+  CO_RETURN_IF_REFUSED(std::move(read));
+  // SDKs send a checksum with an empty object, but not with a new bucket.
+  const bool is_object = document.text.empty()
+                             ? !request.head.header("x-amz-sdk-checksum-algorithm").empty()
+                             : !read_value(document.text, "CreateBucketConfiguration", "LocationConstraint").ok();
+  co_return is_object ? refuse(s3::kInvalidRequest, kMisaddressedHint) : Reply();
+}
+
 }  // namespace
 
 Task<Reply> list_buckets(S3Request& request) {
@@ -114,6 +132,7 @@ Task<Reply> list_buckets(S3Request& request) {
 }
 
 Task<Reply> create_bucket(S3Request& request) {
+  CO_RETURN_IF_REFUSED(co_await check_creation_body(request));
   if (!is_bucket_name(request.bucket.substr(request.bucket.rfind('/') + 1))) co_return refuse(s3::kInvalidBucketName);
   node::Attributes attributes{.mode = 0755};
   std::string acl;

@@ -8,6 +8,7 @@ namespace {
 
 Task<Reply> not_implemented(S3Request&) { co_return refuse(s3::kNotImplemented); }
 Task<Reply> invalid_version(S3Request&) { co_return refuse(s3::kInvalidArgument, "this is not the id of a version"); }
+Task<Reply> misaddressed(S3Request&) { co_return refuse(s3::kInvalidRequest, kMisaddressedHint); }
 Task<Reply> not_allowed(S3Request&) { co_return refuse(s3::kMethodNotAllowed); }
 
 Operation bucket_operation(const HttpRequest& request) {
@@ -87,6 +88,7 @@ Act act_on(std::string action, const NamedObject& object) {
 Operation operation_for(const HttpRequest& request, const ObjectName& name) {
   const std::string* version = request.parameter("versionId");
   if (version && !is_version_id(*version)) return invalid_version;
+  if (is_misaddressed(request, name)) return misaddressed;
   if (names_setting(request)) return setting_operation(request.method);
   // With "events", clients of MinIO wait for notifications.
   if (request.parameter("events"))

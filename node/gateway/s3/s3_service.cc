@@ -86,6 +86,19 @@ Reply apply_concealed_cors(HttpConnection& http, const std::string& bucket, cons
   return Reply();
 }
 
+// `label`: see suspected_bucket().
+Task<Reply> check_host_is_no_bucket(BucketCache& buckets, const node::Rights& rights, std::string label) {
+  const std::string bucket = bucket_named(label, rights.identity().tenant);
+  if (!rights.allow_traversal("/" + bucket)) co_return Reply();
+  CO_ASSIGN_OR_EXPLAIN(const auto settings, co_await buckets.find(bucket), s3::kNoSuchBucket);
+  if (settings->directory.type != node::FileType::directory) co_return Reply();
+  co_return refuse(s3::kInvalidRequest,
+                   Error(Code::invalid_argument,
+                         "the host name begins with the bucket " + label +
+                             ", so this request may be in virtual-hosted style. Start the nodes with --http-domain and "
+                             "the host name of the endpoint, or use path style with another host name"));
+}
+
 Reply refuse_bucket_name(bool creates) {
   return creates ? refuse(s3::kInvalidBucketName, "this name is reserved, or cannot be that of a bucket")
                  : refuse(s3::kNoSuchBucket);
@@ -141,6 +154,9 @@ Task<Reply> S3Service::perform(Call call) {
   call.bucket = bucket_named(call.name.bucket, tenant);
   if (rights && !call.name.bucket.empty() && !path_of_bucket(call.bucket).ok())
     co_return refuse_bucket_name(call.operation == create_bucket);
+  if (const std::string label = suspected_bucket(call.http.request(), call.name);
+      rights && domain_.empty() && !label.empty())
+    CO_RETURN_IF_REFUSED(co_await check_host_is_no_bucket(buckets_, *rights, label));
   Authorization authorization(call.http, call.headers, env_.clock().wall_now().time_since_epoch() / seconds(1));
   for (Act& act : acts_of(call.headers, call.operation, call.name, tenant)) {
     CO_ASSIGN_OR_EXPLAIN(auto settings, co_await buckets_.find(act.bucket), s3::kNoSuchBucket);
