@@ -226,6 +226,26 @@ def websites(cluster, acme, rival):
     until("another directory with the name is private", lambda: rival.s3.ask("GET", "/acme:www/index.html").status == 403)
 
 
+def expensive_input(boss):
+    fill(boss, "costly", "x")
+    variables = "${aws:userid}" * 70
+    set_policy(boss, "costly", statement("Allow", "root", "*", f"costly/{variables * 20}/* costly/*{variables}x"), status=400)
+    set_policy(boss, "costly", statement("Deny", "root", "GetObject", "costly/*", StringLike={"aws:Referer": "*.evil.test/*"}))
+    ask(boss, 200, "GET", "/costly/x", headers={"referer": "a" * 2000, "user-agent": "a" * 3000})
+    ask(boss, 403, "GET", "/costly/x", headers={"referer": "a" * 3000})
+
+
+def host_like_a_bucket(boss):
+    """Without --http-domain, these would be read as requests about the bucket `empty`, and for the list of buckets."""
+    host = {"host": "team.s3.test"}
+    ask(boss, 400, "PUT", "/empty", headers=host)
+    ask(boss, 200, "PUT", "/empty", headers={"host": "s3.example.test"})
+    ask(boss, 400, "PUT", "/empty", {"acl": ""}, {**host, "x-amz-acl": "public-read"})
+    ask(boss, 400, "DELETE", "/empty", headers=host)
+    ask(boss, 400, "GET", "/", {"encoding-type": "url"}, host)
+    ask(boss, 200, "GET", "/team/open", headers=host)
+
+
 def main(programs):
     with Cluster(programs, 3, flags=("--http-website-domain", "sites.test", "--http-lifecycle-day", "1s")) as cluster:
         cluster.run("user", "create", "boss", "rwm:/")
@@ -234,6 +254,8 @@ def main(programs):
             cluster.run("user", "create", name + "/boss", "--groups", name + "/admins")
         boss, acme, rival = (Holder(cluster, "--user", user) for user in ("boss", "acme/boss", "rival/boss"))
         denials(cluster, boss)
+        expensive_input(boss)
+        host_like_a_bucket(boss)
         grants(cluster, boss)
         tenants(cluster, acme, rival, Holder(cluster, "rwa:/"))
         websites(cluster, acme, rival)

@@ -22,6 +22,22 @@ constexpr node::ActionSet kListings =
     kListBucket | action_named("ListBucketVersions") | action_named("ListBucketMultipartUploads");
 constexpr node::ActionSet kPutTags = action_named("PutObjectTagging") | action_named("PutObjectVersionTagging");
 
+// Matching takes up to kBytesBehindWildcardsMax steps for each byte, and a header can have 32 KiB.
+constexpr std::size_t kConditionValueBytesMax = 2 * kKiB;
+
+// Withholds longer values from the policy, and sets `exceeded` if it asks for one. The request must then be refused.
+node::PolicyQuestion with_limited_values(node::PolicyQuestion question, bool& exceeded) {
+  question.request = [values_of = std::move(question.request), &exceeded](const std::string& name) {
+    node::ConditionValues values = exceeded ? std::nullopt : values_of(name);
+    if (!values) return values;
+    std::size_t bytes = 0;
+    for (const std::string& value : *values) bytes += value.size();
+    exceeded = bytes > kConditionValueBytesMax;
+    return exceeded ? std::nullopt : values;
+  };
+  return question;
+}
+
 Texts unless_empty(std::string_view text) { return Texts(text.empty() ? 0 : 1, std::string(text)); }
 
 // For a condition key that ends with "/NAME"; for another one, all names.
@@ -139,7 +155,8 @@ bool Authorization::denied(const Act& act, const node::Inode* object) const {
   if (!access || ((act.action & kOnPolicy) != 0 && own().allow(node::Permission::manage, access->path))) return false;
   node::PolicyQuestion asked = question(act, object);
   asked.actions |= act.included | without_version(act.action);
-  return access->denies(std::move(asked)) == node::Applies::yes;
+  bool exceeded = false;
+  return access->denies(with_limited_values(std::move(asked), exceeded)) == node::Applies::yes || exceeded;
 }
 
 bool Authorization::granted(const Act& act, const node::Inode* object) const {
@@ -149,7 +166,10 @@ bool Authorization::granted(const Act& act, const node::Inode* object) const {
   // For a bucket, the nodes decide whether rights for a part of it are enough.
   if (act.key.empty() ? at_nodes.rules().empty() : !rules_cover(at_nodes, act)) return false;
   auto grants = [&](const Act& each) {
-    return bucket.access->grants(question(each, object), bucket.public_grants()) != node::Applies::no;
+    bool exceeded = false;
+    const node::Applies applies =
+        bucket.access->grants(with_limited_values(question(each, object), exceeded), bucket.public_grants());
+    return applies == node::Applies::yes || (applies == node::Applies::maybe && !exceeded);
   };
   if (grants(act)) return true;
   // A client that may list an object may learn that it is missing.

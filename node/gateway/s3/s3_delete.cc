@@ -3,6 +3,7 @@
 #include <map>
 
 #include "base/bounded_tasks.h"
+#include "base/yield.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_body.h"
@@ -31,11 +32,15 @@ Result<ObjectConditions> conditions_of(const DeleteRequest& object) {
   return conditions;
 }
 
-// Succeeds if there is no such object.
+Status check_may_delete(const S3Request& request, const DeleteRequest& object) {
+  for (const Act& act : acts_to_delete(request.head, request.bucket, object.key, object.version))
+    if (!request.authorization.permits(act)) return Error(Code::permission_denied, s3::kAccessDenied.message);
+  return Status();
+}
+
+// Requires check_may_delete(). Succeeds if there is no such object.
 Task<Result<Deletion>> delete_one(S3Request& request, const DeleteRequest& object) {
   CO_ASSIGN_OR_RETURN(ObjectConditions conditions, conditions_of(object));
-  for (const Act& act : acts_to_delete(request.head, request.bucket, object.key, object.version))
-    if (!request.authorization.permits(act)) co_return Error(Code::permission_denied, s3::kAccessDenied.message);
   auto paths = paths_of(request.bucket, object.key);
   if (!paths.ok()) co_return Deletion();  // such a key cannot exist
   CO_RETURN_IF_ERROR(co_await check_outside_snapshots(request, object.key));
@@ -104,6 +109,7 @@ Task<Reply> delete_object(S3Request& request) {
   object.etag = request.head.header("if-match");
   object.size = request.head.header("x-amz-if-match-size");
   object.modified = request.head.header("x-amz-if-match-last-modified-time");
+  CO_EXPLAIN_IF_ERROR(check_may_delete(request, object), s3::kNoSuchBucket);
   CO_ASSIGN_OR_EXPLAIN(auto deletion, co_await delete_one(request, object), s3::kNoSuchBucket);
   Reply reply(204);
   if (deletion.marker) reply.head.add("x-amz-delete-marker", "true");
@@ -123,7 +129,14 @@ Task<Reply> delete_objects(S3Request& request) {
   std::map<std::string_view, std::vector<ListedDeletion*>> by_key;
   for (std::size_t i = 0; i < deletions.size(); ++i) {
     deletions[i].object = &list->objects[i];
-    by_key[list->objects[i].key].push_back(&deletions[i]);
+    const Status permitted = check_may_delete(request, list->objects[i]);
+    if (permitted.ok()) {
+      by_key[list->objects[i].key].push_back(&deletions[i]);
+    } else {
+      deletions[i].result = permitted.error();
+    }
+    // A policy can take milliseconds for each key.
+    if (request.settings->access) co_await yield(request.client.env.loop());
   }
   BoundedTasks tasks(request.client.env.loop(), kDeletesAtOnce);
   for (auto& of_key : by_key) co_await tasks.start(delete_sequentially(request, std::move(of_key.second)));

@@ -229,7 +229,7 @@ Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration t
 }
 
 SharedPolicies AccessRegistry::renew_policies(const AccessRecords& records) {
-  return policies_ = std::make_shared<const BucketPolicies>(records, wall_now());
+  return policies_ = std::make_shared<const BucketPolicies>(records, wall_now(), policies_.get());
 }
 
 Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {

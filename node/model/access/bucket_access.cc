@@ -5,6 +5,7 @@
 
 #include "node/model/access/access_key.h"
 #include "node/model/access/bucket_paths.h"
+#include "node/model/access/policy_cost.h"
 #include "node/model/access/policy_document.h"
 #include "node/model/schema/path.h"
 
@@ -23,6 +24,8 @@ constexpr std::pair<Permission, ActionSet> kActionsByRight[] = {{Permission::rea
                                                                 {Permission::write, actions_that_need('w')},
                                                                 {Permission::manage, actions_that_need('m')},
                                                                 {Permission::admin, actions_that_need('a')}};
+
+std::string_view name_of_bucket(std::string_view path) { return path.substr(path.rfind('/') + 1); }
 
 bool is_normal_path(const std::string& text) {
   const auto path = Path::parse(text);
@@ -49,14 +52,11 @@ std::vector<PolicyStatement> statements_of_acl(const std::string& acl) {
   return {bucket, open, for_keys};
 }
 
+// None for an invalid policy, which another version may have stored.
 std::vector<PolicyStatement> statements_of_policy(const std::string& text, const std::string& bucket) {
   if (text.empty()) return {};
   auto statements = parse_bucket_policy(text, bucket);
-  if (statements.ok()) return std::move(*statements);
-  // A later version has stored it.
-  PolicyStatement nothing = for_everyone(~ActionSet(0));
-  nothing.denies = true;
-  return {nothing};
+  return statements.ok() ? std::move(*statements) : std::vector<PolicyStatement>();
 }
 
 // The gateway reads for every request, so an author who may not read grants nothing.
@@ -107,9 +107,12 @@ Status change_bucket_record(const Rights& caller, const net::ChangeBucketAccessR
   const net::PublicAccessBlock block = record.block.value_or(net::PublicAccessBlock());
   const std::string& bucket = request.bucket;
   if (const auto& text = request.policy) {
-    if (!text->empty()) RETURN_IF_ERROR(parse_bucket_policy(*text, bucket));
-    ASSIGN_OR_RETURN(record.policy,
-                     authored(caller, bucket, *text, statements_of_policy(*text, bucket), block.block_policy));
+    std::vector<PolicyStatement> statements;
+    if (!text->empty()) {
+      ASSIGN_OR_RETURN(statements, parse_bucket_policy(*text, bucket));
+    }
+    ASSIGN_OR_RETURN(record.policy, authored(caller, bucket, *text, statements, block.block_policy));
+    record.policy_cost = policy_cost(statements, bucket);
   }
   if (const auto& acl = request.acl) {
     if (!acl->empty() && !is_public_acl(*acl))
@@ -121,11 +124,17 @@ Status change_bucket_record(const Rights& caller, const net::ChangeBucketAccessR
 
 Status check_bucket_records(const AccessRecords& records, std::string_view tenant) {
   std::size_t count = 0, bytes = 0;
+  std::uint64_t cost = 0;
   for (const auto& [path, record] : records.buckets) {
     if (tenant_of_path(path) != tenant) continue;
     ++count;
     bytes += encode(record).size();
+    cost += record.policy_cost;
   }
+  if (cost > kTenantPoliciesCostMax)
+    return Error(Code::invalid_argument, "evaluating the policies of all buckets would take up to " +
+                                             std::to_string(cost) + " steps, and the limit is " +
+                                             std::to_string(kTenantPoliciesCostMax) + "; shorten or remove some");
   if (count <= kBucketRecordsMax && bytes <= kBucketRecordsBytesMax) return Status();
   return Error(Code::invalid_argument,
                "at most " + std::to_string(kBucketRecordsMax) + " buckets can have policies, with 2 MiB together");
@@ -146,8 +155,12 @@ bool allow_each(const Rights& rights, std::uint8_t permissions, std::string_view
   });
 }
 
-BucketAccess::BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns)
+BucketAccess::BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns,
+                           const BucketAccess* previous)
     : path(bucket), record(records.buckets.at(bucket)) {
+  parsed = previous && previous->record.policy.text == record.policy.text
+               ? previous->parsed
+               : std::make_shared<const std::vector<PolicyStatement>>(statements_of_policy(record.policy.text, path));
   const auto tenant = records.tenants.find(std::string(tenant_of_path(path)));
   const bool disabled = tenant != records.tenants.end() && tenant->second.disabled;
   auto add = [&](const char* what, std::vector<PolicyStatement> all, const AuthoredText& source, bool without_public) {
@@ -162,13 +175,18 @@ BucketAccess::BucketAccess(const AccessRecords& records, const std::string& buck
   const auto key = records.keys.find(record.public_key);
   if (key != records.keys.end()) public_key = records.resolve(key->second, now_ns);
   if (public_key && public_key->expired) public_key.reset();
-  add("the policy of ", statements_of_policy(record.policy.text, path), record.policy,
-      block.restrict_buckets || !public_key);
+  add("the policy of ", *parsed, record.policy, block.restrict_buckets || !public_key);
+  if (parsed->empty() && !record.policy.text.empty()) {
+    statements.push_back(for_everyone(~ActionSet(0)));
+    statements.back().denies = true;
+    problem = {"the policy of " + path + " is not valid in this version, so it denies everything",
+               "set it again to see what is wrong with it, or remove it"};
+  }
   add("the access control list of ", statements_of_acl(record.acl.text), record.acl, block.ignore_acls || !public_key);
 }
 
 Applies BucketAccess::denies(PolicyQuestion question) const {
-  question.bucket = std::string_view(path).substr(path.rfind('/') + 1);
+  question.bucket = name_of_bucket(path);
   Applies result = Applies::no;
   for (const PolicyStatement& each : statements)
     if (each.denies) result = std::max(result, each.applies(question));
@@ -176,7 +194,7 @@ Applies BucketAccess::denies(PolicyQuestion question) const {
 }
 
 Applies BucketAccess::grants(PolicyQuestion question, PublicGrants everyone) const {
-  question.bucket = std::string_view(path).substr(path.rfind('/') + 1);
+  question.bucket = name_of_bucket(path);
   Applies result = Applies::no;
   for (const PolicyStatement& each : statements)
     if (!each.denies && (everyone == PublicGrants::yes || !each.allows_everyone()))
@@ -191,22 +209,22 @@ bool BucketAccess::concerns(const KeyIdentity& who) const {
   return who.tenant == tenant_of_path(path) && std::ranges::any_of(statements, names);
 }
 
+// policy_cost() must remain an upper bound for this work.
 std::vector<AccessRule> BucketAccess::granted_rules(const KeyIdentity* who, PublicGrants everyone) const {
   std::set<std::string> prefixes;
+  std::vector<const PolicyStatement*> granting;
   for (const PolicyStatement& each : statements) {
     if (each.denies || !each.names(who)) continue;
-    for (const std::string& resource : each.resources) {
-      std::string prefix = with_variables(resource, who).value_or(std::string());
-      prefix.erase(0, prefix.find('/') + 1);
-      prefix.resize(prefix.rfind('/', prefix.find_first_of("*?")) + 1);
-      if (prefixes.size() < kAccessRulesMax) prefixes.insert(std::move(prefix));
-    }
+    if (everyone == PublicGrants::yes || !each.allows_everyone()) granting.push_back(&each);
+    for (const std::string& resource : each.resources)
+      if (prefixes.size() < kAccessRulesMax)
+        prefixes.emplace(directory_in_resource(with_variables(resource, who).value_or(std::string())));
   }
   std::vector<AccessRule> rules;
   for (const std::string& prefix : prefixes) {
     auto granted = [&](std::string_view action) {
-      return grants({.who = who, .actions = action_named(action), .key = prefix, .open = true}, everyone) ==
-             Applies::yes;
+      const PolicyQuestion question{who, action_named(action), name_of_bucket(path), prefix, true};
+      return std::ranges::any_of(granting, [&](const auto* each) { return each->applies(question) == Applies::yes; });
     };
     AccessRule rule{.prefix = path + "/" + prefix};
     rule.prefix.pop_back();

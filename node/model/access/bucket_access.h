@@ -24,11 +24,14 @@ enum class PublicGrants : bool { no, yes };
 struct BucketAccess {
   std::string path;
   BucketRecord record;
+  std::shared_ptr<const std::vector<PolicyStatement>> parsed;  // the policy as it is written
   std::vector<PolicyStatement> statements;
   std::optional<net::AccessKey> public_key;  // nothing if it was revoked
   std::optional<net::Problem> problem;       // an author may no longer grant all that it has granted
 
-  BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns);
+  // `previous`: an earlier state of the same bucket, or null. It saves parsing a policy that has not changed.
+  BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns,
+               const BucketAccess* previous = nullptr);
 
   Applies denies(PolicyQuestion question) const;
   Applies grants(PolicyQuestion question, PublicGrants everyone) const;

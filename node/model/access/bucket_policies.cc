@@ -22,9 +22,11 @@ net::Secret GatewayCredential::secret(const Rights& of_key) const {
       hmac_sha256(of_key.handle_secret().bytes, as_bytes("gateway credential " + id())).bytes);
 }
 
-BucketPolicies::BucketPolicies(const AccessRecords& records, std::int64_t now_ns) : version_(records.version) {
+BucketPolicies::BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous)
+    : version_(records.version) {
   for (const auto& [path, record] : records.buckets) {
-    buckets_[path] = std::make_shared<const BucketAccess>(records, path, now_ns);
+    buckets_[path] =
+        std::make_shared<const BucketAccess>(records, path, now_ns, previous ? previous->find(path) : nullptr);
     if (!record.public_key.empty()) public_keys_[record.public_key] = path;
   }
   for (const auto& [name, user] : records.users) users_[{std::string(tenant_of_account(name)), user.id}] = name;

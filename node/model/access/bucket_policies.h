@@ -23,7 +23,8 @@ struct GatewayCredential {
 class BucketPolicies {
  public:
   BucketPolicies() = default;
-  BucketPolicies(const AccessRecords& records, std::int64_t now_ns);
+  // Policies that `previous` has are not parsed again. It may be null.
+  BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous = nullptr);
 
   dht::Version version() const { return version_; }
   // Null if nothing is set for the bucket with this path.

@@ -21,8 +21,9 @@ struct BucketRecord {
   Id directory;  // another directory at the same path is not public
   AuthoredText policy, acl;
   std::optional<net::PublicAccessBlock> block;
-  std::string public_key;  // the id of the key for clients without credentials; empty if they may do nothing
-  VORTEX_FIELDS(format, directory, policy, acl, block, public_key, kExtensions)
+  std::string public_key;         // the id of the key for clients without credentials; empty if they may do nothing
+  std::uint64_t policy_cost = 0;  // see policy_cost.h
+  VORTEX_FIELDS(format, directory, policy, acl, block, public_key, kExtensions, policy_cost)
 };
 
 }  // namespace vnetfs::node

@@ -1,7 +1,9 @@
 #include "node/model/access/key_monitor.h"
-#include "node/model/access/bucket_policies.h"
 
 #include <algorithm>
+
+#include "base/yield.h"
+#include "node/model/access/bucket_policies.h"
 
 namespace vnetfs::node {
 
@@ -37,6 +39,8 @@ Task<Status> KeyMonitor::check(std::string spared) {
     } else {
       apply(id, key);
     }
+    // The cost of policies is limited for one key, and a node may have thousands.
+    if (key.ok() && static_cast<const Rights&>(*key->rights).policy_limits()) co_await yield(env_.loop());
   }
   known_.replace(std::move(current), now);
   co_return Status();

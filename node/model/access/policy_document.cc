@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "node/model/access/policy_cost.h"
 #include "node/model/access/tenant_names.h"
 
 namespace vnetfs::node {
@@ -110,12 +111,17 @@ std::string time_as_seconds(const std::string& text) {
 
 Result<ActionSet> read_actions(const PolicyJson& value) {
   ASSIGN_OR_RETURN(const auto texts, policy_texts(value, "Action"));
+  static const std::vector<std::string> kNames = [] {
+    std::vector<std::string> names;
+    for (const S3Action& action : kS3Actions) names.push_back("s3:" + ascii_lower(action.name));
+    return names;
+  }();
   ActionSet all = 0;
   for (const std::string& text : texts) {
     const std::string pattern = ascii_lower(text);
-    const ActionSet named = actions_where([&pattern](const S3Action& action) {
-      return match_wildcards(pattern, "s3:" + ascii_lower(action.name)) == Applies::yes;
-    });
+    ActionSet named = 0;
+    for (std::size_t i = 0; i < kNames.size(); ++i)
+      if (match_wildcards(pattern, kNames[i]) == Applies::yes) named |= ActionSet(1) << i;
     auto occurs = [&pattern](std::string_view word) { return pattern.find(word) != std::string::npos; };
     if (named == 0 && std::ranges::none_of(kWordsOfOtherActions, occurs))
       return wrong_policy("there is no action " + text);
@@ -141,14 +147,12 @@ class StatementReader {
 };
 
 Status StatementReader::check_pattern(const std::string& text) {
-  KeyIdentity any;
-  any.user = "user";
-  if (!with_variables(text, &any))
-    return wrong_policy(text + " has an unknown variable; use ${aws:username} or ${aws:userid}");
-  if (const std::size_t star = text.find('*'); star != std::string::npos) behind_wildcards_ += text.size() - star - 1;
+  const std::optional<std::string> longest = with_longest_variables(text);
+  if (!longest) return wrong_policy(text + " has an unknown variable; use ${aws:username} or ${aws:userid}");
+  behind_wildcards_ += bytes_behind_wildcard(*longest);
   if (behind_wildcards_ <= kBytesBehindWildcardsMax) return Status();
   return wrong_policy("all patterns together can have " + std::to_string(kBytesBehindWildcardsMax) +
-                      " bytes behind their first *");
+                      " bytes behind their first *; a variable counts as its longest value");
 }
 
 Status StatementReader::read_principals(const PolicyJson& value, PolicyStatement& into) const {
@@ -289,6 +293,9 @@ Result<std::vector<PolicyStatement>> parse_bucket_policy(std::string_view json, 
     if (!statement.ok()) return std::move(statement).error().with_context("statement " + std::to_string(i + 1));
     statements[i] = std::move(*statement);
   }
+  if (const std::uint64_t cost = policy_cost(statements, bucket); cost > kPolicyCostMax)
+    return wrong_policy("evaluating the policy takes up to " + std::to_string(cost) + " steps, and the limit is " +
+                        std::to_string(kPolicyCostMax) + "; use fewer or shorter resources, variables and wildcards");
   return statements;
 }
 

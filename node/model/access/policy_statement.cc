@@ -117,15 +117,23 @@ Applies match_wildcards(std::string_view pattern, std::string_view text, bool op
   return open && !(matches && pattern.ends_with('*')) ? Applies::maybe : certainly(matches);
 }
 
-std::optional<std::string> with_variables(std::string text, const KeyIdentity* who) {
-  for (std::size_t at = text.find("${"); at != std::string::npos; at = text.find("${", at + 1)) {
+std::optional<std::string> with_variables(std::string_view text, const KeyIdentity* who) {
+  std::string replaced;
+  for (std::size_t at = text.find("${"); at != text.npos; at = text.find("${")) {
     const std::size_t end = text.find('}', at);
-    if (end == std::string::npos) return std::nullopt;
+    if (end == text.npos) return std::nullopt;
     const ConditionValues values = values_of_principal(ascii_lower(text.substr(at + 2, end - at - 2)), who);
     if (!values || values->empty()) return std::nullopt;
-    text.replace(at, end + 1 - at, values->front());
+    replaced.append(text.substr(0, at)).append(values->front());
+    text.remove_prefix(end + 1);
   }
-  return text;
+  replaced.append(text);
+  return replaced;
+}
+
+std::string_view directory_in_resource(std::string_view resource) {
+  resource.remove_prefix(resource.find('/') + 1);
+  return resource.substr(0, resource.rfind('/', resource.find_first_of("*?")) + 1);
 }
 
 std::optional<IpNetwork> IpNetwork::parse(const std::string& text) {
@@ -169,7 +177,7 @@ bool PolicyStatement::names(const KeyIdentity* who) const {
   auto is_caller = [who](std::string_view principal) {
     if (principal == "*" || !who) return principal == "*";
     const std::string_view name = principal.substr(principal.find('/') + 1);
-    auto has_name = [name](const std::string& account) { return without_tenant(account) == name; };
+    auto has_name = [name](std::string_view account) { return account.substr(account.find('/') + 1) == name; };
     if (principal.starts_with("user/")) return has_name(who->user);
     if (principal.starts_with("group/")) return std::ranges::any_of(who->groups, has_name);
     return principal == "root" || name == who->key;

@@ -69,7 +69,9 @@ struct PolicyStatement {
 };
 
 // Replaces ${aws:username} and ${aws:userid}. Nothing if a variable has no value.
-std::optional<std::string> with_variables(std::string text, const KeyIdentity* who);
+std::optional<std::string> with_variables(std::string_view text, const KeyIdentity* who);
+// The directories before the first wildcard in the key of a resource: "a/b/" for "bucket/a/b/c*".
+std::string_view directory_in_resource(std::string_view resource);
 std::optional<std::int64_t> policy_number(std::string_view text);
 
 }  // namespace vnetfs::node

@@ -2,6 +2,7 @@
 
 #include "node/gateway/objects/object_path.h"
 #include "node/model/access/access_key.h"
+#include "node/model/access/policy_cost.h"
 #include "node/model/access/policy_document.h"
 #include "tests/sim/dice.h"
 #include "tests/unit/test.h"
@@ -39,6 +40,20 @@ struct PolicyFixture {
     return change_bucket_access(records, rights(author), {.bucket = "/b", .policy = policy_with(statements)}, dice, 0);
   }
 };
+
+// The text `count` times, with its number in place of each #.
+std::string numbered_copies(const std::string& text, int count, const std::string& separator = ",") {
+  std::string all;
+  for (int i = 0; i < count; ++i) {
+    if (i > 0) all += separator;
+    for (const char c : text) all += c == '#' ? std::to_string(i) : std::string(1, c);
+  }
+  return all;
+}
+
+std::string granting_resources(const std::string& resources) {
+  return for_ada("Allow", "'Action':'s3:*','Resource':[" + resources + "]");
+}
 
 Applies condition_with(const std::string& condition, ConditionValues values) {
   const auto policy = parse_bucket_policy(
@@ -84,6 +99,59 @@ TEST_CASE("a policy that would not do what it says is refused") {
                            "'Action':'*','Resource':'@','Condition':{'Bool':{'aws:MultiFactorAuthPresent':true}}",
                            "'Action':'*','Resource':'@','Condition':{'IpAddress':{'aws:SourceIp':'10.0.0.0/33'}}"})
     EXPECT(parse_bucket_policy(policy_with(for_ada("Deny", rest)), "/b").is(Code::invalid_argument));
+}
+
+TEST_CASE("a policy that is expensive to evaluate is refused") {
+  auto variables = [](int count) { return numbered_copies("${aws:userid}", count, ""); };
+  for (const std::string& resources :
+       {"'@/" + variables(1400) + "/*','@/*" + variables(70) + "x'",
+        "'@/" + variables(1400) + "/*','@/*" + variables(1) + "x'",
+        numbered_copies("'@/" + std::string(200, 'a') + "#/*'", 64) + ",'@/*" + std::string(100, 'a') + "x'"}) {
+    const std::string policy = policy_with(granting_resources(resources));
+    REQUIRE(policy.size() <= kBucketPolicyBytesMax);
+    EXPECT(parse_bucket_policy(policy, "/b").is(Code::invalid_argument));
+  }
+}
+
+TEST_CASE("large ordinary policies are within the limit of cost") {
+  PolicyFixture cluster({});
+  EXPECT(cluster.set(granting_resources(numbered_copies("'@/projects/2026/team-#/*'", 150))).ok());
+  EXPECT(cluster.set(granting_resources(numbered_copies("'@/dir#/*.jpg'", 100))).ok());
+  EXPECT(cluster
+             .set(numbered_copies("{'Effect':'Allow','Principal':{'AWS':'arn:aws:iam:::group/g#'},'Action':'s3:*',"
+                                  "'Resource':['@','@/teams/#/${aws:username}/*']}",
+                                  100))
+             .ok());
+  EXPECT(cluster.set(granting_resources("'@','@/public/*','@/home/${aws:username}/*'")).ok());
+  EXPECT_LE(kBucketRecordsMax * cluster.records.buckets.at("/b").policy_cost, kTenantPoliciesCostMax);
+}
+
+TEST_CASE("the policies of a tenant share a limit of cost, which other tenants do not feel") {
+  PolicyFixture cluster({});
+  const std::string policy = policy_with(granting_resources(numbered_copies("'@/projects/#/*'", 150)));
+  auto set = [&](const std::string& bucket) {
+    return change_bucket_access(cluster.records, Rights::everything(), {.bucket = bucket, .policy = policy},
+                                cluster.dice, 0);
+  };
+  cluster.records.buckets["/tenants/acme/other"].policy_cost = kTenantPoliciesCostMax - 1000;
+  EXPECT(set("/b").ok());
+  EXPECT(set("/tenants/acme/b").is(Code::invalid_argument));
+}
+
+TEST_CASE("a stored policy that is not valid denies everything, and is reported") {
+  PolicyFixture cluster({"rw:/"});
+  cluster.records.buckets["/b"].policy.text = "{}";
+  EXPECT(!cluster.rights("ada").allow(Permission::read, "/b/x"));
+  EXPECT_EQ(BucketPolicies(cluster.records, 0).problems().size(), 1);
+}
+
+TEST_CASE("a policy is parsed again only when its text has changed") {
+  PolicyFixture cluster({});
+  REQUIRE(cluster.set(granting_resources("'@/a/*'")).ok());
+  const BucketPolicies first(cluster.records, 0);
+  EXPECT(BucketPolicies(cluster.records, 0, &first).find("/b")->parsed.get() == first.find("/b")->parsed.get());
+  REQUIRE(cluster.set(granting_resources("'@/c/*'")).ok());
+  EXPECT_EQ(BucketPolicies(cluster.records, 0, &first).find("/b")->statements.at(0).resources.at(0), "b/c/*");
 }
 
 TEST_CASE("a denied object is denied in each of its places") {
