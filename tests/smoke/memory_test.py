@@ -21,6 +21,7 @@ CLIENTS, FILE_BYTES = 2, 160 << 20
 # Without the pages of the program, which the nodes share and the kernel maps as it likes.
 AT_REST_KIB = 20 * 1024  # usual: 8 to 14 MiB, and 30 to 40 MiB right after the stores
 FILES, CLIENT_KIB = 40_000, 320 * 1024  # usual: 175 MiB, however many files there are
+LEVELS, LEVELS_AT_ONCE, REMOVAL_KIB = 1500, 15, 96 * 1024  # a copy of the path for each level takes 300 MiB
 READ_CHUNK, LOOK_UP_FILE = 161, 163
 READS, READS_KIB = 400, 640 * 1024  # of 4 MiB each; the limits for one access key and connection add up to 205 MiB
 
@@ -62,6 +63,20 @@ def read_at_once(cluster, pid):
     return memory_kib(pid, "VmHWM") - before
 
 
+def remove_deep_tree(programs):
+    """Returns how much the peak of a node's memory grows while it removes directories that renames have nested."""
+    with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
+        chain = "/new" + ("/" + "n" * 250) * LEVELS_AT_ONCE
+        cluster.run("mkdir", "/deep")
+        for _ in range(LEVELS // LEVELS_AT_ONCE):
+            for words in (("mkdir", "-p", chain), ("mv", "/deep", chain + "/below"), ("mv", "/new", "/deep")):
+                cluster.run(*words)
+        pid = cluster.json("dev", "status")["nodes"][0]["pid"]
+        before = memory_kib(pid, "VmHWM")
+        cluster.run("rm", "-r", "/deep")
+        return memory_kib(pid, "VmHWM") - before
+
+
 def main(programs):
     with Cluster(programs, NODES, transport="plain", folder=tempfile.gettempdir()) as cluster:
         cluster.wait_healthy()
@@ -86,6 +101,10 @@ def main(programs):
         print(f"{grown} KiB more in the node that was asked for {READS} chunks at once")
         if grown > READS_KIB:
             raise SystemExit(f"memory for reads: {grown} KiB instead of at most {READS_KIB}")
+    grown = remove_deep_tree(programs)
+    print(f"{grown} KiB more in the node that removed {LEVELS} levels of directories")
+    if grown > REMOVAL_KIB:
+        raise SystemExit(f"memory for a removal: {grown} KiB instead of at most {REMOVAL_KIB}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,7 @@
 // Removing directory trees.
+#include <algorithm>
+#include <deque>
+
 #include "base/decrease.h"
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
@@ -13,6 +16,64 @@ constexpr std::size_t kRemovePage = 256;
 constexpr std::size_t kRemovalsAtOnce = 128;
 // Directories that are emptied by tasks of their own. Others are emptied by the task that finds them.
 constexpr std::size_t kBranchesAtOnce = 96;
+// Directories down to this depth are emptied recursively. Each level then holds a listing and copies of its path.
+constexpr std::size_t kRecursionDepthMax = 32;
+// A request returns after this part of its timeout if it has removed so many entries. The client then sends another.
+constexpr int kStepsPerTimeout = 4;
+constexpr std::uint64_t kRemovedMin = 16;
+
+bool is_subdirectory(const Listed& listed) { return listed.entry.kind == EntryKind::directory; }
+
+// A position in a tree of any depth, in bounded memory. Renames can nest directories far deeper than a path can name.
+class Descent {
+ public:
+  Descent(Id directory, Path path) : directory_(directory), path_(std::move(path)), bytes_(path_.to_string().size()) {}
+
+  const Id& directory() const { return directory_; }
+  // Ends with the first name beyond kPathMax. No access rule or trash item can tell deeper directories from that one.
+  const Path& path() const { return path_; }
+  bool has_full_path() const { return omitted_ == 0; }
+
+  void enter(Listed subdirectory) {
+    if (bytes_ > kPathMax) {
+      ++omitted_;
+    } else {
+      path_.names.push_back(subdirectory.name);
+      bytes_ += 1 + subdirectory.name.size();
+    }
+    if (levels_.size() == kLevelsMax) levels_.pop_front();
+    const Id parent = std::exchange(directory_, subdirectory.entry.id);
+    levels_.push_back({parent, std::move(subdirectory.name)});
+  }
+  // Goes to the parent, and returns its entry for the directory. Nothing at the start, or if the parent is forgotten.
+  std::optional<Listed> leave() {
+    if (levels_.empty()) return std::nullopt;
+    Listed left{.name = std::move(levels_.back().name)};
+    left.entry.kind = EntryKind::directory;
+    left.entry.id = std::exchange(directory_, levels_.back().parent);
+    levels_.pop_back();
+    if (omitted_ > 0) {
+      --omitted_;
+    } else {
+      CHECK(path_.names.back() == left.name);
+      path_.names.pop_back();
+      bytes_ -= 1 + left.name.size();
+    }
+    return left;
+  }
+
+ private:
+  static constexpr std::size_t kLevelsMax = 1024;
+  struct Level {
+    Id parent;
+    std::string name;
+  };
+  Id directory_;
+  Path path_;
+  std::size_t bytes_;        // of the path
+  std::size_t omitted_ = 0;  // names that the path lacks
+  std::deque<Level> levels_;
+};
 
 // Removes what is below a directory, up to `max` entries, in several directories at once.
 class TreeRemoval {
@@ -23,6 +84,7 @@ class TreeRemoval {
         max_(max),
         removed_(removed),
         timeout_(timeout),
+        enough_(tree.env().now() + timeout / kStepsPerTimeout),
         removals_(tree.env().loop(), kRemovalsAtOnce),
         branches_(tree.env().loop(), kBranchesAtOnce) {}
 
@@ -34,11 +96,22 @@ class TreeRemoval {
   }
 
  private:
-  bool goes_on() const { return status_.ok() && removed_.entries + removing_ < max_; }
+  bool goes_on() const {
+    return status_.ok() && removed_.entries + removing_ < max_ &&
+           (removed_.entries < kRemovedMin || tree_.env().now() < enough_);
+  }
   void note(Status status) {
     if (status_.ok()) status_ = std::move(status);
   }
   Task<Status> empty(Id directory, Path path);
+  // Handles one directory at a time. May leave the upper levels to the next round.
+  Task<Status> empty_deep(Descent at);
+  // Fails if the directory could not be removed in the end.
+  Task<Status> check_no_snapshots(Id directory, std::string name);
+  // A directory that is gone has no entries.
+  Task<Result<Listing>> list(Id directory, std::string after);
+  // Returns the trash for the entries of the directory, and adds the ids to `in` if removals need them.
+  Task<Result<Tree::Trash>> locate(Id directory, Ancestors& in);
   Task<void> remove_entries(Id directory, const Ancestors& in, const Listing& listing, const Tree::Trash& trash);
   Task<void> remove_branch(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash, Permit);
   // Removes a file, or an empty directory.
@@ -49,6 +122,7 @@ class TreeRemoval {
   const std::uint64_t max_;
   RemovedTree& removed_;
   const Duration timeout_;
+  const Instant enough_;
   std::uint64_t removing_ = 0;
   Status status_;  // the first error
   Semaphore removals_, branches_;
@@ -63,7 +137,7 @@ Task<void> TreeRemoval::remove(Id directory, const Ancestors& in, const Listed& 
   at.path.names.push_back(listed.name);
   Status gone;
   ++removing_;
-  if (listed.entry.kind == EntryKind::directory) {
+  if (is_subdirectory(listed)) {
     gone = co_await tree_.rmdir(std::move(at), std::move(change), trash);
   } else {
     gone = co_await tree_.unlink(std::move(at), std::move(change), trash);
@@ -90,7 +164,7 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Ancestors& in, const 
   TaskGroup group(tree_.env().loop());
   for (const Listed& listed : listing.entries) {
     if (!goes_on()) break;
-    if (listed.entry.kind != EntryKind::directory) {
+    if (!is_subdirectory(listed)) {
       auto permit = co_await removals_.acquire(1);
       if (!permit.ok()) note(permit.error());
       if (permit.ok()) group.spawn(remove(directory, in, listed, trash, std::move(*permit)));
@@ -103,31 +177,70 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Ancestors& in, const 
   co_await join_or_cancel(group);
 }
 
-Task<Status> TreeRemoval::empty(Id directory, Path path) {
-  // The directory could not be removed in the end.
+Task<Status> TreeRemoval::check_no_snapshots(Id directory, std::string name) {
   dht::ScanLimits one{.records = 1};
   CO_ASSIGN_OR_RETURN(dht::Page snapshots, co_await tree_.records().scan(directory, begin_of(RecordKind::snapshot),
                                                                          end_of(RecordKind::snapshot), one, timeout_));
-  if (!snapshots.records.empty())
-    co_return Error(Code::precondition_failed,
-                    path.names.back() + " has snapshots; delete them first ('vortex snapshot list' shows them)");
+  if (snapshots.records.empty()) co_return Status();
+  co_return Error(Code::precondition_failed,
+                  name + " has snapshots; delete them first ('vortex snapshot list' shows them)");
+}
+
+Task<Result<Listing>> TreeRemoval::list(Id directory, std::string after) {
+  auto listing = co_await tree_.list(directory, std::move(after), kRemovePage, timeout_);
+  if (listing.is(Code::not_found)) co_return Listing();
+  co_return listing;
+}
+
+Task<Result<Tree::Trash>> TreeRemoval::locate(Id directory, Ancestors& in) {
+  // Saves each removal from finding out whether it is audited.
+  if (tree_.trash().auditing) {
+    auto present = co_await tree_.trash().ascend(directory, timeout_);
+    if (present.is(Code::cancelled)) co_return Code::cancelled;
+    if (present.ok() && present->path.names == in.path.names) in.ids = std::move(present->ids);
+  }
+  co_return co_await tree_.trash().target_for(directory, std::nullopt, timeout_);
+}
+
+Task<Status> TreeRemoval::empty(Id directory, Path path) {
+  CO_RETURN_IF_ERROR(co_await check_no_snapshots(directory, path.names.back()));
+  if (path.names.size() >= kRecursionDepthMax) co_return co_await empty_deep(Descent(directory, std::move(path)));
   std::string after;
   while (goes_on()) {
-    auto listing = co_await tree_.list(directory, after, kRemovePage, timeout_);
-    if (listing.is(Code::not_found)) co_return Status();
-    if (!listing.ok()) co_return listing.error();
-    if (listing->entries.empty()) break;
-    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await tree_.trash().target_for(directory, std::nullopt, timeout_));
+    CO_ASSIGN_OR_RETURN(const Listing listing, co_await list(directory, after));
+    if (listing.entries.empty()) break;
     Ancestors in{path};
-    // Saves each removal from finding out whether it is audited.
-    if (tree_.trash().auditing) {
-      auto present = co_await tree_.trash().ascend(directory, timeout_);
-      if (present.is(Code::cancelled)) co_return Code::cancelled;
-      if (present.ok() && present->path.names == path.names) in.ids = std::move(present->ids);
+    CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await locate(directory, in));
+    co_await remove_entries(directory, in, listing, trash);
+    if (!listing.more) break;
+    after = listing.entries.back().name;
+  }
+  co_return Status();
+}
+
+Task<Status> TreeRemoval::empty_deep(Descent at) {
+  while (goes_on()) {
+    CO_ASSIGN_OR_RETURN(Listing listing, co_await list(at.directory(), std::string()));
+    if (const auto below = std::ranges::find_if(listing.entries, is_subdirectory); below != listing.entries.end()) {
+      CO_RETURN_IF_ERROR(co_await check_no_snapshots(below->entry.id, below->name));
+      at.enter(std::move(*below));
+      continue;
     }
-    co_await remove_entries(directory, in, *listing, trash);
-    if (!listing->more) break;
-    after = listing->entries.back().name;
+    std::optional<Listed> emptied;
+    if (listing.entries.empty()) {
+      emptied = at.leave();
+      if (!emptied) break;
+    }
+    Ancestors in{at.path()};
+    Tree::Trash trash;
+    if (at.has_full_path()) {
+      CO_ASSIGN_OR_RETURN(trash, co_await locate(at.directory(), in));
+    }
+    if (emptied) {
+      co_await remove(at.directory(), in, *emptied, trash, Permit());
+    } else {
+      co_await remove_entries(at.directory(), in, listing, trash);
+    }
   }
   co_return Status();
 }
@@ -171,7 +284,7 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
 }
 
 Task<Result<RemovedTree>> Namespace::remove_tree(Caller caller, std::string path, std::uint64_t max, Change change) {
-  const Instant deadline = tree_.env().now() + change.timeout;
+  const Instant deadline = tree_.env().now() + change.timeout / kStepsPerTimeout;
   RemovedTree removed;
   Status status = Code::stale;
   while (status.is(Code::stale) && removed.entries < max && tree_.env().now() < deadline)

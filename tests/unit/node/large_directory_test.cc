@@ -117,6 +117,25 @@ TEST_CASE("a large directory splits automatically and is listed completely and i
   EXPECT_GT(changes, 100);
 }
 
+TEST_CASE("a tree that renames have made deeper than any path is removed completely") {
+  constexpr std::uint64_t kDepth = 1200;
+  TreeRig rig;
+  REQUIRE(rig.mkdir("/d").ok());
+  for (std::uint64_t level = 0; level < kDepth; ++level) {
+    REQUIRE((rig.mkdir("/top").ok() && rig.mkdir("/top/sibling").ok() && rig.put("/top/file", "text").ok()));
+    REQUIRE((rig.rename("/d", "/top/" + std::string(50, 'n')).ok() && rig.rename("/top", "/d").ok()));
+  }
+  std::uint64_t entries = 0;
+  for (bool done = false; !done;) {
+    const auto step = rig.run([&](Env&) { return rig.names.remove_tree(rig.root, "/d", 4000, Change()); });
+    REQUIRE((step.ok() && step->entries > 0));
+    entries += step->entries;
+    done = step->done;
+  }
+  EXPECT_EQ(entries, 3 * kDepth + 1);
+  EXPECT_EQ(rig.list("/"), "");
+}
+
 TEST_CASE("a large directory can be removed after it was emptied") {
   TreeOptions options;
   options.parts.entries_max = 20;
