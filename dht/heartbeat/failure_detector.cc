@@ -12,6 +12,8 @@ namespace vnetfs::dht {
 namespace {
 // Groups in one acknowledgement. A full list may be incomplete.
 constexpr std::size_t kNewerTermsMax = 1000;
+// A heartbeat waits for its response for so many intervals.
+constexpr int kResponseIntervals = 10;
 constexpr Duration kConnectWithin = seconds(5);
 constexpr Duration kForgetLink = seconds(60);
 constexpr Duration kForgetLiveness = std::chrono::minutes(10);
@@ -218,7 +220,7 @@ void FailureDetector::send(Link& link, net::Channel& channel) {
   beat.sent = env_.now();
   beat.boot_epoch = channel.peer().boot_epoch;
   net::HeartbeatRequest request{.gossip = message_for(link)};
-  Status sent = channel.start<net::Heartbeat>(beat, request, 10 * options_.interval);
+  Status sent = channel.start<net::Heartbeat>(beat, request, kResponseIntervals * options_.interval);
   if (!sent.ok()) return link.gossip.rewind();
   beats_.add();
 }
@@ -227,6 +229,8 @@ void FailureDetector::send(Link& link, net::Channel& channel) {
 void FailureDetector::answered(HeartbeatCall& beat, Result<net::Reply<net::Heartbeat>> result) {
   Link& link = beat.link();
   if (stopped_) return;
+  // A refusal counts, too. Otherwise two nodes could refuse each other for ever.
+  if (result.ok() || result.is(Code::precondition_failed)) link.one_way.reset();
   if (!result.ok()) return link.gossip.rewind();
   Instant now = env_.now();
   net::HeartbeatResponse& response = result->response;
@@ -255,6 +259,19 @@ Result<net::HeartbeatResponse> FailureDetector::serve(net::RequestContext& conte
   if (response.newer_terms.size() > kNewerTermsMax) response.newer_terms.resize(kNewerTermsMax);
   Instant now = env_.now();
   Link& link = link_to(id);
+  // After a restart, its gossip may bring a new address.
+  if (context.peer->boot_epoch > liveness_.boot_epoch(id)) link.one_way.reset();
+  if (!link.partner && link.one_way.in_doubt() && now >= link.last_beat + options_.interval) beat(link, now);
+  if ((link.partner || link.one_way.in_doubt()) && !link.one_way.detected()) {
+    link.one_way.received(now, kResponseIntervals * options_.interval);
+    if (link.one_way.detected())
+      env_.log().warn("members", "a member sends heartbeats but cannot be reached; check its firewall and address",
+                      Field("member", directory_.name(id)));
+  }
+  if (link.one_way.detected()) {
+    link.last_exchange = now;
+    return Error(Code::precondition_failed, "the sender of the heartbeat cannot be reached");
+  }
   if (!note_heard(link, context.peer->boot_epoch, now))
     return Error(Code::superseded, "heartbeat from before the sender's latest start");
   take_message(link, request.gossip);
@@ -315,6 +332,7 @@ bool FailureDetector::contradicted(const Member& reported) {
   auto found = links_.find(reported.id);
   if (found == links_.end() || health_version_of(reported) != directory_.health_version(reported.id)) return false;
   Link& link = *found->second;
+  link.one_way.doubt();
   bool hears = link.watched && link.monitor.state() == MemberMonitor::State::healthy &&
                env_.now() < link.monitor.heard_at() + period_of(link) * 3 / 2;
   if (!hears) return false;

@@ -109,6 +109,7 @@ Task<void> FailureDetector::request_probe(NodeId helper, NodeId about, std::size
 Task<Result<net::Reply<net::Probe>>> FailureDetector::probe(net::RequestContext context, net::ProbeRequest request) {
   net::ProbeResponse response;
   if (stopped_) co_return Error(Code::busy, "this node is starting or shutting down");
+  if (const auto link = links_.find(request.id); link != links_.end()) link->second->one_way.doubt();
   // Asked about this node itself, or about a node that was heard just now.
   if (request.id == options_.self || liveness_.heard(request.id) + options_.interval / 2 > env_.now()) {
     response.reached = true;

@@ -6,6 +6,7 @@
 
 #include "dht/heartbeat/failure_detector.h"
 #include "dht/heartbeat/gossip_cursor.h"
+#include "dht/heartbeat/one_way_link.h"
 
 namespace vnetfs::dht {
 
@@ -45,6 +46,7 @@ struct FailureDetector::Link {
   bool random = false;   // chosen at random to spread gossip; not watched
   bool connecting = false;
   MemberMonitor monitor;
+  OneWayLink one_way;
   GossipCursor gossip;
   Instant next_beat;
   Instant last_beat;

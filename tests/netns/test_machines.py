@@ -1,5 +1,6 @@
 """Three machines with four disks each, under load through a mount and S3. A disk fails and is replaced, then a machine
-is switched off and returns. No operation may fail, and each disk ends with its fair share.
+is switched off and returns, and a firewall closes its ports. No operation may fail, and
+each disk ends with its fair share.
 
 usage: test_machines.py BIN_DIRECTORY   (as root; exit status 77: skipped, with the reason)"""
 
@@ -234,6 +235,16 @@ def switch_off_and_on(site, server):
     site.end_phase("it has returned, and the cluster is healthy")
 
 
+def close_ports(site, server):
+    """Its own connections to the others still work."""
+    rule = server.machine.add_rule("input", f"tcp dport {PORT}-{PORT + len(server.disks) - 1} drop")
+    site.await_nodes(dead=server.nodes)
+    site.end_phase(f"the ports of {server.name} are closed")
+    server.machine.del_rule(rule)
+    site.await_nodes()
+    site.end_phase("they are open, and the cluster is healthy")
+
+
 def break_link(site, one, other, third):
     rule = one.machine.add_rule("input", f"ip saddr {other.machine.address} drop")
 
@@ -298,6 +309,7 @@ def play(site, mount_point, cleanup):
     site.end_phase("the cluster is healthy and under load")
     replace_disk(site, alpha)
     switch_off_and_on(site, gamma)
+    close_ports(site, gamma)
     end_loads(site)
     site.store_chunks("/after", CHUNKS - CHUNKS // 4)
     site.await_nodes()

@@ -1,5 +1,6 @@
 #include "tests/sim/fabric.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "tests/sim/connection.h"
@@ -72,6 +73,13 @@ std::size_t Fabric::silence(Machine& one, Machine& other) {
   return streams.size();
 }
 
+void Fabric::close_ports(Machine& machine) {
+  closed_.push_back(&machine);
+  for (const auto& stream : streams_)
+    if (&stream->machine(Stream::Side::listener) == &machine && &stream->machine(Stream::Side::dialler) != &machine)
+      stream->silence();
+}
+
 Machine* Fabric::resolve(Machine& from, std::string_view host) {
   if (host == "localhost" || host == "127.0.0.1") return &from;
   return world_.find_machine(host);
@@ -91,6 +99,7 @@ std::uint16_t Fabric::take_port() {
 Stream& Fabric::new_stream(Machine& from, Machine& to, std::uint16_t port) {
   streams_.push_back(std::make_unique<Stream>(*this, from, to, take_port(), port));
   streams_.back()->place_ = std::prev(streams_.end());
+  if (&from != &to && std::ranges::count(closed_, &to) > 0) streams_.back()->silence();
   return *streams_.back();
 }
 

@@ -49,6 +49,10 @@ class Fabric {
   // NAT entry).
   std::size_t silence(Machine& one, Machine& other);
 
+  // The same for all connections to the machine, also new ones until open_ports(). Those that it opens itself work.
+  void close_ports(Machine& machine);
+  void open_ports(Machine& machine) { std::erase(closed_, &machine); }
+
   // Connection ends that are held by a process or wait to be accepted.
   std::size_t connections() const { return connections_; }
   std::size_t streams() const { return streams_.size(); }
@@ -81,6 +85,7 @@ class Fabric {
   std::map<std::pair<std::uint32_t, std::uint16_t>, SimListener*> listeners_;
   std::list<std::unique_ptr<Stream>> streams_;
   std::vector<Stream*> retired_;
+  std::vector<const Machine*> closed_;
   std::size_t connections_ = 0;
   std::uint64_t segments_ = 0, bytes_ = 0;
   std::uint16_t next_port_;
