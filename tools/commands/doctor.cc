@@ -195,7 +195,7 @@ class Doctor {
     const auto failure = failures_.find(first.id);
     const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
     const remote::MemberGroup& siblings = machines_.at(remote::machine_name(first.id, first.location));
-    std::string fix = "restart it on " + host_of(first);
+    std::string fix = "restart it on " + host_of(first) + " (if it runs, check that its port is reachable)";
     if (subject.machine) fix = "check the power, the network and the service vortex-node of " + host_of(first);
     if (std::ranges::count(siblings, Health::alive, &Member::health) > 0)
       fix = "see the log on " + host_of(first) + " and replace the disk if it has failed";
@@ -363,7 +363,8 @@ class Doctor {
     for (const net::NodeReport& node : state_.nodes)
       if (node.chunks_damaged > 0)
         find(Severity::warning,
-             "node " + names_(node.id) + " has " + counted(node.chunks_damaged, "damaged chunk", "damaged chunks"),
+             "node " + names_(node.id) + " has found " + counted(node.chunks_damaged, "chunk", "chunks") +
+                 " damaged or unreadable since its start",
              "check its disk; 'vortex scrub start' reads all chunks again");
   }
 

@@ -95,7 +95,9 @@ void Tiering::publish() {
                             : "check the store and the network; repeat 'vortex tier add' to renew the credentials"});
   }
   if (scrubbed_.orphans > 0 && !registry_.stores().empty())
-    problems.push_back({"a tier has objects that no file needs", "'vortex scrub start' erases them"});
+    problems.push_back({"a tier has objects that no file needs",
+                        "'vortex scrub start' erases them. Do not run it if this cluster was restored from old disks: "
+                        "they may belong to newer files"});
   report_problems(std::move(problems));
 }
 
