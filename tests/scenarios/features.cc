@@ -7,6 +7,7 @@
 #include "tests/scenarios/features_mirror.h"
 #include "tests/scenarios/features_workload.h"
 #include "tests/scenarios/killed_at_end.h"
+#include "tests/sim/fabric.h"
 
 namespace vnetfs::sim::features {
 
@@ -72,7 +73,10 @@ bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
   for (std::size_t number : cluster.plan().contacts) faults.machines.push_back(run.world().machine(number).name());
   faults.disk_full = 0;  // it would empty the trash
   run.inject_faults(faults);
+  Machine& firewalled = run.world().machine(1 + run.seed() % cluster.plan().nodes);
+  if (run.seed() % 7 == 3) run.world().network().close_ports(firewalled);
   if (!enter_phase(run, phases, Phase::steps, 100)) return false;
+  run.world().network().open_ports(firewalled);
   for (std::uint64_t left = run.world().dice("evictions").below(3); left > 0; --left)
     if (!cluster.evict_node()) return false;
   if (!cluster.set_metadata_replicas(5) || !enter_phase(run, phases, Phase::steps, 50)) return false;
@@ -121,6 +125,7 @@ void all_features(Run& run) {
   if (run.seed() % 2 == 1 && !work_during_maintenance(run, cluster, phases)) return;
   if (!work_without_domain(run, cluster, phases) || !enter_phase(run, phases, Phase::closing_files, 0)) return;
   cluster.cut_power_of_all();
+  if (run.seed() % 3 == 1 && !cluster.start_with_read_errors()) return;
   if (!cluster.restore_power() || !enter_phase(run, phases, Phase::reading_everything, 0)) return;
   run.measure("steps", phases.steps);
   if (second.verify()) cluster.check_deeply();

@@ -293,6 +293,17 @@ bool ZonedCluster::restore_power() {
   return run_.expect(world_.run_until(all_ready, seconds(60)), FailureKind::liveness, "a node does not start");
 }
 
+bool ZonedCluster::start_with_read_errors() {
+  for (std::size_t number : plan_.contacts)
+    world_.machine(number).drive().fail({.op = DiskOp::read, .path = "chunks/segment-", .count = UINT64_MAX});
+  if (!restore_power()) return false;
+  world_.run_for(seconds(5));
+  for (std::size_t number : plan_.contacts) world_.machine(number).drive().clear_faults();
+  // A store reads again after as long a time as the errors have lasted.
+  world_.run_for(seconds(20));
+  return true;
+}
+
 bool ZonedCluster::check_deeply() {
   run_.measure("reads from the tier", store_->reads);
   Machine& auditor = world_.add_machine("auditor");

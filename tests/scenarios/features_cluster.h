@@ -45,6 +45,8 @@ class ZonedCluster {
   void cut_power_of_all();
   // Starts the nodes that are off, and waits until all are ready.
   bool restore_power();
+  // The same, but no segment file is readable for some seconds.
+  bool start_with_read_errors();
   // The metadata must be consistent.
   bool check_deeply();
 
