@@ -15,6 +15,7 @@ constexpr std::uint32_t kCheckpointMagic = 0x504B4356;  // "VCKP"
 constexpr std::uint16_t kCheckpointVersion = 1;
 constexpr std::size_t kBlockHeader = 48;
 constexpr std::size_t kPayloadMaxOfBlock = kCheckpointBlock - kBlockHeader;
+constexpr std::uint64_t kWholeCheckpointMax = 2 * kGiB;
 constexpr std::uint16_t kFlagLast = 1, kFlagEncrypted = 2;
 constexpr std::string_view kUnfinished = ".ck.new";
 
@@ -52,6 +53,10 @@ Result<ByteView> content_of(const BlockHeader& header, MutableBytes block, const
                             std::string_view path) {
   const bool encrypted = (header.flags & kFlagEncrypted) != 0;
   return open_block(block.first(40), block.subspan(kBlockHeader, header.length), encrypted, cipher, path);
+}
+
+void add_to_parity(MutableBytes parity, ByteView block) {
+  for (std::size_t i = 0; i < parity.size(); ++i) parity[i] ^= block[i];
 }
 
 std::string unfinished_path(const std::string& directory, const std::string& name) {
@@ -105,6 +110,7 @@ void CheckpointWriter::end_block(bool last) {
                      .length = static_cast<std::uint32_t>(filled_ - block_at_ - kBlockHeader)};
   if (cipher_) header.flags |= kFlagEncrypted;
   encode(header, buffer_.writable().subspan(block_at_, kCheckpointBlock), cipher_);
+  add_to_parity(parity_, buffer_.view().subspan(block_at_));
   filled_ = block_at_ + kCheckpointBlock;
 }
 
@@ -142,14 +148,11 @@ Task<Status> CheckpointWriter::write(ByteView bytes) {
 
 Task<Status> CheckpointWriter::finish() {
   CO_RETURN_IF_ERROR(state_);
-  // The rest of the last block becomes a hole in the file: many checkpoints are small.
-  const std::size_t end = (filled_ + kBlock - 1) / kBlock * kBlock;
   end_block(true);
-  const std::uint64_t size = written_ + filled_;
-  filled_ = end;
+  if (filled_ == buffer_.size()) CO_RETURN_IF_ERROR(co_await flush());
+  std::ranges::copy(parity_, buffer_.writable().data() + filled_);
+  filled_ += kCheckpointBlock;
   CO_RETURN_IF_ERROR(co_await flush());
-  state_ = co_await file_->truncate(size);
-  CO_RETURN_IF_ERROR(state_);
   state_ = Error(Code::closed, "the checkpoint is already finished");
   std::string from = unfinished_path(directory_, name_), to = directory_ + "/" + name_;
   Status done = co_await file_->sync();
@@ -163,7 +166,7 @@ CheckpointReader::CheckpointReader(std::string path, std::unique_ptr<File> file,
                                    const Cipher* cipher)
     : path_(std::move(path)),
       file_(std::move(file)),
-      size_(size),
+      size_(size - std::min<std::uint64_t>(size, kCheckpointBlock)),
       cipher_(cipher),
       buffer_(Buffer::allocate(kCheckpointWrite)) {}
 
@@ -198,7 +201,32 @@ Task<Status> CheckpointReader::fill() {
   auto wanted = static_cast<std::size_t>(std::min<std::uint64_t>(buffer_.size(), size_ - at_));
   if (wanted == 0) co_return Status();
   MutableBytes into = buffer_.writable().first(wanted);
-  CO_ASSIGN_OR_RETURN(have_, co_await file_->read_at(at_, into));
+  const Result<std::size_t> got = co_await file_->read_at(at_, into);
+  if (!got.is(Code::io_error)) CO_RETURN_IF_ERROR(got);
+  have_ = got.ok() ? *got : wanted;
+  BlockHeader header;
+  for (std::size_t from = 0; from + kCheckpointBlock <= have_; from += kCheckpointBlock) {
+    const MutableBytes block = into.subspan(from, kCheckpointBlock);
+    if (got.ok() && decode(block, header)) continue;
+    CO_RETURN_IF_ERROR(co_await restore_block(at_ + from, block));
+    if (!decode(block, header)) break;
+  }
+  co_return Status();
+}
+
+// Reads a block again, or computes it from all others and the parity block. It stays invalid if both fail.
+Task<Status> CheckpointReader::restore_block(std::uint64_t offset, MutableBytes into) {
+  BlockHeader header;
+  const Result<std::size_t> again = co_await file_->read_at(offset, into);
+  if (again.ok() && decode(into, header)) co_return Status();
+  ByteVector restored(kCheckpointBlock), other(kCheckpointBlock);
+  for (std::uint64_t at = 0; at <= size_; at += kCheckpointBlock) {
+    if (at == offset) continue;
+    CO_RETURN_IF_ERROR(co_await file_->read_at(at, other));
+    add_to_parity(restored, other);
+  }
+  if (!decode(restored, header)) co_return again.ok() ? Status() : Status(again.error());
+  std::ranges::copy(restored, into.begin());
   co_return Status();
 }
 
@@ -223,6 +251,16 @@ Task<Result<ByteView>> CheckpointReader::next() {
   if (taken_ == have_) CO_RETURN_IF_ERROR(co_await fill());
   if (have_ - taken_ < kCheckpointBlock) co_return damaged(at_ + taken_, "the file is truncated");
   co_return take_block();
+}
+
+Task<Result<ByteVector>> CheckpointReader::read_rest() {
+  if (size_ > kWholeCheckpointMax) co_return Error(Code::too_large, path_ + " is too large");
+  ByteVector bytes;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const ByteView more, co_await next());
+    if (more.empty()) co_return bytes;
+    bytes.insert(bytes.end(), more.begin(), more.end());
+  }
 }
 
 Task<Status> remove_unfinished_checkpoints(Env& env, std::string directory) {

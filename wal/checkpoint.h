@@ -49,7 +49,8 @@ class CheckpointWriter {
   std::uint64_t file_id_ = 0;
   std::unique_ptr<File> file_;
   Buffer buffer_;
-  std::size_t filled_ = 0;  // bytes in the buffer, including the unfinished block
+  ByteVector parity_ = ByteVector(kCheckpointBlock);  // the XOR of all finished blocks
+  std::size_t filled_ = 0;                            // bytes in the buffer, including the unfinished block
   std::size_t block_at_ = 0;
   std::uint64_t written_ = 0;
   std::uint64_t blocks_ = 0;
@@ -63,19 +64,22 @@ class CheckpointReader {
   static Task<Result<std::unique_ptr<CheckpointReader>>> open(Env& env, std::string path,
                                                               const Cipher* cipher = nullptr);
   std::uint64_t label() const { return label_; }
-  // Returns the next bytes, valid until the next call; empty at the end. Returns `damaged`, with file and offset, if a
-  // block does not match its checksum or the file has the wrong length.
+  // Returns the next bytes, valid until the next call; empty at the end. Returns `damaged`, with file and offset, if
+  // the file has the wrong length, or more than one block does not match its checksum.
   Task<Result<ByteView>> next();
+  // All that next() would return. `too_large` beyond 2 GiB.
+  Task<Result<ByteVector>> read_rest();
 
  private:
   CheckpointReader(std::string path, std::unique_ptr<File> file, std::uint64_t size, const Cipher* cipher);
   Error damaged(std::uint64_t offset, const char* what) const;
   Task<Status> fill();
+  Task<Status> restore_block(std::uint64_t offset, MutableBytes into);
   Result<ByteView> take_block();
 
   const std::string path_;
   std::unique_ptr<File> file_;
-  const std::uint64_t size_;
+  const std::uint64_t size_;  // without the parity block
   const Cipher* const cipher_;
   Buffer buffer_;
   std::size_t have_ = 0, taken_ = 0;

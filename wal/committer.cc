@@ -139,6 +139,7 @@ Status Committer::check_batch(std::span<const Record> batch) const {
 }
 
 Committer::Effect& Committer::effect_of(Owner& owner, RecordType type) {
+  confirmed_ = false;
   if (type == RecordType::data && owner.effect_group == filling_->number) return filling_->effects[owner.effect_at];
   Effect effect{.type = type, .owner = &owner, .sequence_before = owner.sequence};
   owner.effect_group = type == RecordType::data ? filling_->number : 0;
@@ -325,7 +326,7 @@ void Committer::publish(PendingGroup& written, const GroupHeader& header) {
   bytes_total_.add(header.bytes());
   if (header.opens_segment()) segments_.open_next();
   end_ = LogEnd{end_.log_id, header.end(), header.sequence, header.checksum};
-  last_had_records_ = header.records > 0;
+  last_had_records_ = header.records > 0 && !confirmed_;
   apply(written);
   if (segments_.retire(filling_->number)) request_empty_group();
   live_segments_.set(segments_.live());
@@ -388,6 +389,16 @@ void Committer::failed_write(const Error& error) {
 void Committer::request_empty_group() {
   empty_group_requested_ = true;
   idle_.wake();
+}
+
+void Committer::confirm() {
+  Group& group = filling_->group;
+  if (confirmed_ || !state_.ok() || !group.empty() || congested()) return;
+  if (!segments_.has_spare() && segments_.spare_failure()) return;
+  if (!ensure_space(table_bytes(0), 0, Use::data).ok()) return;
+  if (!group.opens_segment()) group.add_owner_table(owners_.table());
+  confirmed_ = true;
+  request_empty_group();
 }
 
 void Committer::close() {

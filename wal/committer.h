@@ -110,6 +110,8 @@ class Committer {
   // Requests a group even if there are no records for it. Writing a group records that all earlier ones are durable,
   // and which segment is the oldest.
   void request_empty_group();
+  // See Log::confirm(). Does nothing while batches wait, or space is short.
+  void confirm();
   // Accepts no more batches. run() ends after the pending ones and a final empty group.
   void close();
   // Fails all pending and future calls with `error`.
@@ -172,6 +174,7 @@ class Committer {
   bool empty_group_requested_ = false;
   bool closing_ = false;
   bool last_had_records_ = false;
+  bool confirmed_ = false;  // no owner has written since the last confirm()
   bool blocked_on_spare_ = false;
   Status state_;
   CompletionList queue_;          // data, waiting for space in order of arrival

@@ -89,6 +89,10 @@ class Log {
   // Discards all records of the owner and forgets it; durable on return. The owner may append again later.
   Task<Status> drop_owner(OwnerId owner);
 
+  // For a pause in the writes: appends the table of all owners, unless the log ends with one. A recovery then takes
+  // damage to the last records for what it is, instead of a torn write, and knows whose records they were.
+  void confirm() { committer_.confirm(); }
+
   // Position after the last durable group.
   Lsn end() const { return committer_.end().position; }
   // Owners that keep the oldest segments from being reused, oldest first. They should write a checkpoint and truncate.

@@ -74,19 +74,23 @@ TEST_CASE("a checkpoint of any size, written in any pieces, is restored") {
   EXPECT(back->empty());
 }
 
-TEST_CASE(
-    "a flipped bit, a truncation and trailing bytes in a checkpoint are detected, and no wrong data is returned") {
+TEST_CASE("one damaged block of a checkpoint is restored; two, a truncation and trailing bytes are detected") {
   Rig rig;
   ByteVector content = state(1, 150'000);
   REQUIRE(write_on(rig, content, 1, 5000).ok());
   std::uint64_t label = 0;
   for (std::uint64_t at = 0; at < 3 * kCheckpointBlock; at += 97) {
     REQUIRE(rig.machine.drive().flip_bit("ck/p7", at, at % 8).ok());
+    REQUIRE(load_on(rig, label).value() == content);
+    const std::uint64_t second = at + 9 * kCheckpointBlock;
+    REQUIRE(rig.machine.drive().flip_bit("ck/p7", second, 0).ok());
     auto back = load_on(rig, label);
-    REQUIRE(!back.ok());
+    REQUIRE(rig.machine.drive().flip_bit("ck/p7", second, 0).ok());
     REQUIRE((back.is(Code::damaged) || back.is(Code::unsupported_version)));
     REQUIRE(rig.machine.drive().flip_bit("ck/p7", at, at % 8).ok());
   }
+  REQUIRE(rig.machine.drive().lose_block("ck/p7", kCheckpointBlock).ok());
+  EXPECT(load_on(rig, label).value() == content);
   for (std::uint64_t size : {2 * kCheckpointBlock, 2 * kCheckpointBlock + 5, 3 * kCheckpointBlock + 1}) {
     Rig other;
     REQUIRE(write_on(other, content, 1, 5000).ok());

@@ -328,3 +328,20 @@ TEST_CASE("a copy of a segment, or a segment of another log, is refused by name 
   REQUIRE(log.rig.world.run(log.rig.machine, [&](Env& env) { return env.disk().remove(path); }).ok());
   EXPECT(*log.rig.reopen() == log.contents);
 }
+
+TEST_CASE("after a confirmation, the loss of the last records is no torn write, and concerns only their owner") {
+  Rig rig;
+  auto body = [](Env&, wal::Log& log) -> Task<Result<BatchPosition>> {
+    CO_RETURN_IF_ERROR(co_await append_text(log, 1, "earlier"));
+    CO_ASSIGN_OR_RETURN(const BatchPosition last, co_await append_text(log, 2, "last"));
+    log.confirm();
+    CO_RETURN_IF_ERROR(co_await log.close());
+    co_return last;
+  };
+  const Lsn last = rig.with_log<BatchPosition>(body).value().first;
+  REQUIRE(rig.machine.drive().lose_block("wal/" + rig.inspect()->segments.back().file, last.offset()).ok());
+  const RecoveryReport report = rig.inspect().value();
+  REQUIRE_EQ(report.losses.size(), 1);
+  EXPECT_EQ(report.losses.front().owner, 2);
+  EXPECT(report.losses_complete);
+}

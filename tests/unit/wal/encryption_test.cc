@@ -105,6 +105,8 @@ TEST_CASE("a log and a checkpoint hide their content, and refuse any other key w
         decode_checkpoint_block(as_bytes(image.at("./wal/state")).first(kCheckpointBlock), 0, rig.cipher.get());
     EXPECT(as_text(block.value().payload).starts_with(kKnownText));
     REQUIRE(rig.machine.drive().flip_bit("wal/state", 50, 1).ok());  // in the key id
+    EXPECT(rig.world.run(rig.machine, load).ok());
+    REQUIRE(rig.machine.drive().flip_bit("wal/state", kCheckpointBlock, 1).ok());
     EXPECT(rig.world.run(rig.machine, load).is(Code::damaged));
   }
 }
