@@ -21,8 +21,9 @@ constexpr Duration kClientTimeSlice = milliseconds(2);
 // The methods that help to find out why a cluster does not work, and to recover it. They use no records, and they are
 // served to clients whose access key cannot be looked up because a majority of the nodes is missing. Those for recovery
 // require an administration key.
-constexpr std::array kDiagnosticMethods = {Echo::kInfo.number, ListMembers::kInfo.number, ReportStatus::kInfo.number,
-                                           ReportRecovery::kInfo.number, RecoverPartitions::kInfo.number};
+constexpr std::array kDiagnosticMethods = {
+    Echo::kInfo.number,           ListMembers::kInfo.number,       ReportStatus::kInfo.number,
+    ReportRecovery::kInfo.number, RecoverPartitions::kInfo.number, ListLosses::kInfo.number};
 
 Task<void> respond_if_refused(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Status> scheduled) {
   const Status ran = co_await std::move(scheduled);

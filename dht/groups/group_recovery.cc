@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/run_to_end.h"
+#include "dht/groups/remote_replicas.h"
 #include "net/channel.h"
 
 namespace vnetfs::dht::groups {
@@ -33,6 +34,13 @@ Task<Status> apply_waiting(StateMachine& machine, Index index, raft::Content com
   }
   CO_RETURN_IF_ERROR(applied);
   co_return Status();
+}
+
+// The last term, and the last index less the entries that are missing. An index of 0 would say that nothing is left.
+std::pair<raft::Term, Index> effective_end_of(const LogRemains& remains) {
+  if (!remains.state_loads) return {0, 1};
+  const raft::Term term = remains.entries.empty() ? remains.base->term : remains.entries.back().term;
+  return {term, std::max<Index>(remains.base->index + remains.entries.size(), 1)};
 }
 
 }  // namespace
@@ -68,6 +76,8 @@ std::optional<net::SurveyedReplica> GroupRecovery::describe(GroupId id) const {
     replica.generation = damaged->self.generation;
     replica.epoch = damaged->group_epoch;
     replica.damaged = true;
+    if (const LogRemains* remains = damaged_.remains_of(id))
+      std::tie(replica.log_term, replica.log_index) = effective_end_of(*remains);
     return replica;
   }
   auto group = replicas_.find(id);
@@ -75,6 +85,7 @@ std::optional<net::SurveyedReplica> GroupRecovery::describe(GroupId id) const {
   const raft::Raft& raft = group->raft();
   replica.generation = group->base().self.generation;
   replica.epoch = group->base().group_epoch;
+  replica.unreadable = group->machine().damage().has_value();
   replica.leads = raft.is_leader();
   replica.log_term = raft.log().last_term();
   replica.log_index = raft.log().last_index();
@@ -92,6 +103,28 @@ std::vector<raft::Entry> GroupRecovery::unapplied(GroupId id) const {
   for (Index index = group->raft().applied_index() + 1; index <= log.last_index(); ++index)
     if (log.at(index).kind == raft::EntryKind::command) commands.push_back(log.at(index));
   return commands;
+}
+
+Task<Result<net::ReadReplicaResponse>> GroupRecovery::read(net::ReadReplicaRequest request) {
+  const std::optional<net::SurveyedReplica> own = describe(request.group);
+  if (!own || own->epoch != request.group_epoch) co_return Code::not_found;
+  net::ReadReplicaResponse response;
+  if (const LogRemains* remains = damaged_.remains_of(request.group)) {
+    const auto entry = std::ranges::lower_bound(remains->entries, request.entry, {}, &raft::Entry::index);
+    if (entry == remains->entries.end() || entry->index != request.entry) co_return Code::not_found;
+    response.answer = encode(*entry);
+    co_return response;
+  }
+  if (own->damaged) co_return Code::not_found;
+  if (request.entry != 0) {
+    const raft::Log& log = replicas_.find(request.group)->raft().log();
+    if (!log.has(request.entry)) co_return Code::not_found;
+    response.answer = encode(log.at(request.entry));
+    co_return response;
+  }
+  const std::shared_ptr<Instance> instance = replicas_.find(request.group)->instance();
+  CO_ASSIGN_OR_RETURN(response.answer, co_await instance->machine->answer_repair(std::move(request.question)));
+  co_return response;
 }
 
 bool GroupRecovery::may_serve(const Group& group) const {
@@ -127,42 +160,83 @@ Task<Status> GroupRecovery::rebuild_reserved(net::RebuildPartitionRequest reques
 
 Task<Status> GroupRecovery::replace(net::RebuildPartitionRequest request) {
   const GroupId id = request.recovery.partition;
-  std::shared_ptr<Group> old = replicas_.find(id);
-  const Index last = old ? old->raft().log().last_index() : 0;
-  if (request.generation != (last == 0 ? 0 : old->base().self.generation) || last >= start_of(request.recovery.epoch))
+  const net::SurveyedReplica old = describe(id).value_or(net::SurveyedReplica());
+  if (request.generation != (old.log_index == 0 ? 0 : old.generation) ||
+      old.log_index >= start_of(request.recovery.epoch))
     co_return Error(Code::superseded, "the replica on this node has changed");
-  if (damaged_.find(id)) CO_RETURN_IF_ERROR(co_await damaged_.remove(id));
+  bool salvaging = old.unreadable || damaged_.remains_of(id);
+  auto built = co_await build_instance(request, salvaging);
+  // Copying reads everything, and may be the first to find damage.
+  if (built.is(Code::damaged) && !std::exchange(salvaging, true)) built = co_await build_instance(request, true);
+  CO_ASSIGN_OR_RETURN(std::shared_ptr<Instance> instance, std::move(built));
 
-  CO_ASSIGN_OR_RETURN(std::shared_ptr<Instance> instance, co_await instances_.create(id));
+  ReplicaImage image{.base = first_base_of(request, replicas_.new_base(*instance))};
+  image.hard_state = image.base->hard_state;
   Status done;
-  if (last != 0) done = co_await copy_state(old, *instance->machine);
+  Result<wal::BatchPosition> written = wal::BatchPosition();
+  if (old.damaged) {
+    done = co_await damaged_.supersede(id, *image.base);
+  } else {
+    if (salvaging || old.log_index == 0) done = co_await instances_.keep_all_of(id, instance->number);
+    if (done.ok()) written = co_await append_record(*context_.log, id, *image.base);
+    if (!written.ok()) done = written.error();
+  }
+  if (!done.ok()) {
+    // The record may be in the log nevertheless. If not, the next start removes the directory.
+    co_await instance->machine->stop();
+    co_return done;
+  }
+  instance->machine->checkpointed();
+  replicas_.replace(id, std::move(image), std::move(instance));
+  context_.env.log().warn("raft", "rebuilt a group that had no majority or no intact replica", Field("group", id),
+                          Field("epoch", request.recovery.epoch));
+  note(as_rebuilt(request.recovery));
+  (void)(co_await context_.log->truncate(owner_of(id), written->first)).ok();
+  co_return Status();
+}
+
+Task<Result<std::shared_ptr<Instance>>> GroupRecovery::build_instance(const net::RebuildPartitionRequest& request,
+                                                                      bool salvaging) {
+  const std::shared_ptr<Group> old = replicas_.find(request.recovery.partition);
+  CO_ASSIGN_OR_RETURN(std::shared_ptr<Instance> instance, co_await instances_.create(request.recovery.partition));
+  Status done;
+  if (salvaging) {
+    done = co_await salvage_state(request, *instance->machine);
+  } else if (request.generation != 0) {
+    done = co_await copy_state(old, *instance->machine);
+  }
   Index index = start_of(request.recovery.epoch);
   for (std::size_t i = 0; done.ok() && i < request.commands.size(); ++i)
     done = co_await apply_waiting(*instance->machine, ++index, request.commands[i]);
   if (done.ok()) {
     const auto saved = co_await instance->save(context_.env, 1, context_.options.wal.cipher);
-    if (!saved.ok()) done = saved.error();
+    if (saved.ok()) co_return instance;
+    done = saved.error();
   }
-  if (!done.ok()) {
-    co_await instance->machine->stop();
-    co_await instances_.remove(instance->directory);
-    co_return done;
+  co_await instance->machine->stop();
+  co_await instances_.remove(instance->directory);
+  co_return done.error();
+}
+
+Task<Status> GroupRecovery::salvage_state(const net::RebuildPartitionRequest& request, StateMachine& to) {
+  const GroupId id = request.recovery.partition;
+  const std::shared_ptr<Group> group = replicas_.find(id);
+  const LogRemains* log = damaged_.remains_of(id);
+  if (!group && !log) co_return Error(Code::superseded, "the replica on this node has changed");
+  RemoteReplicas others(transport_, id, describe(id)->epoch, request.others);
+  ReplicaRemains remains{.rebuilt_at = start_of(request.recovery.epoch), .home = request.home};
+  if (group) {
+    remains.machine = &group->machine();
+    remains.index = group->raft().applied_index();
+    for (Index index = remains.index + 1; index <= group->raft().log().last_index(); ++index)
+      remains.entries.push_back(group->raft().log().at(index));
+  } else {
+    remains.entries = log->entries;
+    remains.end_uncertain = log->end_uncertain;
+    CO_RETURN_IF_ERROR(co_await instances_.find_state(id, log->base, remains));
+    CO_RETURN_IF_ERROR(co_await others.complete_log(remains));
   }
-  ReplicaImage image{.base = first_base_of(request, replicas_.new_base(*instance))};
-  image.hard_state = image.base->hard_state;
-  auto written = co_await append_record(*context_.log, id, *image.base);
-  if (!written.ok()) {
-    // The record may be in the log nevertheless. If not, the next start removes the directory.
-    co_await instance->machine->stop();
-    co_return std::move(written).error();
-  }
-  instance->machine->checkpointed();
-  replicas_.replace(id, std::move(image), std::move(instance));
-  context_.env.log().warn("raft", "rebuilt a group that had no majority", Field("group", id),
-                          Field("epoch", request.recovery.epoch));
-  note(as_rebuilt(request.recovery));
-  (void)(co_await context_.log->truncate(owner_of(id), written->first)).ok();
-  co_return Status();
+  co_return co_await to.salvage(remains, others);
 }
 
 // Entries that are not known to be committed may have been, so all of them are applied.

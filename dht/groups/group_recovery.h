@@ -17,8 +17,13 @@ namespace vnetfs::dht::groups {
 class GroupRecovery {
  public:
   GroupRecovery(GroupContext& context, Instances& instances, Replicas& replicas, DamagedReplicas& damaged,
-                ReplicaRequests& requests)
-      : context_(context), instances_(instances), replicas_(replicas), damaged_(damaged), requests_(requests) {}
+                ReplicaRequests& requests, RaftTransport& transport)
+      : context_(context),
+        instances_(instances),
+        replicas_(replicas),
+        damaged_(damaged),
+        requests_(requests),
+        transport_(transport) {}
 
   // After the replicas were loaded: notes rebuilds that a crash has kept from being recorded.
   void loaded();
@@ -36,9 +41,13 @@ class GroupRecovery {
   std::vector<raft::Entry> unapplied(GroupId id) const;
 
   // Replaces the fenced replica by the only member of a new group, which has its state with the whole log applied.
+  // Of a damaged replica it gets what can be read here or on the other nodes, and the old files are moved aside.
   // Takes effect with a single write to the log; before it, the replica is unchanged. Continues if the caller is
   // cancelled. `superseded`: the replica or the group's epoch is not the one that the request names.
   Task<Status> rebuild(net::RebuildPartitionRequest request);
+
+  // For the repair or the rebuild of a replica on another node.
+  Task<Result<net::ReadReplicaResponse>> read(net::ReadReplicaRequest request);
 
   // Leaders on this node serve requests only before these times: in groups with other voters, and without. Until it is
   // called, there is no limit.
@@ -52,13 +61,16 @@ class GroupRecovery {
   void note(const net::Recovery& recovery);
   Task<Status> rebuild_reserved(net::RebuildPartitionRequest request);
   Task<Status> replace(net::RebuildPartitionRequest request);
+  Task<Result<std::shared_ptr<Instance>>> build_instance(const net::RebuildPartitionRequest& request, bool salvaging);
   Task<Status> copy_state(std::shared_ptr<Group> from, StateMachine& to);
+  Task<Status> salvage_state(const net::RebuildPartitionRequest& request, StateMachine& to);
 
   GroupContext& context_;
   Instances& instances_;
   Replicas& replicas_;
   DamagedReplicas& damaged_;
   ReplicaRequests& requests_;
+  RaftTransport& transport_;
   Instant serves_with_others_ = Instant::max(), serves_alone_ = Instant::max();
   TaskGroup tasks_{context_.env.loop()};
 };

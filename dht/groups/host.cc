@@ -114,7 +114,7 @@ class Host::Impl final : public GroupContext {
   Leaderships leaderships{*this, replicas};
   TermExchange terms{*this, replicas};
   OldDiskRecovery old_disk{*this, scheduler, replicas};
-  GroupRecovery recovery{*this, instances, replicas, damaged, replica_requests};
+  GroupRecovery recovery{*this, instances, replicas, damaged, replica_requests, transport};
 
  private:
   Task<void> run();
@@ -126,6 +126,7 @@ class Host::Impl final : public GroupContext {
   // Returns false if this node does not have the replica to which the message is addressed.
   bool deliver(const raft::Message& message);
   void on_response(const NodeId& node, const net::SendRaftMessagesResponse& response);
+  Task<Result<net::ReadReplicaResponse>> read_replica(net::ReadReplicaRequest request);
 
   std::size_t backlog_bytes_ = kBacklogBytes;
   TaskGroup tasks_{env.loop()};
@@ -174,6 +175,8 @@ Task<void> Host::Impl::stop() {
   co_await damaged.stop();
   co_await snapshot_sender.stop();
   if (ran) (void)(co_await starts.save_marks()).ok();
+  if (ran) log->confirm();
+  if (ran) (void)(co_await log->close()).ok();
   if (log) co_await log->stop();
   co_await replicas.close();
 }
@@ -200,8 +203,10 @@ Task<void> Host::Impl::run() {
 Task<void> Host::Impl::run_housekeeping() {
   for (Instant looked_at{};;) {
     const Duration period = log->congested() ? kCongestedPeriod : kHousekeepingPeriod;
+    const wal::Lsn log_end = log->end();
     Status slept = co_await sleep_for(env, period);
     if (!slept.ok()) break;
+    if (log->end() == log_end) log->confirm();
     snapshot_sender.check(env.now());
     if (log->congested() || short_of_disk != disk_nearly_full()) rest.disturb(env.now());
     if (rest.excuses(looked_at, env.now())) continue;
@@ -346,6 +351,12 @@ void Host::Impl::on_response(const NodeId& node, const net::SendRaftMessagesResp
   leaderships.on_report(node, response.leads);
 }
 
+Task<Result<net::ReadReplicaResponse>> Host::Impl::read_replica(net::ReadReplicaRequest request) {
+  if (request.entry != 0 || !request.question.empty()) co_return co_await recovery.read(std::move(request));
+  if (!scheduler.started() || !states.verify(request.group)) co_return Code::busy;
+  co_return net::ReadReplicaResponse();
+}
+
 void Host::Impl::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::SendRaftMessages, net::SendUrgentRaftMessages>(&Impl::receive, this);
   dispatcher.on<net::CreateReplica>([this](net::RequestContext, net::CreateReplicaRequest request) {
@@ -361,6 +372,8 @@ void Host::Impl::serve(net::Dispatcher& dispatcher) {
     states.on_damage(context.peer->id, replica);
     return Status();
   });
+  dispatcher.on<net::ReadReplica>(
+      [this](net::RequestContext, net::ReadReplicaRequest request) { return read_replica(std::move(request)); });
   dispatcher.on<net::FetchSnapshotPiece>([this](net::RequestContext, net::FetchSnapshotPieceRequest request) {
     return snapshot_sender.next_piece(std::move(request));
   });

@@ -4,11 +4,17 @@
 #include <optional>
 #include <utility>
 
+#include "base/log.h"
 #include "wal/checkpoint.h"
+#include "wal/files.h"
 
 namespace vnetfs::dht::groups {
 
 namespace {
+
+constexpr const char* kKeepMark = "keep";
+// In the directory with the number 0, which no instance has.
+constexpr const char* kSavedLog = "log";
 
 // "12-7": group 12, instance 7.
 std::optional<std::pair<GroupId, std::uint64_t>> parse_instance(std::string_view name) {
@@ -23,7 +29,18 @@ std::optional<std::pair<GroupId, std::uint64_t>> parse_instance(std::string_view
 
 std::string checkpoint_name(std::uint64_t checkpoint) { return "state-" + std::to_string(checkpoint); }
 
+std::optional<std::uint64_t> parse_checkpoint(std::string_view name) {
+  std::uint64_t number = 0;
+  std::from_chars(name.data() + (name.find('-') + 1), name.data() + name.size(), number);
+  return name == checkpoint_name(number) ? std::optional(number) : std::nullopt;
+}
+
 }  // namespace
+
+bool is_damage(const Error& error) {
+  return error.is(Code::damaged) || error.is(Code::not_found) || error.is(Code::bad_message) ||
+         error.is(Code::unsupported_version);
+}
 
 std::string Instance::checkpoint_path(std::uint64_t checkpoint) const {
   return directory + "/" + checkpoint_name(checkpoint);
@@ -130,6 +147,11 @@ Task<Result<std::vector<Instances::Found>>> Instances::list() {
 Task<void> Instances::remove(std::string directory) {
   auto files = co_await env_.disk().list(directory);
   if (!files.ok()) co_return;
+  if (std::ranges::count(*files, kKeepMark, &DirectoryEntry::name) > 0) {
+    const Status moved = co_await move_aside(directory, *files);
+    if (!moved.ok()) co_return;
+    std::erase_if(*files, [](const DirectoryEntry& file) { return file.name != kKeepMark; });
+  }
   for (const DirectoryEntry& file : *files) {
     Status removed = co_await env_.disk().remove(directory + "/" + file.name);
     if (!removed.ok()) co_return;
@@ -137,11 +159,71 @@ Task<void> Instances::remove(std::string directory) {
   (void)(co_await env_.disk().remove(directory)).ok();
 }
 
-Task<Status> Instances::remove_all_of(GroupId id) {
+Task<Status> Instances::remove_all_of(GroupId id, std::optional<std::uint64_t> except) {
   CO_ASSIGN_OR_RETURN(std::vector<Found> found, co_await list());
   for (const Found& one : found)
-    if (one.group == id) co_await remove(one.directory);
+    if (one.group == id && one.number != except) co_await remove(one.directory);
   co_return Status();
+}
+
+Task<Status> Instances::keep_all_of(GroupId id, std::optional<std::uint64_t> except) {
+  CO_ASSIGN_OR_RETURN(std::vector<Found> found, co_await list());
+  for (const Found& one : found)
+    if (one.group == id && one.number != except)
+      CO_RETURN_IF_ERROR(co_await replace_file(env_.disk(), one.directory + "/" + kKeepMark, ByteVector()));
+  co_return Status();
+}
+
+Task<Status> Instances::move_aside(std::string directory, std::vector<DirectoryEntry> files) {
+  if (files.size() == 1) co_return Status();
+  const auto now_ms = to_ms(env_.clock().wall_now().time_since_epoch());
+  const std::string aside = parent_ + "/damaged" + directory.substr(root_.size()) + "-" + std::to_string(now_ms);
+  CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(aside));
+  CO_RETURN_IF_ERROR(co_await wal::sync_parents(env_.disk(), aside));
+  for (const DirectoryEntry& file : files)
+    if (file.name != kKeepMark)
+      CO_RETURN_IF_ERROR(co_await env_.disk().rename(directory + "/" + file.name, aside + "/" + file.name));
+  env_.log().warn("raft", "kept the files of a damaged replica", Field("directory", aside));
+  CO_RETURN_IF_ERROR(co_await env_.disk().sync_directory(aside));
+  co_return co_await env_.disk().sync_directory(directory);
+}
+
+Task<Status> Instances::find_state(GroupId id, std::optional<Base> base, ReplicaRemains& remains) {
+  std::pair<std::uint64_t, std::uint64_t> latest;  // instance and checkpoint
+  if (base) latest = {base->instance, base->checkpoint};
+  if (base) remains.index = base->index;
+  CO_ASSIGN_OR_RETURN(const std::vector<Found> found, co_await list());
+  for (const Found& one : found) {
+    if (one.group != id || (base && base->instance != one.number)) continue;
+    CO_ASSIGN_OR_RETURN(const auto files, co_await env_.disk().list(one.directory));
+    for (const DirectoryEntry& file : files)
+      if (const auto number = parse_checkpoint(file.name)) latest = std::max(latest, std::pair(one.number, *number));
+  }
+  if (latest.second == 0) co_return Status();
+  remains.directory = directory_of(id, latest.first);
+  CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(remains.directory));
+  const std::string path = remains.directory + "/" + checkpoint_name(latest.second);
+  auto reader = co_await wal::CheckpointReader::open(env_, path, cipher_);
+  if (reader.ok()) remains.checkpoint = std::move(*reader);
+  if (!reader.ok() && !is_damage(reader.error())) co_return reader.error();
+  co_return Status();
+}
+
+Task<Status> Instances::save_log(GroupId id, ByteVector content) {
+  const std::string directory = directory_of(id, 0);
+  CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(directory));
+  CO_RETURN_IF_ERROR(co_await env_.disk().sync_directory(root_));
+  CO_ASSIGN_OR_RETURN(auto writer, co_await wal::CheckpointWriter::create(env_, directory, kSavedLog, 0, cipher_));
+  Status saved = co_await writer->write(content);
+  if (saved.ok()) saved = co_await writer->finish();
+  if (!saved.ok() && !saved.is(Code::cancelled)) co_await writer->abandon();
+  co_return saved;
+}
+
+Task<Result<ByteVector>> Instances::read_log(GroupId id) {
+  const std::string path = directory_of(id, 0) + "/" + kSavedLog;
+  CO_ASSIGN_OR_RETURN(auto reader, co_await wal::CheckpointReader::open(env_, path, cipher_));
+  co_return co_await reader->read_rest();
 }
 
 }  // namespace vnetfs::dht::groups

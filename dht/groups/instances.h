@@ -14,6 +14,9 @@
 
 namespace vnetfs::dht::groups {
 
+// Whether an error of loading a checkpoint concerns its content, and will not pass.
+bool is_damage(const Error& error);
+
 // The directory of an instance is ck/GROUP-NUMBER; it holds its checkpoints. Numbers are never used twice.
 class Instances {
  public:
@@ -47,11 +50,22 @@ class Instances {
     std::string directory;
   };
   Task<Result<std::vector<Found>>> list();
-  // Removes a directory and its files, as far as possible.
+  // Removes a directory and its files, as far as possible. Those that are to be kept move to damaged/ instead.
   Task<void> remove(std::string directory);
-  Task<Status> remove_all_of(GroupId id);
+  // Except for the instance with this number.
+  Task<Status> remove_all_of(GroupId id, std::optional<std::uint64_t> except);
+  // Marks the group's present directories, so that their files are never deleted.
+  Task<Status> keep_all_of(GroupId id, std::optional<std::uint64_t> except);
+
+  // The latest checkpoint of a replica, also if the base record that names it is lost.
+  Task<Status> find_state(GroupId id, std::optional<Base> base, ReplicaRemains& remains);
+  // A copy of the log records of a damaged replica. Reading returns `not_found` if there is none.
+  Task<Status> save_log(GroupId id, ByteVector content);
+  Task<Result<ByteVector>> read_log(GroupId id);
 
  private:
+  Task<Status> move_aside(std::string directory, std::vector<DirectoryEntry> files);
+
   Env& env_;
   const Cipher* const cipher_;
   StateMachineFactory& machines_;

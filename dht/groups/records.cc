@@ -32,10 +32,11 @@ Status take_entry(ReplicaImage& image, const wal::StoredRecord& record) {
   }
   if (image.base && entry.index <= image.base->index) return Status();
   while (!image.entries.empty() && image.entries.back().index >= entry.index) image.entries.pop_back();
-  if (!image.entries.empty() && entry.index != image.entries.back().index + 1) return malformed("missing entries");
+  const bool follows = image.entries.empty() || entry.index == image.entries.back().index + 1;
+  image.last_entry_position = record.lsn;
   image.positions.wrote(entry.index, entry.index, record.lsn);
   image.entries.push_back(std::move(entry));
-  return Status();
+  return follows ? Status() : malformed("missing entries");
 }
 
 Status take_base(ReplicaImage& image, const wal::StoredRecord& record) {

@@ -48,6 +48,15 @@ struct DamagedReplica {
   VORTEX_FIELDS(group_epoch, self, why)
 };
 
+// What can be read of the log of a damaged replica.
+struct LogRemains {
+  std::optional<Base> base;
+  std::vector<raft::Entry> entries;  // ascending, perhaps with gaps
+  bool end_uncertain = false;        // later entries may be lost
+  bool state_loads = false;          // the checkpoint of the base is intact, and has all its files
+  VORTEX_FIELDS(base, entries, end_uncertain, state_loads)
+};
+
 constexpr wal::OwnerId owner_of(GroupId group) { return wal::OwnerId(group) + 1; }
 
 // The log positions of batches of entries. Shows where the log can be truncated when a checkpoint contains all entries
@@ -74,10 +83,12 @@ struct ReplicaImage {
   std::optional<Base> base;
   wal::Lsn base_position;
   raft::HardState hard_state;
-  std::deque<raft::Entry> entries;  // without gaps; after the base, if there is one
+  std::deque<raft::Entry> entries;  // without gaps unless it is damaged; after the base, if there is one
   EntryPositions positions;
   std::string damage;  // why the replica cannot be used; empty if it is intact
   std::optional<DamagedReplica> lost;
+  wal::Lsn last_entry_position;
+  bool end_uncertain = false;  // records behind the last entry are lost
 };
 
 // Reads the images of all groups from the log.

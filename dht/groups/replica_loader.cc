@@ -22,6 +22,7 @@ Task<Status> ReplicaLoader::load() {
     if (loss.owner == 0 || loss.owner > std::numeric_limits<GroupId>::max()) continue;
     ReplicaImage& image = reader.images()[static_cast<GroupId>(loss.owner - 1)];
     if (image.damage.empty()) image.damage = describe(loss);
+    if (loss.before > image.last_entry_position) image.end_uncertain = true;
   }
   for (auto& [id, image] : reader.images())
     if (image.base && image.base->self.node != context_.options.self)
@@ -37,22 +38,20 @@ Task<Status> ReplicaLoader::load_one(GroupId id, ReplicaImage image) {
   // Only the last base record counts: the log may have been truncated behind the entries that follow an earlier one.
   if (image.damage.empty() && !image.entries.empty() && image.entries.front().index != image.base->index + 1)
     image.damage = "entries after its checkpoint are missing";
-  if (image.damage.empty() && context_.starts.given_up(image.base_position)) image.damage = kOldDisk;
+  const bool outdated = context_.starts.given_up(image.base ? image.base_position : image.last_entry_position);
+  if (image.damage.empty() && outdated) image.damage = kOldDisk;
   std::shared_ptr<Instance> instance;
-  if (image.damage.empty()) {
+  if (image.base && !outdated) {
     auto loaded = co_await instances_.load(id, *image.base);
-    if (loaded.ok()) {
-      instance = std::move(*loaded);
-    } else if (loaded.is(Code::damaged) || loaded.is(Code::not_found) || loaded.is(Code::bad_message) ||
-               loaded.is(Code::unsupported_version)) {
-      image.damage = loaded.error().to_string();
-    } else {
-      co_return std::move(loaded).error();
-    }
+    if (!loaded.ok() && !is_damage(loaded.error())) co_return std::move(loaded).error();
+    if (!loaded.ok() && image.damage.empty()) image.damage = loaded.error().to_string();
+    if (loaded.ok()) instance = std::move(*loaded);
   }
   if (!image.damage.empty()) {
+    if (instance) co_await instance->machine->stop();
     add_damaged(id, image);
-    co_return Status();
+    if (outdated) co_return Status();
+    co_return co_await add_remains(id, image, instance != nullptr);
   }
   Instant votes_from = context_.env.now();
   if (context_.options.boot_epoch > 1) votes_from += context_.options.lease;
@@ -61,14 +60,30 @@ Task<Status> ReplicaLoader::load_one(GroupId id, ReplicaImage image) {
 }
 
 void ReplicaLoader::add_damaged(GroupId id, const ReplicaImage& image) {
-  context_.env.log().error("raft", "a replica is damaged and does not vote any more; the group will replace it",
-                           Field("group", id), Field("why", image.damage));
+  context_.env.log().error(
+      "raft", "a replica is damaged and does not vote any more; unless its group replaces it, run 'vortex recover'",
+      Field("group", id), Field("why", image.damage));
   DamagedReplica replica;
   if (image.base) replica.self = image.base->self;
   if (image.base) replica.group_epoch = image.base->group_epoch;
+  if (!image.base && !image.entries.empty())
+    replica.group_epoch = static_cast<std::uint32_t>(image.entries.back().index / start_of(1));
   if (image.lost) replica = *image.lost;
   replica.why = image.damage;
   damaged_.add(id, std::move(replica));
+}
+
+Task<Status> ReplicaLoader::add_remains(GroupId id, const ReplicaImage& image, bool state_loads) {
+  if (!image.lost || (image.base && image.base->self != image.lost->self)) {
+    damaged_.add_remains(id,
+                         {image.base, {image.entries.begin(), image.entries.end()}, image.end_uncertain, state_loads});
+    co_return Status();
+  }
+  // An outdated replica has no such file.
+  const Result<ByteVector> saved = co_await instances_.read_log(id);
+  if (!saved.ok()) co_return is_damage(saved.error()) ? Status() : Status(saved.error());
+  if (auto remains = decode<LogRemains>(*saved); remains.ok()) damaged_.add_remains(id, std::move(*remains));
+  co_return Status();
 }
 
 // Removes directories to which no base record refers, which are left over from a crash. Those of damaged replicas stay.

@@ -18,6 +18,7 @@ class ReplicaLoader {
  private:
   Task<Status> load_one(GroupId id, ReplicaImage image);
   void add_damaged(GroupId id, const ReplicaImage& image);
+  Task<Status> add_remains(GroupId id, const ReplicaImage& image, bool state_loads);
   Task<Status> remove_unknown_files();
   Task<Status> remove_old_checkpoints(const Group& group, std::string directory);
 

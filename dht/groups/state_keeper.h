@@ -6,11 +6,12 @@
 #include <memory>
 
 #include "base/task_group.h"
+#include "dht/groups/remote_replicas.h"
 #include "dht/groups/replicas.h"
 
 namespace vnetfs::dht::groups {
 
-// A replica with a damaged state still has its log. So it keeps its vote until the leader has replaced it, and damage
+// A replica with a damaged state still has its log. So it keeps its vote until it is repaired or replaced, and damage
 // on several nodes does not cost the majority.
 class StateKeeper {
  public:
@@ -24,6 +25,8 @@ class StateKeeper {
   void maintain(Instant now);
   // On the leader: a member's state is damaged.
   void on_damage(const NodeId& node, const net::ReplicaId& replica);
+  // Whether the whole state was read a moment ago. If not, that begins now, and the caller should ask again.
+  bool verify(GroupId id);
 
  private:
   struct Watched {
@@ -32,11 +35,17 @@ class StateKeeper {
     Instant at{};
     Index members_have = 0;
     std::optional<Instant> report_at;  // of the damage
+    bool repairing = false;
+    unsigned failed_repairs = 0;
+    Instant repair_at{}, verified_until{};
   };
+  void start_repair(const Group& group);
+  Task<void> repair(GroupId id, std::shared_ptr<Instance> instance, RemoteReplicas others);
   Task<void> read_from_disk(std::shared_ptr<Group> group, Index index, std::vector<raft::Content> commands);
   Index members_have(const Group& group, Watched& watched, Instant now) const;
   bool is_alive(const raft::Replica& member, Instant since) const;
   void have_replaced(Group& group, Instant now);
+  Task<void> make_way_for(NodeId learner, std::shared_ptr<Group> group);
   Task<void> report(NodeId leader, net::ReplicaId replica);
 
   GroupContext& context_;

@@ -46,6 +46,29 @@ class SnapshotSource {
   virtual Task<Result<ByteVector>> next_piece(Index settled) = 0;
 };
 
+// The replicas of the same group on other nodes.
+class OtherReplicas {
+ public:
+  virtual ~OtherReplicas() = default;
+  virtual std::size_t count() const = 0;
+  // Calls StateMachine::answer_repair() there.
+  virtual Task<Result<ByteVector>> ask(std::size_t which, ByteVector question) = 0;
+};
+
+class StateMachine;
+
+// What is left of a damaged replica. Its state is in `machine`, or else in `directory`, or else empty.
+struct ReplicaRemains {
+  const StateMachine* machine = nullptr;
+  std::string directory;
+  std::shared_ptr<wal::CheckpointReader> checkpoint;  // null if it cannot be opened
+  Index index = 0;                                    // the state includes at least the log up to here
+  std::vector<raft::Entry> entries;                   // ascending, perhaps with gaps
+  bool end_uncertain = false;                         // later entries may be lost
+  Index rebuilt_at = 0;                               // of the salvaged state; above all others
+  Id home;                                            // the partition key under which losses are noted
+};
+
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
@@ -87,8 +110,15 @@ class StateMachine {
   // Called periodically, for background work. As far as is known, all members of the group have the log up to
   // `members_have`. `eager`: the node has little to do, or little disk space.
   virtual void maintain(Index /*members_have*/, bool /*eager*/) {}
-  // Set if a part of the state cannot be read. The group then replaces the replica, if it can.
+  // Set if a part of the state cannot be read. Unless repair() succeeds, the group replaces the replica if it can.
   virtual std::optional<Error> damage() const { return std::nullopt; }
+  // Reads the whole state, and restores damaged parts if it can prove that nothing is lost by that. On success there is
+  // no damage(). Commands are applied meanwhile.
+  virtual Task<Status> repair(OtherReplicas&) { co_return Status(); }
+  virtual Task<Result<ByteVector>> answer_repair(ByteVector /*question*/) { co_return Code::not_found; }
+  // Called on a new state machine: takes all that can still be read, and accepts the loss of the rest. Changes nothing
+  // in the remains. After an error the state machine is discarded.
+  virtual Task<Status> salvage(const ReplicaRemains&, OtherReplicas&) { co_return Code::damaged; }
   virtual std::size_t memory_bytes() const = 0;
   // The disk space that it may need to write its saved state anew.
   virtual std::uint64_t rewrite_bytes() const { return memory_bytes(); }

@@ -26,6 +26,12 @@ JournalPosition JournalPosition::after(ByteView value) const {
 
 ByteVector JournalPosition::name() const { return journal_name(offset, checksum); }
 
+std::optional<JournalPosition> journal_position_in(ByteView name) {
+  if (name.size() != kJournalNameBytes || name.front() != kJournalKind) return std::nullopt;
+  const std::uint64_t offset = load_be64(name.data() + 1);
+  return JournalPosition{offset, static_cast<std::uint32_t>(load_be64(name.data() + 1 + sizeof offset))};
+}
+
 Write journal_append(const Id& journal, std::uint64_t unique, ByteVector value) {
   return {{journal, journal_name(kAppendOffset, unique)}, std::move(value)};
 }

@@ -20,6 +20,9 @@ struct JournalPosition {
   VORTEX_FIELDS(offset, checksum)
 };
 
+// Nothing unless this is the name of a record in a journal.
+std::optional<JournalPosition> journal_position_in(ByteView name);
+
 // `unique` is random, so that transactions do not wait for each other. The value must not be empty.
 Write journal_append(const Id& journal, std::uint64_t unique, ByteVector value);
 bool is_journal_append(const Write& write);

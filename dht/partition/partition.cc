@@ -150,7 +150,7 @@ Outcome Partition::pause(SnapshotEpoch epoch) {
 // transaction writes is the index of its preparation.
 Outcome Partition::keep(SnapshotEpoch epoch) {
   const bool drained = epochs_.paused_for() != epoch || intents_.empty();
-  if (!drained || !epochs_.keep(epoch, applied_)) return outcome(OutcomeKind::without_effect);
+  if (!drained || !epochs_.keep(epoch, applied_, records_.totals())) return outcome(OutcomeKind::without_effect);
   records_.preserve();
   return outcome(OutcomeKind::done, applied_);
 }
@@ -243,6 +243,14 @@ Version Partition::settled() const {
 
 std::size_t Partition::footprint() const {
   return records_.buffer_bytes() + sessions_.footprint() + intents_.footprint() + transaction_records_.size() * 256;
+}
+
+void Partition::accept_losses(Version index, std::span<const RecordTotals> totals) {
+  CHECK(totals.size() == epochs_.retained().size() + 1);
+  applied_ = index;
+  epochs_.set_totals(totals);
+  records_.set_totals(totals.back());
+  note_all_changed();
 }
 
 ByteVector Partition::encode_head() const {

@@ -63,6 +63,7 @@ class Partition {
   const Intents& intents() const { return intents_; }
   const TransactionRecords& transaction_records() const { return transaction_records_; }
   const Sessions& sessions() const { return sessions_; }
+  Sessions& sessions() { return sessions_; }
   const SnapshotEpochs& epochs() const { return epochs_; }
   // Estimated memory use.
   std::size_t footprint() const;
@@ -76,6 +77,9 @@ class Partition {
   Version changed(Section section, std::size_t slice) const {
     return std::min(changed(section), changed_slices_[slice]);
   }
+
+  // Continues at this index with the records that it has. `totals`: theirs, for each of epochs().positions().
+  void accept_losses(Version index, std::span<const RecordTotals> totals);
 
   // Everything except the records.
   ByteVector encode_head() const;

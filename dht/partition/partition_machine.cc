@@ -1,8 +1,10 @@
 #include "dht/partition/partition_machine.h"
 
 #include "base/bounded_tasks.h"
+#include "dht/partition/partition_salvage.h"
 #include "dht/partition/readers.h"
 #include "dht/partition/snapshot_stream.h"
+#include "dht/partition/table_repair.h"
 
 namespace vnetfs::dht {
 
@@ -18,7 +20,6 @@ constexpr std::size_t kBuffersMax = 4;
 constexpr std::uint64_t kObsoleteBytesMax = 8 * kMiB;
 // With a budget below this, blocks are small too, so that a few records fill several tables with several levels.
 constexpr std::size_t kTinyMemory = 64 * kKiB, kTinyBlockBytes = 96, kTinyBlocksPerIndex = 3, kTinyOpenFiles = 4;
-constexpr std::size_t kManifestBytesMax = 2 * kGiB;
 
 PartitionMachineFactory::Options with_faults(Env& env, PartitionMachineFactory::Options options) {
   if (env.buggify("setting: hardly any memory for metadata")) options.memory = kTinyMemory / 4;
@@ -55,7 +56,8 @@ PartitionMachine::PartitionMachine(PartitionMachineFactory& machines, Partition 
     : machines_(machines),
       state_(std::move(state)),
       files_(std::move(files)),
-      compactor_(*files_, state_.records(), [this] { return state_.epochs().positions(); }) {
+      compactor_(*files_, state_.records(), [this] { return state_.epochs().positions(); }),
+      repair_(std::make_unique<TableRepair>(*files_, state_, compactor_)) {
   account();
 }
 
@@ -122,6 +124,7 @@ std::unique_ptr<groups::FrozenState> PartitionMachine::freeze() { return std::ma
 void PartitionMachine::checkpointed() {
   CHECK(saved_);
   compactor_.checkpointed(*std::exchange(saved_, std::nullopt));
+  repaired_ = repaired_ && compactor_.obsolete_bytes() > 0;
 }
 
 bool PartitionMachine::wants_checkpoint() const {
@@ -129,7 +132,7 @@ bool PartitionMachine::wants_checkpoint() const {
   const bool crowded = all.buffer_bytes > machines_.options_.memory / kBuffersOneIn / 4 * 3;
   return (crowded && share_.buffer_bytes * all.machines >= all.buffer_bytes) ||
          state_.records().view().buffers.size() > kBuffersMax ||
-         compactor_.obsolete_bytes() > (eager_ ? 0 : kObsoleteBytesMax);
+         compactor_.obsolete_bytes() > (eager_ || repaired_ ? 0 : kObsoleteBytesMax);
 }
 
 bool PartitionMachine::congested() const {
@@ -137,18 +140,19 @@ bool PartitionMachine::congested() const {
   return machines_.totals_.buffer_bytes > limit || state_.records().view().tables->size() > kTablesMax;
 }
 
-Task<Status> PartitionMachine::load(wal::CheckpointReader& from) {
+Task<Result<PartitionManifest>> read_manifest(wal::CheckpointReader& from) {
   if (from.label() != kStateFormat) co_return Code::unsupported_version;
+  CO_ASSIGN_OR_RETURN(const ByteVector bytes, co_await from.read_rest());
+  auto manifest = decode<PartitionManifest>(bytes);
+  if (!manifest.ok()) co_return Error(Code::damaged, "invalid checkpoint");
+  co_return manifest;
+}
+
+Task<Status> PartitionMachine::load(wal::CheckpointReader& from) {
+  CO_ASSIGN_OR_RETURN(const PartitionManifest manifest, co_await read_manifest(from));
   CO_RETURN_IF_ERROR(co_await files_->load());
-  ByteVector bytes;
-  while (bytes.size() < kManifestBytesMax) {
-    CO_ASSIGN_OR_RETURN(const ByteView more, co_await from.next());
-    if (more.empty()) break;
-    bytes.insert(bytes.end(), more.begin(), more.end());
-  }
-  const auto manifest = decode<PartitionManifest>(bytes);
-  if (!manifest.ok() || !state_.decode_head(manifest->head)) co_return Error(Code::damaged, "invalid checkpoint");
-  CO_RETURN_IF_ERROR(compactor_.restore(manifest->records));
+  if (!state_.decode_head(manifest.head)) co_return Error(Code::damaged, "invalid checkpoint");
+  CO_RETURN_IF_ERROR(compactor_.restore(manifest.records));
   account_files();
   report_pause();
   co_return Status();
@@ -195,6 +199,24 @@ void PartitionMachine::maintain(groups::Index members_have, bool eager) {
   compactor_.maintain(members_have, eager);
   account_files();
   machines_.update_gauges();
+}
+
+Task<Status> PartitionMachine::repair(groups::OtherReplicas& others) {
+  CO_RETURN_IF_ERROR(co_await repair_->run(others));
+  repaired_ = true;
+  co_return Status();
+}
+
+Task<Result<ByteVector>> PartitionMachine::answer_repair(ByteVector question) {
+  return repair_->answer(std::move(question));
+}
+
+Task<Status> PartitionMachine::salvage(const groups::ReplicaRemains& remains, groups::OtherReplicas& others) {
+  PartitionSalvage salvaging(*files_, state_, compactor_, machines_.options_.decoder);
+  CO_RETURN_IF_ERROR(co_await salvaging.run(remains, others));
+  account_files();
+  report_pause();
+  co_return Status();
 }
 
 std::uint64_t PartitionMachine::rewrite_bytes() const {

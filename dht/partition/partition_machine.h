@@ -14,7 +14,7 @@
 
 namespace vnetfs::dht {
 
-inline constexpr std::uint32_t kStateFormat = 3;
+inline constexpr std::uint32_t kStateFormat = 4;
 
 // The content of a checkpoint.
 struct PartitionManifest {
@@ -22,6 +22,7 @@ struct PartitionManifest {
   ByteVector head;  // Partition::encode_head()
   VORTEX_FIELDS(records, head)
 };
+Task<Result<PartitionManifest>> read_manifest(wal::CheckpointReader& from);
 
 // Sums over state machines.
 struct MachineTotals {
@@ -32,6 +33,7 @@ struct MachineTotals {
 
 class PartitionMachineFactory;
 class SnapshotDecoder;
+class TableRepair;
 
 // apply() returns an encoded Outcome.
 class PartitionMachine final : public groups::StateMachine {
@@ -56,6 +58,9 @@ class PartitionMachine final : public groups::StateMachine {
 
   void maintain(groups::Index members_have, bool eager) override;
   std::optional<Error> damage() const override { return files_->damage(); }
+  Task<Status> repair(groups::OtherReplicas& others) override;
+  Task<Result<ByteVector>> answer_repair(ByteVector question) override;
+  Task<Status> salvage(const groups::ReplicaRemains& remains, groups::OtherReplicas& others) override;
   std::size_t memory_bytes() const override { return share_.memory; }
   std::uint64_t rewrite_bytes() const override;
   Task<void> stop() override { return compactor_.stop(); }
@@ -77,12 +82,14 @@ class PartitionMachine final : public groups::StateMachine {
   // Shared with a successor.
   const std::shared_ptr<ReplicaFiles> files_;
   Compactor compactor_;
+  const std::unique_ptr<TableRepair> repair_;
   std::optional<std::pair<groups::Index, Prior>> prepared_;
   std::optional<Compactor::Flushed> saved_;   // by the checkpoint that is being completed
   std::unique_ptr<SnapshotDecoder> decoder_;  // while a snapshot is being received
   MachineTotals share_;
   SnapshotEpoch pause_reported_ = 0;
   bool eager_ = false;
+  bool repaired_ = false;  // the last checkpoint may name damaged tables
 };
 
 // Creates the state machines of a node, which share its memory for metadata: a quarter for buffers, the rest as a

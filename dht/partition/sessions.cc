@@ -26,6 +26,13 @@ bool Sessions::close(std::uint64_t session) {
   return true;
 }
 
+void Sessions::resume(std::uint64_t session, std::uint64_t acknowledged) {
+  if (known(session) && acknowledged <= sessions_.at(session).base + kSessionWindow) return;
+  close(session);
+  open(session);
+  sessions_.at(session).base = acknowledged;
+}
+
 std::uint64_t Sessions::acknowledged(std::uint64_t session) const {
   auto at = sessions_.find(session);
   return at == sessions_.end() ? 0 : at->second.base;

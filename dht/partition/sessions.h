@@ -17,6 +17,8 @@ class Sessions {
   // Returns the sessions that were closed to stay within the limit.
   std::vector<std::uint64_t> open(std::uint64_t session);
   bool close(std::uint64_t session);
+  // After commands were lost: opens the session if necessary, and moves its window however far that is.
+  void resume(std::uint64_t session, std::uint64_t acknowledged);
   bool known(std::uint64_t session) const { return sessions_.contains(session); }
   // All operations below this number are acknowledged; 0 for an unknown session.
   std::uint64_t acknowledged(std::uint64_t session) const;

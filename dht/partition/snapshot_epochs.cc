@@ -27,11 +27,11 @@ void SnapshotEpochs::resume(SnapshotEpoch epoch) {
   if (paused_for_ == epoch) paused_for_ = 0;
 }
 
-bool SnapshotEpochs::keep(SnapshotEpoch epoch, Version index) {
+bool SnapshotEpochs::keep(SnapshotEpoch epoch, Version index, RecordTotals totals) {
   if (position_of(epoch)) return true;
   if (epoch == 0 || paused_for_ != epoch) return false;
   paused_for_ = 0;
-  retained_.push_back({.id = epoch, .position = index});
+  retained_.push_back({.id = epoch, .position = index, .totals = totals});
   return true;
 }
 
@@ -39,6 +39,10 @@ void SnapshotEpochs::forget(SnapshotEpoch epoch) {
   resume(epoch);
   latest_ = std::max(latest_, epoch);
   std::erase_if(retained_, [epoch](const RetainedEpoch& retained) { return retained.id == epoch; });
+}
+
+void SnapshotEpochs::set_totals(std::span<const RecordTotals> totals) {
+  for (std::size_t i = 0; i < retained_.size(); ++i) retained_[i].totals = totals[i];
 }
 
 bool SnapshotEpochs::full() const { return retained_.size() >= kEpochsInPartitionMax; }

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "dht/partition/command.h"
-#include "dht/tables/record_view.h"
+#include "dht/tables/record_tree.h"
 
 namespace vnetfs::dht {
 
@@ -16,7 +16,8 @@ class SnapshotEpochs {
   struct RetainedEpoch {
     SnapshotEpoch id = 0;
     Version position = 0;  // the log index: records of the epoch have at most this version
-    VORTEX_FIELDS(id, position)
+    RecordTotals totals;
+    VORTEX_FIELDS(id, position, totals)
   };
 
   // --- commands ---
@@ -24,9 +25,12 @@ class SnapshotEpochs {
   bool pause(SnapshotEpoch epoch);
   void resume(SnapshotEpoch epoch);
   // False if there is no pause for this epoch any more, so that records may have changed since it began.
-  bool keep(SnapshotEpoch epoch, Version index);
+  bool keep(SnapshotEpoch epoch, Version index, RecordTotals totals);
   // A command for the epoch that arrives later has no effect.
   void forget(SnapshotEpoch epoch);
+
+  // Those of the first positions().
+  void set_totals(std::span<const RecordTotals> totals);
 
   // As many epochs are needed as a partition may keep.
   bool full() const;

@@ -13,7 +13,7 @@ constexpr std::size_t kAbsorbedBlocks = 16;
 constexpr std::size_t kLongMergeBlocks = 8192;
 // Deletions are worth a checkpoint if they are one part in so many of the records, and at least so many blocks.
 constexpr std::uint64_t kDeletedOneIn = 8, kDeletedBlocks = 64;
-constexpr Duration kMergeRetry = seconds(5);
+constexpr Duration kMergeRetry = seconds(5), kMergeEndPoll = milliseconds(10);
 constexpr Duration kTableScrubPeriod = std::chrono::hours(7 * 24);
 
 std::uint64_t saturating_minus(std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); }
@@ -60,8 +60,12 @@ std::uint64_t Compactor::retained_bytes() const {
   return std::ranges::includes(positions_(), remainder_.positions) ? remainder_.retained_bytes : 0;
 }
 
-// A replica that needs more tombstones than there are records is better served with all records.
-Version Compactor::horizon() const { return usage_.tombstone_bytes > present_bytes_ ? kPresent : horizon_; }
+// A replica that needs more tombstones than there are records is better served with all records. While tables are
+// damaged, it is not known which tombstones hide something.
+Version Compactor::horizon() const {
+  if (files_.damage()) return 0;
+  return usage_.tombstone_bytes > present_bytes_ ? kPresent : horizon_;
+}
 
 MergePlan Compactor::claim(std::size_t first, std::size_t count) {
   const auto begin = tree_.view().tables->begin() + static_cast<std::ptrdiff_t>(first),
@@ -71,10 +75,13 @@ MergePlan Compactor::claim(std::size_t first, std::size_t count) {
   plan.input.complete_after = tree_.view().complete_after;
   plan.older.tables = std::make_shared<const std::vector<TablePtr>>(end, tree_.view().tables->end());
   for (const TablePtr& table : *plan.input.tables) claimed_.insert(table->info().number);
+  ++plans_;
   return plan;
 }
 
 void Compactor::release(const MergePlan& plan) {
+  CHECK(plans_ > 0);
+  --plans_;
   for (const TablePtr& table : *plan.input.tables) claimed_.erase(table->info().number);
 }
 
@@ -127,6 +134,8 @@ Task<Result<Compactor::Flushed>> Compactor::flush(Flush begun) {
     }
     if (merged->table) tables.insert(tables.begin(), merged->table);
     flushed.manifest.complete_after = std::max(flushed.manifest.complete_after, merged->dropped);
+  } else {
+    release(plan);
   }
   present_bytes_ = begun.totals.bytes;
   flushed.manifest.retained_bytes = retained_bytes();
@@ -140,6 +149,19 @@ void Compactor::checkpointed(Flushed flushed) {
   obsolete_bytes_ -= flushed.obsolete_bytes;
   files_.keep_only(std::move(flushed.files));
   start_tasks();
+}
+
+Task<Result<MergePlan>> Compactor::begin_repair() {
+  while (plans_ > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kMergeEndPoll));
+  co_return claim(0, tree_.view().tables->size());
+}
+
+void Compactor::end_repair(const MergePlan& plan, const Result<Merged>& repaired) {
+  release(plan);
+  if (!repaired.ok()) return;
+  tree_.replace(0, *plan.input.tables, repaired->table, repaired->dropped);
+  usage_ = usage_of(*tree_.view().tables);
+  obsolete_bytes_ += disk_bytes_of(usage_of(*plan.input.tables));
 }
 
 void Compactor::maintain(Version horizon, bool eager) {
@@ -171,7 +193,7 @@ std::optional<Compactor::Choice> Compactor::choose(bool is_long) const {
   }
   std::vector<std::uint64_t> sizes;
   for (std::size_t i = 0; tables.size() >= kTablesMerged && i < tables.size(); ++i) {
-    if (claimed_.contains(tables[i]->info().number)) break;
+    if (claimed_.contains(tables[i]->info().number) || excluded_.contains(tables[i]->info().number)) break;
     sizes.push_back(tables[i]->info().file_size());
   }
   const std::optional<std::size_t> first = choose_tables(sizes);

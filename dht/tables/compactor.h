@@ -55,6 +55,13 @@ class Compactor {
   void maintain(Version horizon, bool eager);
   bool scrubbing() const { return scrub_at_ == Instant::max() || scrubs_asked_ != files_.store().scrubs_asked; }
 
+  // These tables are damaged, so only newer ones can be merged.
+  void exclude_from_merges(std::set<std::uint32_t> tables) { excluded_ = std::move(tables); }
+  // Waits for running merges, and reserves all tables. end_repair() must follow; it replaces them, if there is a
+  // result.
+  Task<Result<MergePlan>> begin_repair();
+  void end_repair(const MergePlan& plan, const Result<Merged>& repaired);
+
   const TableUsage& usage() const { return usage_; }
   // Of versions that can be read only at earlier positions, as the last merge of all tables has found.
   std::uint64_t retained_bytes() const;
@@ -88,6 +95,8 @@ class Compactor {
   Remainder remainder_;
   std::uint64_t obsolete_bytes_ = 0;
   std::set<std::uint32_t> claimed_;  // tables that are being merged
+  std::set<std::uint32_t> excluded_;
+  std::size_t plans_ = 0;  // of the flushes, merges and repairs in progress
   Version horizon_ = 0;
   bool eager_ = false;
   bool merging_[2] = {};              // short and long merges

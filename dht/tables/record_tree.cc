@@ -3,19 +3,30 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/hash.h"
 
 namespace vnetfs::dht {
 
+namespace {
+std::uint64_t digest_term(const RecordVersion& record) { return xxh3(record.key) * (2 * record.version + 1); }
+}  // namespace
+
+void RecordTotals::add(const RecordVersion& record) {
+  ++records;
+  bytes += record.bytes();
+  digest += digest_term(record);
+}
+
+void RecordTotals::remove(const RecordVersion& record) {
+  --records;
+  bytes -= record.bytes();
+  digest -= digest_term(record);
+}
+
 void RecordTree::put(PackedRecordPtr record, const PackedRecord* replaced) {
   if (record->deleted() && !replaced) return;
-  if (replaced) {
-    --totals_.records;
-    totals_.bytes -= replaced->view().bytes();
-  }
-  if (!record->deleted()) {
-    ++totals_.records;
-    totals_.bytes += record->view().bytes();
-  }
+  if (replaced) totals_.remove(replaced->view());
+  if (!record->deleted()) totals_.add(record->view());
   gaps_->note_change(*record);
   view_.buffers.front().put(std::move(record));
 }

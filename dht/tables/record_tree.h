@@ -14,8 +14,13 @@ namespace vnetfs::dht {
 // The present records. Equal on all replicas.
 struct RecordTotals {
   std::uint64_t records = 0;
-  std::uint64_t bytes = 0;  // of their sort keys and values
-  VORTEX_FIELDS(records, bytes)
+  std::uint64_t bytes = 0;   // of their sort keys and values
+  std::uint64_t digest = 0;  // of their sort keys and versions; it proves that a repair has found exactly these
+  VORTEX_FIELDS(records, bytes, digest)
+
+  void add(const RecordVersion& record);
+  void remove(const RecordVersion& record);
+  bool operator==(const RecordTotals&) const = default;
 };
 
 class RecordTree {
@@ -50,6 +55,7 @@ class RecordTree {
   // Replaces the oldest buffers and some adjacent tables by their merge, which may be null. With buffers, the tables
   // must be the newest ones. `dropped`: the latest version of a tombstone that the merge has left out.
   void replace(std::size_t buffers, std::span<const TablePtr> tables, TablePtr merged, Version dropped);
+  void set_totals(RecordTotals totals) { totals_ = totals; }
   // Replaces everything.
   void restore(RecordTotals totals, std::vector<TablePtr> tables, Version complete_after);
 

@@ -109,6 +109,13 @@ Result<DataFilePtr> ReplicaFiles::find(FileKind kind, std::uint32_t number) cons
   return Error(Code::damaged, directory_ + "/" + file_name(kind, number) + " is missing");
 }
 
+std::vector<DataFilePtr> ReplicaFiles::all(FileKind kind) const {
+  std::vector<DataFilePtr> found;
+  for (const auto& [number, file] : files_)
+    if (file->kind() == kind) found.push_back(file);
+  return found;
+}
+
 DataFilePtr ReplicaFiles::add(FileKind kind) {
   const std::uint32_t number = next_++;
   return files_[number] = std::make_shared<DataFile>(store_, directory_, kind, number, damage_);

@@ -69,6 +69,8 @@ class ReplicaFiles {
   Task<Status> load();
   // `damaged` if there is no such file.
   Result<DataFilePtr> find(FileKind kind, std::uint32_t number) const;
+  // By number.
+  std::vector<DataFilePtr> all(FileKind kind) const;
   // A file that does not exist yet.
   DataFilePtr add(FileKind kind);
   // A value file for one writer, which makes it `appendable` again.
@@ -85,6 +87,8 @@ class ReplicaFiles {
   // Of all files.
   std::uint64_t bytes() const;
   const std::optional<Error>& damage() const { return *damage_; }
+  // All that is in use was just read without an error.
+  void clear_damage() { damage_->reset(); }
 
  private:
   TableStore& store_;

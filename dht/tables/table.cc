@@ -16,10 +16,11 @@ Result<TablePtr> Table::open(const ReplicaFiles& files, TableInfo info) {
   return std::make_shared<const Table>(std::move(info), std::move(file), std::move(value_files));
 }
 
-Table::Table(TableInfo info, DataFilePtr file, std::vector<DataFilePtr> value_files)
+Table::Table(TableInfo info, DataFilePtr file, std::vector<DataFilePtr> value_files, std::vector<BlockPtr> index)
     : info_(std::move(info)),
       file_(std::move(file)),
       value_files_(std::move(value_files)),
+      index_(std::move(index)),
       cached_(file_->store().cache) {}
 
 bool Table::lacks_prefix_of(ByteView key) const { return lacking_[key.front()] == key_in(key).partition_key; }
@@ -47,6 +48,7 @@ Result<BlockPtr> Table::take_block(BlockKind kind, BlockHandle handle, ByteView 
 }
 
 BlockPtr Table::cached_block(BlockKind kind, BlockHandle handle, Caching caching, ReadAhead& ahead) const {
+  if (!index_.empty() && kind != BlockKind::data) return kind == BlockKind::top ? index_.back() : index_[handle.offset];
   BlockPtr known = kind == BlockKind::top ? top_ : cached_.find(handle.offset);
   if (known) return known->kind() == kind ? known : nullptr;
   ReadAhead alone;

@@ -43,7 +43,8 @@ class Table {
  public:
   // `damaged` if its file or a value file is missing or too short. Reads nothing.
   static Result<std::shared_ptr<const Table>> open(const ReplicaFiles& files, TableInfo info);
-  Table(TableInfo info, DataFilePtr file, std::vector<DataFilePtr> value_files);
+  // `index`: if given, used in place of the file's. The top block is last, and its offsets are positions in this list.
+  Table(TableInfo info, DataFilePtr file, std::vector<DataFilePtr> value_files, std::vector<BlockPtr> index = {});
 
   const TableInfo& info() const { return info_; }
   const DataFilePtr& file() const { return file_; }
@@ -65,6 +66,7 @@ class Table {
   const TableInfo info_;
   const DataFilePtr file_;
   const std::vector<DataFilePtr> value_files_;
+  const std::vector<BlockPtr> index_;
   mutable BlockPtr top_;  // from its first use on
   mutable BlockCache::Share cached_;
   // The latest such partition key of each section. Names come in runs, and most tables have none of their directory.

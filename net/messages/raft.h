@@ -93,6 +93,19 @@ struct FetchSnapshotPieceResponse {
   VORTEX_FIELDS(end)
 };
 
+// For the repair of a damaged replica: a part of the receiver's. `not_found` if it has none of this epoch.
+struct ReadReplicaRequest {
+  std::uint32_t group = 0;
+  std::uint32_t group_epoch = 0;
+  std::uint64_t entry = 0;  // the index of a log entry, or 0 for the question
+  ByteVector question;      // to the state machine; if empty, the request succeeds if the replica is verified
+  VORTEX_FIELDS(group, group_epoch, entry, question)
+};
+struct ReadReplicaResponse {
+  ByteVector answer;
+  VORTEX_FIELDS(answer)
+};
+
 // clang-format off
 #define VORTEX_RAFT_MESSAGES(X) \
   X(96,  SendRaftMessages,          SendRaftMessagesRequest,          SendRaftMessagesResponse,          64 * kKiB, 4 * kMiB, 0,        frame, true, member, normal) \
@@ -101,7 +114,8 @@ struct FetchSnapshotPieceResponse {
   X(99,  RemoveReplica,     RemoveReplicaRequest,     Empty,     64 * kKiB, 0,        0,        frame, true, member, normal) \
   X(100, OfferSnapshot,      OfferSnapshotRequest,      OfferSnapshotResponse,      64 * kKiB, 0,        0,        frame, true, member, normal) \
   X(101, FetchSnapshotPiece, FetchSnapshotPieceRequest, FetchSnapshotPieceResponse, 1 * kKiB,  0,        2 * kMiB, frame, true, member, bulk) \
-  X(102, ReportDamagedReplica, ReplicaId, Empty, 1 * kKiB, 0, 0, frame, true, member, normal)
+  X(102, ReportDamagedReplica, ReplicaId, Empty, 1 * kKiB, 0, 0, frame, true, member, normal) \
+  X(103, ReadReplica, ReadReplicaRequest, ReadReplicaResponse, kFrameBodyMax, 0, 0, frame, true, member, normal)
 // clang-format on
 VORTEX_RAFT_MESSAGES(VORTEX_MESSAGE_TAG)
 

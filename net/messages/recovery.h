@@ -60,14 +60,15 @@ struct SurveyedReplica {
   NodeId node;
   std::uint64_t generation = 0;
   std::uint32_t epoch = 0;
-  bool damaged = false;  // then the following fields are empty
+  bool damaged = false;     // it takes no part. Its log counts without the lost entries, or not at all if outdated
+  bool unreadable = false;  // a part of its tables
   bool leads = false;
   std::uint64_t log_term = 0, log_index = 0;   // of the last entry of the log
   ByteVector configuration;                    // the latest one
   std::optional<std::uint64_t> leaderless_ms;  // since it last knew a leader; none if not since its node started
   std::optional<ReplicaContent> content;       // only counted while it knows no leader
-  VORTEX_FIELDS(partition, node, generation, epoch, damaged, leads, log_term, log_index, configuration, leaderless_ms,
-                content)
+  VORTEX_FIELDS(partition, node, generation, epoch, damaged, unreadable, leads, log_term, log_index, configuration,
+                leaderless_ms, content)
 };
 struct SurveyReplicasRequest {
   std::vector<std::uint32_t> partitions;
@@ -91,16 +92,18 @@ struct RecordRecoveriesRequest {
 // Creates the group of the recovery's epoch, with the receiver as its only member.
 struct RebuildPartitionRequest {
   Recovery recovery;
-  std::uint64_t generation = 0;      // of the receiver's replica, whose data is used; 0: the partition begins empty
+  std::uint64_t generation = 0;      // of the receiver's replica, whose data is used unless the recovery is `empty`
   std::vector<ByteVector> commands;  // applied before anything else
-  VORTEX_FIELDS(recovery, generation, commands)
+  std::vector<NodeId> others;        // with replicas, which may have what is damaged in this one
+  Id home;                           // the partition key under which losses are noted
+  VORTEX_FIELDS(recovery, generation, commands, others, home)
 };
 
 struct RestoredRecords {
   std::uint64_t references = 0;   // of files to chunks
   std::uint64_t lost_chunks = 0;  // among them, those of which no copy was found
   std::uint64_t directories = 0;  // lost directories and parts of directories that were created again, empty
-  std::uint64_t names = 0;        // of directories
+  std::uint64_t names = 0;        // of directories and of the contents of small files
   std::uint64_t lost_files = 0;   // names that were removed because their files are lost
   VORTEX_FIELDS(references, lost_chunks, directories, names, lost_files)
 };
@@ -120,7 +123,7 @@ struct RestoreRecordsResponse {
   VORTEX_FIELDS(restored, more, next_partition_key, next_name)
 };
 
-// A partition without a majority, and what a recovery would make of it.
+// A partition without a majority or without an intact replica, and what a recovery would make of it.
 struct PartitionForecast {
   std::uint32_t partition = 0;
   std::vector<NodeId> missing_voters;     // as far as the survivors know them
@@ -171,6 +174,25 @@ struct RecoverPartitionsResponse {
   VORTEX_FIELDS(rebuilt)
 };
 
+// What a recovery has lost, or may have lost.
+struct RecoveryLoss {
+  std::uint32_t partition = 0;
+  std::string path;  // empty if it concerns no single file or directory
+  std::string what;
+  VORTEX_FIELDS(partition, path, what)
+};
+// The losses of all recoveries of a partition.
+struct ListLossesRequest {
+  std::uint32_t partition = 0;
+  ByteVector from;
+  VORTEX_FIELDS(partition, from)
+};
+struct ListLossesResponse {
+  std::vector<RecoveryLoss> losses;
+  ByteVector next;  // where to continue; empty if complete
+  VORTEX_FIELDS(losses, next)
+};
+
 // clang-format off
 #define VORTEX_RECOVERY_MESSAGES(X) \
   X(203, ListRecoveries,    ListRecoveriesRequest,    ListRecoveriesResponse,    kFrameBodyMax, 0, 0, frame, true, member, control) \
@@ -179,7 +201,8 @@ struct RecoverPartitionsResponse {
   X(206, RebuildPartition,  RebuildPartitionRequest,  Empty,  kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(207, RestoreRecords,    RestoreRecordsRequest,    RestoreRecordsResponse,    64 * kKiB,     0, 0, frame, true, member, normal) \
   X(208, ReportRecovery,    ReportRecoveryRequest,    ReportRecoveryResponse,    kFrameBodyMax, 0, 0, frame, true, admin, normal) \
-  X(209, RecoverPartitions, RecoverPartitionsRequest, RecoverPartitionsResponse, kFrameBodyMax, 0, 0, frame, true, admin, normal)
+  X(209, RecoverPartitions, RecoverPartitionsRequest, RecoverPartitionsResponse, kFrameBodyMax, 0, 0, frame, true, admin, normal) \
+  X(210, ListLosses,        ListLossesRequest,        ListLossesResponse,        kFrameBodyMax, 0, 0, frame, true, admin, normal)
 // clang-format on
 VORTEX_RECOVERY_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -1,5 +1,7 @@
 """Reads the records of a replica; written only from docs/formats/partition-state.md and write-ahead-log.md."""
 
+import functools
+import operator
 import os
 import struct
 
@@ -105,7 +107,8 @@ def in_filter(bloom, key):
 
 def checkpoint_content(path):
     data = contents(path)
-    blocks = [data[at:at + CHECKPOINT_BLOCK] for at in range(0, len(data), CHECKPOINT_BLOCK)]
+    *blocks, parity = [data[at:at + CHECKPOINT_BLOCK] for at in range(0, len(data), CHECKPOINT_BLOCK)]
+    assert functools.reduce(operator.xor, map(int.from_bytes, blocks)) == int.from_bytes(parity)
     assert all(u64(block, 40) == xxh3(block[:40]) ^ xxh3(block[CHECKPOINT_HEADER:]) for block in blocks)
     return b"".join(block[CHECKPOINT_HEADER:CHECKPOINT_HEADER + u32(block, 32)] for block in blocks)
 
@@ -113,7 +116,7 @@ def checkpoint_content(path):
 def data_blocks(checkpoint):
     """(path, offset, records) of each one in the tables of the checkpoint with this path."""
     directory, source = os.path.dirname(checkpoint), Input(checkpoint_content(checkpoint))
-    for table in [Table(directory, source) for _ in range(source.fields("QQQQI")[-1])]:
+    for table in [Table(directory, source) for _ in range(source.fields("QQQQQI")[-1])]:
         for _, _, _, index in table.block(TOP, table.top_offset, table.top_size)[1]:
             for _, _, _, data in table.block(INDEX, *struct.unpack("<QI", index))[1]:
                 offset, size = struct.unpack("<QI", data)
@@ -123,14 +126,14 @@ def data_blocks(checkpoint):
 def present_records(checkpoint):
     """{(partition key, name): value} of the checkpoint with this path."""
     directory, source = os.path.dirname(checkpoint), Input(checkpoint_content(checkpoint))
-    count, size, _, _, tables = source.fields("QQQQI")
+    count, size, digest, _, _, tables = source.fields("QQQQQI")
     newest = {}
     for table in [Table(directory, source) for _ in range(tables)]:
-        for key, _, kind, value in table.records():
+        for key, version, kind, value in table.records():
             assert kind != LOCATION or u32(value, 4) in table.values
-            newest.setdefault(key, (kind, value))
+            newest.setdefault(key, (version, kind, value))
     files, present = {}, {}
-    for key, (kind, value) in newest.items():
+    for key, (version, kind, value) in newest.items():
         if kind == LOCATION:
             length, number, offset, checksum = struct.unpack("<IIQQ", value)
             if number not in files:
@@ -140,5 +143,7 @@ def present_records(checkpoint):
         if kind != TOMBSTONE:
             assert key[0] == (key[33] >> 4 if len(key) > 33 else 0)
             present[key[1:33], key[33:]] = value
+            digest -= xxh3(key) * (2 * version + 1)
+    assert digest % (1 << 64) == 0
     assert (count, size) == (len(present), sum(33 + len(name) + len(value) for (_, name), value in present.items()))
     return present

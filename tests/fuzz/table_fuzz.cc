@@ -1,7 +1,9 @@
 // The input as a stored block, as the records of a block of each kind, and as the head of a partition. What is accepted
 // must be sorted, be found, and be accepted again when it is written anew.
 #include "base/check.h"
+#include "dht/partition/loss.h"
 #include "dht/partition/partition_machine.h"
+#include "dht/tables/excerpt.h"
 #include "dht/tables/filter.h"
 
 using namespace vnetfs;
@@ -42,6 +44,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (const auto block = Block::decode(stored, BlockPlace(), nullptr); block.ok()) examine(**block, input);
   }
   (void)decode<PartitionManifest>(input).ok();
+  (void)decode<Loss>(input).ok();
+  if (const auto excerpt = decode<Excerpt>(input); excerpt.ok())
+    (void)open_excerpt(*excerpt, Hole::of_all_keys(kPresent)).ok();
   Partition state(0);
   if (state.decode_head(input)) CHECK(state.copy().encode_head() == state.encode_head());
   return 0;

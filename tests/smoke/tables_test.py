@@ -64,9 +64,9 @@ def damaged_tables(cluster, node):
         cluster.run("scrub", "start")
         all_there(cluster, FILES - 1000)
         cluster.run("store", __file__, "/bench-fill/0/0/" + os.urandom(4).hex() + ".new")
-        return not any(os.path.exists(os.path.dirname(path)) for path in tables)
+        return not any(os.path.exists(path) for path in tables)
 
-    until("a damaged replica is not replaced", is_replaced)
+    until("a damaged replica is neither repaired nor replaced", is_replaced)
     expect(metric(cluster, node, "vortex_metadata_damage_total") > 0, "the metrics show the damage")
     cluster.wait_healthy()
 
@@ -170,7 +170,6 @@ def main(programs):
         for node in "132":
             cluster.run("dev", "start", node)
         cluster.wait_healthy()
-        # The same leaders replace one follower after the other.
         damaged_tables(cluster, 2)
         damaged_tables(cluster, 3)
     small_cluster(programs)

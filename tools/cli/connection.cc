@@ -117,9 +117,11 @@ Result<node::AccessKeyText> read_key(const std::string& key) {
   const std::string text = std::move(*read);
   if (key.ends_with(".sealed"))
     return Error(Code::bad_config, key + " is encrypted; 'vortex-node unseal' prints the key that it contains");
-  if (text.find("vxkey") == std::string::npos) return Error(Code::bad_config, key + " does not contain an access key");
+  const char* advice = key.ends_with("root.key") ? "; if it is damaged, start its node once with --new-root-key" : "";
+  if (text.find("vxkey") == std::string::npos)
+    return Error(Code::bad_config, key + " does not contain an access key" + advice);
   auto parsed = node::AccessKeyText::parse(text);
-  if (!parsed.ok()) return Error(Code::bad_config, key + ": " + std::string(parsed.error().message()));
+  if (!parsed.ok()) return Error(Code::bad_config, key + ": " + std::string(parsed.error().message()) + advice);
   return parsed;
 }
 

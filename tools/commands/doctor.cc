@@ -456,8 +456,8 @@ class Doctor {
                counted(damaged.count, "outdated or damaged metadata replica", "outdated or damaged metadata replicas") +
                " that are not replaced yet (partitions " + partitions + ")",
            "they are replaced as soon as most of the other replicas of these partitions are running: start dead nodes. "
-           "Without other replicas, put back the file that the node's log names, or use 'vortex salvage' before "
-           "'vortex recover'");
+           "Without other replicas, put back the file that the node's log names, or keep all that can be read with "
+           "'vortex recover --all --yes-lose-data'");
     }
     for (const net::WaitingNode& waiting : state_.waiting) {
       if (waiting.needed_for == 0) {

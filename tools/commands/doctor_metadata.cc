@@ -20,8 +20,8 @@ void check_tables(const std::string& node, const net::MetadataUsage& usage, std:
     findings.push_back(
         {Severity::critical,
          node + " cannot read a part of " + counted(usage.damaged, "metadata replica", "metadata replicas"),
-         "check its disk. Each is replaced when all its other replicas are available and one is intact; if none is, "
-         "copy the files to a new cluster with 'vortex backup' or 'vortex salvage'"});
+         "check its disk. Each is repaired as soon as other replicas provide that part. If none can, 'vortex verify /' "
+         "names the files concerned, and 'vortex recover --all --yes-lose-data' gives up only that part"});
   if (usage.congested > 0)
     findings.push_back({Severity::warning, node + " cannot write metadata as fast as it changes: stores are delayed",
                         "put its metadata on an SSD (--meta-dir), or restart it with a larger --metadata-memory"});

@@ -1,4 +1,5 @@
-// `vortex recover`: shows the partitions that have no majority, and rebuilds them from what has survived.
+// `vortex recover`: shows the partitions that have no majority or no intact replica, and rebuilds them from what has
+// survived.
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -27,8 +28,17 @@ constexpr Duration kRecoveryPause = milliseconds(500);
 
 constexpr const char* kStageNames[] = {"fenced", "rebuilt", "checked"};
 
+constexpr std::size_t kLossesPrinted = 50;
+
+bool is_salvaged(const net::PartitionForecast& forecast) {
+  return !forecast.empty && (forecast.replicas.front().damaged || forecast.replicas.front().unreadable);
+}
+
 std::string loss_text(const net::PartitionForecast& forecast) {
   if (forecast.empty) return "EVERYTHING: no replica has survived";
+  const std::string damage = is_salvaged(forecast) ? "what its damaged blocks held" : "";
+  if (!damage.empty())
+    return damage + (forecast.missing_voters.empty() ? "" : ", and changes that it has not received");
   const std::optional<std::uint64_t>& leaderless_ms = forecast.replicas.front().leaderless_ms;
   if (!leaderless_ms) return "changes after its node last stopped";
   return "changes that it had not received " + human_age(*leaderless_ms / 1000) + " ago";
@@ -36,7 +46,7 @@ std::string loss_text(const net::PartitionForecast& forecast) {
 
 nlohmann::json survivor_json(const net::SurveyedReplica& replica) {
   nlohmann::json json = {{"node", replica.node.hex()},
-                         {"damaged", replica.damaged},
+                         {"damaged", replica.damaged || replica.unreadable},
                          {"log_term", replica.log_term},
                          {"log_index", replica.log_index}};
   if (replica.leaderless_ms) json["leaderless_s"] = *replica.leaderless_ms / 1000;
@@ -118,6 +128,7 @@ void show_forecast(const net::ReportRecoveryResponse& report, const remote::Node
       static_cast<std::uint64_t>(std::ranges::count(report.partitions, true, &net::PartitionForecast::empty));
   if (!report.partitions.empty())
     out.text(counted(report.partitions.size(), "partition has", "partitions have") + " no majority" +
+             (std::ranges::any_of(report.partitions, is_salvaged) ? " or no intact replica" : "") +
              (empty == 0 ? "" : "; " + std::to_string(empty) + " would be rebuilt EMPTY") + "\n");
   out.text(notes);
   out.put("partitions", std::move(partitions));
@@ -125,7 +136,13 @@ void show_forecast(const net::ReportRecoveryResponse& report, const remote::Node
 }
 
 // What to consider before rebuilding, and how to do it.
-void show_warning(cli::Output& out) {
+void show_warning(const net::ReportRecoveryResponse& report, cli::Output& out) {
+  if (std::ranges::any_of(report.partitions, is_salvaged)) {
+    out.text(
+        "\nIf a disk had errors that have passed, restart its node first: nothing is lost then. Rebuilding keeps all\n"
+        "that can be read, names what is lost, and moves the damaged files to damaged/ in the metadata directory.\n");
+    if (report.absent.empty()) return out.text("To accept the loss: vortex recover --all --yes-lose-data\n");
+  }
   out.text(
       "\nIf the missing nodes can be started, do that: nothing is lost then. Otherwise make sure that their machines\n"
       "are off, and not just cut off by the network. Then: vortex recover --all --yes-lose-data\n");
@@ -158,6 +175,7 @@ void show_recoveries(const net::ReportRecoveryResponse& report, cli::Output& out
   }
   if (!check_is_pending(report)) return;
   out.text("references to chunks are not checked yet: deleted data is not erased until then\n");
+  out.text("when the check is complete, 'vortex recover' lists what is lost\n");
   if (!report.partitions.empty()) out.text("the check needs a majority in all partitions\n");
 }
 
@@ -173,7 +191,9 @@ void show_next_steps(const net::ReportRecoveryResponse& report, const remote::No
       "  vortex verify /         finds files that cannot be read; restore them from a backup\n";
   for (const net::PartitionForecast& forecast : report.partitions)
     if (std::ranges::count(forecast.holds, "access keys") > 0)
-      steps += "  vortex key list         keys that were revoked shortly before the failure may be valid again\n";
+      steps +=
+          "  vortex key list         keys that were revoked shortly before the failure may be valid again\n"
+          "  vortex-node --new-root-key …   replaces root.key, if that is refused now\n";
   out.text(steps);
 }
 
@@ -209,6 +229,30 @@ Task<Result<net::ReportRecoveryResponse>> read_recovery_report(remote::Remote& a
     if (page.next <= request.first) co_return all;
     request.first = page.next;
   }
+}
+
+// What the recoveries have lost. It is known when the check is complete.
+Task<Status> show_losses(remote::Remote& at, const net::ReportRecoveryResponse& report, cli::Output& out) {
+  if (!report.partitions.empty() || check_is_pending(report)) co_return Status();
+  std::set<std::tuple<std::string, std::uint32_t, std::string>> losses;
+  for (const net::Recovery& recovery : report.recoveries) {
+    net::ListLossesRequest request{.partition = recovery.partition};
+    do {
+      CO_ASSIGN_OR_RETURN(auto page, co_await at.session.ask<net::ListLosses>(request, at.timeout + kSurveyTime));
+      for (const net::RecoveryLoss& loss : page.losses) losses.emplace(loss.path, loss.partition, loss.what);
+      request.from = std::move(page.next);
+    } while (!request.from.empty());
+  }
+  nlohmann::json list = nlohmann::json::array();
+  for (const auto& [path, partition, what] : losses) {
+    list.push_back({{"partition", partition}, {"path", path}, {"what", what}});
+    const std::string subject = path.empty() ? "partition " + std::to_string(partition) : path;
+    if (list.size() <= kLossesPrinted) out.text("  " + remote::printable(subject + " " + what) + "\n");
+  }
+  if (list.size() > kLossesPrinted)
+    out.text("  and " + std::to_string(list.size() - kLossesPrinted) + " more: 'vortex recover --json' lists all\n");
+  out.put("losses", std::move(list));
+  co_return Status();
 }
 
 net::AcceptedForecast accept_forecast(const net::ReportRecoveryResponse& report, std::uint32_t partition) {
@@ -274,9 +318,12 @@ Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse repor
     co_return Status();
   }
   auto after = co_await await_recovery_check(at);
+  if (!after.ok()) out.text("the result of the check is not known yet: 'vortex recover' lists what is lost\n");
   if (after.ok()) show_recoveries(*after, out);
+  if (after.ok()) done = co_await show_losses(at, *after, out);
+  if (!done.ok()) out.hint("the partitions are rebuilt; 'vortex recover' lists what they have lost");
   show_next_steps(report, remote::NodeNames(at.session.members().members), out);
-  co_return Status();
+  co_return done;
 }
 
 Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, cli::Output& out) {
@@ -302,8 +349,8 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
     co_return co_await recover_named(at, std::move(report), std::move(named), out);
   show_recoveries(report, out);
   show_rebuilt({}, out);
-  if (named.empty() && !report.partitions.empty()) show_warning(out);
-  if (named.empty()) co_return Status();
+  if (named.empty() && !report.partitions.empty()) show_warning(report, out);
+  if (named.empty()) co_return co_await show_losses(at, report, out);
   out.hint("add --yes-lose-data if the missing nodes are lost for good, and switched off");
   co_return Error(Code::invalid_argument, "nothing was rebuilt, since that can lose data");
 }
@@ -312,15 +359,18 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
 
 cli::Command recover_command() {
   return cli::declare(
-      "Disaster", "recover", "[PARTITION...]", "show metadata partitions without a majority, or rebuild them",
+      "Disaster", "recover", "[PARTITION...]",
+      "show metadata partitions that are unavailable or damaged, or rebuild them",
       remote::without_connection(run_recover),
-      {{"--all", "", "name all partitions that have no majority"},
+      {{"--all", "", "name all partitions that have no majority or no intact replica"},
        {"--yes-lose-data", "", "rebuild the named partitions, although changes may be lost"}},
       "Without arguments it changes nothing, and shows what has survived and what would be lost. If the missing nodes\n"
       "can be started, do that instead. Rebuilding uses the survivor with the newest data; a partition without any\n"
       "survivor is rebuilt empty. It requires an administration key. If no node can check that, use the file\n"
       "recovery.key in the data directory of the node that you connect to. If that is encrypted,\n"
-      "'vortex-node unseal' prints it.");
+      "'vortex-node unseal' prints it.\n"
+      "A damaged replica is rebuilt from all that can be read, and its files are kept. Afterwards the command lists\n"
+      "what is lost, by path.");
 }
 
 }  // namespace vnetfs

@@ -334,7 +334,7 @@ Task<void> Managers::publish_metrics() {
     const std::uint64_t damage = env_.metrics().total("vortex_metadata_damage_total");
     const bool grows = std::exchange(damage_seen, damage) < damage;
     if (!std::exchange(was_growing, grows) && grows)
-      events_.add("damage", "metadata on this node is damaged; it is replaced if it has intact replicas");
+      events_.add("damage", "metadata on this node is damaged; it is repaired if other replicas have that part");
     publish_replication(env_.metrics(), report());
     publish_tolerance(env_.metrics(), replication_report(), disk_reporter_.shares_device());
     publish_members(env_.metrics(), membership_);

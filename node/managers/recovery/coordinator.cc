@@ -7,6 +7,7 @@
 #include "dht/groups/group_recovery.h"
 #include "dht/partition/limits.h"
 #include "node/managers/recovery/call_member.h"
+#include "node/model/schema/trash.h"
 
 namespace vnetfs::node {
 
@@ -185,6 +186,9 @@ Task<Status> RecoveryCoordinator::rebuild(net::PartitionForecast forecast, net::
   if (!forecast.empty) request.generation = forecast.replicas.front().generation;
   if (forecast.empty && recovery.partition == dht::partition_of(AccessRegistry::keys_partition_key(), partitions()))
     request.commands = restore_keys(recovery.epoch);
+  for (const net::SurveyedReplica& replica : forecast.replicas)
+    if (replica.node != forecast.node) request.others.push_back(replica.node);
+  request.home = trash_bins(partitions())[recovery.partition];
   request.recovery = std::move(recovery);
   if (forecast.node == membership_.id()) co_return co_await groups_.rebuild(std::move(request));
   CO_RETURN_IF_ERROR(
@@ -218,8 +222,8 @@ void RecoveryCoordinator::note(const Recoveries& rebuilt) {
     for (const net::Recovery& recovery : rebuilt)
       if (recovery.empty == empty) list += " " + std::to_string(recovery.partition);
     if (list.empty()) continue;
-    note_(std::string("partitions without a majority were rebuilt ") + (empty ? "empty" : "from survivors") +
-          " with access key " + rebuilt.front().key.substr(0, 8) + ":" + list);
+    note_(std::string("partitions were rebuilt ") + (empty ? "empty" : "from survivors") + " with access key " +
+          rebuilt.front().key.substr(0, 8) + ":" + list);
   }
 }
 

@@ -1,5 +1,7 @@
 #include "node/managers/recovery/directory_restorer.h"
 
+#include <set>
+
 #include "base/log.h"
 #include "node/model/schema/journal_record.h"
 #include "node/server/namespace/tree.h"
@@ -11,8 +13,7 @@ namespace {
 constexpr Duration kDirectoryTimeout = seconds(10);
 // The owner and the permissions are lost. The root must stay usable in mounts.
 constexpr std::uint32_t kRestoredMode = 0700, kRootMode = 0755;
-
-std::string found_name(const Id& directory) { return "lost+found-" + directory.hex().substr(0, 16); }
+constexpr const char* kPartRestored = "created a lost part of a directory again";
 
 BatchPlan if_unchanged(const dht::Record& record) {
   BatchPlan plan;
@@ -20,15 +21,34 @@ BatchPlan if_unchanged(const dht::Record& record) {
   return plan;
 }
 
+// If one of two renames is lost. Adds the versions of the headers that it has read to the plan.
+Task<Result<bool>> is_below_itself(dht::Records& records, dht::Record directory, BatchPlan& plan) {
+  std::set<Id> seen{kRootDirectory};
+  for (std::optional<dht::Record> next = directory; next;) {
+    plan.require_version(next->key, next->version);
+    CO_ASSIGN_OR_RETURN(const DirectoryHeader header, decode_record<DirectoryHeader>(next->value));
+    if (header.parent == directory.key.partition_key) co_return true;
+    if (!seen.insert(header.parent).second) break;
+    CO_ASSIGN_OR_RETURN(next, co_await records.get(key_of(header.parent, RecordKind::header), kDirectoryTimeout));
+  }
+  co_return false;
+}
+
 }  // namespace
+
+std::string found_name(const Id& inode) { return "lost+found-" + inode.hex().substr(0, 16); }
 
 Task<Result<std::optional<dht::Record>>> DirectoryRestorer::get(dht::Key key) {
   return records_.get(std::move(key), kDirectoryTimeout);
 }
 
-Task<Status> DirectoryRestorer::commit(BatchPlan plan, std::uint64_t& count, const char* what, std::string name) {
+Task<Status> DirectoryRestorer::commit(BatchPlan plan) {
   CO_ASSIGN_OR_RETURN(const dht::Commit done, co_await records_.commit(plan.take(), kDirectoryTimeout));
-  if (!done.done) co_return Code::stale;
+  co_return done.done ? Status() : Status(Code::stale);
+}
+
+Task<Status> DirectoryRestorer::commit(BatchPlan plan, std::uint64_t& count, const char* what, std::string name) {
+  CO_RETURN_IF_ERROR(co_await commit(std::move(plan)));
   ++count;
   env_.log().warn("recovery", what, Field("name", name));
   co_return Status();
@@ -73,6 +93,7 @@ Task<Status> DirectoryRestorer::create_directory(BatchPlan plan, Id id, Id paren
   }
   plan.require_absent(key_of(id, RecordKind::header));
   plan.write(key_of(id, RecordKind::header), encode_record(header));
+  losses_.note(plan, id, {dht::Loss::Kind::record, key_of(id, RecordKind::header)});
   const Part whole;
   CO_RETURN_IF_ERROR(co_await plan_part(plan, id, whole));
   co_return co_await commit(std::move(plan), counts_.directories, "created a lost directory again", std::move(name));
@@ -86,12 +107,12 @@ Task<Status> DirectoryRestorer::restore_root() {
 
 Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const Entry& entry) {
   CO_ASSIGN_OR_RETURN(const auto target, co_await get(key_of(entry.id, RecordKind::header)));
-  if (target && entry.kind != EntryKind::linked) co_return Status();
   std::string name(as_text(*name_in(record.key, RecordKind::entry)));
   BatchPlan plan = if_unchanged(record);
   if (!target && entry.kind == EntryKind::linked) {
     plan.require_absent(key_of(entry.id, RecordKind::header));
     plan.erase(record.key);
+    losses_.note(plan, entry.id, {dht::Loss::Kind::record, record.key});
     co_return co_await commit(std::move(plan), counts_.lost_files, "removed the name of a lost file", std::move(name));
   }
   // The entry's part knows its directory. If it is being split, the next pass finds the entry in one of the halves.
@@ -99,6 +120,14 @@ Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const 
   if (!part) co_return Status();
   CO_ASSIGN_OR_RETURN(const PartHeader in, decode_record<PartHeader>(part->value));
   if (!target) co_return co_await create_directory(std::move(plan), entry.id, in.directory, std::move(name));
+  if (entry.kind == EntryKind::directory) {
+    // After half of a rename, the header decides. Otherwise removing the old parent would remove the directory.
+    CO_ASSIGN_OR_RETURN(const DirectoryHeader header, decode_record<DirectoryHeader>(target->value));
+    if (header.parent == in.directory && header.name == name) co_return Status();
+    plan.require_version(target->key, target->version);
+    plan.erase(record.key);
+    co_return co_await commit(std::move(plan), counts_.names, "removed a second name of a directory", std::move(name));
+  }
   // Without it, the change feed would never report the file under this name.
   const dht::Key link = link_key(entry.id, in.directory, name);
   CO_ASSIGN_OR_RETURN(const auto listed, co_await get(link));
@@ -114,6 +143,16 @@ Task<Status> DirectoryRestorer::restore_name(const dht::Record& record, Director
   if (!parent && !orphans) co_return Status();
   if (!parent)
     co_return co_await create_directory(std::move(plan), header.parent, kRootDirectory, found_name(header.parent));
+  if (orphans) {
+    BatchPlan cycle;
+    CO_ASSIGN_OR_RETURN(const bool is_cut_off, co_await is_below_itself(records_, record, cycle));
+    if (is_cut_off) {
+      std::string name = std::exchange(header.name, found_name(header.id));
+      header.parent = kRootDirectory;
+      cycle.write(record.key, encode_record(header));
+      co_return co_await commit(std::move(cycle), counts_.names, "a directory was below itself", std::move(name));
+    }
+  }
   // While a part is being split, the entry may be in it or in one of its halves.
   dht::Key key;
   for (Part part;; part = part.child(hash_of(header.name))) {
@@ -139,13 +178,23 @@ Task<Status> DirectoryRestorer::restore_name(const dht::Record& record, Director
   co_return co_await commit(std::move(plan), counts_.names, "restored the name of a directory", std::move(header.name));
 }
 
+Task<Status> DirectoryRestorer::restore_directory(const dht::Record& record, Id directory, bool orphans) {
+  BatchPlan plan = if_unchanged(record);
+  CO_ASSIGN_OR_RETURN(const auto header, co_await get(key_of(directory, RecordKind::header)));
+  if (!header && !orphans) co_return Status();
+  if (!header) co_return co_await create_directory(std::move(plan), directory, kRootDirectory, found_name(directory));
+  const Part whole;
+  CO_ASSIGN_OR_RETURN(const bool missing, co_await plan_part(plan, directory, whole));
+  if (!missing) co_return Status();
+  co_return co_await commit(std::move(plan), counts_.directories, kPartRestored, directory.hex());
+}
+
 Task<Status> DirectoryRestorer::restore_halves(const dht::Record& record, PartFork fork) {
   for (int side = 0; side < 2; ++side) {
     BatchPlan plan = if_unchanged(record);
     CO_ASSIGN_OR_RETURN(const bool missing, co_await plan_part(plan, fork.directory, fork.part.child_of(side)));
     if (missing)
-      CO_RETURN_IF_ERROR(co_await commit(std::move(plan), counts_.directories,
-                                         "created a lost part of a directory again", fork.directory.hex()));
+      CO_RETURN_IF_ERROR(co_await commit(std::move(plan), counts_.directories, kPartRestored, fork.directory.hex()));
   }
   co_return Status();
 }

@@ -6,17 +6,21 @@
 
 #include "base/env.h"
 #include "net/messages/recovery.h"
-#include "node/model/schema/batch_plan.h"
+#include "node/managers/recovery/losses.h"
 #include "node/model/schema/keys.h"
 
 namespace vnetfs::node {
 
+// For a directory or file whose name is lost.
+std::string found_name(const Id& inode);
+
 // All functions add what they have restored to `counts`, and return `stale` if a record has changed meanwhile.
 class DirectoryRestorer {
  public:
-  // `records` must outlive it. `policy`: of directories whose parents are lost as well.
-  DirectoryRestorer(Env& env, dht::Records& records, FilePolicy policy, net::RestoredRecords& counts)
-      : env_(env), records_(records), policy_(policy), counts_(counts) {}
+  // The references must outlive it. `policy`: of directories whose parents are lost as well.
+  DirectoryRestorer(Env& env, dht::Records& records, const Losses& losses, FilePolicy policy,
+                    net::RestoredRecords& counts)
+      : env_(env), records_(records), losses_(losses), policy_(policy), counts_(counts) {}
 
   Task<Status> restore_root();
   // A directory that is lost is created again, empty. The name of a file whose inode is lost is removed.
@@ -26,6 +30,9 @@ class DirectoryRestorer {
   Task<Status> restore_name(const dht::Record& record, DirectoryHeader header, bool orphans);
   // The halves of a split part are created again, empty.
   Task<Status> restore_halves(const dht::Record& record, PartFork fork);
+  // The directory to which the record belongs gets its first part again; with `orphans` also its header.
+  Task<Status> restore_directory(const dht::Record& record, Id directory, bool orphans);
+  Task<Status> commit(BatchPlan plan);
 
  private:
   Task<Status> create_directory(BatchPlan plan, Id id, Id parent, std::string name);
@@ -37,6 +44,7 @@ class DirectoryRestorer {
 
   Env& env_;
   dht::Records& records_;
+  const Losses& losses_;
   const FilePolicy policy_;
   net::RestoredRecords& counts_;
 };

@@ -16,7 +16,7 @@ namespace {
 
 using Surveyed = std::vector<net::SurveyedReplica>;
 
-// The order of Raft's elections. Terms of later epochs are higher; damaged and new replicas have an empty log.
+// The order of Raft's elections. Terms of later epochs are higher; outdated and new replicas have an empty log.
 std::pair<std::uint64_t, std::uint64_t> log_end(const net::SurveyedReplica& replica) {
   return {replica.log_term, replica.log_index};
 }
@@ -44,7 +44,7 @@ bool can_lead(const net::SurveyedReplica& candidate, const Surveyed& replicas) {
   return !candidate.damaged && members.is_voter(self) && members.majority(votes);
 }
 
-// For an empty partition: a node that takes part, that has no damaged replica which would have to be deleted, and that
+// For an empty partition: a node that takes part, that has no outdated replica which would have to make way, and that
 // is near the partition.
 NodeId choose_node(const Survey& survey, const Surveyed& replicas, const Id& target) {
   auto rank = [&](const NodeId& node) {
@@ -101,9 +101,15 @@ std::optional<net::PartitionForecast> forecast_of(const Survey& survey, std::uin
   net::PartitionForecast forecast{.partition = partition};
   Surveyed& replicas = forecast.replicas = survey.replicas_of(partition);
   const std::uint32_t epoch = survey.latest_epoch(partition);
-  for (const net::SurveyedReplica& replica : replicas)
-    if (replica.epoch == epoch && (replica.leads || can_lead(replica, replicas))) return std::nullopt;
-  std::ranges::stable_sort(replicas, std::greater<>(), log_end);
+  auto has_majority = [&](const auto& it) { return it.epoch == epoch && (it.leads || can_lead(it, replicas)); };
+  auto is_intact = [&](const auto& it) {
+    return it.epoch == epoch && it.log_index != 0 && !it.damaged && !it.unreadable;
+  };
+  const bool readable =
+      std::ranges::none_of(replicas, &net::SurveyedReplica::unreadable) || std::ranges::any_of(replicas, is_intact);
+  if (readable && std::ranges::any_of(replicas, has_majority)) return std::nullopt;
+  auto rank = [](const net::SurveyedReplica& it) { return std::tuple(log_end(it), !it.damaged, !it.unreadable); };
+  std::ranges::stable_sort(replicas, std::greater<>(), rank);
   forecast.empty = replicas.empty() || replicas.front().log_index == 0;
   forecast.holds = cluster_records_in(partition, partitions);
   if (forecast.empty) {

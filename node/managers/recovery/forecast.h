@@ -21,7 +21,8 @@ struct Survey {
   std::vector<net::SurveyedReplica> replicas_of(std::uint32_t partition) const;
 };
 
-// Nothing if the replicas that respond have a leader or can elect one. `partitions`: their number in the cluster. At
+// Nothing if the replicas that respond have a leader or can elect one, and one of them can read all its tables.
+// `partitions`: their number in the cluster. At
 // least one node must have responded.
 std::optional<net::PartitionForecast> forecast_of(const Survey& survey, std::uint32_t partition,
                                                   std::uint32_t partitions);

@@ -31,7 +31,7 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       [this](net::RequestContext, auto request) { return coordinator_.record(std::move(request.recoveries)); });
   dispatcher.on<net::RebuildPartition>(
       [this](net::RequestContext, auto request) { return groups_.rebuild(std::move(request)); });
-  dispatcher.on<net::RestoreRecords, net::ListFileRecords>(
+  dispatcher.on<net::RestoreRecords, net::ListFileRecords, net::ListLosses>(
       [this](net::RequestContext, auto request) { return check_.answer(std::move(request)); });
   dispatcher.on<net::ReportRecovery>(
       [this](net::RequestContext, auto request) { return coordinator_.report(request.first); });

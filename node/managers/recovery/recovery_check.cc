@@ -11,6 +11,7 @@
 #include "node/managers/mirror/mirror_records.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/managers/recovery/file_census.h"
+#include "node/managers/recovery/salvage_check.h"
 #include "node/model/ledger/outbox.h"
 #include "node/model/schema/readable.h"
 #include "node/model/schema/snapshot.h"
@@ -69,10 +70,10 @@ void add_counts(net::RestoredRecords& to, const net::RestoredRecords& more) {
 
 std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t files) {
   return "the check after the recovery is complete. Restored: " + std::to_string(counts.references) +
-         " references to chunks, " + std::to_string(counts.names) + " names of directories, " + std::to_string(files) +
+         " references to chunks, " + std::to_string(counts.names) + " names, " + std::to_string(files) +
          " files that were moved or linked. Lost: " + std::to_string(counts.directories) +
-         " directories (created again), " + std::to_string(counts.lost_files) +
-         " files with several names (removed), " + std::to_string(counts.lost_chunks) + " chunks";
+         " directories (created again), " + std::to_string(counts.lost_files) + " files (removed), " +
+         std::to_string(counts.lost_chunks) + " chunks";
 }
 
 // A recovery has no commit of its own. The partitions may also have lost the record that makes changes look for
@@ -203,10 +204,16 @@ FilePolicy RecoveryCheck::default_policy() const {
   return policy;
 }
 
+Losses& RecoveryCheck::losses() {
+  if (!losses_)
+    losses_.emplace(metadata_.records(), metadata_.host().recovery().known(), membership_.settings().partitions);
+  return *losses_;
+}
+
 Task<Status> RecoveryCheck::restore_cluster_records(net::RestoredRecords& counts) {
   dht::KnownDecisions known{membership_.directory().all(), membership_.settings(), membership_.keys()};
   CO_RETURN_IF_ERROR(co_await dht::restore_decisions(env_, metadata_.records(), std::move(known), kCheckTimeout));
-  DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
+  DirectoryRestorer directories(env_, metadata_.records(), losses(), default_policy(), counts);
   co_return co_await directories.restore_root();
 }
 
@@ -287,6 +294,7 @@ Task<Result<net::ListFileRecordsResponse>> RecoveryCheck::answer(net::ListFileRe
 Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::answer(net::RestoreRecordsRequest request) {
   CO_RETURN_IF_ERROR(co_await metadata_.host().read_barrier(request.partition, env_.now() + kCheckTimeout));
   net::RestoreRecordsResponse response;
+  if (request.name.empty()) CO_RETURN_IF_ERROR(co_await check_salvaged(request, response.restored));
   std::vector<dht::Key> keys;
   VisitRecord gather = [&keys, &response](const dht::PackedRecord& record) {
     if (!depends_on_others(record)) return true;
@@ -307,6 +315,16 @@ Task<Result<net::RestoreRecordsResponse>> RecoveryCheck::answer(net::RestoreReco
   co_return response;
 }
 
+Task<Status> RecoveryCheck::check_salvaged(net::RestoreRecordsRequest request, net::RestoredRecords& counts) {
+  CO_ASSIGN_OR_RETURN(auto ranges, co_await losses().unchecked_ranges(request.partition));
+  if (!ranges) co_return Status();
+  const dht::Partition* state = HostRecords(metadata_.host()).state(request.partition);
+  if (!state) co_return Code::not_leader;
+  DirectoryRestorer directories(env_, metadata_.records(), losses(), default_policy(), counts);
+  SalvageCheck salvaged(env_, directories, losses(), std::move(*ranges), counts);
+  co_return co_await salvaged.run(state->records().view(), request.orphans);
+}
+
 Task<void> RecoveryCheck::restore_key(dht::Key key, bool orphans, net::RestoredRecords& counts, Status& status) {
   Status done = Code::stale;
   for (int tries = 0; tries < kRestoreTries && done.is(Code::stale); ++tries) {
@@ -320,7 +338,7 @@ Task<void> RecoveryCheck::restore_key(dht::Key key, bool orphans, net::RestoredR
 Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts) {
   // If the check ended without this record, the chunks that it needs could be erased.
   CO_RETURN_IF_ERROR(check_readable(record));
-  DirectoryRestorer directories(env_, metadata_.records(), default_policy(), counts);
+  DirectoryRestorer directories(env_, metadata_.records(), losses(), default_policy(), counts);
   if (name_in(record.key, RecordKind::entry)) {
     const auto entry = decode_entry(record.value);
     if (entry.ok() && entry->inode) co_return co_await references_.restore(record, *entry->inode, counts);

@@ -27,6 +27,10 @@ class RecoveryCheck {
   // The leader's part. `not_leader`.
   Task<Result<net::RestoreRecordsResponse>> answer(net::RestoreRecordsRequest request);
   Task<Result<net::ListFileRecordsResponse>> answer(net::ListFileRecordsRequest request);
+  // On any node.
+  Task<Result<net::ListLossesResponse>> answer(net::ListLossesRequest request) {
+    return losses().list(std::move(request));
+  }
 
  private:
   Task<void> run();
@@ -43,13 +47,16 @@ class RecoveryCheck {
 
   Task<void> restore_key(dht::Key key, bool orphans, net::RestoredRecords& counts, Status& status);
   Task<Status> restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts);
+  Task<Status> check_salvaged(net::RestoreRecordsRequest request, net::RestoredRecords& counts);
   FilePolicy default_policy() const;
+  Losses& losses();
 
   Env& env_;
   dht::Membership& membership_;
   Metadata& metadata_;
   ReferenceRestorer& references_;
   const NoteRecovery note_;
+  std::optional<Losses> losses_;  // from its first use on, when the number of partitions is known
   TaskGroup tasks_;
 };
 

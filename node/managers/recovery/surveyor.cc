@@ -94,7 +94,7 @@ Task<Result<net::SurveyReplicasResponse>> Surveyor::answer(net::SurveyReplicasRe
       const auto content = co_await count_partition(env_, machine->state().copy(), groups.unapplied(partition));
       if (content.is(Code::cancelled)) co_return content.error();
       if (content.ok()) replica->content = *content;
-      replica->damaged = !content.ok();
+      replica->unreadable = replica->unreadable || !content.ok();
     }
     response.replicas.push_back(std::move(*replica));
     if (!led) co_await yield(env_.loop());

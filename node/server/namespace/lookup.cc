@@ -73,6 +73,7 @@ Task<Result<SmallFile>> Tree::read_small(Id directory, std::string name, Duratio
                                          std::optional<Id> file, std::optional<LeaseReader> reader) {
   TreeTransaction tx(*this, timeout);
   tx.reader = reader;
+  std::pair<dht::Key, dht::Version> without_content;
   while (true) {
     CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.known_or_found(known, directory, name, file));
     if (!slot.exists()) co_return Code::not_found;
@@ -84,6 +85,9 @@ Task<Result<SmallFile>> Tree::read_small(Id directory, std::string name, Duratio
       auto bytes = co_await tx.content_of(loaded->key.partition_key, loaded->inode);
       if (bytes.ok()) co_return SmallFile{std::move(loaded->inode), std::move(*bytes)};
       if (!bytes.is(Code::stale)) co_return bytes.error();
+      // Inode and content change together. A recovery cannot remove such a file from a snapshot.
+      const std::pair inode(loaded->key, loaded->version);
+      if (std::exchange(without_content, inode) == inode) co_return Error(Code::damaged, "its content is lost");
     }
     CO_RETURN_IF_ERROR(co_await tx.back_off());
   }

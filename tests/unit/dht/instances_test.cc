@@ -69,7 +69,7 @@ Task<Result<std::uint64_t>> create_two(Env& env, GroupId id) {
 Task<Result<std::uint64_t>> remove_group(Env& env, GroupId id) {
   EmptyMachines machines;
   Instances instances(env, machines, "meta");
-  CO_RETURN_IF_ERROR(co_await instances.remove_all_of(id));
+  CO_RETURN_IF_ERROR(co_await instances.remove_all_of(id, std::nullopt));
   CO_ASSIGN_OR_RETURN(auto left, co_await instances.list());
   co_return left.size();
 }

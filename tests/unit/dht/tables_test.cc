@@ -2,170 +2,20 @@
 #include <map>
 
 #include "dht/groups/group_context.h"
+#include "dht/partition/loss.h"
 #include "dht/partition/partition_machine.h"
 #include "dht/partition/readers.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/program.h"
 #include "tests/sim/world.h"
+#include "tests/unit/dht/tables_script.h"
 #include "tests/unit/test.h"
 
 namespace vnetfs::dht::tables_test {
 namespace {
 
 constexpr std::size_t kTiny = 4 * kKiB, kAmple = 64 * kMiB;
-
-using Content = std::map<Key, std::pair<Version, ByteVector>>;
-struct Model {
-  Content present;
-  std::map<SnapshotEpoch, Content> epochs;
-};
-
-// Counts the records of two sections and their bytes, and notes those of an odd size.
-constexpr std::uint8_t kTotal = 0xf0, kNote = 0xf1;
-const Summarizer kCounting{[](ByteView name) { return section_of(name) == 1 || section_of(name) == 2; },
-                           [](const KeyView& key, ByteView value) {
-                             const std::uint8_t kind = value.size() % 2 == 1 ? kNote : 0;
-                             return Summary{Key{key.partition_key, {kTotal}}, Sums{{1, value.size(), 0}}, kind,
-                                            to_vector(value.last(kind == 0 ? 0 : 1))};
-                           }};
-
-std::map<Key, ByteVector> derived_from(const Content& content) {
-  std::map<Key, ByteVector> derived;
-  for (const auto& [key, record] : content) {
-    if (!kCounting.covers(key.name)) continue;
-    ByteVector& total = derived[Key{key.partition_key, {kTotal}}];
-    const Sums sums = sums_in(total);
-    total.clear();
-    Encoder{total}(sums.of[0] + 1, sums.of[1] + record.second.size(), sums.of[2]);
-    Key note = key;
-    note.name.insert(note.name.begin(), kNote);
-    if (record.second.size() % 2 == 1) derived[note] = {record.second.back()};
-  }
-  return derived;
-}
-
-// Commands from index 1 on, with what a std::map makes of them.
-class Script {
- public:
-  Script(std::uint64_t seed, std::size_t steps, std::size_t keys) : dice_(seed), keys_(keys) {
-    add({.kind = CommandKind::open_session});
-    while (commands.size() < steps) step();
-  }
-
-  struct Step {
-    ByteVector command;
-    std::optional<std::uint32_t> failed;
-    std::optional<Key> found;
-    std::shared_ptr<const Model> after;
-  };
-  std::vector<Step> commands;
-
-  // Names of several sections, some of which are prefixes of others.
-  static Key key_number(std::uint64_t number) {
-    static constexpr std::uint8_t kFirstBytes[] = {0x00, 0x0f, 0x10, 0x21, 0xff};
-    Key key;
-    key.partition_key.bytes[number % 2 * 31] = static_cast<std::uint8_t>(number % 3);
-    if (number >= 6) key.name = {kFirstBytes[number / 6 % 5]};
-    for (number /= 30; number > 0; number /= 3) key.name.push_back(number % 3 == 2 ? 0xff : std::uint8_t(number % 3));
-    return key;
-  }
-
- private:
-  void add(Command command, std::optional<std::uint32_t> failed = {}, std::optional<Key> found = {}) {
-    commands.push_back({encode_command(command), failed, std::move(found), std::make_shared<Model>(model_)});
-  }
-  Key any_key() { return key_number(dice_.below(keys_)); }
-
-  // Whether it holds, and the record that it finds.
-  std::pair<bool, std::optional<Key>> check(const Condition& condition) const {
-    std::optional<Key> first;
-    auto look = [&](const Content& content) {
-      const auto at = content.lower_bound(condition.key);
-      if (at == content.end() || at->first.partition_key != condition.key.partition_key) return;
-      if ((condition.end.empty() || at->first.name < condition.end) && (!first || at->first < *first))
-        first = at->first;
-    };
-    look(model_.present);
-    if (condition.must == Must::range_unused)
-      for (const auto& epoch : model_.epochs) look(epoch.second);
-    if (is_range(condition.must)) return {!first, first};
-    if (first != condition.key) return {condition.version == 0, std::nullopt};
-    return {model_.present.at(*first).first == condition.version, first};
-  }
-
-  Condition any_condition() {
-    Condition condition{.key = any_key()};
-    const auto known = model_.present.find(condition.key);
-    if (known != model_.present.end() && !dice_.one_in(4)) condition.version = known->second.first;
-    if (!dice_.one_in(3)) return condition;
-    Condition range{condition.key, dice_.one_in(2) ? Must::range_empty : Must::range_unused, 0, any_key().name};
-    if (range.end <= range.key.name) range.end.clear();
-    return range;
-  }
-
-  void write(Version version, const std::vector<Write>& writes) {
-    const std::map<Key, ByteVector> before = derived_from(model_.present);
-    for (const Write& one : writes) {
-      model_.present.erase(one.key);
-      if (one.value) model_.present.emplace(one.key, std::pair(version, *one.value));
-    }
-    const std::map<Key, ByteVector> after = derived_from(model_.present);
-    for (const auto& [key, value] : before)
-      if (!after.contains(key) || after.at(key) != value) model_.present.erase(key);
-    for (const auto& [key, value] : after) model_.present.try_emplace(key, commands.size() + 1, value);
-  }
-
-  std::vector<Write> any_writes() {
-    // The number of records rises and falls.
-    const bool grows = commands.size() / 60 % 2 == 0;
-    std::map<Key, std::optional<ByteVector>> writes;
-    for (std::uint64_t count = dice_.between(1, 6); count > 0; --count) {
-      ByteVector value(dice_.one_in(6) ? dice_.between(kTableValueMax - 1, 3 * kTableValueMax) : dice_.below(40));
-      for (std::uint8_t& byte : value) byte = static_cast<std::uint8_t>(dice_.below(4));
-      writes[any_key()] = dice_.one_in(5) == grows ? std::nullopt : std::optional(value);
-    }
-    std::vector<Write> list;
-    for (const auto& [key, value] : writes) list.push_back({key, value});
-    return list;
-  }
-
-  void step() {
-    const Version index = commands.size() + 1;
-    const std::uint64_t kind = dice_.below(40);
-    if (kind == 0 && model_.epochs.size() < 4) {
-      add({.kind = CommandKind::pause, .epoch = index});
-      model_.epochs[index] = model_.present;
-      return add({.kind = CommandKind::keep, .epoch = index});
-    }
-    if (kind == 1 && !model_.epochs.empty()) {
-      const auto epoch = std::next(model_.epochs.begin(), std::ptrdiff_t(dice_.below(model_.epochs.size())))->first;
-      model_.epochs.erase(epoch);
-      return add({.kind = CommandKind::forget, .epoch = epoch});
-    }
-    Command command{.operation = {1, sequence_}, .acknowledged = sequence_, .batch = {.writes = any_writes()}};
-    ++sequence_;
-    if (kind < 8) {
-      // Its versions are lower than the index at which it takes effect.
-      command.kind = CommandKind::prepare;
-      command.transaction = {9, {index, 0}};
-      add(command);
-      write(index, command.batch.writes);
-      return add({.kind = CommandKind::resolve, .transaction = command.transaction, .commit = true});
-    }
-    for (std::uint32_t i = 0; dice_.one_in(2); ++i) {
-      const auto [holds, found] = check(command.batch.conditions.emplace_back(any_condition()));
-      if (!holds) return add(command, i, found);
-    }
-    write(index, command.batch.writes);
-    add(command);
-  }
-
-  sim::Dice dice_;
-  const std::size_t keys_;
-  Model model_;
-  std::uint64_t sequence_ = 0;
-};
 
 Error mismatch(const std::string& what) { return Error(Code::failed, what); }
 
@@ -497,6 +347,128 @@ TEST_CASE("a damaged block or value is reported, and never taken for an absent o
     }
   }
   EXPECT_GT(reported, 20);
+}
+
+struct Neighbours final : groups::OtherReplicas {
+  std::size_t count() const override { return replicas.size(); }
+  Task<Result<ByteVector>> ask(std::size_t which, ByteVector question) override {
+    return replicas[which]->machine().answer_repair(std::move(question));
+  }
+  std::vector<Replica*> replicas;
+};
+
+// Flips a bit in each table, this far into it.
+void damage_tables(Replica& replica, std::uint64_t percent) {
+  for (const TablePtr& table : *replica.machine().state().records().view().tables) {
+    const std::uint64_t at = (table->file()->size - 1) * percent / 100;
+    CHECK(sim::World::current()->machine(1).drive().flip_bit(table->file()->path(), at, 0).ok());
+  }
+}
+
+TEST_CASE("replicas that are damaged at different places repair each other, with their snapshot epochs") {
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    CAPTURE(seed);
+    const Script script(seed, 170, 200);
+    sim::World world(seed);
+    auto repair = [](Replica& first, Replica& second, const Script& commands) -> Task<Status> {
+      CO_RETURN_IF_ERROR(co_await follow_to_end(first, commands));
+      CO_RETURN_IF_ERROR(co_await first.settle());
+      CO_RETURN_IF_ERROR(co_await second.receive(first));
+      CO_RETURN_IF_ERROR(co_await second.settle());
+      damage_tables(first, 0);
+      damage_tables(second, 100);
+      Neighbours of_first, of_second;
+      (void)(co_await first.machine().repair(of_first)).ok();
+      of_second.replicas.push_back(&first);
+      of_first.replicas.push_back(&second);
+      CO_RETURN_IF_ERROR(co_await second.machine().repair(of_second));
+      CO_RETURN_IF_ERROR(co_await first.machine().repair(of_first));
+      EXPECT(!first.machine().damage());
+      CO_RETURN_IF_ERROR(co_await first.verify(commands));
+      co_return co_await second.verify(commands);
+    };
+    expect_of_replica(world, kTiny, [&](Replica& second) {
+      return with_replica(second.env(), "first", kTiny, repair, second, script);
+    });
+  }
+}
+
+TEST_CASE("a repair takes records from the intact blocks of a damaged replica, and nothing that is outdated") {
+  sim::World world(1);
+  auto repair = [](Replica& ahead, Replica& behind) -> Task<Status> {
+    CO_RETURN_IF_ERROR(co_await write_range(ahead, 0, 300, 50));
+    CO_RETURN_IF_ERROR(co_await write_range(ahead, 0, 300, 50));
+    CO_RETURN_IF_ERROR(co_await ahead.settle());
+    CO_RETURN_IF_ERROR(co_await write_range(behind, 0, 300, 50));
+    damage_tables(ahead, 0);
+    Neighbours others, none;
+    others.replicas.push_back(&behind);
+    const Status from_outdated = co_await ahead.machine().repair(others);
+    EXPECT(from_outdated.is(Code::damaged));
+    EXPECT(ahead.machine().damage());
+
+    CO_RETURN_IF_ERROR(co_await write_range(behind, 0, 300, 50));
+    CO_RETURN_IF_ERROR(co_await behind.settle());
+    for (std::uint64_t percent = 50; percent <= 100; percent += 5) damage_tables(behind, percent);
+    const Status alone = co_await behind.machine().repair(none);
+    EXPECT(alone.is(Code::damaged));
+    CO_RETURN_IF_ERROR(co_await ahead.machine().repair(others));
+    CO_ASSIGN_OR_RETURN(const Content content, co_await ahead.read_all(kPresent));
+    EXPECT_EQ(content.size(), 300);
+    co_return Status();
+  };
+  expect_of_replica(world, kTiny,
+                    [&](Replica& behind) { return with_replica(behind.env(), "ahead", kTiny, repair, behind); });
+}
+
+TEST_CASE("a damaged value needs no other replica once its record is deleted") {
+  sim::World world(1);
+  auto body = [](Replica& replica, sim::Drive& drive) -> Task<Status> {
+    CO_RETURN_IF_ERROR(co_await write_range(replica, 0, 20, 2000));
+    CO_RETURN_IF_ERROR(drive.flip_bit("replica/values-2", 500, 1));
+    Neighbours none;
+    const Status needed = co_await replica.machine().repair(none);
+    EXPECT(needed.is(Code::damaged));
+    CO_RETURN_IF_ERROR(co_await write_range(replica, 0, 1, std::nullopt));
+    CO_RETURN_IF_ERROR(co_await replica.machine().repair(none));
+    CO_ASSIGN_OR_RETURN(const Content content, co_await replica.read_all(kPresent));
+    EXPECT_EQ(content.size(), 19);
+    co_return Status();
+  };
+  expect_of_replica(world, kAmple, body, world.add_machine().drive());
+}
+
+TEST_CASE("salvaging a log keeps the changes that depend on lost ones, but not those that were refused") {
+  static constexpr auto key = [](std::uint8_t number) { return Key{Id(), {number}}; };
+  groups::ReplicaRemains remains{.rebuilt_at = 100};
+  auto add = [&](Version index, std::vector<Condition> conditions, std::uint8_t written, CommandKind kind) {
+    const Command command{.kind = kind,
+                          .operation = {1, index},
+                          .batch = {.conditions = std::move(conditions), .writes = {{key(written), ByteVector()}}},
+                          .transaction = {9, {index, 0}}};
+    remains.entries.push_back({1, index, raft::EntryKind::command, encode_command(command)});
+  };
+  // Lost: 1 has opened the session, 5 has committed the transaction, and 6 has written key 4 and erased key 1.
+  add(2, {}, 1, CommandKind::batch);
+  add(3, {}, 2, CommandKind::batch);
+  add(4, {}, 3, CommandKind::prepare);
+  add(7, {{.key = key(4), .version = 6}}, 4, CommandKind::batch);
+  add(8, {{.key = key(4), .version = 6}}, 4, CommandKind::batch);
+  add(9, {{.key = key(3), .version = 4}}, 3, CommandKind::batch);
+  add(10, {{.key = key(1)}}, 5, CommandKind::batch);
+  add(11, {{.key = key(2)}}, 2, CommandKind::batch);
+  auto body = [](Replica& replica, const groups::ReplicaRemains& left) -> Task<Status> {
+    Neighbours none;
+    CO_RETURN_IF_ERROR(co_await replica.machine().salvage(left, none));
+    CO_ASSIGN_OR_RETURN(const Content content, co_await replica.read_all(kPresent));
+    std::vector<Version> versions;
+    for (const auto& record : content) versions.push_back(record.second.first);
+    EXPECT(versions == std::vector<Version>({2, 3, 9, 7, 10, 100, 100}));
+    EXPECT(decode<Loss>(content.rbegin()->second.second)->key == key(2));
+    co_return Status();
+  };
+  sim::World world(1);
+  expect_of_replica(world, kAmple, body, remains);
 }
 
 TEST_CASE("scrubbing finds damage that no client reads") {

@@ -144,7 +144,9 @@ Task<Status> lose_a_link(FeedRig& rig) {
   CO_ASSIGN_OR_RETURN(const auto record, co_await rig.records.get(entry_key(kRootDirectory, "b"), kFeedTestTimeout));
   CO_ASSIGN_OR_RETURN(const node::Entry entry, decode_entry(record->value));
   net::RestoredRecords counts;
-  DirectoryRestorer restorer(rig.env, rig.records, FilePolicy(), counts);
+  const dht::groups::Recoveries none(rig.env, "meta");
+  const Losses losses(rig.records, none, rig.partitions.count());
+  DirectoryRestorer restorer(rig.env, rig.records, losses, FilePolicy(), counts);
   CO_RETURN_IF_ERROR(co_await restorer.restore_target(*record, entry));
   CO_ASSIGN_OR_RETURN(const JournalPositions before, co_await rig.ends());
   CO_RETURN_IF_ERROR(co_await rig.names.link(rig.root, "/a", "/c", Change()));

@@ -27,7 +27,7 @@ struct DamagedTree : TreeRig {
       if (record.key.partition_key == partition_key) lose(record.key);
   }
   Status restore(const dht::Record& record, bool orphans) {
-    DirectoryRestorer restorer(machine.env(), records, FilePolicy(), counts);
+    DirectoryRestorer restorer(machine.env(), records, losses, FilePolicy(), counts);
     if (name_in(record.key, RecordKind::entry)) {
       const Entry entry = decode_entry(record.value).value();
       if (!entry.inode) return run([&](Env&) { return restorer.restore_target(record, entry); });
@@ -41,7 +41,7 @@ struct DamagedTree : TreeRig {
   }
   // Makes passes like RecoveryCheck. The tree must have no defects afterwards.
   void restore_all() {
-    DirectoryRestorer restorer(machine.env(), records, FilePolicy(), counts);
+    DirectoryRestorer restorer(machine.env(), records, losses, FilePolicy(), counts);
     REQUIRE(run([&](Env&) { return restorer.restore_root(); }).ok());
     for (int pass = 1;; ++pass) {
       REQUIRE(pass < 10);
@@ -58,6 +58,8 @@ struct DamagedTree : TreeRig {
   static std::string found(const Id& directory) { return "lost+found-" + directory.hex().substr(0, 16); }
 
   net::RestoredRecords counts;
+  dht::groups::Recoveries recoveries{machine.env(), "meta"};
+  Losses losses{records, recoveries, partitions.count()};
 };
 
 TEST_CASE("a lost root and a lost directory are created again, with the directories in them") {
@@ -87,6 +89,24 @@ TEST_CASE("a directory that is lost with its name appears in the root") {
   rig.restore_all();
   EXPECT_EQ(rig.list("/a"), "");
   EXPECT_EQ(rig.read("/" + rig.found(lower) + "/c/file").value(), "kept");
+}
+
+TEST_CASE("a directory that lost renames have put below itself appears in the root, with one name") {
+  DamagedTree rig;
+  const Id upper = rig.mkdir("/a").value().id, lower = rig.mkdir("/a/b").value().id;
+  const dht::Key key = key_of(upper, RecordKind::header);
+  DirectoryHeader header = decode_record<DirectoryHeader>(rig.partitions.get(key)->value).value();
+  header.parent = lower;
+  REQUIRE(rig.partitions.commit({.writes = {{key, encode_record(header)}}}).done);
+  rig.restore_all();
+  EXPECT((rig.list("/") == rig.found(upper) || rig.list("/") == rig.found(lower)));
+}
+
+TEST_CASE("a small file whose content is lost reads as damaged") {
+  DamagedTree rig;
+  REQUIRE(rig.put("/file", "lost").ok());
+  rig.lose(key_of(kRootDirectory, RecordKind::content, rig.stat("/file").value().id.bytes));
+  EXPECT(rig.read("/file").is(Code::damaged));
 }
 
 TEST_CASE("a directory whose lost name is in use again gets another one") {

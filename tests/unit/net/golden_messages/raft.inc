@@ -20,4 +20,7 @@ R"(
 102 ReportDamagedReplica
   request [02030405060708090a0b0c0d]
   response []
+103 ReadReplica
+  request [02030405060708090a0b0c0d0e0f101103000000121314]
+  response [03000000020304]
 )"

@@ -1,0 +1,148 @@
+#include "node/managers/recovery/salvage_check.h"
+
+#include "base/hash.h"
+#include "dht/tables/filter.h"
+#include "node/model/schema/trash.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Its owner is not known.
+constexpr std::uint32_t kAdoptedMode = 0600;
+
+// The inode in an entry, a record of the trash or a record of its own, and the partition key of its content.
+std::optional<std::pair<Inode, Id>> file_in(const dht::Record& record) {
+  Result<Entry> entry = Code::not_found;
+  Id place = record.key.partition_key;
+  if (name_in(record.key, RecordKind::entry)) {
+    entry = decode_entry(record.value);
+  } else if (name_in(record.key, RecordKind::header)) {
+    if (auto inode = decode_record<Inode>(record.value); inode.ok()) entry = entry_with(std::move(*inode));
+  } else if (name_in(record.key, RecordKind::trash)) {
+    const auto trashed = decode_record<TrashRecord>(record.value);
+    if (trashed.ok()) entry = decode_entry(trashed->entry);
+    if (trashed.ok()) place = trashed->partition_key;
+  }
+  if (!entry.ok() || !entry->inode) return std::nullopt;
+  return std::pair(std::move(*entry->inode), place);
+}
+
+Status unless_stale(Status status) { return status.is(Code::stale) ? Status() : status; }
+
+}  // namespace
+
+// The sections come in order: directories, entries, the trash, contents. A record that changes meanwhile is left alone.
+Task<Status> SalvageCheck::run(dht::RecordView view, bool orphans) {
+  orphans_ = orphans;
+  const dht::Key end = key_of(Id(), RecordKind::chunk);
+  dht::RecordCursor cursor(view, dht::RecordRange::between(dht::Key(), end), {.caching = dht::Caching::bypass});
+  auto unpacked = [](const dht::PackedRecord& it) {
+    return dht::Record{it.key().copy(), it.version(), to_vector(it.value())};
+  };
+  for (;; cursor.next()) {
+    while (!cursor.ready()) CO_RETURN_IF_ERROR(co_await cursor.fetch(env_));
+    if (cursor.done()) break;
+    CO_ASSIGN_OR_RETURN(const auto record, co_await dht::with_value(cursor.tables(), cursor.record()));
+    const Status taken = co_await take(unpacked(*record));
+    CO_RETURN_IF_ERROR(unless_stale(taken));
+  }
+  for (const auto& missing : awaited_) {
+    CO_ASSIGN_OR_RETURN(const auto owner, co_await dht::read_record(view, missing.second.key));
+    const Status given_up = co_await give_up_content(unpacked(*owner));
+    CO_RETURN_IF_ERROR(unless_stale(given_up));
+  }
+  co_return Status();
+}
+
+Task<Status> SalvageCheck::take(dht::Record record) {
+  const Id partition_key = record.key.partition_key;
+  if (const auto file = file_in(record); file && file->first.has_content_record())
+    awaited_.emplace(key_of(file->second, RecordKind::content, file->first.id.bytes),
+                     Owner{record.key, file->first.etag});
+  std::optional<Id> directory;
+  if (name_in(record.key, RecordKind::entry) && orphans_) directory = partition_key;
+  if (record.key == key_of(partition_key, RecordKind::header) && !file_in(record)) directory = partition_key;
+  if (record.key == key_of(partition_key, RecordKind::fork)) placed_.insert(partition_key);
+  if (record.key == key_of(partition_key, RecordKind::part)) {
+    CO_ASSIGN_OR_RETURN(const PartHeader header, decode_record<PartHeader>(record.value));
+    parts_[partition_key] = header.part;
+    directory = header.directory;
+    CO_RETURN_IF_ERROR(co_await note_missing_names(record.key));
+  }
+  if (directory && placed_.insert(partition_key).second)
+    co_return co_await directories_.restore_directory(record, *directory, orphans_);
+
+  if (!name_in(record.key, RecordKind::content)) co_return Status();
+  const Result<SmallContent> content = decode_record<SmallContent>(record.value);
+  if (!content.ok()) co_return Status();
+  auto owners = awaited_.equal_range(record.key);
+  if (owners.first == owners.second) co_return co_await adopt_content(std::move(record));
+  for (auto owner = owners.first; owner != owners.second;)
+    owner = owner->second.etag == content->etag ? awaited_.erase(owner) : std::next(owner);
+  co_return Status();
+}
+
+Task<Status> SalvageCheck::note_missing_names(dht::Key part) {
+  const auto entries = dht::RecordRange::of(part.partition_key, begin_of(RecordKind::entry), end_of(RecordKind::entry));
+  const std::uint64_t prefix = xxh3(ByteView(entries.from).first(dht::kKeyPrefixBytes));
+  for (const dht::Loss& lost : ranges_) {
+    if (!lost.range.overlaps(entries.from, entries.end) || !dht::may_contain(lost.range.filter, prefix)) continue;
+    const dht::Loss names{dht::Loss::Kind::siblings, part, {lost.range.from, lost.range.end, lost.range.newest}};
+    BatchPlan plan;
+    losses_.note(plan, part.partition_key, names);
+    CO_RETURN_IF_ERROR(co_await directories_.commit(std::move(plan)));
+  }
+  co_return Status();
+}
+
+// A small file is removed. A file in chunks loses only its patches.
+Task<Status> SalvageCheck::give_up_content(dht::Record owner) {
+  Inode inode = file_in(owner)->first;
+  const bool stays = inode.manifest && !name_in(owner.key, RecordKind::trash);
+  const bool has_own_record = name_in(owner.key, RecordKind::header).has_value();
+  BatchPlan plan;
+  plan.require_version(owner.key, owner.version);
+  plan.erase(owner.key);
+  if (stays) {
+    inode.patched = false;
+    inode.size = inode.manifest->size;
+    inode.etag = inode.manifest->etag;
+    inode.holes = 0;
+    inode.version = next_version(inode.version, env_.clock().wall_now().time_since_epoch().count());
+    plan.write(owner.key, has_own_record ? encode_record(inode) : encode_record(entry_with(inode)));
+  }
+  // The names of a lost inode are noted when they are removed.
+  if (stays || !has_own_record)
+    losses_.note(plan, owner.key.partition_key,
+                 {stays ? dht::Loss::Kind::outdated : dht::Loss::Kind::record, owner.key});
+  CO_RETURN_IF_ERROR(co_await directories_.commit(std::move(plan)));
+  ++counts_.lost_files;
+  co_return Status();
+}
+
+// The content of a small file whose name is lost gets a new one, in the same directory.
+Task<Status> SalvageCheck::adopt_content(dht::Record record) {
+  const SmallContent content = decode_record<SmallContent>(record.value).value();
+  const auto part = parts_.find(record.key.partition_key);
+  if (part == parts_.end() || chunker::etag_of_inline(content.bytes) != content.etag) co_return Status();
+  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+  Inode inode{.version = next_version(0, now), .size = content.bytes.size(), .etag = content.etag};
+  inode.attributes = {.mode = kAdoptedMode, .accessed = now, .modified = now, .changed = now, .born = now};
+  do {
+    inode.id = env_.random().id();
+  } while (std::uint64_t(hash_of(found_name(inode.id))) >> (32 - part->second.depth) != part->second.prefix);
+  const dht::Key entry = entry_key(part->first, found_name(inode.id));
+  BatchPlan plan;
+  plan.require_version(record.key, record.version);
+  plan.require_exists(key_of(part->first, RecordKind::part));
+  plan.require_absent(entry);
+  plan.erase(record.key);
+  plan.write(key_of(part->first, RecordKind::content, inode.id.bytes), std::move(record.value));
+  plan.write(entry, encode_record(entry_with(std::move(inode))));
+  CO_RETURN_IF_ERROR(co_await directories_.commit(std::move(plan)));
+  ++counts_.names;
+  co_return Status();
+}
+
+}  // namespace vnetfs::node
