@@ -1,0 +1,198 @@
+#!/usr/bin/env python3
+"""One flipped bit or one lost sector on a single server costs what it held, and no more.
+
+usage: damage_test.py PROGRAMS [FIRST LAST]   (the folder with vortex and vortex-node)
+
+Each trial damages a copy of the same data directory. The server starts, and returns no wrong byte. Each file that is
+missing or outdated after `vortex recover` was named by it. Then the server is healthy, and makes a backup. In some
+trials it also frees the space of deleted files, and grows.
+
+Without numbers, the damage is in known records. With them, these trials choose any file and any place that is in use.
+"""
+
+import collections
+import contextlib
+import json
+import pathlib
+import random
+import shutil
+import sys
+import tempfile
+
+from cluster import until
+from ports import reserve_ports
+from standalone_test import Server
+
+SECTOR = 4096
+KEY_REFUSED = 6  # exit status
+# A sector touches at most three compressed blocks of a table.
+LOST_MAX = 120
+SETTINGS = {"VORTEX_NODE_PARTITIONS": "4", "VORTEX_NODE_METADATA_MEMORY": "16MiB", "VORTEX_NODE_RECLAIM_GRACE": "1s"}
+DELETED, IN_VALUE_FILE = "/t/0/deleted", "/t/1/in-value-file"
+
+
+def files_below(directory):
+    return {"/" + str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+
+class Image:
+    """Has files in tables, in value files, in chunks and in the log. Some were replaced or deleted."""
+
+    def __init__(self, server, scratch):
+        self.server, self.scratch, self.data = server, scratch, pathlib.Path(server.disks[0])
+        self.dice, self.files, self.history = random.Random(1), {}, collections.defaultdict(list)
+        server.start()
+        sizes = [30] * 6 + [700, 3000, 20_000]
+        self.store({f"/t/{n % 4}/f{n:03}": sizes[n % 9] if n % 97 else 200_000 for n in range(600)} | {IN_VALUE_FILE: 2000})
+        self.store({f"/t/{n % 4}/f{n:03}": 60_000 for n in range(0, 600, 11)})
+        until("no checkpoint", lambda: self.find("meta/ck/*/values-*", self.files[IN_VALUE_FILE]) and self.find("meta/ck/*/state-*[0-9]", b""))
+        self.store({DELETED: 500})
+        for path in (DELETED, "/t/1/f001", "/t/2/f002"):
+            server.vortex("rm", path)
+            del self.files[path]
+        self.store({f"/t/{n % 5}/f{n:03}": 400 for n in range(20, 50)})
+        server.stop()
+        shutil.copytree(self.data, scratch / "image")
+
+    def store(self, sizes):
+        with tempfile.TemporaryDirectory() as source:
+            for path, size in sizes.items():
+                self.files[path] = self.dice.randbytes(size)
+                self.history[path].append(self.files[path])
+                pathlib.Path(source + path).parent.mkdir(parents=True, exist_ok=True)
+                pathlib.Path(source + path).write_bytes(self.files[path])
+            self.server.vortex("store", "-r", source + "/t", "/")
+
+    def find(self, pattern, content):
+        with contextlib.suppress(FileNotFoundError):
+            for path in self.data.glob(pattern):
+                if (offset := path.read_bytes().find(content)) >= 0:
+                    return path, offset
+        return None
+
+    def restore(self):
+        self.server.stop()
+        shutil.rmtree(self.data)
+        shutil.copytree(self.scratch / "image", self.data)
+
+    def any_place(self, dice):
+        """Each kind of file is hit equally often, however small it is."""
+        kinds = collections.defaultdict(list)
+        for path in sorted(self.data.rglob("*")):
+            if path.is_file() and (used := len(path.read_bytes().rstrip(b"\0"))):
+                kinds[path.name.split("-")[0].lstrip("0123456789") if used > 2 * SECTOR else "small"].append((path, used))
+        path, used = dice.choice(dice.choice(list(kinds.values())))
+        return path, dice.randrange(used)
+
+
+def damage(path, offset, whole_sector):
+    content = bytearray(path.read_bytes())
+    content[offset] ^= 1 << offset % 8
+    if whole_sector:
+        begin = offset - offset % SECTOR
+        content[begin:begin + SECTOR] = bytes(len(content[begin:begin + SECTOR]))
+    path.write_bytes(content)
+
+
+def recover(server):
+    """Returns the paths that it names."""
+    own = ("--key", server.disks[0] + "/recovery.key", "--json", "recover")
+    if not json.loads(server.vortex(*own))["partitions"]:
+        return set()
+    result = json.loads(server.vortex(*own, "--all", "--yes-lose-data"))
+    assert not any(each["empty"] for each in result["rebuilt"]), result
+    until("the damaged files are not kept", lambda: not result["rebuilt"] or list(pathlib.Path(server.disks[0]).glob("meta/damaged/*/*")))
+    return {each["path"] for each in result.get("losses", []) if each["path"]}
+
+
+def follow_advice(server):
+    """Does what an administrator is told to. Returns the paths that were named as lost."""
+    server.launch()
+    until("the server does not start", lambda: "ready" in server.log() or server.process.poll() is not None)
+    assert server.process.poll() is None, server.log()
+    named = recover(server)
+    listed = server.attempt("ls", "/")
+    if listed.returncode == KEY_REFUSED or "--new-root-key" in listed.stderr:
+        server.stop()
+        server.start(VORTEX_NODE_NEW_ROOT_KEY="true")
+    server.vortex("scrub", "start")
+    until("the scrub does not end", lambda: not json.loads(server.vortex("--json", "scrub", "status"))["nodes"][0]["active"])
+    named |= recover(server)
+    for each in json.loads(server.attempt("--json", "verify", "/").stdout)["damaged"]:
+        named.add(each["path"])
+        server.vortex("rm", each["path"])
+    server.vortex("trash", "empty", "/")
+    server.vortex("wait", "healthy")
+    return named
+
+
+def trial(image):
+    """Returns the files that are not as they were, and the paths that were named."""
+    server = image.server
+    named = follow_advice(server)
+    with tempfile.TemporaryDirectory() as target:
+        server.vortex("fetch", "-r", "/t", target)
+        found = {path: content for path, content in files_below(pathlib.Path(target)).items() if "lost+found" not in path}
+        server.vortex("backup", "create", "/t", target + "/backup")
+    changed = {path for path in image.files | found if found.get(path) != image.files.get(path)}
+    for path in changed:
+        assert path not in found or found[path] in image.history[path], f"{path} has wrong bytes"
+        assert path in named or path.rsplit("/", 1)[0] in named, f"{path} was not named: {named}"
+    assert len(changed) <= LOST_MAX, f"{len(changed)} files are lost"
+    return changed, named
+
+
+def frees_space_and_grows(image, port):
+    def used():
+        with contextlib.suppress(FileNotFoundError):
+            return sum(path.stat().st_size for path in image.data.glob("meta/ck/*/*"))
+        return sys.maxsize
+
+    server = image.server
+    server.vortex("rm", "-r", "/t")
+    server.vortex("trash", "empty", "/")
+    until("the space does not return", lambda: used() < 1_000_000)
+    with contextlib.ExitStack() as cleanup:
+        for other in (1, 2):
+            Server(cleanup, port + other).launch(VORTEX_NODE_JOIN=json.loads(server.vortex("--json", "token", "create"))["token"])
+        until("the partitions do not grow", lambda: [sum(one["voter"] for one in each["members"]) for each in json.loads(
+            server.vortex("--json", "partitions"))["partitions"]] == [3] * 4)
+
+
+def known_places(image, port):
+    damage(*image.find("meta/wal/*.wal", image.history[DELETED][0]), whole_sector=False)
+    assert trial(image)[0] == set()
+    image.restore()
+    damage(*image.find("meta/ck/*/values-*", image.files[IN_VALUE_FILE]), whole_sector=False)
+    assert trial(image) == ({IN_VALUE_FILE}, {IN_VALUE_FILE})
+    frees_space_and_grows(image, port)
+
+
+def random_places(image, port, first, last):
+    for number in range(first, last + 1):
+        image.restore()
+        path, offset = image.any_place(random.Random(number))
+        print(f"{number}: {'sector' if number % 2 else 'bit'} at {offset} of {path.relative_to(image.data)}:", end=" ", flush=True)
+        damage(path, offset, whole_sector=number % 2 == 1)
+        print(len(trial(image)[0]), "files lost", flush=True)
+        if number % 25 == 0:
+            frees_space_and_grows(image, port)
+
+
+def main(numbers):
+    with contextlib.ExitStack() as cleanup:
+        port = reserve_ports()
+        server = Server(cleanup, port, **SETTINGS)
+        try:
+            image = Image(server, pathlib.Path(cleanup.enter_context(tempfile.TemporaryDirectory())))
+            if numbers:
+                random_places(image, port, *numbers)
+            else:
+                known_places(image, port)
+        except BaseException:
+            print(server.log()[-4000:])
+            raise
+
+
+if __name__ == "__main__":
+    main([int(word) for word in sys.argv[2:]])
