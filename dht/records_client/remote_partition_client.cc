@@ -127,7 +127,7 @@ Task<Result<typename Method::Response>> RemotePartitionClient::ask(PartitionNumb
     if (std::ranges::count(response->redirect->members, node, &net::PartitionMember::id) > 0) member_responded = true;
   }
   // If no member responds, the partition may have moved to other nodes. Former members need not know where.
-  if (!member_responded) table_.forget(partition);
+  if (!asked.empty() && !member_responded) table_.forget(partition);
   co_return last;
 }
 
