@@ -26,6 +26,17 @@ constexpr Duration kLatencyFloor = milliseconds(1);
 constexpr double kLatencyRatioMax = 1.6;
 constexpr double kDown = 0.6, kUp = 1.1;
 
+// Traffic is light with at most so many requests per second, and so many in progress on average.
+constexpr double kLightRequestsMax = 50, kLightConcurrencyMax = 2;
+constexpr Duration kTrafficPeriod = seconds(1);
+constexpr double kConcurrencyWeight = 0.3;
+// Beside light traffic, the rate is reduced if copies take more than this share of the time and a request is this slow,
+// or requests pile up. On a hard disk, a lower latency would not let several copies share a sync.
+constexpr double kCopyingShareMax = 0.85;
+constexpr Duration kLightLatencyMax = milliseconds(300);
+// It rises quickly up to that share, and slowly beyond it.
+constexpr double kLightDown = 0.85, kLightUpMin = 1.03, kLightUpMax = 1.3;
+
 }  // namespace
 
 void LatencyWindow::add(Instant now, Duration took) {
@@ -49,7 +60,46 @@ void CopyRateController::served(Instant now, RequestKind kind, Duration took) {
   const bool quiet = copies_ == 0 && (!ended_ || now - took - *ended_ >= kQuietAfter);
   (quiet ? times.usual : times.beside).add(now, took);
   if (quiet) learned_ = now;
-  if (now - adjusted_ >= kAdjustEvery) adjust_rate(now);
+  ++period_.requests;
+  period_.waited += took;
+  period_.slowest = std::max(period_.slowest, took);
+  if (now - period_.begun >= kTrafficPeriod) end_period(now);
+  if (!light_ && now - adjusted_ >= kAdjustEvery) adjust_rate(now);
+}
+
+void CopyRateController::count_copying(Instant now) {
+  if (copies_ > 0) period_.copying += now - counted_;
+  counted_ = now;
+}
+
+void CopyRateController::begin(Instant now) {
+  count_copying(now);
+  ++copies_;
+}
+
+void CopyRateController::end(Instant now) {
+  count_copying(now);
+  decrease(copies_);
+  ended_ = now;
+}
+
+void CopyRateController::end_period(Instant now) {
+  count_copying(now);
+  const Period period = std::exchange(period_, Period{.begun = now});
+  const double length = to_seconds(now - period.begun);
+  concurrency_ += kConcurrencyWeight * (to_seconds(period.waited) / length - concurrency_);
+  light_ = static_cast<double>(period.requests) <= kLightRequestsMax * length && concurrency_ <= kLightConcurrencyMax;
+  if (!light_) return;
+  const bool delayed = period.slowest > kLightLatencyMax || to_seconds(period.waited) > length;
+  const double headroom = kCopyingShareMax * length / to_seconds(std::max(period.copying, kLatencyFloor));
+  if (delayed && headroom < 1) {
+    rate_ = std::max(rate_ * kLightDown, kRateMin);
+  } else if (held_) {
+    rate_ = std::min(rate_ * std::clamp(headroom, kLightUpMin, kLightUpMax), kRateMax);
+  }
+  // A rate that is in use stays valid, so that a short burst of requests does not reset it.
+  if (std::exchange(held_, false)) compared_ = now;
+  latency_ratio_ = 0;
 }
 
 std::optional<double> CopyRateController::rate(Instant now) const {

@@ -1,5 +1,7 @@
 // Computes the rate of background copies that keeps the 99th percentile latency of client requests below twice its
-// value without copies. Pure: the caller passes the time.
+// value without copies. Beside light traffic, that would leave a slow disk almost idle, since any copy delays a request
+// several times over. There, copies get most of the time of the disk, but must not queue up.
+// Pure: the caller passes the time.
 #pragma once
 
 #include <array>
@@ -40,17 +42,14 @@ class LatencyWindow {
 class CopyRateController {
  public:
   // Limits in bytes per second: the lowest, so that repair always progresses; the initial one, which is not exceeded
-  // while latencies are unknown; and the highest.
+  // while the latencies of heavy traffic are unknown; and the highest.
   static constexpr double kRateMin = 1 << 20, kRateInitial = 8 << 20, kRateMax = 1 << 30;
 
   // Records the latency of a client's request.
   void served(Instant now, RequestKind kind, Duration took);
   // Counts the background copies in progress.
-  void begin() { ++copies_; }
-  void end(Instant now) {
-    decrease(copies_);
-    ended_ = now;
-  }
+  void begin(Instant now);
+  void end(Instant now);
   // The limit in bytes per second; nothing when no client is active.
   std::optional<double> rate(Instant now) const;
   // A copy was delayed by the rate, so the rate may be too low.
@@ -65,13 +64,25 @@ class CopyRateController {
     LatencyWindow usual{512, std::chrono::minutes(10), LatencyWindow::kEnough};  // without copies
     LatencyWindow beside{1024, seconds(5), 0};  // during copies, since the rate was last reduced
   };
+  // What has happened since the traffic was last classified.
+  struct Period {
+    Instant begun{};
+    std::size_t requests = 0;
+    Duration waited{}, slowest{};  // the sum and the maximum of their latencies
+    Duration copying{};            // with at least one copy in progress
+  };
+  void count_copying(Instant now);
+  void end_period(Instant now);
   void adjust_rate(Instant now);
 
   std::array<Times, kRequestKinds> times_;
   std::optional<Instant> served_, ended_;  // the latest request, and the end of the latest copy
   std::optional<Instant> learned_;         // the latest sample without copies, or the latest pause for one
   std::optional<Instant> paused_;
-  Instant adjusted_{}, compared_{};
+  Instant adjusted_{}, compared_{}, counted_{};
+  Period period_;
+  double concurrency_ = 0;  // the average number of requests in progress, smoothed over some periods
+  bool light_ = false;      // the traffic of the last period
   std::size_t copies_ = 0;
   bool held_ = false;  // a copy was delayed since the rate was last adjusted
   double rate_ = kRateInitial, latency_ratio_ = 0;

@@ -50,7 +50,9 @@ class CopyThrottle {
   // Exists while a background copy is transferred.
   class BackgroundCopy {
    public:
-    explicit BackgroundCopy(CopyThrottle& throttle) : throttle_(throttle) { throttle.controller_.begin(); }
+    explicit BackgroundCopy(CopyThrottle& throttle) : throttle_(throttle) {
+      throttle.controller_.begin(throttle.env_.now());
+    }
     ~BackgroundCopy() { throttle_.controller_.end(throttle_.env_.now()); }
     BackgroundCopy(const BackgroundCopy&) = delete;
     BackgroundCopy& operator=(const BackgroundCopy&) = delete;

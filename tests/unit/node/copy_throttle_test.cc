@@ -36,7 +36,7 @@ struct ThrottleModel {
       lowest = std::min(lowest, rate);
       highest = std::max(highest, rate);
       const std::chrono::duration<double> busy(kChunk / kDiskSpeed), apart(kChunk / rate);
-      controller.begin();
+      controller.begin(now);
       serve(std::chrono::duration_cast<Duration>(busy), rate);
       controller.end(now);
       if (apart > busy) serve(std::chrono::duration_cast<Duration>(apart - busy), rate);
@@ -107,12 +107,12 @@ TEST_CASE("during continuous copies the usual latency stays known, and is measur
   EXPECT_LT(node.highest, node.capacity);
 }
 
-TEST_CASE("copies stay slow while there are too few requests to measure the latency") {
+TEST_CASE("copies stay slow while requests pile up whose usual latency is unknown") {
   CopyRateController controller;
   Instant now{};
   while (now < Instant{} + std::chrono::minutes(5)) {
     now += milliseconds(600);
-    controller.begin();
+    controller.begin(now);
     controller.served(now, RequestKind::write_name, seconds(5));
     controller.end(now);
     controller.held();
@@ -209,6 +209,85 @@ TEST_CASE("urgent reads delay other copies only for a moment, whatever their siz
   const Duration waited = rig.run([&](Env&) { return disk.wait_after_charges(); });
   EXPECT_GT(waited, seconds(1));
   EXPECT_LT(waited, seconds(4));
+}
+
+namespace {
+
+// A disk that serves one request at a time, in their order. Eight copies always wait for it.
+struct QueueingDisk {
+  QueueingDisk(Env& e, double bytes_per_second) : env(e), speed(bytes_per_second), throttle(e), tasks(e.loop()) {
+    client.role = net::Role::client;
+  }
+
+  Duration time_for(double bytes) const {
+    return milliseconds(4) + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(bytes / speed));
+  }
+  Task<Status> transfer(double bytes) {
+    busy_until = std::max(busy_until, env.now()) + time_for(bytes);
+    return sleep_for(env, busy_until - env.now());
+  }
+  Task<void> request() {
+    const net::RequestContext context(nullptr, &client, Instant(), 0, Buffer());
+    const CopyThrottle::ClientRequest timed(&throttle, RequestKind::get_chunk, context);
+    const Instant begun = env.now();
+    (void)(co_await transfer(16 << 10)).ok();
+    latencies.push_back(env.now() - begun);
+  }
+  Task<Status> copy() {
+    CO_RETURN_IF_ERROR(co_await throttle.admit(static_cast<std::size_t>(kChunk)));
+    const CopyThrottle::BackgroundCopy moving(throttle);
+    CO_RETURN_IF_ERROR(co_await transfer(kChunk));
+    copied += kChunk;
+    co_return Status();
+  }
+  Task<void> keep_copying() {
+    for (Status status; status.ok();) status = co_await copy();
+  }
+  // Returns the share of the disk's speed that copies get during a minute with this traffic.
+  Task<double> serve(double requests_per_second) {
+    copied = 0;
+    latencies.clear();
+    for (const Instant end = env.now() + seconds(60); env.now() < end;) {
+      tasks.spawn(request());
+      (void)(co_await sleep_for(env, milliseconds(static_cast<int>(1000 / requests_per_second)))).ok();
+    }
+    std::ranges::sort(latencies);
+    co_return copied / 60 / speed;
+  }
+  Task<Status> check(double light) {
+    co_await serve(light);
+    for (int i = 0; i < 8; ++i) tasks.spawn(keep_copying());
+    for (int minute = 0; minute < 3; ++minute) {
+      const double share = co_await serve(light);
+      EXPECT_GT(share, 0.5);
+      EXPECT_LT(latencies.back(), milliseconds(400) + 2 * time_for(kChunk));
+    }
+    const double beside_heavy_traffic = co_await serve(100);
+    EXPECT_LT(beside_heavy_traffic, 0.2);
+    co_await tasks.stop();
+    co_return Status();
+  }
+
+  Env& env;
+  const double speed;
+  CopyThrottle throttle;
+  net::PeerInfo client;
+  Instant busy_until{};
+  double copied = 0;
+  std::vector<Duration> latencies;
+  TaskGroup tasks;
+};
+
+}  // namespace
+
+TEST_CASE("beside light traffic copies use at least half of a slow disk, do not queue up, and yield to heavy traffic") {
+  for (const double mib : {30, 80, 200})
+    for (const double requests : {1.5, 5.0, 20.0}) {
+      INFO(mib, " MiB/s, ", requests, " requests per second");
+      FileRig rig;
+      QueueingDisk disk(rig.machine.env(), mib * (1 << 20));
+      EXPECT(rig.run([&](Env&) { return disk.check(requests); }).ok());
+    }
 }
 
 }  // namespace vnetfs::node
