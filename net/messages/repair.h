@@ -59,8 +59,9 @@ constexpr ManagerCommand max_enum_value(ManagerCommand) { return ManagerCommand:
 struct ControlManagersRequest {
   ManagerCommand what = ManagerCommand::resume_repair;
   std::uint64_t rate_bytes = 0;
-  bool everywhere = false;  // the receiver forwards the command to all other nodes
-  VORTEX_FIELDS(what, rate_bytes, everywhere)
+  bool everywhere = false;     // the receiver forwards the command to all other nodes
+  bool erase_orphans = false;  // the scrub erases the objects in tiers that no record names
+  VORTEX_FIELDS(what, rate_bytes, everywhere, erase_orphans)
 };
 struct ControlManagersResponse {
   std::uint32_t nodes = 0;  // number of nodes that were reached

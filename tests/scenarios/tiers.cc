@@ -267,6 +267,10 @@ class Story {
     step("lost objects", reports, false, kFiles - 1);
     store.objects.insert(saved.begin(), saved.end());
     move_to("cold");
+    // To a cluster on old disks, the objects of newer files look like this orphan.
+    scrub(false);
+    world_.run_for(seconds(30));
+    run_.expect(store.chunks() > kFiles, FailureKind::safety, "a plain scrub has erased an orphan");
     scrub();
     step("erasing orphans", has_objects, kFiles);
   }
@@ -302,8 +306,9 @@ class Story {
     step("policy", set_classes, wanted, "none");
     step("moving", are_in, wanted);
   }
-  void scrub() {
-    const net::ControlManagersRequest request{.what = net::ManagerCommand::start_scrub, .everywhere = true};
+  void scrub(bool erase_orphans = true) {
+    const net::ControlManagersRequest request{
+        .what = net::ManagerCommand::start_scrub, .everywhere = true, .erase_orphans = erase_orphans};
     step("scrubbing", send<net::ControlManagers>, request);
   }
   void read_all() {

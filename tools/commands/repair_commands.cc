@@ -33,24 +33,28 @@ Task<Status> show_work(Remote& from, const cli::Invocation&, cli::Output& out) {
   co_return Status();
 }
 
-Task<Status> control(Remote& at, net::ManagerCommand what, std::uint64_t rate, cli::Output& out) {
-  net::ControlManagersRequest request{.what = what, .rate_bytes = rate};
-  // Each node scrubs its own disk; the other commands change a setting of the cluster.
-  request.everywhere = what == net::ManagerCommand::start_scrub;
-  CO_ASSIGN_OR_RETURN(net::ControlManagersResponse done,
-                      co_await at.session.ask<net::ControlManagers>(request, at.timeout));
-  if (request.everywhere) out.put("nodes", done.nodes);
+Task<Status> control(Remote& at, net::ManagerCommand what, std::uint64_t rate) {
+  const net::ControlManagersRequest request{.what = what, .rate_bytes = rate};
+  CO_RETURN_IF_ERROR(co_await at.session.ask<net::ControlManagers>(request, at.timeout));
   co_return Status();
 }
 
 template <net::ManagerCommand kWhat>
-Task<Status> send_command(Remote& at, const cli::Invocation&, cli::Output& out) {
-  return control(at, kWhat, 0, out);
+Task<Status> send_command(Remote& at, const cli::Invocation&, cli::Output&) {
+  return control(at, kWhat, 0);
 }
 
-Task<Status> repair_resume(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+Task<Status> scrub_start(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
+  const net::ControlManagersRequest request{
+      .what = net::ManagerCommand::start_scrub, .everywhere = true, .erase_orphans = invocation.has("--erase-orphans")};
+  CO_ASSIGN_OR_RETURN(const auto done, co_await at.session.ask<net::ControlManagers>(request, at.timeout));
+  out.put("nodes", done.nodes);
+  co_return Status();
+}
+
+Task<Status> repair_resume(Remote& at, const cli::Invocation& invocation, cli::Output&) {
   bool anyway = invocation.has("--anyway");
-  return control(at, anyway ? net::ManagerCommand::resume_repair_anyway : net::ManagerCommand::resume_repair, 0, out);
+  return control(at, anyway ? net::ManagerCommand::resume_repair_anyway : net::ManagerCommand::resume_repair, 0);
 }
 
 Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
@@ -58,7 +62,7 @@ Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::
   if (invocation.arguments[0] != "unlimited") {
     CO_ASSIGN_OR_RETURN(rate, parse_size(invocation.arguments[0]));
   }
-  CO_RETURN_IF_ERROR(co_await control(at, net::ManagerCommand::set_rate, rate, out));
+  CO_RETURN_IF_ERROR(co_await control(at, net::ManagerCommand::set_rate, rate));
   out.put("rate_bytes", rate);
   co_return Status();
 }
@@ -143,8 +147,11 @@ std::vector<cli::Command> repair_commands() {
       cli::declare("Administration", "rebalance rate", "SIZE|unlimited", "limit the rate at which nodes receive copies",
                    remote::with_cluster(rebalance_rate), {},
                    "SIZE is in bytes per second and node, such as 50MiB. The limit applies to repair and rebalancing."),
-      administration("scrub start", "verify all stored chunks and metadata now",
-                     send_command<ManagerCommand::start_scrub>),
+      cli::declare("Administration", "scrub start", "", "verify all stored chunks and metadata now",
+                   remote::with_cluster(scrub_start),
+                   {{"--erase-orphans", "", "also erase the objects in tiers that no file needs"}},
+                   "Do not use --erase-orphans if the cluster was restored from old disks: it does not know the newer "
+                   "files."),
       administration("scrub status", "show the results of that verification", scrub_status)};
 }
 

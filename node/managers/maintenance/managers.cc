@@ -474,12 +474,13 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
     if (!event.key.empty()) {
       dht::Batch batch;
       event.action = "scrub start";
+      if (request.erase_orphans) event.with("erase-orphans", "yes");
       add_events(env_, batch, outbox_beside(dht::DecisionStore::partition_key()), {event});
       CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), deadline - env_.now()));
     }
     scrub_.ask();
     metadata_.scrub();
-    tiering_.scrub(TierScrub::Depth::full);
+    tiering_.scrub(request.erase_orphans ? TierScrub::Depth::erasing : TierScrub::Depth::full);
   } else if (request.what == net::ManagerCommand::reset_peaks) {
     under_peak_ = 0;
   } else {
@@ -496,7 +497,7 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
     co_return response;
   }
   if (!request.everywhere) co_return response;
-  net::ControlManagersRequest each{.what = request.what};
+  net::ControlManagersRequest each{.what = request.what, .erase_orphans = request.erase_orphans};
   auto take = [&response](net::ControlManagersResponse) { ++response.nodes; };
   co_await ask_members<net::ControlManagers>(env_, membership_, each, deadline, take);
   co_return response;

@@ -55,7 +55,7 @@ Task<Status> TierScrub::check_recorded(ChunkId chunk, TierObject object) {
   CO_ASSIGN_OR_RETURN(const auto store, co_await at_.registry.store(object.tier));
   if (!store->responds()) co_return store->health();
   ++counts_.objects;
-  if (depth_ != Depth::full) {
+  if (depth_ < Depth::full) {
     const auto end = co_await store->read(chunk, object, object.stored_size - 1, 1);
     if (!end.is(Code::damaged)) co_return end.ok() ? Status() : Status(end.error());
   }
@@ -113,7 +113,7 @@ Task<Status> TierScrub::check_listed(TierStore& store, ChunkId chunk, TierObject
   CO_ASSIGN_OR_RETURN(const auto record, co_await at_.records.get(chunk, kObjectRecordTimeout));
   if (was_recovering || at_.recovering()) co_return Code::busy;
   if (record && record->object && record->object->nonce == object.nonce) co_return Status();
-  if (depth_ != Depth::full) {
+  if (depth_ != Depth::erasing) {
     // It may have been erased since it was listed.
     CO_ASSIGN_OR_RETURN(const TierStore::Page now, co_await store.list(chunk, std::string()));
     counts_.orphans += std::ranges::count(now.objects, std::pair(chunk, object)) > 0 ? 1 : 0;

@@ -13,7 +13,8 @@ class TierScrub {
   enum class Depth : std::uint8_t {
     lost,     // looks for the objects of chunks that count as lost
     regular,  // also reads the end of each object: a store may charge for each byte
-    full,     // reads all of each object, and erases those that no record names
+    full,     // reads all of each object
+    erasing,  // also erases the objects that no record names. If the records are outdated, newer files need them
   };
   struct Context {
     Env& env;

@@ -96,8 +96,8 @@ void Tiering::publish() {
   }
   if (scrubbed_.orphans > 0 && !registry_.stores().empty())
     problems.push_back({"a tier has objects that no file needs",
-                        "'vortex scrub start' erases them. Do not run it if this cluster was restored from old disks: "
-                        "they may belong to newer files"});
+                        "'vortex scrub start --erase-orphans' erases them. Do not run it if this cluster was restored "
+                        "from old disks: they may belong to newer files"});
   report_problems(std::move(problems));
 }
 
@@ -117,7 +117,7 @@ void Tiering::note_counts(const net::ChunkCounts& counts) {
 void Tiering::add_to(net::MaintenanceReport& report) const {
   for (const auto& [name, store] : registry_.stores())
     if (!store->health().ok()) report.failing_tiers.push_back(name);
-  report.scrub.active = report.scrub.active || scrubbing_ || asked_ == TierScrub::Depth::full;
+  report.scrub.active = report.scrub.active || scrubbing_ || asked_ >= TierScrub::Depth::full;
   report.scrub.values += scrubbed_.objects;
   report.scrub.damaged += scrubbed_.damaged;
 }

@@ -72,6 +72,7 @@ function remedy(command) {
     return subject && {label: 'Evict…', run: () => evict(disk || subject)};
   }
   if (verb === 'maintenance') return {label: 'Stop maintenance', run: () => steer('maintenance/stop', {arg})};
+  if (command.includes('--erase-orphans')) return null;
   if (!['repair resume', 'rebalance resume', 'scrub start'].includes(`${verb} ${object}`)) return null;
   return {label: capital(`${object} ${verb}`), run: () => steer(`${verb}/${object}`)};
 }
