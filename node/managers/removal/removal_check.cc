@@ -26,8 +26,7 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   const std::optional<ChunkRecord>& chunk = *decoded;
   if (chunk->unreferenced_since != 0 || (placement.in_tier(*chunk) && !chunk->on_nodes())) return;
   // Its last copy may be quarantined on a node that is being evicted, and may become readable again.
-  if (!chunk->readable() && request.step == net::RemovalStep::last_check && !request.running.empty())
-    ++found.unreadable;
+  if (!chunk->readable() && request.step == net::RemovalStep::last_check) ++found.unreadable;
   found.replicas = std::max(found.replicas, chunk->replicas);
   found.bytes_once += chunk->stored_size;
   const std::uint64_t saved = bytes_saved(*chunk);
