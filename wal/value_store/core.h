@@ -15,6 +15,7 @@
 #include "wal/value_store/key_locks.h"
 #include "wal/value_store/options.h"
 #include "wal/value_store/quarantine.h"
+#include "wal/value_store/remains.h"
 #include "wal/value_store/segment_files.h"
 #include "wal/value_store/space.h"
 #include "wal/value_store/syncer.h"
@@ -103,5 +104,6 @@ std::optional<StoredValue> read_cached_value(StoreCore& core, Segment& segment, 
 Task<Result<StoredValue>> read_value(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location,
                                      std::uint64_t offset, std::uint64_t length);
 Task<Result<RecordHeader>> read_header(StoreCore& core, std::shared_ptr<Segment> segment, Id id, Location location);
+Task<Result<Remains>> read_remains(StoreCore& core, Id id, Location location);
 
 }  // namespace vnetfs::wal::values

@@ -17,6 +17,14 @@ Task<Result<bool>> is_best_copy(StoreCore& core, SegmentScanner& scanner, const 
   co_return intact.has_value();
 }
 
+// In a segment without known damage, a value that fails its checksums is a torn write.
+Task<Result<bool>> is_whole_record(const Segment& segment, SegmentScanner& scanner, const ScanItem& item) {
+  if (!item.record || item.truncated) co_return false;
+  if (segment.pinned || item.record->kind != RecordKind::value) co_return true;
+  CO_ASSIGN_OR_RETURN(const std::optional<ByteView> intact, co_await scanner.intact_value(item));
+  co_return intact.has_value();
+}
+
 // Tombstones are not applied: the user of the store can erase a value again, but cannot get one back.
 Task<Status> adopt_record(StoreCore& core, Segment& segment, SegmentScanner& scanner, const ScanItem& item) {
   const RecordHeader& header = *item.record;
@@ -81,7 +89,8 @@ Task<Status> read_gaps(StoreCore& core, std::shared_ptr<Segment> segment) {
     for (ScanItem item;;) {
       CO_ASSIGN_OR_RETURN(const bool more, co_await scanner.next(item));
       if (!more) break;
-      if (item.record && !item.truncated) {
+      CO_ASSIGN_OR_RETURN(const bool whole, co_await is_whole_record(*segment, scanner, item));
+      if (whole) {
         CO_RETURN_IF_ERROR(co_await adopt_record(core, *segment, scanner, item));
         continue;
       }

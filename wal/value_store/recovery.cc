@@ -187,7 +187,8 @@ Status Recovery::segment(const CheckpointSegment& described) {
   core_.catalog.grow(*segment, described.end);
   segment->epoch = described.epoch;
   segment->gaps = described.gaps;
-  segment->pinned = segment->retries_gaps = described.pinned();
+  segment->pinned = described.pinned();
+  segment->retries_gaps = !described.gaps.empty();
   segment->copied_from = std::set<std::uint32_t>(described.copied_from.begin(), described.copied_from.end());
   return Status();
 }

@@ -19,7 +19,9 @@ RecordPosition old_position(const RecordHeader& header) {
 void add_gap(Segment& segment, const ScanItem& item, bool damaged) {
   const Gap gap{item.offset, item.length};
   if (std::ranges::count(segment.gaps, gap) == 0) segment.gaps.push_back(gap);
-  if (damaged) segment.pinned = segment.retries_gaps = true;
+  segment.pinned = segment.pinned || damaged;
+  // What looks like a torn write may be a record that was synced just before the crash, and was read wrongly.
+  segment.retries_gaps = segment.retries_gaps || damaged || !item.record;
 }
 }  // namespace
 
@@ -184,17 +186,14 @@ Task<Status> Recovery::read_tail(std::shared_ptr<Segment> segment) {
       if (end > range.durable && range.undurable_from == 0) range.undurable_from = item.offset;
     } else if (pass_ == 0) {
       take_gap(*segment, item);
-      // An unreadable block is damage, not a torn write, so the segment continues behind it.
-      if (item.unreadable) end = item.offset + item.length;
-    } else if (item.unreadable || item.offset < range.durable) {
+      end = item.offset + item.length;
+    } else {
       // The first pass may have read it, but has taken only a part of the ids.
-      add_gap(*segment, item, true);
+      add_gap(*segment, item, item.unreadable || item.offset < range.durable);
     }
   }
   report_.bytes_read += scanner.bytes_read();
   if (pass_ != 0) co_return Status();
-  // Gaps behind the last record are not part of the segment.
-  while (!segment->gaps.empty() && segment->gaps.back().offset >= end) segment->gaps.pop_back();
   core_.catalog.grow(*segment, std::max(end, segment->end));
   co_return Status();
 }

@@ -39,7 +39,7 @@ struct Segment {
   bool dirty = false;           // has unsynced changes, so the file stays open
   bool sealed = false;          // immutable: nothing more is written to it
   bool pinned = false;          // some of its gaps are damage, so they must be saved before it is deleted
-  bool retries_gaps = false;    // it is pinned, and is not reclaimed yet, because its gaps may become readable
+  bool retries_gaps = false;    // it is not reclaimed yet, because its gaps may become readable
   bool reclaim_failed = false;  // reclaiming could not open it or save its gaps since the last start
   std::uint64_t used_at = 0;    // for closing the least recently used files
 

@@ -318,6 +318,15 @@ Task<Result<Value>> ValueStore::get(Id id, std::uint64_t offset, std::uint64_t l
   }
 }
 
+Task<Result<Remains>> ValueStore::remains(Id id) {
+  CO_RETURN_IF_ERROR(core_->usable());
+  Operation operation(*this);
+  CO_ASSIGN_OR_RETURN(const KeyLock lock, co_await core_->locks.acquire(id));
+  const Location location = core_->catalog.find(id);
+  if (!location) co_return Code::not_found;
+  co_return co_await read_remains(*core_, id, location);
+}
+
 Task<Result<ValueInfo>> ValueStore::stat(Id id) {
   StoreCore& core = *core_;
   CO_RETURN_IF_ERROR(core.usable());
@@ -436,6 +445,14 @@ Task<Result<ReclaimReport>> ValueStore::reclaim_all() {
 }
 
 void ValueStore::set_reclaim_rate(double bytes_per_second) { reclaimer_->set_rate(bytes_per_second); }
+
+void ValueStore::release_gaps() {
+  for (const auto& segment : core_->catalog.segments()) {
+    if (!segment->pinned && !segment->retries_gaps) continue;
+    segment->pinned = segment->retries_gaps = segment->reclaim_failed = false;
+    core_->maintenance.notify_all();
+  }
+}
 
 Task<Status> ValueStore::checkpoint() {
   CO_RETURN_IF_ERROR(core_->usable());

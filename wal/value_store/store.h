@@ -87,6 +87,8 @@ class ValueStore {
 
   // Reads a range, which is cut at the end of the value. Returns `invalid_argument` if it begins beyond the end.
   Task<Result<Value>> get(Id id, std::uint64_t offset = 0, std::uint64_t length = kValueBytesMax);
+  // Reads all that is left of a value, also of a quarantined one. The caller must verify what it makes of that.
+  Task<Result<Remains>> remains(Id id);
   Task<Result<ValueInfo>> stat(Id id);
   bool has(const Id& id) const;
   // Nothing unless the copy is quarantined. If its header is unreadable, number and length are upper bounds, and the
@@ -104,6 +106,9 @@ class ValueStore {
   // Reclaims space until no segment is worth it. Happens automatically with options.background.
   Task<Result<ReclaimReport>> reclaim();
   void set_reclaim_rate(double bytes_per_second);
+  // The caller has found that it needs nothing from the regions that opening could not read. Their segments can be
+  // reclaimed from now on.
+  void release_gaps();
   // Writes an index checkpoint. Also automatic.
   Task<Status> checkpoint();
   // Makes the segments that are being written immutable, so that they can be reclaimed.

@@ -93,6 +93,26 @@ TEST_CASE("bytes in which a start has found no record are retried for a day, and
   EXPECT_GT(rig.machine.drive().peek("values/quarantine/" + segment_name(1) + "-64")->size(), rig.content(0).size());
 }
 
+TEST_CASE("the last record before a crash is kept despite a ruined header, until it is intact or released") {
+  for (const bool passes : {true, false}) {
+    QuarantineRig rig;
+    rig.store->seal_segments();
+    const Id last = model_id(rig.kCount);
+    REQUIRE((rig.put(last, rig.content(rig.kCount)).ok() && rig.sync().ok()));
+    const std::string path = rig.files("segment-").back();
+    auto toggle = [&] {
+      for (const unsigned bit : {1u, 2u}) REQUIRE(rig.machine.drive().flip_bit(path, kSegmentHeaderBytes, bit).ok());
+    };
+    auto reclaimed = [&] { return std::ranges::count(rig.files("segment-"), path) == 0; };
+    rig.machine.kill();
+    toggle();
+    REQUIRE((rig.open().ok() && rig.reopen().ok()));
+    REQUIRE(!rig.world.run_until(reclaimed, seconds(60)));
+    passes ? toggle() : rig.store->release_gaps();
+    EXPECT(rig.world.run_until([&] { return passes ? rig.store->has(last) : reclaimed(); }, seconds(120)));
+  }
+}
+
 TEST_CASE("a tombstone that a start could not read does not erase its value later") {
   QuarantineRig rig;
   rig.store->seal_segments();
