@@ -8,7 +8,6 @@
 #include "base/join_or_cancel.h"
 #include "chunker/salt.h"
 #include "chunker/unpack.h"
-#include "tools/salvage/found_shards.h"
 #include "wal/device/binding.h"
 #include "wal/files.h"
 #include "wal/value_store/scanner.h"
@@ -52,85 +51,6 @@ Task<std::optional<StoreIds>> store_id(Env& env, std::string directory, const st
     if (read.ok() && header.ok()) co_return StoreIds{header->store, header->key_id};
   }
   co_return std::nullopt;
-}
-
-// A record as it was read from a disk.
-struct ReadCopy {
-  Buffer checksums, stored;
-  bool plain = false;  // the content follows the chunk's header as it is
-};
-
-// The stored form of `model`, with each block from a copy in which it is intact. The others are zeros.
-Buffer combined(const ReadCopy& model, const std::vector<ReadCopy>& copies, std::vector<ByteRange>& missing) {
-  const std::size_t size = model.stored.size();
-  Buffer stored = Buffer::allocate(size);
-  for (std::uint32_t block = 0; block * kChunkCheckBlock < size; ++block) {
-    const std::size_t offset = block * kChunkCheckBlock, length = std::min(kChunkCheckBlock, size - offset);
-    const MutableBytes into = stored.writable().subspan(offset, length);
-    const auto intact = std::ranges::find_if(copies, [&](const ReadCopy& copy) {
-      // By its own checksum: that of the model is unknown if its block could not be decrypted.
-      return copy.stored.size() == size &&
-             values::block_intact(copy.checksums, block, copy.stored.view().subspan(offset, length));
-    });
-    if (intact != copies.end()) {
-      std::ranges::copy(intact->stored.view().subspan(offset, length), into.begin());
-      continue;
-    }
-    std::ranges::fill(into, std::uint8_t(0));
-    const std::size_t from = std::max(offset, chunker::kHeaderSize);
-    if (offset + length > from) missing.push_back(ByteRange{from - chunker::kHeaderSize, offset + length - from});
-  }
-  return stored;
-}
-
-std::uint64_t bytes_in(const std::vector<ByteRange>& ranges) {
-  std::uint64_t bytes = 0;
-  for (const ByteRange& range : ranges) bytes += range.length;
-  return bytes;
-}
-
-// Takes a combined stored form if it has more of the chunk than `content`. True if it has all of it.
-bool improve(ChunkContent& content, const ChunkId& chunk, const Buffer& stored, bool plain,
-             std::vector<ByteRange> missing) {
-  if (Buffer whole = verified_content(chunk, stored, plain); !whole.empty()) {
-    content.bytes = std::move(whole);
-    content.missing.clear();
-    return true;
-  }
-  // Without all its blocks, a compressed chunk is of no use.
-  const bool useful = plain && !missing.empty() && chunker::kHeaderSize + bytes_in(missing) < stored.size();
-  if (!useful || (!content.bytes.empty() && bytes_in(content.missing) <= bytes_in(missing))) return false;
-  content.bytes = stored.slice(chunker::kHeaderSize, stored.size() - chunker::kHeaderSize);
-  content.missing = std::move(missing);
-  return false;
-}
-
-FoundShard shard_in(const ReadCopy& read, node::ValueForm form) {
-  FoundShard shard{.form = form, .bytes = read.stored};
-  for (std::uint32_t block = 0; block * kChunkCheckBlock < read.stored.size(); ++block) {
-    const ByteView rest = read.stored.view().subspan(block * kChunkCheckBlock);
-    shard.intact.push_back(
-        values::block_intact(read.checksums, block, rest.first(std::min(kChunkCheckBlock, rest.size()))));
-  }
-  return shard;
-}
-
-// Like improve(). The disks may also have the shards of earlier codes.
-bool improve_from_shards(ChunkContent& content, const ChunkId& chunk, const std::vector<FoundShard>& shards) {
-  std::vector<chunker::StripeLayout> tried;
-  std::vector<Buffer> all;
-  for (const FoundShard& shard : shards) {
-    all.push_back(shard.bytes);
-    const auto header = chunker::decode_shard_header(shard.bytes);
-    if (!header.ok() || header->chunk != chunk || std::ranges::count(tried, header->layout) > 0) continue;
-    tried.push_back(header->layout);
-    std::vector<ByteRange> missing;
-    const Buffer stored = combine_shards(header->layout, shards, missing);
-    if (improve(content, chunk, stored, !header->layout.compressed, std::move(missing))) return true;
-  }
-  // A shard may be wrong although its checksums match.
-  const Result<Buffer> joined = chunker::join_shards(chunk, all);
-  return joined.ok() && improve(content, chunk, *joined, false, {});
 }
 
 }  // namespace
@@ -242,27 +162,11 @@ Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64
   }
 }
 
-Buffer ChunkCopies::SegmentFile::read_record(const ChunkId& chunk, const Copy& copy) const {
-  const std::size_t prefix = values::value_prefix_bytes(copy.length);
-  if (!cipher) return read(copy.offset, prefix + copy.length);
-  values::RecordHeader header;
-  header.kind = values::RecordKind::value;
-  header.id = node::value_id(chunk, copy.form);
-  header.length = copy.length;
-  header.form = copy.form;
-  header.encrypted = true;
-  const Buffer seals = read(copy.offset, header.prefix_bytes());
-  Buffer record = read(copy.offset + seals.size() - prefix, prefix + copy.length);
-  std::vector<std::uint64_t> checksums;
-  for (std::uint32_t block = 0; block < values::check_blocks(copy.length); ++block) {
-    const MutableBytes rest = record.writable().subspan(prefix + block * kChunkCheckBlock);
-    const MutableBytes bytes = rest.first(std::min(rest.size(), kChunkCheckBlock));
-    const bool intact = values::open_blocks(header, seals, block, bytes, cipher);
-    checksums.push_back(values::value_checksums(bytes).front() + (intact ? 0 : 1));
-  }
-  header.encrypted = false;
-  values::encode_record(header, checksums, 0, record.writable().first(prefix));
-  return record;
+node::Remains ChunkCopies::SegmentFile::read_value(const ChunkId& chunk, const Copy& copy) const {
+  const values::RecordHeader header{
+      .form = copy.form, .id = node::value_id(chunk, copy.form), .length = copy.length, .encrypted = cipher != nullptr};
+  const Buffer prefix = read(copy.offset, header.prefix_bytes());
+  return values::remains_of(header, prefix, read(copy.offset + prefix.size(), copy.length), cipher);
 }
 
 Buffer ChunkCopies::SegmentFile::read(std::uint64_t offset, std::size_t length) const {
@@ -304,32 +208,31 @@ ChunkContent ChunkCopies::read(const ChunkId& chunk) const {
   ChunkContent content;
   const auto found = copies_.find(chunk);
   if (found == copies_.end()) return content;
-  std::vector<ReadCopy> damaged;
-  std::vector<FoundShard> shards;
+  std::vector<node::Remains> remains;
+  std::size_t damaged_copies = 0;
   for (std::size_t i = 0; i < found->second.size(); ++i) {
     // The reads are spread over the disks.
     const Copy& copy = found->second[(chunk.bytes[0] + i) % found->second.size()];
-    const std::size_t prefix = values::value_prefix_bytes(copy.length);
-    const Buffer record = files_[copy.file].read_record(chunk, copy);
-    ReadCopy read{record.slice(0, prefix), record.slice(prefix, copy.length), copy.form == 0};
+    const node::Remains read = files_[copy.file].read_value(chunk, copy);
     if (node::is_shard(copy.form)) {
-      shards.push_back(shard_in(read, copy.form));
-      if (!chunker::check_shard(read.stored).ok())
+      remains.push_back(read);
+      if (!chunker::check_shard(read.bytes).ok())
         content.damage.push_back(
             Damage{files_[copy.file].path, copy.offset, "a shard of chunk " + chunk.short_hex() + " is damaged"});
       continue;
     }
-    content.bytes = verified_content(chunk, read.stored, read.plain);
+    content.bytes = verified_content(chunk, read.bytes, copy.form == 0);
     if (!content.bytes.empty()) return content;
     content.damage.push_back(Damage{files_[copy.file].path, copy.offset, "chunk " + chunk.short_hex() + " is damaged"});
-    if (damaged.size() < kCombinedMax) damaged.push_back(std::move(read));
+    if (++damaged_copies <= kCombinedMax) remains.push_back(read);
   }
-  if (!shards.empty() && improve_from_shards(content, chunk, shards)) return content;
-  for (const ReadCopy& model : damaged) {
-    std::vector<ByteRange> missing;
-    const Buffer stored = combined(model, damaged, missing);
-    if (improve(content, chunk, stored, model.plain, std::move(missing))) break;
-  }
+  const node::CombinedChunk combined = node::combine_blocks(chunk, remains);
+  if (combined.stored.empty()) return content;
+  const bool compressed = combined.complete() && !chunker::decode_header(combined.stored)->plain();
+  content.bytes = compressed
+                      ? verified_content(chunk, combined.stored, false)
+                      : combined.stored.slice(chunker::kHeaderSize, combined.stored.size() - chunker::kHeaderSize);
+  for (const auto& range : combined.missing) content.missing.push_back({range.offset, range.length});
   return content;
 }
 

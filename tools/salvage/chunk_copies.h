@@ -5,7 +5,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "node/model/schema/value_form.h"
+#include "node/model/schema/combine_blocks.h"
 #include "tools/salvage/sources.h"
 #include "wal/device/device_disk.h"
 
@@ -64,8 +64,7 @@ class ChunkCopies {
     const Cipher* cipher = nullptr;
     // Like read_range().
     Buffer read(std::uint64_t offset, std::size_t length) const;
-    // The record of a copy, as it would be without encryption. Blocks that cannot be decrypted fail their checksums.
-    Buffer read_record(const ChunkId& chunk, const Copy& copy) const;
+    node::Remains read_value(const ChunkId& chunk, const Copy& copy) const;
   };
   Ciphers ciphers_;
   std::vector<SegmentFile> files_;
