@@ -47,6 +47,29 @@ Task<Result<bool>> has_snapshot_at(dht::Records& records, Id directory, dht::Sna
   co_return false;
 }
 
+// Reports a manifest node of which no copy is left as missing. Otherwise its removed file would keep all its space, and
+// a lost chunk, forever. The references below that node stay.
+class SkipLostNodes final : public chunker::NodeSource {
+ public:
+  SkipLostNodes(chunker::NodeSource& nodes, ChunkRecords& chunks) : nodes_(nodes), chunks_(chunks) {}
+  Task<Result<ByteVector>> load(ChunkId node) override {
+    auto bytes = co_await nodes_.load(node);
+    if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::not_found)) co_return bytes;
+    CO_ASSIGN_OR_RETURN(const auto record, co_await chunks_.get(node, kStepTimeout));
+    if (!record || !record->held()) co_return Code::not_found;
+    co_return bytes;
+  }
+
+ private:
+  chunker::NodeSource& nodes_;
+  ChunkRecords& chunks_;
+};
+
+Task<Status> release_despite_losses(ChunkRecords& chunks, chunker::NodeSource& nodes, dht::Key release) {
+  SkipLostNodes remaining(nodes, chunks);
+  co_return co_await chunks.process_release(std::move(release), remaining, kStepTimeout);
+}
+
 }  // namespace
 
 GarbageCollector::GarbageCollector(Env& env, dht::Records& records, ChunkRecords& chunks, chunker::NodeSource& nodes,
@@ -122,7 +145,7 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
   };
   auto of_upload = [](const StaleUpload& stale) { return work_id(stale.name.partition_key, stale.name.id); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.uploads), upload, of_upload));
-  auto release = [this](dht::Key key) { return chunks_.process_release(std::move(key), nodes_, kStepTimeout); };
+  auto release = [this](dht::Key key) { return release_despite_losses(chunks_, nodes_, std::move(key)); };
   auto of_release = [](const dht::Key& key) { return work_id(key); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.releases), release, of_release));
 
