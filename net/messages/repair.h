@@ -30,7 +30,8 @@ struct CompareInventoryResponse {
   std::vector<CopyId> missing;          // copies that the records list and the sender does not have
   std::vector<ChunkId> unexpected;      // chunks that the sender has and no record lists
   std::vector<ChunkId> needed;          // the same, but files use them, and too little is recorded to read them
-  VORTEX_FIELDS(compared, missing, unexpected, needed)
+  bool degraded = false;                // a chunk in the range lacks available copies or shards, on any node
+  VORTEX_FIELDS(compared, missing, unexpected, needed, degraded)
 };
 // Corrects the chunk records after the sender has checked its disk again: copies up to these numbers that it does not
 // have, and orphaned copies that it has had for long. Sent to the leaders of the partitions; if the leader has changed,
@@ -43,6 +44,19 @@ struct ReconcileCopiesRequest {
 struct ReconcileCopiesResponse {
   std::uint32_t reconciled = 0;
   VORTEX_FIELDS(reconciled)
+};
+
+// Reads what is left of one copy or shard of a chunk on the receiver's disk; the response's payload has the bytes.
+// `not_found` if there is no further one.
+struct ReadRemainsRequest {
+  ChunkId chunk;
+  std::uint32_t skip = 0;  // how many the sender has read
+  VORTEX_FIELDS(chunk, skip)
+};
+struct ReadRemainsResponse {
+  std::uint16_t form = 0;
+  ByteVector blocks;  // for each 64 KiB: 0 if damaged, 1 if the checksum is lost, 2 if intact
+  VORTEX_FIELDS(form, blocks)
 };
 
 enum class ManagerCommand : std::uint8_t {
@@ -72,6 +86,7 @@ struct ControlManagersResponse {
 #define VORTEX_REPAIR_MESSAGES(X) \
   X(194, CompareInventory, CompareInventoryRequest, CompareInventoryResponse, kFrameBodyMax, 0, 0, frame, true, member, normal) \
   X(195, ReconcileCopies,    ReconcileCopiesRequest,    ReconcileCopiesResponse,    kFrameBodyMax, 0, 0, frame, true, member, normal) \
+  X(196, ReadRemains, ReadRemainsRequest, ReadRemainsResponse, 1 * kKiB, 0, kPayloadMax, frame, true, member, bulk) \
   X(197, ControlManagers, ControlManagersRequest, ControlManagersResponse, 1 * kKiB,      0, 0, frame, true, admin, normal)
 // clang-format on
 VORTEX_REPAIR_MESSAGES(VORTEX_MESSAGE_TAG)

@@ -313,7 +313,7 @@ class CodingStory : Story {
       if (!change(kinds[dice_.below(kinds.size())])) return;
     if (shared_.first_stripe && can_hold(fleet(), shared_.code) && dice_.one_in(2)) {
       if (!damage_stripe()) return;
-      if (shared_.code.parity > 1) return rebuild_beside_wrong_shard();
+      if (shared_.code.parity > 1) return dice_.one_in(2) ? rebuild_beside_wrong_shard() : disturb_scrub();
       if (!falsify(static_cast<int>(dice_.below(shared_.code.data + 1u))) || !scrub()) return;
     }
     destroy_machine();
@@ -395,6 +395,20 @@ class CodingStory : Story {
 
   // One pass must lead to the replacement of the falsified shard.
   bool scrub() { return perform(start_scrub) && perform(await_conversion) && settle(); }
+
+  // The scrub cannot compare the stripe at once: the first shard is damaged, or the holder of the wrong one is down.
+  void disturb_scrub() {
+    const int last = shared_.code.shards() - 1;
+    if (!falsify(last)) return;
+    const Nodes down = dice_.one_in(2) ? Nodes{&holder_of_shard(last)} : Nodes();
+    run_.measure(down.empty() ? "scrubs_beside_damage" : "scrubs_beside_outage", 1);
+    if (down.empty()) damage_shards(holder_of_shard(0), first_chunk());
+    fleet().switch_off(down);
+    if (!perform(start_scrub)) return;
+    world_.run_for(seconds(10));
+    fleet().switch_on(down);
+    if (perform(await_conversion)) settle();
+  }
 
   // The first parity shard is wrong, so a lost data shard must be made from the second one.
   void rebuild_beside_wrong_shard() {

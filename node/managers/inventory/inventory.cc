@@ -34,6 +34,12 @@ net::CopyId copy_id_of(const Id& value, const wal::values::ValueInfo& info) {
   return {chunk_of(value, info.form), info.number.epoch, info.number.sequence, shard_of(info.form)};
 }
 
+Task<Result<wal::values::ValueInfo>> stat_even_if_damaged(ChunkStore& store, Id value) {
+  auto info = co_await store.stat(value);
+  if (const auto quarantined = store.quarantined(value)) info = *quarantined;
+  co_return info;
+}
+
 }  // namespace
 
 Id stem_of(Id value) {
@@ -43,7 +49,8 @@ Id stem_of(Id value) {
 
 Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
                                                               std::uint32_t partitions, NodeId holder,
-                                                              net::CompareInventoryRequest piece) {
+                                                              net::CompareInventoryRequest piece,
+                                                              IsComplete is_complete) {
   net::CompareInventoryResponse difference;
   // A node that has just started does not know the number of partitions, and leads none.
   if (partitions == 0) co_return difference;
@@ -63,6 +70,8 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
       if (!decoded.ok()) undecodable.insert(stem_of(key.partition_key));
       if (!decoded.ok() || !*decoded) return true;
       const std::optional<ChunkRecord>& chunk = *decoded;
+      if (chunk->unreferenced_since == 0 && !difference.degraded)
+        difference.degraded = !is_complete || !is_complete(*chunk);
       // Copies that are being erased are neither missing nor orphaned.
       for (const Drop& drop : chunk->drops)
         if (drop.node == holder) known.insert(value_id(key.partition_key, drop.shard));
@@ -81,6 +90,7 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
     if (walked.is(Code::not_leader) || walked.is(Code::damaged)) continue;
     if (!walked.ok()) co_return std::move(walked).error();
     difference.compared.push_back(partition);
+    difference.degraded = difference.degraded || !undecodable.empty();
     std::ranges::move(expected, std::back_inserter(difference.missing));
     for (const Id& value : here) {
       if (known.contains(value) || undecodable.contains(stem_of(value))) continue;
@@ -160,6 +170,7 @@ Task<Status> Inventory::pass() {
   const std::uint64_t gone_before = stats_.gone, chunks_before = stats_.chunks;
   const bool knows_partitions = port_.partitions() > 0;
   uncompared_.clear();
+  degraded_ = false;
   std::optional<Id> after;
   Id from;
   bool last = false;
@@ -179,7 +190,10 @@ Task<Status> Inventory::pass() {
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
   }
   listed_ = uncompared_.empty() && stats_.gone == gone_before ? stats_.chunks - chunks_before : 0;
-  confirmed_ = confirmed_ || (knows_partitions && uncompared_.empty() && stats_.gone == gone_before);
+  const bool has_all = knows_partitions && uncompared_.empty() && stats_.gone == gone_before;
+  confirmed_ = confirmed_ || has_all;
+  // Whatever the unreadable regions of this disk have held is deleted, or was replaced.
+  if (has_all && !degraded_) store_.release_gaps();
   // Copies that were compared and not reported are recorded by now, or gone.
   const std::uint32_t count = port_.partitions();
   std::erase_if(orphans_, [this, count](const auto& stray) {
@@ -222,6 +236,7 @@ Task<Status> Inventory::report_partitions(Id from, Id to, const std::vector<Chun
     auto difference = co_await port_.compare(leader, std::move(piece));
     if (!difference.ok()) continue;
     for (dht::PartitionNumber partition : difference->compared) open.erase(partition);
+    degraded_ = degraded_ || difference->degraded;
     Status reported = co_await recheck(leader, std::move(*difference));
     if (!reported.ok()) last = std::move(reported);
   }
@@ -239,7 +254,7 @@ Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse dif
   }
   // The grace period protects a copy from being erased. These are recorded instead, and readers wait for that.
   for (const ChunkId& chunk : difference.needed) {
-    const auto info = co_await store_.stat(chunk);
+    const auto info = co_await stat_even_if_damaged(store_, chunk);
     if (info.ok()) strays.push_back(copy_id_of(chunk, *info));
   }
   if (gone.empty() && strays.empty()) co_return Status();
@@ -249,8 +264,7 @@ Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse dif
 }
 
 Task<std::optional<net::CopyId>> Inventory::orphan_past_grace(ChunkId chunk) {
-  auto info = co_await store_.stat(chunk);
-  if (const auto quarantined = store_.quarantined(chunk)) info = *quarantined;
+  const auto info = co_await stat_even_if_damaged(store_, chunk);
   if (!info.ok()) co_return std::nullopt;
   if (orphans_.size() >= kOrphansMax && !orphans_.contains(chunk)) co_return std::nullopt;
   OrphanedCopy& stray = orphans_[chunk];
@@ -276,6 +290,12 @@ Task<void> Inventory::report_changed() {
       open.insert(dht::partition_of(chunk, port_.partitions()));
       const std::vector<ChunkId> held(store_.has(chunk) ? 1 : 0, chunk);
       Status reported = co_await report_partitions(chunk, chunk, held, open);
+      // Repair may have removed it from the record first. The leader must still learn that a part of it is here.
+      if (reported.ok() && open.empty() && store_.quarantined(chunk)) {
+        std::set<dht::PartitionNumber> again{dht::partition_of(chunk, port_.partitions())};
+        const std::vector<ChunkId> damaged(1, chunk);
+        (void)(co_await report_partitions(chunk, chunk, damaged, again)).ok();
+      }
       if (reported.ok() && open.empty()) continue;
       changed_.insert(chunk);
       if (!open.empty()) (void)(co_await port_.find_leader(*open.begin())).ok();

@@ -19,11 +19,14 @@ namespace vnetfs::node {
 // The same for a chunk and its shards, and not above any of their ids.
 Id stem_of(Id value);
 
+using IsComplete = std::function<bool(const ChunkRecord&)>;
+
 // The leader's part: compares what `holder` has with the records of the partitions led here. `partitions` is the number
-// of partitions of the cluster.
+// of partitions of the cluster. `is_complete` tells whether a chunk has all its copies or shards.
 Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const LedRecords& records,
                                                               std::uint32_t partitions, NodeId holder,
-                                                              net::CompareInventoryRequest piece);
+                                                              net::CompareInventoryRequest piece,
+                                                              IsComplete is_complete = nullptr);
 
 class PartitionLeaders {
  public:
@@ -115,6 +118,7 @@ class Inventory {
   std::set<ChunkId> changed_;
   Event more_changed_;
   std::uint64_t listed_ = 0;  // by the last inventory, if it was complete and found nothing missing
+  bool degraded_ = false;     // this inventory has met a chunk that lacks copies or shards
   bool confirmed_ = false;
   bool requested_ = false;  // the next inventory is to begin at once
   Instant scheduled_ = Instant::max();

@@ -61,7 +61,21 @@ InventoryServer::InventoryServer(Env& env, const LedRecords& led, ChunkRecords& 
 
 Task<Result<net::CompareInventoryResponse>> InventoryServer::compare(NodeId holder,
                                                                      net::CompareInventoryRequest request) {
-  return compare_inventory(env_, led_, leaders_.partitions(), holder, std::move(request));
+  IsComplete complete = [this](const ChunkRecord& record) {
+    return placement_.in_tier(record) || is_complete(available_part(record));
+  };
+  const bool lacks_records = keeps_orphans && keeps_orphans();
+  auto difference =
+      co_await compare_inventory(env_, led_, leaders_.partitions(), holder, std::move(request), std::move(complete));
+  if (difference.ok() && lacks_records) difference->degraded = true;
+  co_return difference;
+}
+
+ChunkRecord InventoryServer::available_part(ChunkRecord record) {
+  record.object.reset();
+  for (const Holder& holder : record.all_holders())
+    if (placement_.health(holder.node) != HolderState::available) remove_copy(record, holder);
+  return record;
 }
 
 bool InventoryServer::is_complete(const ChunkRecord& record) {
@@ -96,6 +110,15 @@ Task<Result<InventoryServer::ReportedCopy>> InventoryServer::identify(ReportedCo
   co_return copy;
 }
 
+// No other copy is available, so this one is recorded wherever it is.
+Task<Status> InventoryServer::record_orphan(NodeId holder, ReportedCopy copy, std::uint32_t size) {
+  if (copy.shard != 0) co_return co_await restore_stripe(copy.chunk);
+  std::vector<NodeId> no_sources;
+  CO_ASSIGN_OR_RETURN(net::CopyResult made, co_await port_.copy(holder, copy.chunk, size, std::move(no_sources), true));
+  std::vector<Receipt> receipts(1, std::move(made.receipt));
+  co_return co_await chunks_.add_holders(std::move(receipts), kRecordTimeout);
+}
+
 Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
   CO_ASSIGN_OR_RETURN(copy, co_await identify(copy));
   CO_ASSIGN_OR_RETURN(ChunkRecords::Versioned known, co_await chunks_.read(copy.chunk, kRecordTimeout));
@@ -105,18 +128,11 @@ Task<Status> InventoryServer::process_orphan(NodeId holder, ReportedCopy copy) {
     may_be_needed = !intact;
   }
   if (may_be_needed) {
-    ChunkRecord good = *known.record;
-    good.object.reset();
-    for (const Holder& other : good.all_holders())
-      if (placement_.health(other.node) != HolderState::available) remove_copy(good, other);
+    ChunkRecord good = available_part(*known.record);
     if (!good.readable()) {
-      if (copy.shard != 0) co_return co_await restore_stripe(copy.chunk);
-      // No other copy is available: record this one, wherever it is.
-      std::vector<NodeId> no_sources;
-      CO_ASSIGN_OR_RETURN(net::CopyResult made, co_await port_.copy(holder, copy.chunk, known.record->stored_size,
-                                                                    std::move(no_sources), true));
-      std::vector<Receipt> receipts(1, std::move(made.receipt));
-      co_return co_await chunks_.add_holders(std::move(receipts), kRecordTimeout);
+      const Status recorded = co_await record_orphan(holder, copy, good.stored_size);
+      if (on_unreadable) on_unreadable(copy.chunk);
+      co_return recorded;
     }
     // Keep it while copies are missing. A copy on an owner is recorded by repair.
     std::vector<NodeId> owners = placement_.owners_in(good.storage_class, copy.chunk, good.replicas);
@@ -147,6 +163,7 @@ Task<Status> InventoryServer::process_one(NodeId holder, ReportedCopy reported) 
   // inventories report the shards.
   const auto left = co_await chunks_.get(reported.chunk, kRecordTimeout);
   if (left.ok() && *left && !(*left)->readable()) (void)(co_await restore_stripe(reported.chunk)).ok();
+  if (on_unreadable) on_unreadable(reported.chunk);
   co_return Status();
 }
 

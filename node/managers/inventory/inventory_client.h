@@ -18,6 +18,8 @@ class InventoryServer {
   void serve(net::Dispatcher& dispatcher);
   // Called when a node has lost a copy.
   std::function<void(const NodeId&, const ChunkId&)> on_gone;
+  // Called for a chunk that may have only damaged copies or shards. May be empty.
+  std::function<void(const ChunkId&)> on_unreadable;
   // While this returns true, orphaned copies are not dropped. May be empty.
   std::function<bool()> keeps_orphans;
   // Asks the members for the shards of a chunk that cannot be read. May be empty.
@@ -39,6 +41,9 @@ class InventoryServer {
   Task<Result<ReportedCopy>> identify(ReportedCopy copy);
   Task<Status> process_orphan(NodeId holder, ReportedCopy copy);
   Task<Status> restore_stripe(ChunkId chunk);
+  Task<Status> record_orphan(NodeId holder, ReportedCopy copy, std::uint32_t size);
+  // The record with only the copies and shards that are available.
+  ChunkRecord available_part(ChunkRecord record);
   // Whether the record names all copies that the chunk should have, or all shards.
   bool is_complete(const ChunkRecord& record);
 

@@ -10,7 +10,7 @@
 #include "net/messages/repair.h"
 #include "net/messages/status.h"
 #include "net/typed_handlers.h"
-#include "node/managers/recovery/shard_finder.h"
+#include "node/managers/recovery/block_repair.h"
 #include "node/managers/replication/stripe_scrub.h"
 #include "node/model/access/access_events.h"
 #include "node/model/ledger/outbox.h"
@@ -231,10 +231,6 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   tiering_.on_event = removal_.on_event = repair_.on_event;
   removal_.is_full = [this](const NodeId& node) { return placement_.full(node) || free_space_.permille(node) == 0; };
   repair_.on_repaired = [this](dht::PartitionNumber partition) { scanner_.prioritize(partition); };
-  inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
-    events_.add("missing", "node " + placement_.name(node) + " has lost its copy of chunk " + chunk.short_hex());
-    scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
-  };
   files_.chunk_service().drains = [&membership] {
     return membership.directory().membership_state(membership.id()) == dht::MembershipState::draining;
   };
@@ -262,6 +258,7 @@ void Managers::start() {
   files_.chunk_service().on_durable = [this](const ChunkId& chunk) { inventory_.expected(chunk); };
   inventory_.start();
   start_scrub();
+  start_block_repair();
   tasks_.spawn(follow_settings());
   tasks_.spawn(watch_disk());
   tasks_.spawn(publish_metrics());
@@ -269,14 +266,32 @@ void Managers::start() {
 
 void Managers::start_scrub() {
   const StripeScrub stripes(env_, membership_.id(), files_.chunk_records(), placement_, files_.holders(),
-                            [this](std::string text) { events_.add("damage", std::move(text)); });
+                            unchecked_stripes_, [this](std::string text) { events_.add("damage", std::move(text)); });
   scrub_.check_stripe = std::bind_front(&StripeScrub::check, stripes);
+  tasks_.spawn(unchecked_stripes_.run(std::bind_front(&StripeScrub::check_all, stripes)));
   scrub_.on_pass = [this](const net::ScrubWork& state) {
     if (state.damaged > 0)
       events_.add("scrub",
                   std::to_string(state.values) + " chunks read, " + std::to_string(state.damaged) + " damaged");
   };
   scrub_.start();
+}
+
+void Managers::start_block_repair() {
+  auto repaired = [this](const ChunkId& chunk) {
+    events_.add("damage", "chunk " + chunk.short_hex() + " was restored from the intact blocks of damaged copies");
+    scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
+  };
+  const BlockRepair blocks(env_, files_.chunk_records(), placement_, files_.holders(),
+                           ShardFinder(env_, membership_, placement_, files_.chunk_service()), repaired);
+  inventory_server_.on_gone = [this](const NodeId& node, const ChunkId& chunk) {
+    events_.add("missing", "node " + placement_.name(node) + " has lost its copy of chunk " + chunk.short_hex());
+    // If it was a shard, its holder may have been the one to compare the stripe in this pass of the scrub.
+    unchecked_stripes_.add(chunk);
+    scanner_.prioritize(dht::partition_of(chunk, leaders_.partitions()));
+  };
+  inventory_server_.on_unreadable = std::bind_front(&ChunkQueue::add, &unreadable_chunks_);
+  tasks_.spawn(unreadable_chunks_.run(std::bind_front(&BlockRepair::repair, blocks)));
 }
 
 Task<void> Managers::stop() {

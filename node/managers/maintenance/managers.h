@@ -10,6 +10,7 @@
 #include "node/managers/maintenance/leaderless.h"
 #include "node/managers/maintenance/maintenance_scan.h"
 #include "node/managers/removal/removal.h"
+#include "node/managers/replication/chunk_queue.h"
 #include "node/managers/replication/copier.h"
 #include "node/managers/replication/manager_settings.h"
 #include "node/managers/replication/repair_client.h"
@@ -76,6 +77,7 @@ class Managers {
  private:
   void serve(net::Dispatcher& dispatcher);
   void start_scrub();
+  void start_block_repair();
   net::MaintenanceReport report() const;
   // Without the partitions that have no leader.
   net::ReplicationReport replication_report() const;
@@ -115,6 +117,7 @@ class Managers {
   RemovalCheck removal_check_;
   NodeRemoval removal_;
   ScrubLoop scrub_;
+  ChunkQueue unreadable_chunks_{env_}, unchecked_stripes_{env_};
   std::deque<Instant> disk_errors_;  // the times of the latest read errors to which the node has not reacted
   std::string disk_warning_;
   const bool capacity_given_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "net/messages/repair.h"
 #include "net/typed_handlers.h"
 #include "node/managers/recovery/call_member.h"
 
@@ -12,24 +13,47 @@ namespace {
 
 constexpr Duration kFindShardsTimeout = seconds(20);
 constexpr std::size_t kSearchedAtOnce = 16;
+// A hard disk needs seconds for each bad sector.
+constexpr Duration kReadRemainsTimeout = seconds(60);
+constexpr std::size_t kRemainsMax = 2 * chunker::kShardsMax;
+
+bool has_remains(const ChunkStore& store, const Id& value) { return store.has(value) || store.quarantined(value); }
 
 // Tries every possible form. That takes some thousand look-ups in memory.
-std::vector<Id> shard_values_in(const ChunkStore& store, const ChunkId& chunk) {
-  std::vector<Id> values;
+std::vector<ValueForm> shard_forms_in(const ChunkStore& store, const ChunkId& chunk) {
+  std::vector<ValueForm> forms;
   for (chunker::CodePolicy code{1, 1}; code.data < chunker::kShardsMax; ++code.data)
     for (code.parity = 1; code.shards() <= chunker::kShardsMax; ++code.parity)
       for (int i = 0; i < 2 * code.shards(); ++i) {
-        const Id value = value_id(chunk, shard_form({.code = code, .compressed = i % 2 == 1}, i / 2));
-        if (store.has(value) && values.size() < kHoldersMax) values.push_back(value);
+        const ValueForm form = shard_form({.code = code, .compressed = i % 2 == 1}, i / 2);
+        if (has_remains(store, value_id(chunk, form)) && forms.size() < kHoldersMax) forms.push_back(form);
       }
-  return values;
+  return forms;
+}
+
+Task<Result<Remains>> read_own_remains(ChunkStore& store, ChunkId chunk, std::uint32_t skip) {
+  std::vector<ValueForm> forms = shard_forms_in(store, chunk);
+  if (has_remains(store, chunk)) forms.push_back(0);
+  if (skip >= forms.size()) co_return Code::not_found;
+  CO_ASSIGN_OR_RETURN(Remains remains, co_await store.remains(value_id(chunk, forms[skip])));
+  // The id tells the form of a shard whose header is lost.
+  if (remains.form == 0) remains.form = forms[skip];
+  co_return remains;
+}
+
+Task<Result<net::Reply<net::ReadRemains>>> send_remains(ChunkStore& store, net::ReadRemainsRequest request) {
+  CO_ASSIGN_OR_RETURN(Remains remains, co_await read_own_remains(store, request.chunk, request.skip));
+  net::ReadRemainsResponse response{.form = remains.form};
+  for (const auto state : remains.blocks) response.blocks.push_back(static_cast<std::uint8_t>(state));
+  co_return net::Reply<net::ReadRemains>(std::move(response), std::move(remains.bytes));
 }
 
 Task<Result<net::FoundShards>> find_own_shards(ChunkService& service, ChunkId chunk) {
-  const std::vector<Id> values = shard_values_in(service.store(), chunk);
+  const std::vector<ValueForm> forms = shard_forms_in(service.store(), chunk);
   std::vector<Receipt> staged;
-  for (const Id& value : values) {
-    auto touched = co_await service.touch(value);
+  for (const ValueForm form : forms) {
+    if (!service.store().has(value_id(chunk, form))) continue;
+    auto touched = co_await service.touch(value_id(chunk, form));
     if (touched.is(Code::not_found) || touched.is(Code::damaged)) continue;
     if (!touched.ok()) co_return touched.error();
     if (touched->chunk == chunk) staged.push_back(std::move(*touched));
@@ -52,6 +76,8 @@ int spare_shards(const std::vector<Receipt>& shards, const chunker::StripeLayout
 void ShardFinder::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::FindShards>(
       [this](net::RequestContext, net::FindShardsRequest request) { return find_own_shards(own_, request.chunk); });
+  dispatcher.on<net::ReadRemains>(
+      [this](net::RequestContext, net::ReadRemainsRequest request) { return send_remains(own_.store(), request); });
 }
 
 Task<Result<net::FoundShards>> ShardFinder::shards_on(NodeId node, ChunkId chunk) {
@@ -90,6 +116,40 @@ Task<Result<std::vector<Receipt>>> ShardFinder::find_stripe(ChunkId chunk) {
   shards = best_stripe(std::move(shards));
   if (shards.empty() || spare_shards(shards, *shards.front().layout) < 0) CO_RETURN_IF_ERROR(trouble);
   co_return shards;
+}
+
+Task<Result<Remains>> ShardFinder::remains_on(dht::Member member, ChunkId chunk, std::uint32_t skip) {
+  if (member.id == membership_.id()) co_return co_await read_own_remains(own_.store(), chunk, skip);
+  const net::Target target(member.id, member.address);
+  const net::ReadRemainsRequest request{chunk, skip};
+  const net::CallOptions options(kReadRemainsTimeout);
+  CO_ASSIGN_OR_RETURN(auto reply, co_await membership_.peers().call<net::ReadRemains>(target, request, options));
+  Remains remains{.form = reply.response.form, .bytes = std::move(reply.payload)};
+  for (const auto state : reply.response.blocks) remains.blocks.push_back(static_cast<wal::values::BlockState>(state));
+  co_return remains;
+}
+
+Task<Status> ShardFinder::collect_remains(dht::Member member, ChunkId chunk, FoundRemains& found) {
+  for (std::uint32_t skip = 0; found.values.size() < kRemainsMax; ++skip) {
+    auto remains = co_await remains_on(member, chunk, skip);
+    if (!remains.ok() && !remains.is(Code::not_found)) found.trouble = remains.error();
+    if (!remains.ok()) break;
+    found.values.push_back(std::move(*remains));
+  }
+  co_return Status();
+}
+
+Task<Result<ShardFinder::FoundRemains>> ShardFinder::find_remains(ChunkId chunk) {
+  const std::vector<dht::Member> members = current_members(membership_);
+  FoundRemains found;
+  BoundedTasks tasks(env_.loop(), kSearchedAtOnce);
+  for (const dht::Member& member : members) {
+    const bool available = placement_.health(member.id) == HolderState::available;
+    found.all_asked = found.all_asked && available;
+    if (available) co_await tasks.start(collect_remains(member, chunk, found));
+  }
+  CO_RETURN_IF_ERROR(co_await tasks.join());
+  co_return found;
 }
 
 }  // namespace vnetfs::node

@@ -31,14 +31,34 @@ Task<Result<std::size_t>> StripeScrub::check(Id value, ValueForm form) {
   // A stripe that can be read has one of its first m + 1 shards.
   if (!is_shard(form) || shard_index(form) > shard_code(form).parity) co_return std::size_t(0);
   const ChunkId chunk = chunk_of(value, form);
-  CO_ASSIGN_OR_RETURN(const auto known, co_await records_.read(chunk, kScrubRequestTimeout));
-  if (!known.record || !known.record->stripe || known.record->unreferenced_since != 0) co_return std::size_t(0);
-  Stripe stripe = *known.record->stripe;
-  std::erase_if(stripe.shards,
-                [this](const Holder& holder) { return placement_.health(holder.node) != HolderState::available; });
-  const auto first = std::ranges::min_element(stripe.shards, {}, &Holder::shard);
-  if (first == stripe.shards.end() || first->node != self_ || first->shard != form) co_return std::size_t(0);
-  co_return co_await compare(chunk, std::move(stripe));
+  auto recorded = co_await stripe_of(chunk);
+  if (!recorded.ok()) unfinished_.add(chunk);
+  CO_ASSIGN_OR_RETURN(std::optional<Stripe> stripe, std::move(recorded));
+  if (!stripe) co_return std::size_t(0);
+  bool complete = std::erase_if(stripe->shards, std::bind_front(&StripeScrub::is_unavailable, this)) == 0;
+  const auto first = std::ranges::min_element(stripe->shards, {}, &Holder::shard);
+  if (first == stripe->shards.end() || first->node != self_ || first->shard != form) co_return std::size_t(0);
+  const auto wrong = co_await compare(chunk, std::move(*stripe), complete);
+  if (!wrong.ok() || !complete) unfinished_.add(chunk);
+  co_return wrong;
+}
+
+Task<Status> StripeScrub::check_all(ChunkId chunk) {
+  CO_ASSIGN_OR_RETURN(std::optional<Stripe> stripe, co_await stripe_of(chunk));
+  if (!stripe || stripe->distinct() < stripe->layout.code.data) co_return Status();
+  bool complete = std::ranges::none_of(stripe->shards, std::bind_front(&StripeScrub::is_unavailable, this));
+  if (complete) CO_RETURN_IF_ERROR(co_await compare(chunk, std::move(*stripe), complete));
+  co_return complete ? Status() : Status(Code::unreachable);
+}
+
+Task<Result<std::optional<Stripe>>> StripeScrub::stripe_of(ChunkId chunk) {
+  CO_ASSIGN_OR_RETURN(const auto record, co_await records_.get(chunk, kScrubRequestTimeout));
+  if (!record || record->unreferenced_since != 0) co_return std::optional<Stripe>();
+  co_return record->stripe;
+}
+
+bool StripeScrub::is_unavailable(const Holder& holder) const {
+  return placement_.health(holder.node) != HolderState::available;
 }
 
 Task<Result<HeldBytes>> StripeScrub::read(ChunkId chunk, Holder holder) {
@@ -50,7 +70,7 @@ Task<Result<HeldBytes>> StripeScrub::read(ChunkId chunk, Holder holder) {
   }
 }
 
-Task<Result<std::size_t>> StripeScrub::compare(ChunkId chunk, Stripe available) {
+Task<Result<std::size_t>> StripeScrub::compare(ChunkId chunk, Stripe available, bool& complete) {
   Stripe found{.layout = available.layout};
   std::vector<Buffer> shards;
   for (const Holder& holder : available.shards) {
@@ -63,6 +83,7 @@ Task<Result<std::size_t>> StripeScrub::compare(ChunkId chunk, Stripe available) 
     found.shards.push_back({holder.node, held->number, holder.shard});
     shards.push_back(std::move(held->bytes));
   }
+  if (found.shards.size() < available.shards.size()) complete = false;
   if (found.distinct() < found.layout.code.data) co_return Error(Code::unreachable, "too few shards can be read");
   auto work = [chunk, found, shards] { return wrong_shards(chunk, found, shards); };
   auto wrong = co_await env_.pool().run(work);

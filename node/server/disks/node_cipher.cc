@@ -30,8 +30,9 @@ Task<Result<bool>> check_earlier_use(Disk& disk, std::string data, std::string m
     const auto block = dht::groups::decode_starts(ByteView(starts).subspan(at), cipher);
     if (block.is(Code::bad_config)) co_return Error(block.error()).with_context(metadata);
   }
-  CO_ASSIGN_OR_RETURN(const ByteVector store, co_await read_if_present(disk, data + "/chunks/STORE"));
-  co_return !identity.empty() || !starts.empty() || !store.empty();
+  const auto store = co_await read_if_present(disk, data + "/chunks/STORE");
+  if (!store.ok() && !store.is(Code::io_error)) co_return store.error();
+  co_return !identity.empty() || !starts.empty() || !store.ok() || !store->empty();
 }
 
 struct KeyBlockWrite {

@@ -70,7 +70,7 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
     env_.log().warn("scrub", "some chunks could not be verified", Field("error", report.error()));
   if (!report.ok()) co_return report.error();
   if (report->failed_cross_checks > 0)
-    env_.log().warn("scrub", "some shards could not be compared with their stripes; the next pass tries again",
+    env_.log().warn("scrub", "some shards could not be compared with their stripes; that is tried again",
                     Field("shards", report->failed_cross_checks));
   state_.bytes = report->bytes;
   state_.values = report->values;

@@ -71,7 +71,7 @@ class ChunkService {
 
   const ChunkAccess& access() const { return access_; }
   CopyThrottle& throttle() { return throttle_; }
-  const ChunkStore& store() const { return store_; }
+  ChunkStore& store() const { return store_; }
   Env& env() { return env_; }
 
   // PutChunk, TouchChunk, SyncChunks, EraseChunk and ReadChunk.
