@@ -105,7 +105,8 @@ struct RestoredRecords {
   std::uint64_t directories = 0;  // lost directories and parts of directories that were created again, empty
   std::uint64_t names = 0;        // of directories and of the contents of small files
   std::uint64_t lost_files = 0;   // names that were removed because their files are lost
-  VORTEX_FIELDS(references, lost_chunks, directories, names, lost_files)
+  std::uint64_t postponed = 0;    // manifest nodes that cannot be read now, but may return
+  VORTEX_FIELDS(references, lost_chunks, directories, names, lost_files, postponed)
 };
 // For the leader: restores what some records of its partition depend on, from this key on.
 struct RestoreRecordsRequest {

@@ -33,6 +33,9 @@ constexpr std::size_t kKeysRestoredAtOnce = 32;
 constexpr int kRestoreTries = 8;
 // What a pass restores can lead the next one to more, and a file that is renamed can escape one pass.
 constexpr int kPassesMin = 2, kPassesMax = 32;
+// While manifest nodes are postponed, the pause between passes is this many times as long as a pass.
+constexpr int kPostponedPauseFactor = 10;
+constexpr Duration kPostponedPauseMin = seconds(10);
 constexpr unsigned kFailuresUntilLogged = 30;
 
 // The inode in a TrashRecord, if it has chunks. An inode with a record of its own is found there.
@@ -66,6 +69,7 @@ void add_counts(net::RestoredRecords& to, const net::RestoredRecords& more) {
   to.directories += more.directories;
   to.names += more.names;
   to.lost_files += more.lost_files;
+  to.postponed += more.postponed;
 }
 
 std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t files) {
@@ -234,7 +238,9 @@ Task<Status> RecoveryCheck::check() {
   };
   FileCensus census(env_, metadata_, membership_.settings().partitions, std::move(list));
   std::uint64_t files = 0;
-  for (int pass = 1; pass <= kPassesMax; ++pass) {
+  bool announced = false;
+  for (int pass = 1;; ++pass) {
+    const Instant begun = env_.now();
     const ByteVector before = encode(counts);
     const std::uint64_t files_before = files;
     CO_RETURN_IF_ERROR(co_await census.run(files));
@@ -242,7 +248,17 @@ Task<Status> RecoveryCheck::check() {
     net::RestoreRecordsRequest request{.orphans = pass > 1};
     for (; request.partition < membership_.settings().partitions; ++request.partition)
       CO_RETURN_IF_ERROR(co_await restore_partition(request, digest, counts));
-    if (pass >= kPassesMin && encode(counts) == before && files == files_before) break;
+    const bool postponed = std::exchange(counts.postponed, 0) > 0;
+    const bool changed = encode(counts) != before || files != files_before;
+    if (pass < kPassesMin || (changed && pass < kPassesMax)) continue;
+    if (!postponed) break;
+    if (!std::exchange(announced, true))
+      note_(
+          "deleted data is not erased while the lists of chunks of some files cannot be read: start or evict the "
+          "nodes that are down, or remove the files that 'vortex verify /' names, also from the trash and snapshots");
+    const Duration pause = std::max<Duration>(kPostponedPauseMin, kPostponedPauseFactor * (env_.now() - begun));
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
+    if (!is_due()) co_return Code::stale;
   }
   // Again, since what was restored is in no journal.
   CO_RETURN_IF_ERROR(

@@ -12,37 +12,26 @@ namespace vnetfs::node {
 namespace {
 
 constexpr Duration kReferenceTimeout = seconds(10);
-constexpr int kManifestNodeTries = 10, kKeepChunkTries = 10;
-constexpr Duration kManifestNodePause = seconds(1);
+constexpr int kKeepChunkTries = 10;
 
 // A manifest node that cannot be read is skipped. Its own record is restored, so that the next pass may find it. The
-// chunks below it are erased otherwise, so a single failure of a holder that is running does not decide that.
+// chunks below it are erased after the check, so it is `postponed` unless all members report that they have none of it.
 class ReadableNodes final : public chunker::NodeSource {
  public:
-  ReadableNodes(Env& env, chunker::NodeSource& nodes, dht::Records& records, Placement& placement)
-      : env_(env), nodes_(nodes), records_(records), placement_(placement) {}
+  ReadableNodes(chunker::NodeSource& nodes, ShardFinder& finder, std::uint64_t& postponed)
+      : nodes_(nodes), finder_(finder), postponed_(postponed) {}
   Task<Result<ByteVector>> load(ChunkId node) override {
-    for (int tries = 0; tries < kManifestNodeTries; ++tries) {
-      if (tries > 0) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kManifestNodePause));
-      auto bytes = co_await nodes_.load(node);
-      if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::busy)) co_return bytes;
-      CO_ASSIGN_OR_RETURN(const auto stored, co_await records_.get(chunk_key(node), kReferenceTimeout));
-      if (!stored || !has_available_holder(*stored)) break;
-    }
+    auto bytes = co_await nodes_.load(node);
+    if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::busy)) co_return bytes;
+    CO_ASSIGN_OR_RETURN(const ShardFinder::FoundRemains found, co_await finder_.find_remains(node));
+    if (!found.values.empty() || !found.all_asked || !found.trouble.ok()) ++postponed_;
     co_return Code::not_found;
   }
 
  private:
-  bool has_available_holder(const dht::Record& stored) {
-    const auto record = decode_record<ChunkRecord>(stored.value);
-    auto available = [this](const Holder& holder) { return placement_.health(holder.node) == HolderState::available; };
-    return record.ok() && std::ranges::any_of(record->all_holders(), available);
-  }
-
-  Env& env_;
   chunker::NodeSource& nodes_;
-  dht::Records& records_;
-  Placement& placement_;
+  ShardFinder& finder_;
+  std::uint64_t& postponed_;
 };
 
 bool is_confirmed(const dht::Record& reference) {
@@ -55,13 +44,13 @@ bool is_confirmed(const dht::Record& reference) {
 Task<Status> ReferenceRestorer::restore(const dht::Record& record, const Inode& inode, net::RestoredRecords& counts) {
   if (!inode.manifest || inode.uploads.empty()) co_return Status();
   auto visit = [&](ChunkId chunk) { return restore_chunk(&record, &inode, chunk, &counts); };
-  co_return co_await walk(inode, visit);
+  co_return co_await walk(inode, visit, counts);
 }
 
 Task<Status> ReferenceRestorer::restore(const Snapshot& snapshot, const Inode& inode, net::RestoredRecords& counts) {
   if (!inode.manifest) co_return Status();
   auto visit = [this, &snapshot, &counts](ChunkId chunk) { return keep_chunk(&snapshot, chunk, &counts); };
-  co_return co_await walk(inode, visit);
+  co_return co_await walk(inode, visit, counts);
 }
 
 Task<void> ReferenceRestorer::release(dht::Key key) {
@@ -69,8 +58,8 @@ Task<void> ReferenceRestorer::release(dht::Key key) {
   (void)(co_await chunks.process_release(std::move(key), nodes_, kReferenceTimeout)).ok();
 }
 
-Task<Status> ReferenceRestorer::walk(const Inode& inode, ChunkVisitor visit) {
-  ReadableNodes nodes(env_, nodes_, records_, placement_);
+Task<Status> ReferenceRestorer::walk(const Inode& inode, ChunkVisitor visit, net::RestoredRecords& counts) {
+  ReadableNodes nodes(nodes_, shards_, counts.postponed);
   ManifestWalk walk(env_, nodes, std::move(visit));
   Status walked = co_await walk.run(*inode.manifest);
   // One invalid manifest must not keep the garbage collector suspended forever.

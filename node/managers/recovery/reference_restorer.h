@@ -35,7 +35,7 @@ class ReferenceRestorer {
   Task<void> release(dht::Key key);
 
  private:
-  Task<Status> walk(const Inode& inode, ChunkVisitor visit);
+  Task<Status> walk(const Inode& inode, ChunkVisitor visit, net::RestoredRecords& counts);
   Task<Status> keep_chunk(const Snapshot* snapshot, ChunkId chunk, net::RestoredRecords* counts);
   // Writes the reference and a record of the chunk in use, unless they exist. `found`: the reference as it is.
   Task<Status> refer(BatchPlan plan, ChunkId chunk, std::optional<dht::Record> found, Reference wanted,
