@@ -140,8 +140,16 @@ bool PageReader::ready() {
 }
 
 Task<Status> PageReader::fetch(Env& env) {
-  if (page_.records.empty() || !page_.records.back()->in_file()) co_return co_await cursor_->fetch(env);
-  CO_ASSIGN_OR_RETURN(page_.records.back(), co_await with_value(cursor_->tables(), page_.records.back()));
+  if (!page_.records.empty() && page_.records.back()->in_file()) {
+    CO_ASSIGN_OR_RETURN(page_.records.back(), co_await with_value(cursor_->tables(), page_.records.back()));
+    co_return Status();
+  }
+  const Status fetched = co_await cursor_->fetch(env);
+  if (!fetched.is(Code::damaged) || page_.records.empty() || page_.records.size() < limits_.records) co_return fetched;
+  // The page is complete, and the damage concerns the next one, which begins with the least greater name.
+  page_.next = to_vector(page_.records.back()->key().name);
+  page_.next.push_back(0);
+  cursor_.reset();
   co_return Status();
 }
 

@@ -14,6 +14,10 @@ constexpr std::uint32_t kPausedRetryMs = 5;
 
 bool led_elsewhere(const Error& error) { return error.is(Code::not_leader) || error.is(Code::not_found); }
 
+bool has_one_name(const net::ScanRecordsRequest& scan) {
+  return !scan.end.empty() && scan.end.back() == 0 && equal(scan.from, ByteView(scan.end).first(scan.end.size() - 1));
+}
+
 }  // namespace
 
 RecordsServer::RecordsServer(Env& env, NodeId self, groups::Host& host, PartitionTable& table, AddressOf address_of)
@@ -114,11 +118,21 @@ Task<Result<net::ScanRecordsResponse>> RecordsServer::serve(net::ScanRecordsRequ
   if (!position) co_return Error(Code::expired, "the records of this snapshot have been deleted");
   const ScanLimits limits{.records = request.records_max, .bytes = request.bytes_max};
   PageReader reader(state, request.partition_key, request.from, request.end, limits, *position);
-  while (!reader.ready()) {
-    const Status fetched = co_await reader.fetch(env_);
-    if (!fetched.ok()) co_return read_failure(partition, fetched.error());
-  }
+  std::optional<RecordView> present;
+  if (request.epoch && has_one_name(request)) present = state.records().view();
+  Status fetched;
+  while (fetched.ok() && !reader.ready()) fetched = co_await reader.fetch(env_);
   ScanResult page = reader.take();
+  if (fetched.is(Code::damaged) && present) {
+    // A scan needs a block of each table. A record that has not changed since the epoch needs only its own.
+    Key key{request.partition_key, request.from};
+    const auto record = co_await read_record(std::move(*present), std::move(key));
+    if (record.ok() && *record && (*record)->version() <= *position) {
+      page.records.assign(1, *record);
+      fetched = Status();
+    }
+  }
+  if (!fetched.ok()) co_return read_failure(partition, fetched.error());
   response.records.reserve(page.records.size());
   for (const PackedRecordPtr& record : page.records)
     response.records.push_back({record->version(), to_vector(record->key().name), to_vector(record->value())});

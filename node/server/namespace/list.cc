@@ -126,8 +126,9 @@ Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string a
   std::vector<PartPage> pages;
   for (PartState& state : tx.tree().parts().cached(directory)) pages.push_back({.state = state});
   dht::ScanLimits limits;
-  std::size_t share = max + 5;
-  if (pages.size() > 1) share = std::max<std::size_t>(kPartPageMin, max * 5 / 4 / pages.size());
+  // The first page includes the markers. A later one reads no more than it needs, since what follows may be damaged.
+  std::size_t share = after.empty() ? max + 5 : max;
+  if (pages.size() > 1) share = std::max(std::min<std::size_t>(share, kPartPageMin), max * 5 / 4 / pages.size());
   limits.records = static_cast<std::uint32_t>(share);
   limits.bytes = how.bytes;
   // Parts whose entries are moving are read before the parts that receive them, so that no entry is missed.
