@@ -136,6 +136,7 @@ Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output& out)
       node::CopyTreeOptions options;
       options.timeout = to.timeout;
       options.explain = std::bind_front(&Remote::failed, &to, remote::Attempt::copy);
+      options.omit = std::bind_front(&Remote::omit, &to);
       auto top = co_await to.names.stat(source, false, to.timeout);
       if (!top.ok()) co_return options.explain(source, top.error());
       CO_ASSIGN_OR_RETURN(std::uint64_t count, co_await node::copy_tree(to.env, to.names, source, *top, path, options));

@@ -2,7 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "net/messages/quotas.h"
-#include "node/client/remote/directory_cursor.h"
+#include "node/client/remote/readable_entries.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
@@ -24,11 +24,12 @@ using remote::Remote;
 // All entries of a directory, by name.
 Task<Result<std::vector<node::ListedInode>>> list_all(Remote& from, std::string path) {
   std::vector<node::ListedInode> all;
-  node::DirectoryCursor cursor(from.names, path, from.timeout);
-  while (cursor.more()) {
-    auto page = co_await cursor.next();
+  for (std::optional<std::string> after = std::string(); after;) {
+    auto page = co_await node::list_readable(from.names, path, *after, from.timeout);
     if (!page.ok()) co_return from.failed(Attempt::list, path, page.error());
-    for (auto& entry : *page) all.push_back(std::move(entry));
+    if (page->gap) from.omitted.add(from.failed(Attempt::list, path, *page->gap));
+    after = page->next;
+    for (auto& entry : page->entries) all.push_back(std::move(entry));
   }
   co_return all;
 }

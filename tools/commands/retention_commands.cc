@@ -3,8 +3,8 @@
 
 #include "base/bounded_tasks.h"
 #include "base/units.h"
-#include "node/client/remote/directory_cursor.h"
 #include "node/client/remote/locking_tree.h"
+#include "node/client/remote/readable_entries.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/schema/file_description.h"
@@ -44,11 +44,12 @@ class TreeLocker {
   static constexpr std::size_t kFilesAtOnce = 32;
 
   Task<Status> walk(std::string path, Id id) {
-    node::DirectoryCursor cursor(at_.names, path, at_.timeout);
-    while (cursor.more()) {
-      auto page = co_await cursor.next();
-      if (!page.ok()) co_return at_.failed(remote::Attempt::list, path, page.error());
-      for (const node::ListedInode& entry : *page) {
+    for (std::optional<std::string> after = std::string(); after;) {
+      auto page = co_await node::list_readable(at_.names, path, *after, at_.timeout);
+      if (!page.ok()) page = node::ReadableEntries{.gap = page.error()};
+      if (page->gap) CO_RETURN_IF_ERROR(at_.omit(at_.failed(remote::Attempt::list, path, *page->gap)));
+      after = page->next;
+      for (const node::ListedInode& entry : page->entries) {
         std::string below = node::address_below(path, id, entry.name);
         if (entry.inode.type == node::FileType::regular) {
           co_await tasks_.start(lock(std::move(below)));
@@ -64,7 +65,7 @@ class TreeLocker {
     const auto set = co_await at_.names.set(path, false, change_, at_.timeout);
     if (set.ok()) ++changed_;
     if (set.ok() || set.is(Code::not_found)) co_return Status();
-    if (!node::is_file_locked(set.error())) co_return at_.failed(remote::Attempt::change, path, set.error());
+    if (!node::is_file_locked(set.error())) co_return at_.omit(at_.failed(remote::Attempt::change, path, set.error()));
     ++kept_;
     co_return Status();
   }

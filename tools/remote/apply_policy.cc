@@ -78,7 +78,7 @@ Task<Status> PolicyWalk::change(std::string path, std::string address, node::Ino
   const auto changed = co_await at_.files.apply(std::move(request));
   // It was removed or replaced since it was listed.
   if (changed.is(Code::not_found) || changed.is(Code::not_directory)) co_return Status();
-  if (!changed.ok()) co_return at_.failed(Attempt::change, path, changed.error());
+  if (!changed.ok()) co_return at_.omit(at_.failed(Attempt::change, path, changed.error()));
   if (const std::optional<node::PolicyProgress>& file = changed->applied) {
     applied_.files += file->chunks > 0 ? 1 : 0;
     applied_.chunks += file->chunks;

@@ -2,6 +2,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <set>
 
 #include "node/client/remote/hard_links.h"
 #include "node/model/schema/content_attributes.h"
@@ -37,6 +38,7 @@ class FetchWalk {
   // False when a transfer has failed. `depth`: of the entries in it.
   Task<Result<bool>> directory(std::string path, std::string target, node::Attributes attributes, std::size_t depth);
   Task<Result<bool>> entry(std::string source, std::string here, TreeEntries::Entry listed);
+  Task<Status> file(std::string source, std::string here, node::Inode inode);
   Status write_small(const std::string& target, const node::Inode& inode, ByteView content);
   // Accessible only to its owner until the end.
   Status make_directory(const std::string& target);
@@ -47,6 +49,7 @@ class FetchWalk {
   TreeEntries entries_;
   ParallelTransfers transfers_;
   node::HardLinks<Id> links_;
+  std::set<std::string> omitted_;           // first names of files with several
   std::vector<TreeDirectory> directories_;  // parents first
 };
 
@@ -58,7 +61,8 @@ Task<Status> FetchWalk::run(std::string path, std::string target) {
   if (walked.ok() && entries_.missing()) transfers_.fail(from_.failed(Attempt::list, path, Error(Code::not_found)));
   CO_RETURN_IF_ERROR(co_await transfers_.join());
   for (const auto& link : links_.take())
-    CO_RETURN_IF_ERROR(fetch_hard_link(from_.env.random(), link.existing, link.path));
+    if (!omitted_.contains(link.existing))
+      CO_RETURN_IF_ERROR(fetch_hard_link(from_.env.random(), link.existing, link.path));
   for (; !directories_.empty(); directories_.pop_back())
     CO_RETURN_IF_ERROR(set_attributes(directories_.back().path, directories_.back().attributes, done_.xattrs_left_out));
   co_return Status();
@@ -125,9 +129,19 @@ Task<Result<bool>> FetchWalk::entry(std::string source, std::string here, TreeEn
     CO_RETURN_IF_ERROR(write_small(here, inode, *listed.content));
     co_return true;
   }
+  co_return co_await transfers_.start_sized(inode.size, file(std::move(source), std::move(here), inode));
+}
+
+Task<Status> FetchWalk::file(std::string source, std::string here, node::Inode inode) {
   FetchParameters parameters{.resume = resume_ && inode.size > kInlineMax};
-  co_return co_await transfers_.start_sized(
-      inode.size, fetch_file(from_, std::move(source), std::move(here), std::move(parameters), done_));
+  const Status fetched = co_await fetch_file(from_, source, here, std::move(parameters), done_);
+  if (fetched.ok()) co_return fetched;
+  if (inode.links > 1) omitted_.insert(std::move(here));
+  if (!fetched.is(Code::unreachable)) co_return from_.omit(fetched.error());
+  // While the cluster responds, only the nodes with this file's data are down.
+  CO_RETURN_IF_ERROR(co_await from_.lookup(std::move(source)));
+  from_.omitted.add(fetched.error());
+  co_return Status();
 }
 
 }  // namespace

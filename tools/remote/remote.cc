@@ -1,6 +1,7 @@
 #include "tools/remote/remote.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 
 #include "tools/cli/event_loop.h"
 #include "tools/cli/output.h"
@@ -27,11 +28,26 @@ std::string hint_after(const Error& error, const std::optional<Failure>& explain
   return subject == Subject::cluster ? administration_hint(error) : "";
 }
 
+// Runs the body, reports what it has left out, and sets the hint.
+Task<Status> run_and_report(Remote& remote, const cli::Invocation& invocation, cli::Output& out, const Body& body,
+                            Subject subject) {
+  Status done = co_await body(remote, invocation, out);
+  if (const Omissions omitted = std::exchange(remote.omitted, Omissions()); omitted.worst) {
+    // Damage decides the exit status, unless the command was interrupted.
+    if (done.ok() || (omitted.worst->is(Code::damaged) && done.is(Code::failed))) done = *omitted.worst;
+    for (const std::string& message : omitted.listed)
+      if (message != done.error().message()) out.warn(message);
+    if (omitted.more) out.warn("more files were left out than are listed here");
+    out.put("omitted", omitted.listed);
+  }
+  if (!done.ok() && !out.has_hint()) out.hint(hint_after(done.error(), remote.explained, subject));
+  co_return done;
+}
+
 Task<Status> run_body(Env& env, const cli::ConnectionSettings& settings, const cli::Invocation& invocation,
                       cli::Output& out, const Body& body, Subject subject) {
   Remote remote(env, settings);
-  Status done = co_await body(remote, invocation, out);
-  if (!done.ok() && !out.has_hint()) out.hint(hint_after(done.error(), remote.explained, subject));
+  Status done = co_await run_and_report(remote, invocation, out, body, subject);
   co_await remote.session.stop();
   co_return done;
 }
@@ -53,6 +69,12 @@ struct WithCluster {
 };
 
 }  // namespace
+
+void Omissions::add(const Error& error) {
+  if (!worst || (error.is(Code::damaged) && !worst->is(Code::damaged))) worst = error;
+  more = listed.size() == kListedMax;
+  if (!more) listed.emplace(error.message());
+}
 
 Remote::Remote(node::ClientParts& shared, Duration request_timeout, net::Transport used)
     : parts(shared), timeout(request_timeout), transport(used) {}
@@ -84,6 +106,13 @@ Error Remote::with_hint(Error error, std::string hint) {
   return error;
 }
 
+Status Remote::omit(const Error& error) {
+  // `io_error` is also that of a tier.
+  if (!error.is(Code::damaged) && !error.is(Code::io_error) && !error.is(Code::permission_denied)) return error;
+  omitted.add(error);
+  return Status();
+}
+
 Task<Result<node::Inode>> Remote::lookup(std::string path, bool follow) {
   auto inode = co_await names.stat(path, follow, timeout);
   if (!inode.ok()) co_return failed(Attempt::read, path, inode.error());
@@ -109,9 +138,7 @@ Task<Status> run_connected(const cli::Command& command, Remote& remote, const cl
                            cli::Output& out) {
   const WithCluster* run = command.run.target<WithCluster>();
   if (!run) co_return Error(Code::unsupported, "'" + command.name + "' runs only on the command line");
-  Status done = co_await run->body(remote, invocation, out);
-  if (!done.ok() && !out.has_hint()) out.hint(hint_after(done.error(), remote.explained, run->subject));
-  co_return done;
+  co_return co_await run_and_report(remote, invocation, out, run->body, run->subject);
 }
 
 cli::Command::Run without_connection(Body body) {

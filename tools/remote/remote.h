@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "node/client/remote/client_parts.h"
 #include "tools/cli/command.h"
@@ -15,6 +16,16 @@ class VersionedTree;
 }
 
 namespace vnetfs::remote {
+
+// What a recursive command has left out.
+struct Omissions {
+  static constexpr std::size_t kListedMax = 1000;
+  std::optional<Error> worst;    // the first damage, or else the first error
+  std::set<std::string> listed;  // the messages
+  bool more = false;
+
+  void add(const Error& error);
+};
 
 struct Remote {
   // Uses connections that others may use at the same time. They must outlive it.
@@ -29,6 +40,9 @@ struct Remote {
   Error failed(Attempt attempt, const std::string& path, const Error& error);
   // Keeps the next step for an error that explains itself.
   Error with_hint(Error error, std::string hint);
+  // For recursive commands. Succeeds if this explained error concerns only one file or directory, so that the command
+  // continues with the others. When it ends, it then lists these errors and fails.
+  Status omit(const Error& error);
   // Read and change the attributes of a file. Errors are explained. `follow`: a symbolic link at the end of the path.
   Task<Result<node::Inode>> lookup(std::string path, bool follow = true);
   Task<Status> change(std::string path, bool follow, node::AttributeChange attributes);
@@ -43,6 +57,7 @@ struct Remote {
   const net::Transport transport;
   gateway::VersionedTree* versions = nullptr;  // of a command that was sent over HTTP
   std::optional<Failure> explained;            // the first one; its hint is printed if the command ends with it
+  Omissions omitted;
 
  private:
   Remote(std::unique_ptr<node::ClientParts> own, net::Transport used);

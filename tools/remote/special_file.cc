@@ -56,8 +56,7 @@ Status fetch_special(Random& random, const node::Inode& inode, const std::string
   if (::mknod(temporary.c_str(), mode, inode.device.value_or(0)) != 0) {
     if (errno != EPERM) return local_error(errno, "create", local_file(here));
     ++done.special_files;
-    done.last_special_file = here;
-    return Status();
+    return done.unreadable(local_error(EPERM, "create", local_file(here)));
   }
   Status set = set_attributes(temporary, inode.attributes, done.xattrs_left_out);
   RETURN_IF_ERROR(rename_local("local file", temporary, here, std::move(set)));

@@ -30,6 +30,7 @@ class DiscardingSink final : public node::ByteSink {
 Task<Result<node::Inode>> read_file(Remote& from, std::string path, node::ByteSink& sink, Range range, bool verify) {
   node::FetchOptions options;
   options.read.verify_shards = verify;
+  options.accept_ciphertext = verify;
   options.record_timeout = from.timeout;
   options.offset = range.offset;
   options.length = range.length;

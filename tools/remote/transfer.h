@@ -14,17 +14,17 @@ namespace vnetfs::remote {
 // The results of a transfer.
 struct Transfer {
   std::uint64_t files = 0, bytes = 0, directories = 0;
-  std::uint64_t skipped = 0;        // files that needed no transfer
-  std::uint64_t removed = 0;        // entries that only the target had
-  std::uint64_t special_files = 0;  // devices and other special files that could not be transferred
-  std::string last_special_file;
+  std::uint64_t skipped = 0;          // files that needed no transfer
+  std::uint64_t removed = 0;          // entries that only the target had
+  std::uint64_t special_files = 0;    // devices and other special files that could not be transferred
   std::uint64_t xattrs_left_out = 0;  // local files that did not get all their extended attributes
   std::uint64_t bytes_sent = 0;       // of chunks, to all holders
   std::uint64_t copies_found = 0;     // copies of chunks that the cluster already had
   std::optional<node::Inode> last;
   Progress* progress = nullptr;
 
-  // Unreadable local files and objects with SSE-C are listed in `failures` and do not end the transfer.
+  // Unreadable local files, refused devices and objects with SSE-C are listed in `failures` and do not end the
+  // transfer.
   bool keep_going = false;
   std::vector<std::string> failures;
   // The result for a source that cannot be read.
@@ -67,7 +67,8 @@ bool is_stream(const std::string& target);
 Task<Status> fetch_to_stream(Remote& from, std::string path, std::string target, Range range, Transfer& done);
 // A local file gets its name only when it is complete.
 Task<Status> fetch_file(Remote& from, std::string path, std::string target, FetchParameters parameters, Transfer& done);
-// Reads the file, verifies all shards of its coded chunks, and discards the data.
+// Reads the file, verifies all shards of its coded chunks, and discards the data. With SSE-C, that is the
+// ciphertext.
 Task<Result<node::Inode>> read_and_discard(Remote& from, std::string path, Progress* progress);
 
 }  // namespace vnetfs::remote

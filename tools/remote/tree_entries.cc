@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "node/client/remote/readable_entries.h"
 #include "node/model/protocol/lookup_messages.h"
 #include "node/model/schema/path.h"
+#include "tools/remote/file_text.h"
 
 namespace vnetfs::remote {
 
@@ -13,20 +15,42 @@ Task<Status> TreeEntries::read_page() {
   request.query.after = after_;
   request.query.content = content_ == Content::yes;
   auto page = co_await at_.files.call<net::ListTree>(std::move(request), true, at_.timeout);
+  if (page.is(Code::damaged) || page.is(Code::permission_denied)) co_return co_await read_one_directory();
   missing_ = page.is(Code::not_found);
   more_ = page.ok() && page->more;
   if (missing_) co_return Status();
   if (!page.ok()) co_return at_.failed(Attempt::list, path_, page.error());
-  for (node::TreeListed& listed : page->entries) {
-    // The names become local paths.
-    if (listed.depth >= after_.size() || !node::check_name(listed.name).ok())
-      co_return at_.failed(Attempt::list, path_, Error(Code::bad_message, "the listing is not a tree"));
-    const Entry& entry = page_.emplace_back(std::move(listed));
-    after_.resize(entry.depth);
-    after_.push_back(entry.name);
-    if (entry.inode.type == node::FileType::directory) after_.emplace_back();
-  }
+  for (Entry& listed : page->entries) CO_RETURN_IF_ERROR(add(std::move(listed)));
   co_return Status();
+}
+
+Task<Status> TreeEntries::read_one_directory() {
+  const auto depth = static_cast<std::uint32_t>(after_.size() - 1);
+  std::string directory = path_;
+  for (std::size_t i = 0; i < depth; ++i) directory = below(directory, after_[i]);
+  auto page = co_await node::list_readable(at_.names, directory, after_.back(), at_.timeout);
+  if (!page.ok() && depth == 0) co_return at_.failed(Attempt::list, path_, page.error());
+  if (!page.ok()) page = node::ReadableEntries{.gap = page.error()};
+  if (page->gap) CO_RETURN_IF_ERROR(at_.omit(at_.failed(Attempt::list, directory, *page->gap)));
+  for (node::ListedInode& listed : page->entries) {
+    CO_RETURN_IF_ERROR(add(Entry{depth, std::move(listed.name), std::move(listed.inode)}));
+    if (page_.back().inode.type == node::FileType::directory) co_return Status();
+  }
+  after_.pop_back();
+  if (page->next) after_.push_back(std::move(*page->next));
+  more_ = !after_.empty();
+  co_return Status();
+}
+
+Status TreeEntries::add(Entry listed) {
+  // The names become local paths.
+  if (listed.depth >= after_.size() || !node::check_name(listed.name).ok())
+    return at_.failed(Attempt::list, path_, Error(Code::bad_message, "the listing is not a tree"));
+  const Entry& entry = page_.emplace_back(std::move(listed));
+  after_.resize(entry.depth);
+  after_.push_back(entry.name);
+  if (entry.inode.type == node::FileType::directory) after_.emplace_back();
+  return Status();
 }
 
 Task<Result<const TreeEntries::Entry*>> TreeEntries::peek(std::size_t depth) {

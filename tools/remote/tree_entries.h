@@ -13,7 +13,8 @@
 
 namespace vnetfs::remote {
 
-// Entries come in the order of their names, and after each directory what is below it.
+// Entries come in the order of their names, and after each directory what is below it. What cannot be listed is
+// passed to Remote::omit().
 class TreeEntries {
  public:
   using Entry = node::TreeListed;
@@ -32,6 +33,9 @@ class TreeEntries {
 
  private:
   Task<Status> read_page();
+  // Reads on in the innermost directory alone, up to its next subdirectory, to find what has failed.
+  Task<Status> read_one_directory();
+  Status add(Entry listed);
 
   Remote& at_;
   const std::string path_;

@@ -69,15 +69,15 @@ Task<Status> VerifyWalk::file(std::string path, std::string address, std::uint64
       // Data is missing only if the file is still the same.
       auto now = co_await from_.names.stat(address, false, from_.timeout);
       if (now.is(Code::not_found)) co_return Status();
-      if (!now.ok()) co_return from_.failed(Attempt::read, path, now.error());
-      if (now->version != std::exchange(version, now->version)) continue;
+      if (!now.ok() && !now.is(Code::damaged)) co_return from_.failed(Attempt::read, path, now.error());
+      if (now.ok() && now->version != std::exchange(version, now->version)) continue;
     }
+    const bool unavailable = read.is(Code::unreachable) || read.is(Code::io_error);
+    if (!read.ok() && !gone && !unavailable) co_return from_.omit(from_.failed(Attempt::read, path, read.error()));
     ++seen_.checked;
     if (seen_.progress && read.ok()) seen_.progress->file(path, read->size);
     if (gone) seen_.damaged.push_back(path);
-    const bool unavailable = read.is(Code::unreachable) || read.is(Code::io_error);
     if (unavailable) seen_.unreadable.push_back(path);
-    if (!read.ok() && !gone && !unavailable) co_return from_.failed(Attempt::read, path, read.error());
     co_return Status();
   }
   seen_.unreadable.push_back(path);

@@ -43,7 +43,8 @@ class AttributeWalk {
       if (next == nullptr) co_return Status();
       const remote::TreeEntries::Entry entry = entries.take();
       const std::string path = remote::below(directory, entry.name);
-      CO_RETURN_IF_ERROR(co_await set(path, entry.inode, false));
+      const Status changed = co_await set(path, entry.inode, false);
+      if (!changed.ok()) CO_RETURN_IF_ERROR(at_.omit(changed.error()));
       if (entry.inode.type == FileType::directory)
         CO_RETURN_IF_ERROR(co_await change_entries(entries, path, depth + 1));
     }

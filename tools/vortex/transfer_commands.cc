@@ -59,9 +59,6 @@ void report(const Transfer& done, cli::Output& out) {
   out.put("files", done.files);
   if (done.skipped > 0) out.text("skipped " + counted(done.skipped, "file", "files") + " without changes\n");
   out.put("skipped", done.skipped);
-  if (done.special_files > 0)
-    out.text("skipped " + counted(done.special_files, "special file", "special files") +
-             " that need other rights, such as " + remote::printable(done.last_special_file) + "\n");
   out.put("left_out", done.special_files);
   if (done.xattrs_left_out > 0)
     out.warn("extended attributes were left out of " + counted(done.xattrs_left_out, "file", "files") +
@@ -262,7 +259,7 @@ std::vector<cli::Command> transfer_commands() {
       "Modes, times, access control lists and the extended attributes user.* are kept, and the superuser also gets "
       "the\n"
       "owners. With --resume, what was fetched of an interrupted file is kept beside it under a name that begins with\n"
-      ".vortex-part-."));
+      ".vortex-part-. With -r, files that cannot be read are listed at the end, and the exit status is not 0."));
   all.push_back(cli::declare(
       "Files", "sync", "DIR PATH", "store what has changed in a local directory", remote::with_files(sync),
       {{"--delete", "", "remove files and extended attributes below PATH that DIR does not have"},
@@ -274,7 +271,8 @@ std::vector<cli::Command> transfer_commands() {
       "Files", "verify", "PATH...", "read files or directory trees and verify every byte", remote::with_files(verify),
       {},
       "Of erasure-coded data, every available shard is read, including parity. A file counts as damaged if a shard\n"
-      "does not match its content. Missing copies and shards are not reported while the file can be read."));
+      "does not match its content. Missing copies and shards are not reported while the file can be read.\n"
+      "Of objects with SSE-C, the ciphertext is verified, which needs no key."));
   return all;
 }
 

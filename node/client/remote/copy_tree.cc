@@ -1,10 +1,11 @@
 #include "node/client/remote/copy_tree.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/bounded_tasks.h"
-#include "node/client/remote/directory_cursor.h"
 #include "node/client/remote/hard_links.h"
+#include "node/client/remote/readable_entries.h"
 #include "node/client/remote/temporary_name.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/path.h"
@@ -79,6 +80,7 @@ class TreeCopy {
   std::optional<Id> top_;  // the first directory of the target
   std::uint64_t entries_ = 0;
   HardLinks<Id> links_;
+  std::set<std::string> omitted_;       // first names of files with several
   std::vector<Directory> directories_;  // their times are set when nothing changes in them any more
   BoundedTasks files_;
 };
@@ -131,7 +133,11 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, 
   if (!fresh) staged = co_await staging_path(to, regular);
   if (!staged.ok()) co_return staged.error();
   auto made = co_await make(from, *staged, inode);
-  if (!made.ok()) co_return failed(from + " to " + to, made.error());
+  if (!made.ok()) {
+    --entries_;
+    if (inode.links > 1) omitted_.insert(to);
+    co_return options_.omit(failed(from + " to " + to, made.error()));
+  }
   CO_RETURN_IF_ERROR(co_await move_into_place(*staged, to));
   if (!regular || !options_.archive || has_attributes_of(made->attributes, inode.attributes)) co_return Status();
   // They were copied together with the content, which may be a newer one.
@@ -156,11 +162,12 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
     auto set = co_await names_.set(to, false, std::move(change), options_.timeout);
     if (!set.ok()) co_return failed(to, set.error());
   }
-  DirectoryCursor cursor(names_, from, options_.timeout);
-  while (cursor.more()) {
-    auto page = co_await cursor.next();
-    if (!page.ok()) co_return failed(from, page.error());
-    for (ListedInode& entry : *page)
+  for (std::optional<std::string> after = std::string(); after;) {
+    auto page = co_await list_readable(names_, from, *after, options_.timeout);
+    if (!page.ok()) page = ReadableEntries{.gap = page.error()};
+    if (page->gap) CO_RETURN_IF_ERROR(options_.omit(failed(from, *page->gap)));
+    after = page->next;
+    for (ListedInode& entry : page->entries)
       CO_RETURN_IF_ERROR(
           co_await copy(child_path(from, entry.name), child_path(to, entry.name), std::move(entry.inode), fresh));
   }
@@ -183,6 +190,7 @@ Task<Status> TreeCopy::copy(std::string from, std::string to, Inode inode, bool 
 Task<Status> TreeCopy::finish() {
   const std::vector<HardLinks<Id>::Link> links = links_.take();
   for (const HardLinks<Id>::Link& link : links) {
+    if (omitted_.contains(link.existing)) continue;
     CO_ASSIGN_OR_RETURN(const std::string staged, co_await staging_path(link.path, false));
     auto linked = co_await names_.link_or_copy(link.existing, staged, options_.timeout);
     if (!linked.ok()) co_return failed(link.existing + " to " + link.path, linked.error());

@@ -13,6 +13,8 @@ struct CopyTreeOptions {
   bool archive = true;
   // Rewords the error of a request. May be empty.
   std::function<Error(const std::string& paths, const Error& error)> explain;
+  // Gets the error for a file or a listing. If it succeeds, the copy continues without that.
+  std::function<Status(const Error& error)> omit = [](const Error& error) { return Status(error); };
 };
 
 // Copies the file or directory `inode`, which was found at `from`, with its contents. Symbolic links in it are not
