@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <nlohmann/json.hpp>
@@ -277,8 +278,10 @@ Task<Status> run_create(Remote& at, const cli::Invocation& invocation, cli::Outp
   if (summary.administration.access_unknown && summary.left_out == 0)
     out.warn("without an administration key, the backup has no users, groups, tenants, bucket policies or ledger");
   if (summary.left_out == 0) co_return Status();
-  out.hint("'vortex doctor' tells whether nodes or chunks are missing");
-  co_return Error(Code::damaged,
+  auto is_denial = [](const auto& problem) { return problem.second.starts_with("permission denied"); };
+  const bool denied = std::ranges::all_of(created.left_out.listed, is_denial);
+  if (!denied) out.hint("'vortex doctor' tells whether nodes or chunks are missing");
+  co_return Error(denied ? Code::permission_denied : Code::damaged,
                   "the backup is incomplete: " + counted(summary.left_out, "file", "files") + " could not be read");
 }
 
@@ -418,7 +421,8 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
   if (summary->left_out > 0)
     out.warn("this backup lacks " + counted(summary->left_out, "file", "files") + " that could not be read");
   remote::Progress progress(at.env.clock(), !out.json());
-  if (options.part.empty()) progress.expect(summary->bytes);
+  const bool whole = options.part.empty();
+  if (whole) progress.expect(summary->bytes);
   Restored restored;
   const Status done = co_await restore_backup(at, *repository, *summary, std::move(options), progress, restored);
   progress.end();
@@ -443,6 +447,9 @@ Task<Status> run_restore(Remote& at, const cli::Invocation& invocation, cli::Out
   if (restored.accounts > 0)
     out.text("restored " + counted(restored.accounts, "account", "accounts") +
              " of users, groups and tenants; create their access keys and passwords again\n");
+  out.put("files_left_out", summary->left_out);
+  if (restored.problems.count == 0 && whole && summary->left_out > 0)
+    co_return Error(Code::damaged, "everything in the backup was restored, but the backup is incomplete");
   if (restored.problems.count == 0) co_return Status();
   co_return Error(restored.damaged ? Code::damaged : Code::failed,
                   counted(restored.problems.count, "item was", "items were") + " not restored completely");
@@ -473,7 +480,7 @@ std::vector<cli::Command> backup_commands() {
           "With an administration key (rwa:/) the backup is point-in-time, through a temporary snapshot.\n"
           "It then has the tenants and bucket policies of PATH, and for / also the users, groups and the ledger.\n"
           "It never has access keys or passwords.\n"
-          "Files that cannot be read are listed and left out; then the exit status is 7."),
+          "Files that cannot be read are listed and left out; then the exit status is 7, or 6 if they were denied."),
       backup_command("backup list", "DIR", "list the backups in a local directory or an S3 store",
                      cli::with_event_loop(run_list), {}, "This needs no cluster. Times are in UTC."),
       backup_command("backup verify", "DIR", "check that backups can be restored", cli::with_event_loop(run_verify),
@@ -505,7 +512,7 @@ std::vector<cli::Command> backup_commands() {
           "Without --resume or --overwrite, PATH must be missing or an empty directory. Files that are not in the\n"
           "backup are never removed. Quotas and schedules of snapshots are set last, and need an administration key.\n"
           "At their former path, buckets get their policies, but do not become public. Another cluster also gets the\n"
-          "users, groups and tenants that it lacks.\n"
+          "users, groups and tenants that it lacks. Without --only, the exit status is 7 if the backup is incomplete.\n"
           "\n"
           "For files that were removed recently, see 'vortex help trash restore'.")};
 }

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/pending_result.h"
-#include "node/client/remote/directory_cursor.h"
+#include "node/client/remote/readable_entries.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/protocol/trash_messages.h"
 #include "tools/backup/accounts.h"
@@ -24,9 +24,6 @@ namespace {
 constexpr std::size_t kSavedAtOnce = 64;
 // Of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
-constexpr std::size_t kPageBytesMax = 512 * kKiB;
-// So many files in a row that cannot be reached mean that the cluster has failed, not the files.
-constexpr unsigned kUnreachableInRowMax = 16;
 
 // The quotas and retention policies, which a listing does not contain, as they are now.
 // By the ids of all directories that the access key may read.
@@ -113,9 +110,6 @@ class TreeSaver {
   Task<Status> write_first();
   // Fails unless the backup can continue without this file or directory.
   Status leave_out(const std::string& path, const Error& error);
-  // Returns whether the page must end.
-  bool append(const EncodedEntry& entry);
-  Task<Status> end_page();
 
   remote::Remote& from_;
   PreviousBackup* const previous_;
@@ -124,13 +118,12 @@ class TreeSaver {
   Created& created_;
   Summary& summary_;
   ObjectWriter objects_;
+  PageWriter pages_{objects_, summary_};
   FileSaver files_;
   std::map<Id, DirectoryPolicies> policies_;
   std::deque<std::unique_ptr<Slot>> slots_;
   std::string path_;  // of the entry that is being added, below the top directory
-  ByteVector page_;
   std::size_t waiting_bytes_ = 0;
-  unsigned unreachable_in_row_ = 0;
   TaskGroup tasks_;
 };
 
@@ -179,7 +172,7 @@ Task<Status> TreeSaver::walk() {
   top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
   if (top.is(Code::not_found) && summary_.from_snapshot) co_return Code::stale;
   if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
-  co_return co_await end_page();
+  co_return co_await pages_.end_page();
 }
 
 Task<Result<TreeSaver::Slot*>> TreeSaver::add_slot(std::string address, std::uint32_t depth, std::string name,
@@ -216,14 +209,15 @@ Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::List
 
 Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas) {
   const std::size_t length = path_.size();
-  node::DirectoryCursor cursor(from_.names, address, from_.timeout);
-  while (cursor.more()) {
-    auto page = co_await cursor.next();
+  for (std::optional<std::string> after = std::string(); after;) {
+    auto page = co_await node::list_readable(from_.names, address, *after, from_.timeout);
     if (!page.ok()) {
       if (!code_info(page.error().code()).retry_may_help) co_return leave_out(path_, page.error());
       co_return from_.failed(remote::Attempt::list, path_below(summary_.path, path_), page.error());
     }
-    for (node::ListedInode& named : *page) {
+    if (page->gap) CO_RETURN_IF_ERROR(leave_out(path_, *page->gap));
+    after = page->next;
+    for (node::ListedInode& named : page->entries) {
       const std::string name = named.name;
       path_.append("/").append(name);
       CO_RETURN_IF_ERROR(
@@ -260,6 +254,7 @@ Task<Status> TreeSaver::add_changed(std::string address, std::uint32_t depth, st
     co_return Status();
   }
   auto found = co_await from_.names.stat(address, false, from_.timeout);
+  if (found.is(Code::unreachable)) CO_RETURN_IF_ERROR(co_await from_.lookup(summary_.path));
   if (!found.ok()) co_return found.is(Code::not_found) ? Status() : leave_out(path_, found.error());
   node::ListedInode named{std::move(name), std::move(*found)};
   const node::ChangedPaths* merged = was_directory && !changed.whole ? &changed : nullptr;
@@ -279,8 +274,8 @@ Task<Status> TreeSaver::pass(Previous what, std::uint32_t depth, std::string nam
     if (!slots_.empty()) {
       waiting_bytes_ += entry.bytes.size();
       slots_.back()->following.push_back(std::move(entry));
-    } else if (append(entry)) {
-      CO_RETURN_IF_ERROR(co_await end_page());
+    } else if (pages_.append(entry)) {
+      CO_RETURN_IF_ERROR(co_await pages_.end_page());
     }
   }
 }
@@ -307,11 +302,10 @@ Status TreeSaver::leave_out(const std::string& path, const Error& error) {
   RETURN_IF_ERROR(objects_.status());
   const bool gone = error.is(Code::not_found) || error.is(Code::not_directory) || error.is(Code::is_directory);
   if (gone && !summary_.from_snapshot) return Status();
-  const bool unreachable = error.is(Code::unreachable) && ++unreachable_in_row_ < kUnreachableInRowMax;
   // `io_error` is that of a tier: errors of the backup's own disk were returned above.
-  const bool of_file = error.is(Code::damaged) || error.is(Code::io_error) || error.is(Code::invalid_path);
-  if (!gone && !unreachable && !of_file)
-    return from_.failed(remote::Attempt::read, path_below(summary_.path, path), error);
+  const bool of_file = error.is(Code::damaged) || error.is(Code::io_error) || error.is(Code::invalid_path) ||
+                       error.is(Code::unreachable) || (error.is(Code::permission_denied) && !path.empty());
+  if (!gone && !of_file) return from_.failed(remote::Attempt::read, path_below(summary_.path, path), error);
   created_.left_out.add(path_below(summary_.path, path), error);
   return Status();
 }
@@ -321,36 +315,17 @@ Task<Status> TreeSaver::write_first() {
   if (saved.is(Code::cancelled)) co_return saved;
   const std::unique_ptr<Slot> slot = std::move(slots_.front());
   slots_.pop_front();
+  // While the cluster responds, only the nodes with this file's data are down.
+  if (saved.is(Code::unreachable)) CO_RETURN_IF_ERROR(co_await from_.lookup(summary_.path));
   if (!saved.ok()) CO_RETURN_IF_ERROR(leave_out(slot->path, saved.error()));
   if (saved.ok() && !slot->removed) {
-    if (slot->entry.inode.type == node::FileType::regular) {
-      unreachable_in_row_ = 0;
-      progress_.file(slot->path, 0);
-    }
-    ByteVector bytes;
-    append_entry(slot->entry, bytes);
-    if (append(EncodedEntry::of(slot->path, slot->entry, std::move(bytes)))) CO_RETURN_IF_ERROR(co_await end_page());
+    if (slot->entry.inode.type == node::FileType::regular) progress_.file(slot->path, 0);
+    if (pages_.append(slot->path, slot->entry)) CO_RETURN_IF_ERROR(co_await pages_.end_page());
   }
   for (const EncodedEntry& entry : slot->following) {
     waiting_bytes_ -= entry.bytes.size();
-    if (append(entry)) CO_RETURN_IF_ERROR(co_await end_page());
+    if (pages_.append(entry)) CO_RETURN_IF_ERROR(co_await pages_.end_page());
   }
-  co_return Status();
-}
-
-bool TreeSaver::append(const EncodedEntry& entry) {
-  ++(entry.type == node::FileType::directory ? summary_.directories : summary_.files);
-  if (entry.type == node::FileType::regular) summary_.bytes += entry.size;
-  page_.insert(page_.end(), entry.bytes.begin(), entry.bytes.end());
-  return entry.ends_page || page_.size() >= kPageBytesMax;
-}
-
-Task<Status> TreeSaver::end_page() {
-  if (page_.empty()) co_return Status();
-  const ObjectKey key = key_of_content(ObjectKind::page, page_);
-  summary_.pages.push_back(key.hash);
-  CO_RETURN_IF_ERROR(co_await objects_.add(key, page_));
-  page_.clear();
   co_return Status();
 }
 

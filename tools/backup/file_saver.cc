@@ -118,7 +118,7 @@ Task<Status> FileSaver::save_extents(node::FileExtents& extents, std::uint64_t s
       if (!known && !transfers) {
         CO_ASSIGN_OR_RETURN(extent, co_await copy_extent(reader, placed));
       }
-      CO_RETURN_IF_ERROR(co_await add_extent(extent, entry));
+      CO_RETURN_IF_ERROR(co_await objects_.add_extent(extent, entry));
       if (known || !transfers) continue;
       CO_ASSIGN_OR_RETURN(Permit permit, co_await chunks_.acquire(1));
       CO_RETURN_IF_ERROR(transfers->status());
@@ -139,17 +139,6 @@ Task<Result<Extent>> FileSaver::copy_extent(node::ChunkReader& reader, node::Fil
   if (!known) CO_RETURN_IF_ERROR(co_await objects_.add(key, bytes));
   CO_RETURN_IF_ERROR(co_await count_read(bytes.size()));
   co_return Extent{id, 0, part.length};
-}
-
-Task<Status> FileSaver::add_extent(Extent extent, Entry& entry) {
-  entry.extents.push_back(extent);
-  if (entry.first_chunk.is_zero()) entry.first_chunk = extent.chunk;
-  if (entry.extents.size() < kExtentsInList) co_return Status();
-  const ByteVector list = encode(entry.extents);
-  const ObjectKey key = key_of_content(ObjectKind::extents, list);
-  entry.extents.clear();
-  entry.extent_lists.push_back(key.hash);
-  co_return co_await objects_.add(key, list);
 }
 
 // Files that share a chunk take turns, so that it is read once, and each of them learns if that fails.

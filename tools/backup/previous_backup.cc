@@ -1,23 +1,15 @@
 #include "tools/backup/previous_backup.h"
 
-#include "base/hash.h"
 #include "node/client/remote/change_feed.h"
 #include "node/model/schema/path_text.h"
 
 namespace vnetfs::backup {
 
 namespace {
-// A page ends after one in so many names. So a change leaves the other pages as they are.
-constexpr std::uint64_t kPageEntriesMean = 128;
 constexpr std::size_t kPreviousBytesAtOnce = 256 * kKiB;
 // Listing is faster than reading more changes than there are files, and they take memory.
 constexpr std::uint64_t kChangesReadMin = 10'000, kChangesReadMax = 2'000'000;
 }  // namespace
-
-EncodedEntry EncodedEntry::of(const std::string& path, const Entry& entry, ByteVector bytes) {
-  return {std::move(bytes), entry.depth,      entry.name,
-          entry.inode.type, entry.inode.size, xxh3(as_bytes(path)) % kPageEntriesMean == 0};
-}
 
 // A backup must succeed without the feed, which needs all partitions.
 Task<Result<std::unique_ptr<PreviousBackup>>> PreviousBackup::find(remote::Remote& from, const Repository& repository,

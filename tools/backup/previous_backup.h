@@ -3,21 +3,10 @@
 
 #include "node/client/remote/changed_paths.h"
 #include "tools/backup/entry_reader.h"
+#include "tools/backup/writer.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::backup {
-
-// An entry as a page has it, and what is needed to count it and to place it.
-struct EncodedEntry {
-  ByteVector bytes;
-  std::uint32_t depth = 0;
-  std::string name;
-  node::FileType type = node::FileType::regular;
-  std::uint64_t size = 0;
-  bool ends_page = false;
-
-  static EncodedEntry of(const std::string& path, const Entry& entry, ByteVector bytes);
-};
 
 class PreviousBackup {
  public:
