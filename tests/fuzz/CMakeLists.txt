@@ -60,7 +60,8 @@ foreach(name access_key access_records bucket_access policy_cost policy_document
   target_sources(backup_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/node/model/access/${name}.cc)
 endforeach()
 target_link_libraries(backup_fuzz PRIVATE nlohmann_json::nlohmann_json)
-foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/sources remote/local_io remote/local_attributes)
+foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/scratch_map salvage/sources
+        remote/local_io remote/local_attributes)
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges dates digest form_parser form_policy http_message lifecycle_rules lock_settings object_checksum

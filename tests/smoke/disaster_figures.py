@@ -8,6 +8,7 @@ usage: disaster_figures.py PROGRAMS PART... [--folder DIR] [--rounds N] [--mib N
                files of 4 KiB (default: 1,000,000)
   salvage      the speed with these large and small files, beside that of reading the disks; then with 0.01% of the blocks of
                each disk damaged
+  memory       that of salvaging a quarter of N small files and N MiB in small chunks as a backup, and then all, in one partition
   space        a snapshot of N small files and N MiB, which are then removed: the memory and the space that deleting it returns
   restart      five nodes with N small files: the time of a snapshot, and how long a client waits meanwhile; then all are killed
                at once: the time until files are read and stored again
@@ -330,8 +331,26 @@ def restart(options):
         print(f"restart: {options.files} files, serving after {took_s:.1f} s ({ticks / os.sysconf('SC_CLK_TCK'):.1f} s CPU of all nodes)")
 
 
+def memory(options):
+    peaks = []
+    with Cluster(options.programs, 1, transport="plain", flags=("--partitions", "1"), folder=options.folder) as cluster:
+        cluster.run("policy", "set", "/", "chunk=4KiB")
+        for quarter in range(4):
+            cluster.run("bench", "fill", "--filled", str(quarter * (options.files // 4)), "--count", str(options.files // 4), "--size", "100")
+            for i in range(options.mib // 4):
+                cluster.run("store", "-", f"/{quarter}-{i}", stdin=os.urandom(MIB))
+            if quarter in (0, 3):
+                cluster.run("dev", "stop", "1")
+                process = cluster.start("--json", "salvage", "--backup", "--from", cluster.data + "/node-1", "--to", cluster.file(f"out-{quarter}"))
+                report = json.load(process.stdout)
+                peaks.append(os.wait4(process.pid, 0)[2].ru_maxrss >> 10)
+                print(f"memory: {peaks[-1]} MiB for {report['files']} and {report['chunks']} chunks")
+                cluster.run("dev", "start", "1")
+    expect(peaks[1] < 1.5 * peaks[0], "the memory does not grow with the files")
+
+
 def main():
-    parts = {part.__name__: part for part in (consistent, incremental, salvage, space, restart)}
+    parts = {part.__name__: part for part in (consistent, incremental, salvage, memory, space, restart)}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", type=os.path.abspath)
     parser.add_argument("parts", nargs="+", choices=parts)

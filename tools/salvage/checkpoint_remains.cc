@@ -41,7 +41,7 @@ class TableSalvager {
       : path_(std::move(path)), number_(number), size_(size_or_zero(path_)), cipher_(cipher) {}
 
   // Keeps the newest version of each key in `newest`. Returns the ranges of damaged blocks.
-  std::vector<KeyRange> read(dht::RecordMap& newest, DamageList& damage) {
+  std::vector<KeyRange> read(ScratchRecords& newest, DamageList& damage) {
     std::vector<KeyRange> lost;
     std::optional<dht::Key> last;
     bool in_damage = false, ended = false;
@@ -57,10 +57,7 @@ class TableSalvager {
       if (!block.ok() || (*block)->kind() != dht::BlockKind::data) continue;
       dht::BlockCursor cursor((*block)->records());
       if (std::exchange(in_damage, false)) lost.push_back({last, dht::key_in(cursor.key()).copy()});
-      for (; !cursor.done(); cursor.next()) {
-        const dht::PackedRecord* known = newest.find(cursor.key());
-        if (!known || known->version() < cursor.get().version) newest.put(dht::PackedRecord::make(cursor.get()));
-      }
+      for (; !cursor.done(); cursor.next()) newest.put_if_newer(cursor.get());
       last = dht::key_in(cursor.key()).copy();
     }
     if (!ended && !in_damage) damage.add(Damage{path_, size_, "a metadata table is truncated"});
@@ -96,31 +93,21 @@ std::vector<std::uint32_t> tables_in(const std::filesystem::path& directory) {
 
 }  // namespace
 
-void put_record(dht::Partition& state, dht::PackedRecordPtr record) {
-  const dht::PackedRecord* replaced = state.records().find(record->key());
-  state.records().put(std::move(record), replaced);
-}
-
-Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage,
-                                          const Cipher* cipher) {
+Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, ScratchSpace& scratch,
+                                          DamageList& damage, const Cipher* cipher) {
   ASSIGN_OR_RETURN(const auto manifest, read_manifest(path, damage, cipher));
   const std::filesystem::path directory = std::filesystem::path(path).parent_path();
-  CheckpointRemains remains(number);
+  CheckpointRemains remains(number, scratch);
   remains.has_head = manifest && remains.state.decode_head(manifest->head);
   if (!remains.has_head) remains.state = dht::Partition(number);
   std::vector<std::uint32_t> tables = manifest ? std::vector<std::uint32_t>() : tables_in(directory);
   if (!manifest) remains.lost.emplace_back();
   if (manifest)
     for (const dht::TableInfo& table : manifest->records.tables) tables.push_back(table.number);
-  dht::RecordMap newest;
   for (const std::uint32_t table : tables) {
     TableSalvager salvager(directory / dht::file_name(dht::FileKind::table, table), table, cipher);
-    std::ranges::move(salvager.read(newest, damage), std::back_inserter(remains.lost));
+    std::ranges::move(salvager.read(remains.records, damage), std::back_inserter(remains.lost));
   }
-  newest.visit(dht::Key(), [&remains](const dht::PackedRecord& record) {
-    remains.state.records().put(dht::PackedRecordPtr(&record), nullptr);
-    return true;
-  });
   return remains;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "dht/partition/partition.h"
+#include "tools/salvage/scratch_records.h"
 #include "tools/salvage/sources.h"
 
 namespace vnetfs::salvage {
@@ -20,8 +21,9 @@ struct KeyRange {
 };
 
 struct CheckpointRemains {
-  explicit CheckpointRemains(dht::PartitionNumber number) : state(number) {}
-  dht::Partition state;        // with the present records in memory; large values stay in their files
+  CheckpointRemains(dht::PartitionNumber number, ScratchSpace& scratch) : state(number), records(scratch) {}
+  dht::Partition state;        // without records
+  ScratchRecords records;      // large values stay in their files
   bool has_head = true;        // sessions and transactions
   std::vector<KeyRange> lost;  // records in these ranges may be missing, outdated or deleted
 
@@ -30,10 +32,7 @@ struct CheckpointRemains {
 
 // If the checkpoint itself is damaged, all tables in its directory are read. Blocks. Fails only with
 // `unsupported_version`.
-Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, DamageList& damage,
-                                          const Cipher* cipher = nullptr);
-
-// Adds or replaces a record of a partition without tables.
-void put_record(dht::Partition& state, dht::PackedRecordPtr record);
+Result<CheckpointRemains> read_checkpoint(const std::string& path, dht::PartitionNumber number, ScratchSpace& scratch,
+                                          DamageList& damage, const Cipher* cipher = nullptr);
 
 }  // namespace vnetfs::salvage

@@ -111,33 +111,32 @@ Task<void> ChunkCopies::load_store(Env& env, std::string directory, wal::device:
     damage.add(Damage{directory, 0, "the chunks are encrypted; add the directory with their data-key to --from"});
     co_return;
   }
-  Numbers numbers;
+  const std::uint32_t store_number = stores_++;
   for (const DirectoryEntry& file : *files) {
     const std::optional<std::uint32_t> segment = values::parse_segment_name(file.name);
     if (!segment) continue;
     const auto index = static_cast<std::uint32_t>(files_.size());
     files_.push_back(SegmentFile{directory + "/" + file.name, directory});
     files_.back().cipher = cipher;
+    files_.back().store_number = store_number;
     if (device) {
       files_.back().layout = device->table().layout();
       files_.back().slots = device->table().segments().at(*segment)->slots;
     }
     const std::uint64_t seed = values::segment_checksum_seed(store->store, *segment);
-    const Status read = co_await load_segment(env, index, file.size, seed, numbers, damage);
+    const Status read = co_await load_segment(env, index, file.size, seed, damage);
     if (!read.ok()) damage.add(files_[index].path, read.error());
     const Status slept = co_await sleep_for(env, Duration(0));
     if (!slept.ok()) co_return;
   }
-  for (auto& [chunk, copies] : copies_)
-    for (Copy& copy : copies) {
-      if (files_[copy.file].store != directory) continue;
-      const CopyNumbers& known = numbers[node::value_id(chunk, copy.form)];
-      copy.live = known.newest > known.erased;
-    }
+}
+
+ByteVector ChunkCopies::numbers_key(std::uint32_t file, const Id& value) const {
+  return concatenated(value.bytes, encode(files_[file].store_number));
 }
 
 Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64_t bytes, std::uint64_t seed,
-                                       Numbers& numbers, DamageList& damage) {
+                                       DamageList& damage) {
   OpenOptions read_only;
   read_only.read_only = true;
   CO_ASSIGN_OR_RETURN(const auto opened, co_await env.disk().open(files_[file].path, read_only));
@@ -154,11 +153,14 @@ Task<Status> ChunkCopies::load_segment(Env& env, std::uint32_t file, std::uint64
     const values::RecordHeader& record = *item.record;
     // A copy that was quarantined is still needed, and may have intact blocks.
     if (record.kind == values::RecordKind::quarantine) continue;
-    std::uint64_t& number = record.erases() ? numbers[record.id].erased : numbers[record.id].newest;
+    const ByteVector key = numbers_key(file, record.id);
+    CopyNumbers numbers = numbers_.find_as<CopyNumbers>(key).value_or(CopyNumbers());
+    std::uint64_t& number = record.erases() ? numbers.erased : numbers.newest;
     number = std::max(number, record.number);
+    numbers_.put(key, encode(numbers));
+    const Copy copy{file, record.length, item.offset, record.form};
     if (record.kind == values::RecordKind::value && !record.id.is_zero())
-      copies_[node::chunk_of(record.id, record.form)].push_back(
-          Copy{file, record.length, item.offset, record.form, false});
+      copies_.put(concatenated(node::chunk_of(record.id, record.form).bytes, encode(copy)));
   }
 }
 
@@ -182,11 +184,16 @@ Buffer ChunkCopies::SegmentFile::read(std::uint64_t offset, std::size_t length) 
   return bytes;
 }
 
+std::vector<ChunkCopies::Copy> ChunkCopies::copies_of(const ChunkId& chunk) const {
+  std::vector<Copy> copies;
+  for (auto item = copies_.first(chunk.bytes); item && leading_id(item->key) == chunk; item = copies_.after(item->key))
+    copies.push_back(decode<Copy>(ByteView(item->key).subspan(Id::kSize)).value());
+  return copies;
+}
+
 bool ChunkCopies::has(const ChunkId& chunk) const {
-  const auto found = copies_.find(chunk);
-  if (found == copies_.end()) return false;
   std::map<std::pair<int, int>, std::set<int>> indexes;  // by code
-  for (const Copy& copy : found->second) {
+  for (const Copy& copy : copies_of(chunk)) {
     if (!node::is_shard(copy.form)) return true;
     const chunker::CodePolicy code = node::shard_code(copy.form);
     std::set<int>& known = indexes[{code.data, code.parity}];
@@ -196,23 +203,30 @@ bool ChunkCopies::has(const ChunkId& chunk) const {
   return false;
 }
 
-std::vector<ChunkId> ChunkCopies::live() const {
-  std::vector<ChunkId> chunks;
-  for (const auto& [chunk, copies] : copies_)
-    if (std::ranges::any_of(copies, &Copy::live) && has(chunk)) chunks.push_back(chunk);
-  std::ranges::sort(chunks);
-  return chunks;
+std::optional<ChunkId> ChunkCopies::next_live(const ChunkId& after) const {
+  for (auto item = copies_.first(after.bytes); item; item = copies_.after(item->key)) {
+    const ChunkId chunk = leading_id(item->key);
+    if (chunk == after) continue;
+    const Copy copy = decode<Copy>(ByteView(item->key).subspan(Id::kSize)).value();
+    const auto numbers = numbers_.find_as<CopyNumbers>(numbers_key(copy.file, node::value_id(chunk, copy.form)));
+    if (numbers && numbers->newest > numbers->erased && has(chunk)) return chunk;
+  }
+  return std::nullopt;
 }
 
-ChunkContent ChunkCopies::read(const ChunkId& chunk) const {
+Task<ChunkContent> ChunkCopies::read(Env& env, ChunkId chunk) const {
+  const std::vector<Copy> copies = copies_of(chunk);
+  auto work = [&] { return read_copies(chunk, copies); };
+  co_return co_await env.pool().run(work);
+}
+
+ChunkContent ChunkCopies::read_copies(const ChunkId& chunk, const std::vector<Copy>& copies) const {
   ChunkContent content;
-  const auto found = copies_.find(chunk);
-  if (found == copies_.end()) return content;
   std::vector<node::Remains> remains;
   std::size_t damaged_copies = 0;
-  for (std::size_t i = 0; i < found->second.size(); ++i) {
+  for (std::size_t i = 0; i < copies.size(); ++i) {
     // The reads are spread over the disks.
-    const Copy& copy = found->second[(chunk.bytes[0] + i) % found->second.size()];
+    const Copy& copy = copies[(chunk.bytes[0] + i) % copies.size()];
     const node::Remains read = files_[copy.file].read_value(chunk, copy);
     if (node::is_shard(copy.form)) {
       remains.push_back(read);

@@ -47,8 +47,8 @@ void place_range(const std::vector<chunker::FileExtent>& stored, const node::Log
 
 // One file in chunks.
 struct FileAssembler::Job {
-  Job(Loop& loop, const remote::Descriptor* file) : to(file), tasks(loop) {}
-  const remote::Descriptor* const to;
+  Job(Loop& loop, ContentSink* file) : to(file), tasks(loop) {}
+  ContentSink* const to;
   std::vector<ByteRange> missing;
   // If set, the extents of the manifest are collected here instead of being written.
   std::optional<std::vector<chunker::FileExtent>> collected;
@@ -58,8 +58,7 @@ struct FileAssembler::Job {
 };
 
 Task<ChunkContent> FileAssembler::read(ChunkId chunk) {
-  auto work = [this, &chunk] { return chunks_.read(chunk); };
-  ChunkContent content = co_await env_.pool().run(work);
+  ChunkContent content = co_await chunks_.read(env_, chunk);
   for (Damage& damage : content.damage) damage_.add(std::move(damage));
   if (content.bytes.empty() || !content.missing.empty()) {
     const Buffer stored = co_await tiers_.read(chunk, damage_);
@@ -69,12 +68,11 @@ Task<ChunkContent> FileAssembler::read(ChunkId chunk) {
   co_return content;
 }
 
-Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result<ByteVector> record,
-                                                const remote::Descriptor* to) {
+Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result<ByteVector> record, ContentSink* to) {
   Outcome outcome{.size = inode.size};
   if (inode.small()) {
     if (!record.ok()) co_return Outcome{State::lost, inode.size, std::string(record.error().message())};
-    if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, 0, *record));
+    if (to != nullptr) CO_RETURN_IF_ERROR(co_await to->write_small(*record));
     progress_.moved(record->size());
     co_return outcome;
   }
@@ -97,10 +95,8 @@ Task<Result<Outcome>> FileAssembler::write_file(const node::Inode& inode, Result
   if (!job.missing.empty()) outcome.detail = missing_text(std::move(job.missing));
   // With a write log, they can have any size.
   if (!*complete) outcome.detail += (outcome.detail.empty() ? "" : "; ") + std::string("recent changes are missing");
-  for (const auto& patch : patches->all()) {
-    if (to != nullptr) CO_RETURN_IF_ERROR(remote::write_all_at(*to, patch.first, patch.second));
-    job.has_data = true;
-  }
+  if (to != nullptr) CO_RETURN_IF_ERROR(to->write_patches(*patches));
+  job.has_data = job.has_data || !patches->empty();
   if (!outcome.detail.empty()) outcome.state = job.has_data ? State::partial : State::lost;
   co_return outcome;
 }
@@ -154,13 +150,13 @@ Task<Status> FileAssembler::write_records(Job& job, std::uint8_t level, std::vec
     offset += length;
     if (level == 0) {
       const chunker::Extent extent = chunker::decode_extent(record).value();
-      if (!extent.is_hole()) used_.insert(extent.chunk);
+      if (!extent.is_hole()) used_.put(extent.chunk.bytes);
       (job.collected ? *job.collected : extents).push_back(chunker::FileExtent{at, extent});
       continue;
     }
     const ChunkId node = chunker::decode_reference(record)->node;
     const auto below = static_cast<std::uint8_t>(level - 1);
-    used_.insert(node);
+    used_.put(node.bytes);
     const ChunkContent content = co_await read(node);
     auto children = chunker::decode_node(content.bytes, below);
     if (!children.ok() || !content.missing.empty()) {
@@ -181,7 +177,9 @@ Task<Status> FileAssembler::write_all(Job& job, std::vector<chunker::FileExtent>
     CO_RETURN_IF_ERROR(job.written);
     job.tasks.spawn(write_extents(job, std::move(chunk.second), std::move(permit)));
   }
-  co_return Status();
+  co_await job.tasks.join();
+  if (job.to == nullptr) co_return Status();
+  co_return co_await job.to->add_extents(extents);
 }
 
 // Takes extents of the same chunk.
@@ -189,11 +187,13 @@ Task<void> FileAssembler::write_extents(Job& job, std::vector<chunker::FileExten
   const ChunkId chunk = extents.front().extent.chunk;
   bool listed = job.to == nullptr && chunks_.has(chunk);
   if (job.to == nullptr && !listed) listed = co_await tiers_.has(chunk);
+  if (job.to != nullptr) listed = co_await job.to->has(chunk);
   if (listed) {
     job.has_data = true;
     co_return;
   }
   const ChunkContent content = co_await read(chunk);
+  ContentSink::Extents found;
   for (const chunker::FileExtent& placed : extents) {
     const std::uint64_t from = placed.extent.chunk_offset, end = from + placed.extent.length;
     if (end > content.bytes.size()) {
@@ -205,15 +205,14 @@ Task<void> FileAssembler::write_extents(Job& job, std::vector<chunker::FileExten
       if (first < last) job.missing.push_back(ByteRange{placed.offset + first - from, last - first});
     }
     job.has_data = true;
-    if (job.to == nullptr) continue;
-    const ByteView bytes = content.bytes.view().subspan(from, end - from);
-    auto write = [&job, &placed, bytes] { return remote::write_all_at(*job.to, placed.offset, bytes); };
-    const Status written = co_await env_.pool().run(write);
-    if (job.written.ok()) job.written = written;
+    found.push_back(placed);
   }
+  if (job.to == nullptr || found.empty()) co_return;
+  const Status written = co_await job.to->write_chunk(found, content);
+  if (job.written.ok()) job.written = written;
 }
 
-Task<Result<Outcome>> FileAssembler::write_chunk(ChunkId chunk, const remote::Descriptor* to) {
+Task<Result<Outcome>> FileAssembler::write_chunk(ChunkId chunk, ContentSink* to) {
   Outcome outcome;
   if (to == nullptr) co_return outcome;
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await window_.acquire(1));
@@ -221,8 +220,10 @@ Task<Result<Outcome>> FileAssembler::write_chunk(ChunkId chunk, const remote::De
   if (content.bytes.empty()) co_return Outcome{State::lost, 0, "all its copies are damaged"};
   outcome.size = content.bytes.size();
   if (!content.missing.empty()) outcome = Outcome{State::partial, outcome.size, missing_text(content.missing)};
-  auto write = [to, &content] { return remote::write_all_at(*to, 0, content.bytes); };
-  CO_RETURN_IF_ERROR(co_await env_.pool().run(write));
+  ContentSink::Extents all(1);
+  all.front().extent.chunk = chunk;
+  all.front().extent.length = outcome.size;
+  CO_RETURN_IF_ERROR(co_await to->write_chunk(all, content));
   co_return outcome;
 }
 

@@ -1,7 +1,6 @@
 // Puts the content of files together from chunks, small contents and patches.
 #pragma once
 
-#include <unordered_set>
 #include <vector>
 
 #include "base/semaphore.h"
@@ -9,31 +8,32 @@
 #include "node/model/schema/inode.h"
 #include "node/model/schema/write_log.h"
 #include "tools/remote/progress.h"
-#include "tools/salvage/chunk_copies.h"
+#include "tools/salvage/content_sink.h"
 #include "tools/salvage/report.h"
 #include "tools/salvage/tiered_chunks.h"
 
 namespace vnetfs::salvage {
 
-// Calls may overlap; they share one limit for the chunks in memory. Without a file to write to, they only look whether
+// Calls may overlap; they share one limit for the chunks in memory. Without a sink, they only look whether
 // the chunks have copies. They fail only if the file cannot be written, or if cancelled.
 class FileAssembler {
  public:
   // The arguments must outlive it.
-  FileAssembler(Env& env, const ChunkCopies& chunks, TieredChunks& tiers, DamageList& damage,
+  FileAssembler(Env& env, const ChunkCopies& chunks, TieredChunks& tiers, DamageList& damage, ScratchSpace& scratch,
                 remote::Progress& progress)
       : env_(env),
         chunks_(chunks),
         tiers_(tiers),
         damage_(damage),
         progress_(progress),
+        used_(scratch),
         window_(env.loop(), kChunksAtOnce) {}
 
   // `record`: the content record of the file, if it has one. The references must outlive the call.
-  Task<Result<Outcome>> write_file(const node::Inode& inode, Result<ByteVector> record, const remote::Descriptor* to);
-  Task<Result<Outcome>> write_chunk(ChunkId chunk, const remote::Descriptor* to);
+  Task<Result<Outcome>> write_file(const node::Inode& inode, Result<ByteVector> record, ContentSink* to);
+  Task<Result<Outcome>> write_chunk(ChunkId chunk, ContentSink* to);
   // Whether a file has needed the chunk.
-  bool used(const ChunkId& chunk) const { return used_.contains(chunk); }
+  bool used(const ChunkId& chunk) const { return used_.find(chunk.bytes).has_value(); }
 
  private:
   static constexpr std::size_t kChunksAtOnce = 16;
@@ -52,7 +52,7 @@ class FileAssembler {
   TieredChunks& tiers_;
   DamageList& damage_;
   remote::Progress& progress_;
-  std::unordered_set<ChunkId> used_;
+  ScratchMap used_;
   Semaphore window_;
 };
 

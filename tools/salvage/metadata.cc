@@ -6,7 +6,10 @@
 #include <filesystem>
 
 #include "dht/groups/recoveries.h"
+#include "node/managers/notifications/notification_table.h"
+#include "node/model/access/access_records.h"
 #include "node/model/schema/keys.h"
+#include "node/model/schema/quota.h"
 
 namespace vnetfs::salvage {
 
@@ -23,13 +26,13 @@ std::vector<std::string> local_names(const std::string& directory) {
   return names;
 }
 
-bool describes_files(const dht::KeyView& key) {
+bool is_salvaged(const dht::KeyView& key) {
   using node::RecordKind;
   if (key.name.empty()) return false;
   const auto kind = static_cast<RecordKind>(key.name.front());
   return kind == RecordKind::header || kind == RecordKind::part || kind == RecordKind::fork ||
          kind == RecordKind::modified || kind == RecordKind::entry || kind == RecordKind::content ||
-         kind == RecordKind::trash;
+         kind == RecordKind::trash || is_setting(key);
 }
 
 // Such as a replica that is waiting for its first copy, or of which only the record of its loss is left.
@@ -45,9 +48,9 @@ std::uint32_t latest_group_epoch(const std::vector<ReplicaLog>& replicas) {
 }
 
 // The checkpoint includes at least the entries up to this one.
-Index highest_version(const dht::Partition& state) {
+Index highest_version(const ScratchRecords& records) {
   Index highest = 0;
-  state.records().visit(dht::Key(), [&highest](const dht::PackedRecord& record) {
+  records.visit(dht::Key(), [&highest](const dht::PackedRecord& record) {
     highest = std::max(highest, record.version());
     return true;
   });
@@ -55,6 +58,13 @@ Index highest_version(const dht::Partition& state) {
 }
 
 }  // namespace
+
+bool is_setting(const dht::KeyView& key) {
+  static const dht::Key kAccounts = node::AccessRecords::key_of_counter(), kRules = node::NotificationTable::key();
+  if (key.partition_key == kAccounts.partition_key) return !node::is_credential_id(as_text(key.name));
+  if (key.partition_key == node::kRootDirectory && node::directory_of_quota(key.copy())) return true;
+  return key == kRules || (key.name.size() == 1 + Id::kSize && node::name_in(key.name, node::RecordKind::retention));
+}
 
 Task<Status> Metadata::load(Env& env, const Sources& sources) {
   ciphers_ = sources.ciphers;
@@ -137,8 +147,8 @@ Status Metadata::rebuild(dht::PartitionNumber number, std::vector<ReplicaLog> re
     ASSIGN_OR_RETURN(replayed, replay(number, true));
   }
   if (!complete || outdated) incomplete_.push_back(number);
-  keep(replayed.state());
-  return Status();
+  keep(replayed);
+  return scratch_.status;
 }
 
 // Begins with the newest intact checkpoint, and takes the remains of newer ones when the log reaches them.
@@ -151,10 +161,10 @@ Result<PartitionReplay> Metadata::replay(dht::PartitionNumber number, bool with_
     if (known ? found_intact : !with_unknown_indices) continue;
     ASSIGN_OR_RETURN(CheckpointRemains remains, read(number, i));
     found_intact = found_intact || remains.intact();
-    const Index index = known ? *known : highest_version(remains.state);
+    const Index index = known ? *known : highest_version(remains.records);
     checkpoints.emplace(index, std::move(remains));
   }
-  PartitionReplay replayed(number);
+  PartitionReplay replayed(number, scratch_);
   Index start = 0;
   for (const auto& [index, remains] : checkpoints)
     if (remains.intact()) start = index;
@@ -184,12 +194,11 @@ Result<PartitionReplay> Metadata::replay(dht::PartitionNumber number, bool with_
 // The locations of large values get the number of the checkpoint, since they differ between replicas.
 Result<CheckpointRemains> Metadata::read(dht::PartitionNumber number, std::uint32_t checkpoint) {
   const std::string path = origins_.at(number).checkpoints[checkpoint].path();
-  ASSIGN_OR_RETURN(CheckpointRemains remains, read_checkpoint(path, number, damage_, ciphers_.of(path)));
-  const dht::RecordTree records = remains.state.records();
-  records.visit(dht::Key(), [&](const dht::PackedRecord& record) {
+  ASSIGN_OR_RETURN(CheckpointRemains remains, read_checkpoint(path, number, scratch_, damage_, ciphers_.of(path)));
+  remains.records.visit(dht::Key(), [&](const dht::PackedRecord& record) {
     if (!record.in_file()) return true;
     const ValueOnDisk on_disk{decode<dht::ValueLocation>(record.value()).value(), number, checkpoint};
-    put_record(remains.state, dht::PackedRecord::make(record.key(), record.version(), encode(on_disk), true));
+    remains.records.put({record.sort_key(), record.version(), dht::ValueKind::location, encode(on_disk)});
     return true;
   });
   return remains;
@@ -203,17 +212,18 @@ Result<dht::Command> Metadata::command_of(const LoggedEntry& entry) const {
   return command;
 }
 
-void Metadata::keep(const dht::Partition& state) {
+void Metadata::keep(const PartitionReplay& replayed) {
+  const dht::Partition& state = replayed.state();
   const Origin& origin = origins_.at(state.number());
-  state.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
-    if (!describes_files(record.key())) return true;
+  replayed.records().visit(dht::Key(), [&](const dht::PackedRecord& record) {
+    if (!is_salvaged(record.key())) return true;
     // The version of a record is the index of the entry with its value.
     if (record.value().size() > dht::kTableValueMax && find_entry(origin.log, record.version()) != nullptr) {
       ValueOnDisk on_disk{.partition = state.number()};
       on_disk.location.size = static_cast<std::uint32_t>(record.size());
-      records_.put(dht::PackedRecord::make(record.key(), record.version(), encode(on_disk), true));
+      records_.put({record.sort_key(), record.version(), dht::ValueKind::location, encode(on_disk)});
     } else {
-      records_.put(dht::PackedRecordPtr(&record));
+      records_.put(record.view());
     }
     return true;
   });
@@ -232,10 +242,10 @@ void Metadata::resolve_transactions() {
                             !std::ranges::binary_search(incomplete_, transaction.home);
     if (!committed && home_known) continue;
     for (const dht::Write& write : prepared.batch.writes) {
-      if (!committed && records_.find(write.key) != nullptr) continue;
+      if (!committed && records_.find(write.key)) continue;
       if (!write.value) records_.erase(write.key);
-      if (write.value && describes_files(write.key))
-        records_.put(dht::PackedRecord::make(write.key, prepared.version, *write.value, false));
+      if (write.value && is_salvaged(write.key))
+        records_.put(dht::PackedRecord::make(write.key, prepared.version, *write.value, false)->view());
     }
   }
   intents_.clear();
@@ -251,14 +261,17 @@ std::optional<ByteVector> Metadata::value_in(const Checkpoint& checkpoint, const
   return std::nullopt;
 }
 
-const dht::RecordTree& Metadata::spare(dht::PartitionNumber number, std::uint32_t checkpoint) {
+const ScratchRecords& Metadata::spare(dht::PartitionNumber number, std::uint32_t checkpoint) {
   const std::string path = origins_.at(number).checkpoints[checkpoint].path();
-  if (const dht::RecordTree* known = spares_.find(path)) return *known;
+  if (const ScratchRecords* known = spares_.find(path)) return *known;
   auto remains = read(number, checkpoint);
-  return spares_.put(path, remains.ok() ? remains->state.records() : dht::RecordTree());
+  return spares_.put(path, remains.ok() ? std::move(remains->records) : ScratchRecords(scratch_));
 }
 
-Result<ByteVector> Metadata::value(const dht::PackedRecord& record) {
+Result<ByteVector> Metadata::value(const dht::KeyView& key) {
+  const dht::PackedRecordPtr found = records_.find(key);
+  if (!found) return Error(Code::damaged, "its record is missing");
+  const dht::PackedRecord& record = *found;
   if (!record.in_file()) return to_vector(record.value());
   const ValueOnDisk on_disk = decode<ValueOnDisk>(record.value()).value();
   const Origin& origin = origins_.at(on_disk.partition);
@@ -272,8 +285,9 @@ Result<ByteVector> Metadata::value(const dht::PackedRecord& record) {
     }
   }
   for (std::uint32_t i = 0; i < origin.checkpoints.size(); ++i) {
-    const dht::PackedRecord* other = i == on_disk.checkpoint ? nullptr : spare(on_disk.partition, i).find(record.key());
-    if (other == nullptr || other->version() != record.version()) continue;
+    if (i == on_disk.checkpoint) continue;
+    const dht::PackedRecordPtr other = spare(on_disk.partition, i).find(key);
+    if (!other || other->version() != record.version()) continue;
     if (!other->in_file()) return to_vector(other->value());
     if (auto value = value_in(origin.checkpoints[i], decode<ValueOnDisk>(other->value())->location))
       return std::move(*value);

@@ -6,22 +6,31 @@
 #include <vector>
 
 #include "base/lru_cache.h"
+#include "node/model/schema/record_codec.h"
 #include "tools/salvage/partition_replay.h"
 
 namespace vnetfs::salvage {
 
-// Keeps the records in memory. Values of more than 1 KiB stay on disk.
+// Whether it is the record of an account, a bucket policy, a quota, a retention policy, or of notification rules.
+bool is_setting(const dht::KeyView& key);
+
+// Keeps the records in a temporary file. Values of more than 1 KiB stay where they are.
 class Metadata {
  public:
-  explicit Metadata(DamageList& damage) : damage_(damage) {}
+  Metadata(ScratchSpace& scratch, DamageList& damage) : scratch_(scratch), damage_(damage), records_(scratch) {}
 
   // Fails if cancelled, or for a newer format.
   Task<Status> load(Env& env, const Sources& sources);
 
-  // Only those that describe directories and files.
-  const dht::RecordMap& records() const { return records_; }
+  // Only those that describe directories and files, and settings.
+  const ScratchRecords& records() const { return records_; }
   // Blocks. Takes a damaged value from another disk; `damaged` if none has it.
-  Result<ByteVector> value(const dht::PackedRecord& record);
+  Result<ByteVector> value(const dht::KeyView& key);
+  template <class T>
+  Result<T> decoded(const dht::KeyView& key) {
+    ASSIGN_OR_RETURN(const ByteVector bytes, value(key));
+    return node::decode_record<T>(bytes);
+  }
 
   std::uint32_t partitions() const { return partition_count_; }
   // Those of which no disk has a replica, and those of which records or changes may be missing.
@@ -58,19 +67,20 @@ class Metadata {
   Result<PartitionReplay> replay(dht::PartitionNumber number, bool with_unknown_indices);
   Result<CheckpointRemains> read(dht::PartitionNumber number, std::uint32_t checkpoint);
   Result<dht::Command> command_of(const LoggedEntry& entry) const;
-  void keep(const dht::Partition& state);
+  void keep(const PartitionReplay& replayed);
   void resolve_transactions();
   std::optional<ByteVector> value_in(const Checkpoint& checkpoint, const dht::ValueLocation& location);
-  const dht::RecordTree& spare(dht::PartitionNumber number, std::uint32_t checkpoint);
+  const ScratchRecords& spare(dht::PartitionNumber number, std::uint32_t checkpoint);
 
+  ScratchSpace& scratch_;
   DamageList& damage_;
   Ciphers ciphers_;
   std::vector<std::string> log_files_;
   std::map<dht::PartitionNumber, Origin> origins_;
-  dht::RecordMap records_;
+  ScratchRecords records_;
   std::vector<std::pair<dht::TransactionId, dht::Intents::Prepared>> intents_;
   std::map<dht::TransactionId, dht::TransactionState> decisions_;
-  LruCache<std::string, dht::RecordTree> spares_{kSparesKept};  // by path
+  LruCache<std::string, ScratchRecords> spares_{kSparesKept};  // by path
   std::uint32_t partition_count_ = 0;
   std::vector<dht::PartitionNumber> missing_, incomplete_;
   std::map<dht::PartitionNumber, std::uint32_t> recovered_;

@@ -26,20 +26,37 @@ void make_parents(const std::string& path) {
 
 }  // namespace
 
+Task<Status> LocalContent::write_chunk(const Extents& extents, const ChunkContent& content) {
+  auto write = [&]() -> Status {
+    for (const auto& [offset, extent] : extents)
+      RETURN_IF_ERROR(
+          remote::write_all_at(file_, offset, content.bytes.view().subspan(extent.chunk_offset, extent.length)));
+    return Status();
+  };
+  co_return co_await env_.pool().run(write);
+}
+
+Status LocalContent::write_patches(const node::Patches& patches) {
+  for (const auto& [offset, bytes] : patches.all()) RETURN_IF_ERROR(remote::write_all_at(file_, offset, bytes));
+  return Status();
+}
+
 std::string OutputTree::local(const std::string& path, State state) const {
   return top_ + (state == State::partial ? "/partial" : "") + (path.starts_with('/') ? "/files" : "/") + path;
 }
 
 Status OutputTree::make_directory(const std::string& path, std::optional<node::Attributes> attributes) {
   if (::mkdir(local(path).c_str(), 0700) != 0) return local_error(errno, "create", local(path));
-  if (attributes) directories_.emplace_back(local(path), std::move(*attributes));
+  if (attributes) directories_.put(ordered_key(~directory_count_++), encode(std::pair(local(path), *attributes)));
   return Status();
 }
 
-Result<remote::Descriptor> OutputTree::create_file(const std::string& path) const {
-  const int number = ::open(local(path).c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (number < 0) return local_error(errno, "create", local(path));
-  return remote::Descriptor(number, true, local(path));
+Result<remote::Descriptor> OutputTree::create_file(const std::string& path, State expected) const {
+  const std::string here = local(path, expected);
+  if (expected == State::partial) make_parents(here);
+  const int number = ::open(here.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (number < 0) return local_error(errno, "create", here);
+  return remote::Descriptor(number, true, here);
 }
 
 void OutputTree::set_attributes(const std::string& local_path, const node::Attributes& attributes) {
@@ -49,7 +66,7 @@ void OutputTree::set_attributes(const std::string& local_path, const node::Attri
 
 Status OutputTree::finish_file(const std::string& path, const remote::Descriptor& file, const node::Inode& inode,
                                State state) {
-  const std::string created = local(path), final = local(path, state);
+  const std::string created = file.name(), final = local(path, state);
   if (state == State::lost) return ::unlink(created.c_str()) == 0 ? Status() : local_error(errno, "remove", created);
   if (::ftruncate(file.number(), static_cast<off_t>(inode.size)) != 0) {
     const Error error = local_error(errno, "write", created);
@@ -57,8 +74,9 @@ Status OutputTree::finish_file(const std::string& path, const remote::Descriptor
     return error;
   }
   node::Attributes attributes = inode.attributes;
-  // Stored again, the file may get other chunks and so another inner ETag. It must remain decryptable.
-  if (node::needs_customer_key(inode)) attributes.xattrs = node::xattrs_for_copy(inode);
+  // Stored again, the file may get other chunks and so another inner ETag. It must keep its metadata, which
+  // may be needed to decrypt it.
+  if (state == State::whole || node::needs_customer_key(inode)) attributes.xattrs = node::xattrs_for_copy(inode);
   set_attributes(created, attributes);
   if (state == State::whole) return Status();
   make_parents(final);
@@ -90,8 +108,10 @@ Status OutputTree::link(const std::string& existing, const std::string& path, St
 }
 
 void OutputTree::finish() {
-  for (; !directories_.empty(); directories_.pop_back())
-    set_attributes(directories_.back().first, directories_.back().second);
+  for (auto item = directories_.first(); item; item = directories_.after(item->key)) {
+    const auto [path, attributes] = decode<std::pair<std::string, node::Attributes>>(item->value).value();
+    set_attributes(path, attributes);
+  }
 }
 
 }  // namespace vnetfs::salvage

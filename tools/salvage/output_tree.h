@@ -6,20 +6,37 @@
 
 #include "node/model/schema/inode.h"
 #include "tools/remote/local_io.h"
+#include "tools/salvage/content_sink.h"
 #include "tools/salvage/report.h"
 
 namespace vnetfs::salvage {
+
+class LocalContent final : public ContentSink {
+ public:
+  // The arguments must outlive it.
+  LocalContent(Env& env, const remote::Descriptor& file) : env_(env), file_(file) {}
+
+  Task<Status> write_small(ByteView bytes) override { co_return remote::write_all_at(file_, 0, bytes); }
+  Task<Status> write_chunk(const Extents& extents, const ChunkContent& content) override;
+  Status write_patches(const node::Patches& patches) override;
+
+ private:
+  Env& env_;
+  const remote::Descriptor& file_;
+};
 
 // All calls block. Nothing is ever replaced, and only directories that it has created are entered: a symbolic link that
 // was salvaged cannot lead a later file elsewhere.
 class OutputTree {
  public:
-  // `top` must be an empty directory. `report` must outlive it.
-  OutputTree(std::string top, Report& report) : top_(std::move(top)), report_(report) {}
+  // `top` must be an empty directory. The references must outlive it.
+  OutputTree(std::string top, ScratchSpace& scratch, Report& report)
+      : top_(std::move(top)), report_(report), directories_(scratch) {}
 
   // Its attributes, if they are known, are set by finish().
   Status make_directory(const std::string& path, std::optional<node::Attributes> attributes);
-  Result<remote::Descriptor> create_file(const std::string& path) const;
+  // A file that is expected to be partial needs no directory.
+  Result<remote::Descriptor> create_file(const std::string& path, State expected) const;
   // Completes a created file. A partial one moves below `partial`, and a lost one is removed.
   Status finish_file(const std::string& path, const remote::Descriptor& file, const node::Inode& inode, State state);
   // A symbolic link or a special file.
@@ -34,7 +51,8 @@ class OutputTree {
 
   const std::string top_;
   Report& report_;
-  std::vector<std::pair<std::string, node::Attributes>> directories_;  // parents first
+  ScratchMap directories_;  // local paths and attributes, the latest first
+  std::uint64_t directory_count_ = 0;
 };
 
 }  // namespace vnetfs::salvage

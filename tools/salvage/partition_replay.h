@@ -14,7 +14,7 @@ namespace vnetfs::salvage {
 class PartitionReplay {
  public:
   // Begins with the empty state before the first entry.
-  explicit PartitionReplay(dht::PartitionNumber number) : state_(number) {}
+  PartitionReplay(dht::PartitionNumber number, ScratchSpace& scratch) : state_(number), records_(scratch) {}
 
   // Takes the checkpoint of the state after this index, and keeps what it knows of the checkpoint's lost ranges.
   void take(CheckpointRemains checkpoint, Index index);
@@ -25,15 +25,21 @@ class PartitionReplay {
 
   Index index() const { return index_; }
   bool complete() const { return head_known_ && unknown_.empty(); }
+  // Everything but the records.
   const dht::Partition& state() const { return state_; }
+  const ScratchRecords& records() const { return records_; }
 
  private:
   static constexpr unsigned kWindowStepsMax = 1024;
 
   // Whether the condition fails only because the write that it refers to is missing.
   bool refers_to_missing(const dht::Condition& condition) const;
+  // The records on which the effect of the command depends.
+  dht::RecordMap records_for(const dht::Command& command) const;
+  dht::Outcome apply(Index index, dht::Command command);
 
   dht::Partition state_;
+  ScratchRecords records_;
   Index index_ = 0;
   std::vector<KeyRange> unknown_;
   bool head_known_ = true;

@@ -7,9 +7,15 @@
 #include <string>
 #include <string_view>
 
+#include "base/fields.h"
+
 namespace vnetfs::salvage {
 
+// The paths of files in the trash begin with it.
+inline constexpr std::string_view kTrashDirectory = "trash";
+
 enum class State : std::uint8_t { whole, partial, lost };
+constexpr State max_enum_value(State) { return State::lost; }
 constexpr std::string_view name_of(State state) {
   return std::array{"whole", "partial", "lost"}[static_cast<std::size_t>(state)];
 }
@@ -18,6 +24,7 @@ struct Outcome {
   State state = State::whole;
   std::uint64_t size = 0;
   std::string detail;  // what is missing, or why
+  VORTEX_FIELDS(state, size, detail)
 };
 
 struct Report {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
@@ -115,19 +116,64 @@ Status verdict(const Report& report, const Metadata& metadata, cli::Output& out)
   return Error(Code::damaged, counted(harmed, "file is", "files are") + " partial or lost");
 }
 
+// What salvage does not write, even if it is intact.
+std::string left_out_text(bool as_backup, cli::Output& out) {
+  std::vector<std::string> kinds{"access keys", "passwords", "cluster settings", "snapshots", "the ledger"};
+  auto listed = [](const std::vector<std::string>& names) {
+    std::string text;
+    for (const std::string& name : names) text += (text.empty() ? "" : ", ") + name;
+    return text;
+  };
+  std::string text = "left out    " + listed(kinds) + "\n";
+  if (!as_backup) {
+    const std::vector<std::string> more{"object locks", "policies", "quotas", "bucket settings",
+                                        "users",        "groups",   "tenants"};
+    text += "            without --backup also " + listed(more) + "\n";
+    kinds.insert(kinds.end(), more.begin(), more.end());
+  }
+  out.put("left_out", kinds);
+  return text;
+}
+
+// /tmp is often in memory.
+std::string directory_for_scratch() {
+  const char* chosen = std::getenv("TMPDIR");
+  return chosen != nullptr && *chosen != '\0' ? chosen : "/var/tmp";
+}
+
+Task<Status> salvage_as_backup(Env& env, Remains remains, OutputTree& tree, std::string directory, ClusterId cluster,
+                               remote::Progress& progress, Report& report) {
+  CO_ASSIGN_OR_RETURN(const auto repository,
+                      backup::Repository::open(backup::local_storage(directory), backup::Repository::Use::add,
+                                               std::nullopt, env.random()));
+  BackupOutput saved(env, *repository, cluster);
+  const Outputs outputs{&tree, &saved};
+  CO_RETURN_IF_ERROR(co_await salvage_files(env, remains, outputs, progress, report));
+  // How many files are missing with their metadata is unknown.
+  const bool in_doubt = !remains.metadata.missing().empty() || !remains.metadata.incomplete().empty();
+  co_return co_await saved.finish(
+      std::max<std::uint64_t>(report.files[1] + report.files[2] + report.unattached, in_doubt));
+}
+
 Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Output& out) {
   if (!invocation.has("--list") && !invocation.has("--to"))
     co_return Error(Code::invalid_argument, "say where to write the files with --to, or use --list");
+  const bool as_backup = invocation.has("--backup");
+  if (as_backup && invocation.has("--list"))
+    co_return Error(Code::invalid_argument, "--backup and --list cannot be used together");
   CO_ASSIGN_OR_RETURN(const UserKeys keys, read_key_files(invocation.texts("--encryption-key")));
   DamageList damage;
   CO_ASSIGN_OR_RETURN(const Sources sources, find_sources(invocation.arguments, damage, keys));
+  const Cipher temporary(SecretKey::generate(env.random()), env.random());
+  ScratchSpace scratch{directory_for_scratch(), invocation.has("--encryption-key") ? &temporary : nullptr};
   Report report;
   std::string top;
   std::optional<OutputTree> output;
   std::ofstream file;
   if (!invocation.has("--list")) {
     CO_ASSIGN_OR_RETURN(top, prepare_output(*invocation.text("--to"), invocation.arguments));
-    output.emplace(top, report);
+    scratch.directory = top;
+    output.emplace(top, scratch, report);
     file.open(top + "/report.unfinished");
   }
   auto print = [&](const std::string& line) { output ? static_cast<void>(file << line) : out.text(line); };
@@ -139,21 +185,26 @@ Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Outpu
       entries.push_back(
           {{"path", path}, {"state", name_of(outcome.state)}, {"size", outcome.size}, {"detail", outcome.detail}});
   };
-  Metadata metadata(damage);
-  ChunkCopies chunks;
+  Metadata metadata(scratch, damage);
+  ChunkCopies chunks(scratch);
   CO_RETURN_IF_ERROR(co_await metadata.load(env, sources));
   CO_RETURN_IF_ERROR(co_await chunks.load(env, sources, damage));
   TieredChunks tiers;
   co_await tiers.load(env, sources, invocation.texts("--tier"), damage);
   remote::Progress progress(env.clock(), output && !out.json());
-  const Remains remains{metadata, chunks, tiers, damage};
-  OutputTree* const to = output ? &*output : nullptr;
-  CO_RETURN_IF_ERROR(co_await salvage_files(env, remains, to, progress, report));
+  const Remains remains{metadata, chunks, tiers, damage, scratch};
+  if (as_backup) {
+    CO_RETURN_IF_ERROR(
+        co_await salvage_as_backup(env, remains, *output, top + "/backup", sources.cluster, progress, report));
+  } else {
+    const Outputs outputs{output ? &*output : nullptr};
+    CO_RETURN_IF_ERROR(co_await salvage_files(env, remains, outputs, progress, report));
+  }
   progress.end();
   for (const Damage& place : damage.listed())
     print("damage\t" + std::to_string(place.offset) + "\t" + printable(place.file) + "\t" + printable(place.what) +
           "\n");
-  const std::string summary = summary_text(report, metadata, damage);
+  const std::string summary = summary_text(report, metadata, damage) + (output ? left_out_text(as_backup, out) : "");
   out.text(summary);
   put_summary(report, metadata, damage, out);
   out.put("entries", std::move(entries));
@@ -175,6 +226,7 @@ cli::Command salvage_command() {
   command.summary = "extract files from the disks of a dead cluster";
   command.flags = {{"--from", "", "precedes the data directories, raw devices, and directories given as --meta-dir"},
                    {"--to", "OUT", "write to this new or empty local directory"},
+                   {"--backup", "", "write a backup for 'vortex restore', with object locks, settings and users"},
                    {"--encryption-key", "FILE", "decrypt with this key; can be repeated"},
                    {"--tier", "DIR", "read a tier from this copy instead of its store; can be repeated"},
                    {"--list", "", "only list what the disks have, without verifying chunks"}};
@@ -184,11 +236,13 @@ cli::Command salvage_command() {
       "is damaged on one is taken from the others.\n"
       "\n"
       "OUT/files        the files that are whole, under their full names\n"
+      "OUT/backup       the same with --backup; it is not encrypted\n"
       "OUT/trash        the files that were in the trash, under their former names\n"
       "OUT/partial      files of which parts are missing; these are zeros\n"
       "OUT/lost+found   directories, files and chunks whose names are lost, and deleted data that was not erased yet\n"
       "OUT/report.txt   each file as whole, partial or lost, and the damage that was found\n"
       "\n"
+      "Temporary files take up to 3 KiB for each file, in OUT, or with --list in $TMPDIR (default: /var/tmp).\n"
       "The exit status is 7 unless all metadata was found and all files are whole.";
   command.run = cli::with_event_loop(run_salvage);
   return command;

@@ -113,6 +113,7 @@ Result<Sources> find_sources(const std::vector<std::string>& directories, Damage
     if (first && first->first != state->cluster)
       return Error(Code::wrong_cluster, first->second + " and " + directory + " belong to different clusters");
     first.emplace(state->cluster, directory);
+    sources.cluster = state->cluster;
     if (dht::valid_partition_count(state->settings.partitions)) sources.partitions = state->settings.partitions;
   }
   return sources;

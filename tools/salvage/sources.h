@@ -51,6 +51,7 @@ struct Sources {
   std::optional<std::uint32_t> partitions;  // their number, if the identity of a node has survived
   std::vector<remote::Descriptor> locks;    // keep nodes from starting
   Ciphers ciphers;
+  ClusterId cluster;  // zero if no identity has survived
 };
 
 // Takes data directories, metadata directories and raw devices. Fails if a node is running on one, or if they belong to

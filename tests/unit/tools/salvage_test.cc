@@ -17,6 +17,54 @@
 namespace vnetfs::salvage {
 namespace {
 
+ScratchSpace& test_scratch() {
+  static ScratchSpace scratch{std::filesystem::temp_directory_path()};
+  return scratch;
+}
+
+std::size_t count_of(const ScratchRecords& records) {
+  std::size_t count = 0;
+  for (auto record = records.first(dht::Key()); record; record = records.after(*record)) ++count;
+  return count;
+}
+
+Task<void> compare_scratch_map(Env& env) {
+  const Cipher cipher(SecretKey::generate(env.random()), env.random());
+  for (const Cipher* used : {&cipher, static_cast<const Cipher*>(nullptr)}) {
+    TestDirectory directory;
+    ScratchSpace scratch{directory.path(), used, 0};
+    ScratchMap map(scratch);
+    std::map<std::string, ByteVector> model;
+    for (std::uint64_t i = 0; i < 20'000; ++i) {
+      const std::uint64_t drawn = xxh3(encode(i)), number = drawn % 8000;
+      std::string key = std::to_string(number);
+      if (number % 3 == 0) key.resize(ScratchMap::kKeyMax);
+      REQUIRE_EQ(map.find(as_bytes(key)).has_value(), model.contains(key));
+      map.put(as_bytes(key), model[key] = ByteVector((drawn >> 32) % 1400, static_cast<std::uint8_t>(i)));
+    }
+    auto item = map.first();
+    for (const auto& wanted : model) {
+      REQUIRE((item && as_text(item->key) == wanted.first && item->value == wanted.second));
+      item = map.after(item->key);
+    }
+    EXPECT((!item && scratch.status.ok() && std::filesystem::is_empty(directory.path())));
+  }
+  co_return;
+}
+
+TEST_CASE("a scratch map that is far larger than its cache behaves like std::map") {
+  in_real_world(compare_scratch_map);
+}
+
+TEST_CASE("a scratch map that cannot be written reports it, and returns nothing") {
+  TestDirectory directory;
+  ScratchSpace scratch{directory / "missing", nullptr, 0};
+  ScratchMap map(scratch);
+  for (std::uint64_t i = 0; i < 2000; ++i) map.put(encode(i), ByteVector(1000));
+  EXPECT(scratch.status.is(Code::not_found));
+  EXPECT(!map.first());
+}
+
 using Terms = std::vector<dht::raft::Term>;
 
 // The terms of the entries from index 1 on; 0: the entry is lost.
@@ -62,13 +110,29 @@ dht::Command replacing(std::uint64_t sequence, std::uint32_t key, dht::Version v
 }
 
 TEST_CASE("after lost entries and sessions, salvage executes commands unless a known record contradicts them") {
-  PartitionReplay replay(0);
+  PartitionReplay replay(0, test_scratch());
   replay.take(9000, replacing(5000, 1, 8000));
   replay.take(9001, replacing(5001, 1, 8000));
   replay.take(9002, replacing(5002, 1, 0));
   EXPECT(!replay.complete());
-  REQUIRE(replay.state().records().find(numbered_key(1)) != nullptr);
-  EXPECT_EQ(replay.state().records().find(numbered_key(1))->version(), 9000);
+  REQUIRE(replay.records().find(numbered_key(1)).get() != nullptr);
+  EXPECT_EQ(replay.records().find(numbered_key(1))->version(), 9000);
+}
+
+TEST_CASE("salvage refuses the commands that a record with a large value has contradicted") {
+  CheckpointRemains checkpoint(0, test_scratch());
+  checkpoint.has_head = false;
+  checkpoint.records.put(dht::PackedRecord::make(numbered_key(0x2001), 7, encode(dht::ValueLocation()), true)->view());
+  PartitionReplay replay(0, test_scratch());
+  replay.take(std::move(checkpoint), 10);
+  replay.take(11, replacing(1, 0x2001, 6));
+  for (const std::uint32_t end : {0x2002u, 0x2001u}) {
+    dht::Command command = replacing(replay.index(), 5, 0);
+    command.batch.conditions.push_back({numbered_key(0x1000), dht::Must::range_empty, 0, numbered_key(end).name});
+    replay.take(replay.index() + 1, command);
+    EXPECT_EQ(count_of(replay.records()), end == 0x2001 ? 2u : 1u);
+  }
+  EXPECT(replay.records().find(numbered_key(0x2001))->in_file());
 }
 
 constexpr std::uint32_t kCheckpointedRecords = 3000;
@@ -100,32 +164,32 @@ CheckpointRemains remains_after(const std::string& file, std::vector<std::uint64
   REQUIRE(cli::run_in_event_loop([&](Env& env) { return write_checkpoint(env, directory.path()); }).ok());
   for (const std::uint64_t offset : offsets)
     flip_byte(directory / file, std::min(offset, std::filesystem::file_size(directory / file) - 1));
-  return read_checkpoint(directory / "state-2", 0, damage).value();
+  return read_checkpoint(directory / "state-2", 0, test_scratch(), damage).value();
 }
 
 TEST_CASE("salvage combines checkpoints that are damaged in different blocks") {
-  PartitionReplay replay(0);
+  PartitionReplay replay(0, test_scratch());
   DamageList damage;
   for (const std::uint64_t offset : {1000u, 200'000u}) {
     CheckpointRemains remains = remains_after("table-1", {offset}, damage);
     EXPECT_EQ(remains.lost.size(), 1);
-    EXPECT_GT(remains.state.records().size(), kCheckpointedRecords - 200);
+    EXPECT_GT(count_of(remains.records), kCheckpointedRecords - 200);
     replay.take(std::move(remains), 5);
     EXPECT_EQ(replay.complete(), offset > 1000);
   }
-  EXPECT_EQ(replay.state().records().size(), kCheckpointedRecords);
+  EXPECT_EQ(count_of(replay.records()), kCheckpointedRecords);
   EXPECT_EQ(damage.listed().size(), 2);
 }
 
 TEST_CASE("salvage does not bring back a record whose deletion another disk knows") {
   DamageList damage;
-  PartitionReplay replay(0);
+  PartitionReplay replay(0, test_scratch());
   replay.take(remains_after("table-1", {200'000}, damage), 5);
   CheckpointRemains without_deletion = remains_after("table-2", {30}, damage);
-  EXPECT(without_deletion.state.records().find(numbered_key(0)) != nullptr);
+  EXPECT(without_deletion.records.find(numbered_key(0)).get() != nullptr);
   replay.take(std::move(without_deletion), 5);
-  EXPECT(replay.state().records().find(numbered_key(0)) == nullptr);
-  EXPECT_EQ(replay.state().records().size(), kCheckpointedRecords);
+  EXPECT(replay.records().find(numbered_key(0)).get() == nullptr);
+  EXPECT_EQ(count_of(replay.records()), kCheckpointedRecords);
 }
 
 TEST_CASE("salvage reads the blocks of a table between two damaged ones, and tables without their checkpoint") {
@@ -134,10 +198,10 @@ TEST_CASE("salvage reads the blocks of a table between two damaged ones, and tab
   REQUIRE_EQ(remains.lost.size(), 2);
   EXPECT(!remains.lost.front().after);
   EXPECT(!remains.lost.back().before);
-  EXPECT_GT(remains.state.records().size(), kCheckpointedRecords - 200);
+  EXPECT_GT(count_of(remains.records), kCheckpointedRecords - 200);
   const CheckpointRemains unnamed = remains_after("state-2", {100}, damage);
   EXPECT(!unnamed.intact());
-  EXPECT_EQ(unnamed.state.records().size(), kCheckpointedRecords);
+  EXPECT_EQ(count_of(unnamed.records), kCheckpointedRecords);
 }
 
 // The commands of each partition, after the one that opens the session. Without any, the replica has just been created.
