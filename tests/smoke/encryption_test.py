@@ -166,6 +166,15 @@ def create_encrypted(programs):
         cluster.run("dev", "stop", "1")
         must(not secrets_in(data), "the first node reveals its credentials")
 
+        machine = Machine(programs, cluster, 2)
+        try:
+            machine.start("--create", "--partitions", "4", "--meta-dir", f"{machine.state}/meta", *key)
+            machine.stop()
+            machine.start("--new-root-key", "--meta-dir", f"{machine.state}/meta", *key)
+        finally:
+            machine.stop()
+        must(not secrets_in(machine.state) & {b"vxkey1", b"vxjoin"}, "credentials lie beside encrypted metadata")
+
 
 def main(programs):
     create_encrypted(programs)

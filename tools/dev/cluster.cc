@@ -70,6 +70,8 @@ std::string shifted(const std::string& address, std::uint16_t ports) {
   return loopback(port > UINT16_MAX - ports ? port - ports : port + ports);
 }
 
+bool names_encryption_key(const std::string& word) { return word.starts_with("--encryption-key"); }
+
 }  // namespace
 
 std::string DevNode::http() const { return shifted(address, kHttpPorts); }
@@ -93,8 +95,7 @@ std::vector<DevDisk> Cluster::disks_of(const DevNode& node) const {
 }
 
 std::string Cluster::state_of(const DevNode& node) const {
-  auto names_key = [](const std::string& word) { return word.starts_with("--encryption-key"); };
-  return std::ranges::any_of(options_.more, names_key) ? node.data + ".state" : node.data;
+  return std::ranges::any_of(options_.more, names_encryption_key) ? node.data + ".state" : node.data;
 }
 
 std::string Cluster::zone_of(const DevNode& node) const {
@@ -255,6 +256,19 @@ Result<std::string> Cluster::join_token_file() const {
   return fresh;
 }
 
+Status Cluster::unseal_root_key() const {
+  const DevNode& first = nodes_.front();
+  const auto key = std::ranges::find_if(options_.more, names_encryption_key);
+  if (key == options_.more.end()) return Status();
+  std::vector<std::string> command = {program_directory() + "/vortex-node", "unseal",
+                                      disks_of(first).front().data + "/root.key.sealed", *key};
+  if (key->find('=') == std::string::npos && key + 1 != options_.more.end()) command.push_back(key[1]);
+  ASSIGN_OR_RETURN(const Started unsealed, start_child(command, first.data + ".log", kStartTimeout));
+  std::error_code ignored;  // writing reports it
+  fs::create_directories(state_of(first), ignored);
+  return write_text(root_key_file(), unsealed.first_line);
+}
+
 Result<std::size_t> Cluster::add() {
   StateLock lock(directory_);
   auto current = open(directory_);
@@ -278,6 +292,7 @@ Result<std::size_t> Cluster::add() {
   nodes_.push_back(node);
   RETURN_IF_ERROR(save());
   RETURN_IF_ERROR(save_client());
+  if (node.index == 1) RETURN_IF_ERROR(unseal_root_key());
   if (node.index == 1) RETURN_IF_ERROR(save_s3_environment());
   return node.index;
 }

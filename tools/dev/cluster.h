@@ -81,6 +81,8 @@ class Cluster {
   // A file with a token for the next node.
   Result<std::string> join_token_file() const;
   Status launch(DevNode& node, const std::vector<std::string>& first_time);
+  // Writes root_key_file(), which an encrypted node does not.
+  Status unseal_root_key() const;
   Status end(std::size_t index, int signal);
   Status save() const;
   Status save_client() const;

@@ -117,10 +117,11 @@ Task<void> publish_metrics(Env& env, const Supervision& supervision, std::string
   }
 }
 
-// Copies new credentials to the state directory, where they are easy to find and outlive the disk.
+// Copies new credentials to the state directory, where they are easy to find and outlive the disk. An encrypted node
+// does not: that directory may be on the same disk as its data, whatever the paths are.
 Task<void> export_credential(Log& log, const NodeSettings& settings, node::Node& node, std::string name) {
   const std::string& directory = settings.state_dir.empty() ? settings.node.data : settings.state_dir;
-  if (node.is_encrypted() && (settings.state_dir.empty() || settings.is_on_disks(directory))) {
+  if (node.is_encrypted()) {
     log.info("node", "credentials of the cluster; print them with 'vortex-node unseal'",
              Field("file", settings.node.data + "/" + name + kSealedSuffix));
     co_return;

@@ -99,8 +99,8 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   for (const char* name : {"encryption-key", "old-encryption-key", "cluster-secret-file"})
     if (config.contains(name)) config[name] = normal_path(config[name].get<std::string>());
   RETURN_IF_ERROR(load_encryption_keys(settings));
-  const bool encrypted = !settings.node.encryption.keys.empty(), sealed = encrypted && settings.is_on_disks(state);
-  const std::string key_directory = sealed ? directory : state;
+  const bool encrypted = !settings.node.encryption.keys.empty();
+  const std::string key_directory = encrypted ? directory : state;
   RETURN_IF_ERROR(set_up_disks(settings));
   config["machine"] = settings.node.location.machine;
   config["state-dir"] = state;
@@ -114,12 +114,15 @@ Status run_setup_command(const std::vector<std::string>& arguments, std::ostream
   out << "Wrote " << file.string() << ". Start the service:\n\n    systemctl enable --now vortex-node\n";
   if (encrypted)
     out << "\nThe user vortex must be able to obtain the encryption key. Keep a copy: the data is lost without it.\n";
-  if (settings.node.create && sealed)
+  if (settings.node.create && encrypted)
     out << "\nIt creates the cluster. 'vortex-node unseal' then prints join.token.sealed and root.key.sealed; the log\n"
         << "has their paths. Save the latter as " << key_directory << "/root.key, readable only for root.\n";
   else if (settings.node.create)
     out << "\nIt creates the cluster, and writes the token for the other machines to " << state
         << "/join.token\nand the access key with all rights to " << state << "/root.key.\n";
+  else if (encrypted)
+    out << "\nTo administer the cluster from here, save an administration key as " << key_directory << "/root.key.\n"
+        << "'vortex-node unseal' prints the one in root.key.sealed.\n";
   else if (!settings.node.peers.list.empty())
     out << "\nIt waits for its peers. Then copy root.key from the first disk to " << key_directory << ".\n";
   else
