@@ -24,6 +24,18 @@ constexpr const char* kRootKey = "root.key";
 constexpr const char* kRecoveryKey = "recovery.key";
 constexpr const char* kFirstToken = "join.token";
 
+// Returns the key for root.key. A machine that keeps a key of its own does not write that of the S3 clients there.
+Task<Result<net::Secret>> add_first_keys(AccessRegistry& keys, const Founding& plan, const NodeOptions& options,
+                                         NodeId founder) {
+  if (!options.keeps_root_key()) {
+    CO_RETURN_IF_ERROR(co_await keys.add_root_key(plan.root_secret, plan.root_login, founder, kFoundingTimeout));
+    co_return plan.root_secret;
+  }
+  if (!plan.root_login.name.empty())
+    CO_RETURN_IF_ERROR(co_await keys.add_root_key(plan.root_secret, plan.root_login, std::nullopt, kFoundingTimeout));
+  co_return co_await keys.create_machine_key(founder, machine_key_label(options.location.machine), kFoundingTimeout);
+}
+
 }  // namespace
 
 Task<Status> Node::Parts::begin() {
@@ -111,8 +123,9 @@ Task<Status> Node::Parts::found() {
   CO_RETURN_IF_ERROR(co_await files->tree().create_root(attributes, policy, kFoundingTimeout));
   CO_RETURN_IF_ERROR(co_await membership->initialize(kFoundingTimeout));
   CO_ASSIGN_OR_RETURN(const Founding plan, co_await load_founding(env, path(kFounding), cipher.get()));
-  CO_RETURN_IF_ERROR(co_await apply_founding(plan, registry->access(), files->service().names(), kFoundingTimeout));
-  const AccessKeyText root{membership->cluster(), plan.root_secret};
+  CO_RETURN_IF_ERROR(co_await create_first_buckets(plan, files->service().names(), kFoundingTimeout));
+  AccessKeyText root{.cluster = membership->cluster()};
+  CO_ASSIGN_OR_RETURN(root.secret, co_await add_first_keys(registry->access(), plan, options, membership->id()));
   CO_RETURN_IF_ERROR(co_await write_credential(kRootKey, root.to_text() + "\n"));
   dht::TokenLimits limits;
   limits.uses = kFirstTokenUses;
@@ -126,14 +139,15 @@ Task<Status> Node::Parts::found() {
 // Creates an access key with all rights and writes it to the data directory, which only the node's user can read.
 Task<Status> Node::Parts::create_root_key() {
   AccessKeyText root{.cluster = membership->cluster()};
-  CO_ASSIGN_OR_RETURN(root.secret,
-                      co_await registry->access().create_key(Rights::everything().rules(), "root", kFoundingTimeout));
+  CO_ASSIGN_OR_RETURN(
+      root.secret, co_await registry->access().create_machine_key(membership->id(), kRootKeyLabel, kFoundingTimeout));
   co_return co_await write_credential(kRootKey, root.to_text() + "\n");
 }
 
 void Node::Parts::maintain_machine_keys() {
   auto in_charge = [this] { return metadata->duty() != dht::DecisionDuty::none; };
-  providing.spawn(revoke_keys_of_former_members(env, *membership, registry->access(), in_charge));
+  providing.spawn(
+      revoke_keys_of_former_members(env, *membership, registry->access(), in_charge, status->problems_of("keys")));
   if (!options.keeps_root_key() || options.new_root_key) return;
   const MachineKeyFile file{[this] { return read_credential(kRootKey); },
                             [this](std::string text) { return write_credential(kRootKey, std::move(text)); }};

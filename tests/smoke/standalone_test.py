@@ -17,7 +17,7 @@ import sys
 import tempfile
 import time
 
-from cluster import WAIT_SECONDS, until
+from cluster import WAIT_SECONDS, Cluster, until
 from ports import HTTP_OFFSET, reserve_ports
 from s3_client import S3
 
@@ -182,6 +182,35 @@ def growth_by_peers(cleanup, port):
     assert f"root of m{port + 1}" in second.vortex("key", "list")
 
 
+def key_of_the_founder(cleanup, port):
+    first = Server(cleanup, port, VORTEX_BUCKETS="photos").start(VORTEX_NODE_PARTITIONS="4", VORTEX_NODE_REPLICAS="1",
+                                                                VORTEX_NODE_MIN_REPLICAS="1", **CHOSEN)
+    assert S3(first.http, NAME, SECRET).ask("PUT", "/photos/a", body=CONTENT).status == 200
+    second = Server(cleanup, port + 1, VORTEX_NODE_JOIN=first.vortex("token", "create").strip()).start()
+    until("vortex does not work on the second machine", lambda: second.accepts("key", "list"))
+    with_old_key = ("--key", f"{first.disks[0]}/root.key", "ls", "/")
+    second.vortex(*with_old_key)
+    second.vortex("evict", f"m{port}")
+    until("the key of the founder outlives it", lambda: second.attempt(*with_old_key).returncode == 6)
+    second.serves_content(NAME, SECRET)
+
+
+def key_of_the_administrator():
+    """That of --create may be the only one that a person has, so it is reported instead of revoked."""
+    with Cluster(PROGRAMS, 2, flags=("--partitions", "4", "--replicas", "1", "--min-replicas", "1")) as cluster:
+        def warnings():
+            return str(cluster.json("status", node=2)["warnings"])
+
+        [root] = cluster.json("key", "list")["keys"]
+        other = cluster.json("key", "create", "rwa:/")["key"]
+        cluster.run("evict", cluster.address(1), node=2)
+        until("the key is not reported", lambda: root["id"] in warnings())
+        cluster.run("key", "list", node=2)
+        cluster.environment["VORTEX_KEY"] = other
+        cluster.run("key", "revoke", root["id"], node=2)
+        until("the warning stays", lambda: root["id"] not in warnings())
+
+
 def keys_of_machines(cleanup, port):
     first = Server(cleanup, port).start(VORTEX_NODE_PARTITIONS="4")
     token = first.vortex("token", "create", "--uses", "3").strip()
@@ -235,9 +264,11 @@ def keys_of_machines(cleanup, port):
 
 def main():
     port = reserve_ports()
-    for test in (chosen_key_and_growth, generated_key_and_several_disks, growth_by_peers, keys_of_machines):
+    for test in (chosen_key_and_growth, generated_key_and_several_disks, growth_by_peers, key_of_the_founder,
+                 keys_of_machines):
         with contextlib.ExitStack() as cleanup:
             test(cleanup, port)
+    key_of_the_administrator()
 
 
 if __name__ == "__main__":

@@ -224,7 +224,7 @@ std::vector<cli::Command> removal_commands() {
       "A running node is drained first, which can take a long time; Ctrl-C leaves it draining. A dead node is removed\n"
       "once no data depends on it. Of a dead and a running node with the same name, the dead one is removed. A node\n"
       "that was replaced by another one at its address is no longer listed: use its complete id.\n"
-      "Access keys and join tokens on its disks stay valid, except for its own key, 'root of MACHINE'.\n" +
+      "Its own key, 'root of MACHINE', is revoked. If its root.key may still be needed, 'vortex doctor' names it.\n" +
           naming));
   all.push_back(cli::declare(
       "Administration", "maintenance start", "MACHINE", "prepare a machine for being switched off",

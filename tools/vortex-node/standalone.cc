@@ -13,23 +13,22 @@ namespace vnetfs {
 
 namespace {
 
-// The node writes its key in the background, after it has started. `vortex` cannot read a sealed one.
+// The node writes its key in the background, after it has started. `vortex` cannot read a sealed one, but the
+// administrator may have unsealed it to the state directory.
 std::string local_key_file(const NodeSettings& settings, const node::Node& node) {
   const std::string suffix = node.is_encrypted() ? kSealedSuffix : "";
-  const std::string own = settings.node.data + "/root.key" + suffix, exported = settings.state_dir + "/root.key";
-  return node.is_encrypted() && !settings.state_dir.empty() && ::access(exported.c_str(), R_OK) == 0 ? exported : own;
+  const std::string own = settings.node.data + "/root.key" + suffix, unsealed = settings.state_dir + "/root.key";
+  return node.is_encrypted() && !settings.state_dir.empty() && ::access(unsealed.c_str(), R_OK) == 0 ? unsealed : own;
 }
 
-Task<Result<net::Login>> read_root_login(node::Node& node) {
-  CO_ASSIGN_OR_RETURN(const std::string text, co_await node.read_credential("root.key"));
-  CO_ASSIGN_OR_RETURN(const node::AccessKeyText root, node::AccessKeyText::parse(text));
-  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await node.find_access_key(root.id()));
+Task<Result<net::Login>> read_root_login(node::Node& node, std::string name) {
+  CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await node.find_access_key(std::move(name)));
   co_return std::move(key.login);
 }
 
 Task<std::string> describe_root_key(const NodeSettings& settings, node::Node& node, bool shows_secrets) {
   Result<net::Login> login = Code::not_found;
-  if (node.has_created_cluster()) login = co_await read_root_login(node);
+  if (node.has_created_cluster()) login = co_await read_root_login(node, settings.node.root_login.name);
   if (!login.ok() || login->name.empty())
     co_return "  Access key  unchanged: VORTEX_ROOT_* and VORTEX_BUCKETS apply only to a new cluster\n";
   std::string secret = shows_secrets ? login->password : "print it with: vortex key show " + login->name;

@@ -132,7 +132,9 @@ Task<Result<net::Secret>> AccessRegistry::create_machine_key(NodeId holder, std:
                          .handle_secret = env_.random().id(),
                          .holder = holder};
   dht::Batch batch{.writes = writes_of_key(record)};
-  std::erase_if(replaced.keys, [&holder](const auto& key) { return key.second.holder != holder; });
+  std::erase_if(replaced.keys, [&holder](const auto& key) {
+    return key.second.holder != holder || key.second.label == kRootKeyLabel;
+  });
   for (const auto& key : replaced.keys) batch.writes.push_back({.key = AccessRecords::key_of_id(key.first)});
   AccessRecords after = replaced;
   after.keys = {{AccessKeyText::id_of(record.secret), record}};
@@ -141,9 +143,10 @@ Task<Result<net::Secret>> AccessRegistry::create_machine_key(NodeId holder, std:
   co_return record.secret;
 }
 
-Task<Status> AccessRegistry::add_root_key(net::Secret secret, net::Login login, Duration timeout) {
-  const KeyRecord record{kAccessRecordFormat, secret,          "root", Rights::everything().rules(), wall_now(),
-                         env_.random().id(),  std::move(login)};
+Task<Status> AccessRegistry::add_root_key(net::Secret secret, net::Login login, std::optional<NodeId> holder,
+                                          Duration timeout) {
+  const KeyRecord record{kAccessRecordFormat, secret,           kRootKeyLabel, Rights::everything().rules(), wall_now(),
+                         env_.random().id(),  std::move(login), holder};
   dht::Batch batch{.writes = writes_of_key(record)};
   batch.conditions.push_back({.key = batch.writes.front().key, .version = 0});
   CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), timeout));

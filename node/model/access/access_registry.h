@@ -20,6 +20,10 @@ namespace vnetfs::node {
 inline constexpr std::uint32_t kTokenUsesMax = 1'000;
 inline constexpr Duration kTokenLifeMax = std::chrono::hours(24 * 365);
 
+// The label of the keys that a node creates for administrators, who copy them elsewhere. Any other key with a holder is
+// only for that machine.
+inline constexpr const char* kRootKeyLabel = "root";
+
 class BucketPolicies;
 
 struct AccessKeyInfo {
@@ -27,7 +31,7 @@ struct AccessKeyInfo {
   std::string label;
   std::vector<AccessRule> rules;
   std::int64_t created_ns = 0;   // wall time
-  std::optional<NodeId> holder;  // of a machine's key
+  std::optional<NodeId> holder;  // the node that has it in its file root.key
 };
 
 struct JoinTokenInfo {
@@ -46,10 +50,10 @@ class AccessRegistry {
 
   // Generates the secret. This is the only time that it is returned for display.
   Task<Result<net::Secret>> create_key(std::vector<AccessRule> rules, std::string label, Duration timeout);
-  // A key with all rights for the disk of this node. It replaces the node's earlier one.
+  // A key with all rights for the disk of this node. It replaces the earlier one that was only for its machine.
   Task<Result<net::Secret>> create_machine_key(NodeId holder, std::string label, Duration timeout);
   // Stores the first key of a cluster, which has all rights. Can be repeated.
-  Task<Status> add_root_key(net::Secret secret, net::Login login, Duration timeout);
+  Task<Status> add_root_key(net::Secret secret, net::Login login, std::optional<NodeId> holder, Duration timeout);
   // The id of the key whose login has this name, or else the name itself, which may be an id.
   Task<Result<std::string>> id_for(std::string name, Duration timeout);
   Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);

@@ -1,6 +1,6 @@
 #include "node/server/admin/founding.h"
 
-#include "node/model/access/access_registry.h"
+#include "node/model/access/access_key.h"
 #include "node/server/namespace/namespace.h"
 
 namespace vnetfs::node {
@@ -21,13 +21,13 @@ Task<Result<Founding>> load_founding(Env& env, std::string path, const Cipher* c
   co_return decode<Founding>(*bytes);
 }
 
-Task<Status> apply_founding(const Founding& founding, AccessRegistry& keys, Namespace& names, Duration timeout) {
+Task<Status> create_first_buckets(const Founding& founding, Namespace& names, Duration timeout) {
   const Attributes attributes{.mode = 0755};
   Change change;
   change.timeout = timeout;
   for (const std::string& bucket : founding.buckets)
     CO_RETURN_IF_ERROR(co_await names.mkdir_all(Caller::root(), "/" + bucket, attributes, change));
-  co_return co_await keys.add_root_key(founding.root_secret, founding.root_login, timeout);
+  co_return Status();
 }
 
 }  // namespace vnetfs::node

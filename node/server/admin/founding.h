@@ -11,7 +11,6 @@
 
 namespace vnetfs::node {
 
-class AccessRegistry;
 class Namespace;
 
 inline constexpr std::size_t kFirstBucketsMax = 100;
@@ -27,7 +26,7 @@ struct Founding {
 Task<Status> save_founding(Env& env, std::string path, const Cipher* cipher, net::Login login,
                            std::vector<std::string> buckets);
 Task<Result<Founding>> load_founding(Env& env, std::string path, const Cipher* cipher);
-// Creates the key and the buckets, unless they exist. The timeout is for each of them.
-Task<Status> apply_founding(const Founding& founding, AccessRegistry& keys, Namespace& names, Duration timeout);
+// Creates the buckets, unless they exist. The timeout is for each of them.
+Task<Status> create_first_buckets(const Founding& founding, Namespace& names, Duration timeout);
 
 }  // namespace vnetfs::node

@@ -1,5 +1,7 @@
 #include "node/server/admin/machine_keys.h"
 
+#include <algorithm>
+
 #include "base/deadline.h"
 #include "base/log.h"
 
@@ -43,10 +45,23 @@ Task<Status> replace_machine_key(Env& env, dht::Membership& membership, AccessRe
   co_return Status();
 }
 
-Task<Status> revoke_abandoned_keys(Env& env, dht::Membership& membership, AccessRegistry& registry) {
+Task<Status> revoke_abandoned_keys(Env& env, dht::Membership& membership, AccessRegistry& registry,
+                                   std::vector<net::Problem>& spared) {
   CO_ASSIGN_OR_RETURN(const std::vector<AccessKeyInfo> keys, co_await registry.keys(kMachineKeyTimeout));
+  // A key on the disk of a member, or one that an administrator has created.
+  const bool has_successor = std::ranges::any_of(keys, [&membership](const AccessKeyInfo& key) {
+    if (key.holder) return !is_former_member(membership, *key.holder);
+    return key.label != kRootKeyLabel && to_strings(key.rules) == to_strings(Rights::everything().rules());
+  });
   for (const AccessKeyInfo& key : keys) {
     if (!key.holder || !is_former_member(membership, *key.holder)) continue;
+    if (key.label == kRootKeyLabel || !has_successor) {
+      spared.push_back(
+          {"the access key " + key.id + " has all rights, and is still on the disk of the removed node " +
+               key.holder->short_hex(),
+           "give its users a key from 'vortex key create rwa:/', and then revoke it: vortex key revoke " + key.id});
+      continue;
+    }
     CO_RETURN_IF_ERROR(co_await registry.revoke_key(key.id, kMachineKeyTimeout));
     env.log().info("node", "revoked the root key of a former member", Field("key", key.id), Field("label", key.label));
   }
@@ -61,18 +76,20 @@ Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistr
   while (!status.is(Code::cancelled)) {
     status = co_await check_machine_key(registry, file);
     if (status.is(Code::not_found) && membership.takes_part() && !is_former_member(membership, membership.id()))
-      status = co_await replace_machine_key(env, membership, registry, "root of " + machine, file);
+      status = co_await replace_machine_key(env, membership, registry, machine_key_label(machine), file);
     if (!status.is(Code::cancelled)) status = co_await sleep_for(env, kOwnKeyCheckEvery);
   }
 }
 
 Task<void> revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
-                                         std::function<bool()> in_charge) {
+                                         std::function<bool()> in_charge, net::ReportProblems report) {
   Status status;
   while (!status.is(Code::cancelled)) {
     const dht::MemberDirectory& nodes = membership.directory();
+    std::vector<net::Problem> spared;
     if (membership.takes_part() && nodes.size() > nodes.member_count() && in_charge())
-      status = co_await revoke_abandoned_keys(env, membership, registry);
+      status = co_await revoke_abandoned_keys(env, membership, registry, spared);
+    report(std::move(spared));
     if (!status.is(Code::cancelled)) status = co_await sleep_for(env, kFormerMembersCheckEvery);
   }
 }

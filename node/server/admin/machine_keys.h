@@ -7,9 +7,12 @@
 
 #include "base/env.h"
 #include "dht/cluster/membership.h"
+#include "net/messages/problem.h"
 #include "node/model/access/access_registry_adapter.h"
 
 namespace vnetfs::node {
+
+inline std::string machine_key_label(const std::string& machine) { return "root of " + machine; }
 
 struct MachineKeyFile {
   std::function<Task<Result<std::string>>()> read;
@@ -20,9 +23,9 @@ struct MachineKeyFile {
 Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
                             MachineKeyFile file);
 
-// Revokes the keys of nodes that have left or were evicted, except for the last administration key. `in_charge` selects
-// one node to do so; it is harmless if there are several.
+// Revokes the keys of nodes that have left or were evicted. Those that administrators may depend on are reported
+// instead. `in_charge` selects one node to do so; it is harmless if there are several.
 Task<void> revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
-                                         std::function<bool()> in_charge);
+                                         std::function<bool()> in_charge, net::ReportProblems report);
 
 }  // namespace vnetfs::node
