@@ -16,7 +16,8 @@ struct ReadRecordsRequest {
   std::uint32_t partition = 0;
   Id partition_key;
   ByteVector name;
-  VORTEX_FIELDS(partition, partition_key, name)
+  std::uint64_t epoch = 0;  // of a snapshot; 0: the present
+  VORTEX_FIELDS(partition, partition_key, name, epoch)
 };
 struct ReadRecord {
   Id partition_key;

@@ -1,6 +1,7 @@
 """A local cluster of real processes for tests, started with `vortex dev` and used through the command line."""
 
 import contextlib
+import glob
 import json
 import os
 import shutil
@@ -109,17 +110,20 @@ class Cluster:
         return json.loads(self.run("--json", *words, node=node))
 
     def check_deeply(self):
-        """The report of `doctor --deep`. It is repeated, since cleanups during the check can look like defects."""
-        report = {}
+        return self.json("doctor", "--deep")
 
-        def is_sound():
-            with contextlib.suppress(CommandFailed):
-                report.update(self.json("doctor", "--deep"))
-            return report
-
-        with contextlib.suppress(AssertionError):
-            until("the deep check finds defects", is_sound, 15)
-        return report or self.json("doctor", "--deep")  # which fails with the reason
+    def lose_chunk(self, path):
+        """Stores a file on a single server, damages its chunk on the disk, and returns the id of that."""
+        content = os.urandom(100_000)
+        self.run("store", "-", path, stdin=content)
+        chunk = self.json("where", path)["extents"][0]["chunk"]
+        for segment in glob.glob(self.data + "/node-1/chunks/segment-*"):
+            with contextlib.suppress(FileNotFoundError), open(segment, "r+b") as file:
+                if (offset := file.read().find(content[1000:1032])) >= 0:
+                    os.pwrite(file.fileno(), bytes(32), offset)
+        self.run("scrub", "start")
+        until("the chunk is not lost", lambda: self.json("status")["chunks_lost"])
+        return chunk
 
     def wait_replicas_equal(self):
         """Waits until all replicas have all entries. Nodes that do not answer at once leave out their partitions."""

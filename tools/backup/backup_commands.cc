@@ -12,12 +12,9 @@
 #include "base/task_group.h"
 #include "base/units.h"
 #include "node/client/remote/change_feed.h"
-#include "node/model/protocol/session_messages.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
-#include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
-#include "node/model/schema/temporary_snapshot.h"
 #include "tools/backup/create.h"
 #include "tools/backup/prune.h"
 #include "tools/backup/restore.h"
@@ -29,87 +26,17 @@
 #include "tools/cli/text_table.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
+#include "tools/remote/temporary_snapshot.h"
 
 namespace vnetfs::backup {
 namespace {
 
 using remote::printable;
 using remote::Remote;
+using remote::TemporarySnapshot;
 using Use = Repository::Use;
 
 constexpr std::size_t kPassphraseMax = 4 * kKiB;
-constexpr unsigned kSnapshotAttempts = 5;
-
-// A renewal that a node does not answer is repeated, through another one, long before the session ends.
-constexpr Duration kRenewedWithin = seconds(3), kRenewEvery = seconds(1);
-static_assert(3 * (kRenewedWithin + kRenewEvery) < node::kSessionSilent);
-constexpr Duration kRemovedWithin = seconds(10);
-
-// A snapshot that lasts as long as this client does (node/model/schema/temporary_snapshot.h).
-class TemporarySnapshot {
- public:
-  // Call stop() before it is destroyed.
-  TemporarySnapshot(remote::Remote& at, std::string directory)
-      : at_(at), directory_(std::move(directory)), renewing_(at.env.loop()) {
-    std::array<char, 256> host{};
-    if (::gethostname(host.data(), host.size() - 1) == 0) renewal_.host = host.data();
-    renewal_.session = at.env.random().id();
-    renewal_.program = "vortex backup";
-    renewal_.process = static_cast<std::uint64_t>(::getpid());
-    renewal_.opened_ns = at.env.clock().wall_now().time_since_epoch().count();
-    name_ = node::temporary_snapshot_name(node::session_id(at.session.key_id(), renewal_.session));
-  }
-
-  // `permission_denied` without an administration key.
-  Task<Result<node::Inode>> create() {
-    CO_RETURN_IF_ERROR(co_await renew(at_.timeout));
-    if (renewing_.size() == 0) renewing_.spawn(keep_renewed());
-    auto created = co_await at_.names.create_snapshot(directory_, name_, at_.timeout);
-    created_ = created.ok();
-    co_return created;
-  }
-
-  // Where the directory is read.
-  std::string path() const { return remote::below(directory_, std::string(node::kSnapshotsName) + "/" + name_); }
-
-  // Deletes the snapshot, also if the caller is cancelled. If that fails, the cluster does it later.
-  Task<void> stop() {
-    co_await renewing_.stop();
-    TaskGroup removing(at_.env.loop());
-    removing.spawn(remove());
-    co_await removing.join();
-  }
-
- private:
-  Task<Status> renew(Duration timeout) {
-    CO_RETURN_IF_ERROR(co_await at_.files.call<net::RenewSession>(renewal_, true, timeout));
-    ++renewal_.renewals;
-    co_return Status();
-  }
-
-  Task<void> keep_renewed() {
-    while (true) {
-      const Status slept = co_await sleep_for(at_.env, kRenewEvery);
-      if (!slept.ok()) co_return;
-      const Status renewed = co_await renew(kRenewedWithin);
-      if (renewed.is(Code::expired)) co_return;
-    }
-  }
-
-  Task<void> remove() {
-    if (created_) (void)(co_await at_.names.delete_snapshot(directory_, name_, kRemovedWithin)).ok();
-    if (renewal_.renewals == 0) co_return;
-    net::EndSessionRequest request{.session = renewal_.session};
-    (void)(co_await at_.files.call<net::EndSession>(std::move(request), true, kRenewedWithin)).ok();
-  }
-
-  remote::Remote& at_;
-  const std::string directory_;
-  net::RenewSessionRequest renewal_;
-  std::string name_;
-  bool created_ = false;
-  TaskGroup renewing_;
-};
 
 // The first line of a file or pipe.
 Result<std::string> read_passphrase(const std::string& path) {
@@ -212,8 +139,6 @@ Result<Summary> next_summary(Remote& at, const Repository& repository, const std
 // Returns false if the access key does not permit it.
 Task<Result<bool>> take_snapshot(TemporarySnapshot& snapshot, std::string path, cli::Output& out) {
   auto taken = co_await snapshot.create();
-  for (unsigned attempt = 1; taken.is(Code::busy) && attempt < kSnapshotAttempts; ++attempt)
-    taken = co_await snapshot.create();
   if (taken.ok() && node::is_unconfirmed(*taken)) out.warn(std::string(node::kUnconfirmedSnapshot));
   if (taken.ok() || taken.is(Code::permission_denied)) co_return taken.ok();
   out.hint("try again, or use --no-snapshot if the backup need not be point-in-time");
@@ -260,7 +185,7 @@ Task<Status> run_create(Remote& at, const cli::Invocation& invocation, cli::Outp
   CO_ASSIGN_OR_RETURN(created.summary, next_summary(at, *repository, path));
   auto adopt = [&repository] { return repository->adopt_staged(); };
   CO_RETURN_IF_ERROR(co_await at.env.pool().run(adopt));
-  TemporarySnapshot snapshot(at, path);
+  TemporarySnapshot snapshot(at, path, "vortex backup");
   const bool wants_snapshot = !invocation.has("--no-snapshot");
   const Status done = co_await save_tree(at, *repository, snapshot, std::move(options), wants_snapshot, created, out);
   co_await snapshot.stop();

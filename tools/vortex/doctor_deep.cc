@@ -3,12 +3,15 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "dht/partition/key_space.h"
 #include "net/messages/read_records.h"
 #include "node/client/transfer/chunk_reader.h"
+#include "node/model/schema/snapshot.h"
 #include "node/server/namespace/audit.h"
 #include "tools/cli/output.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
+#include "tools/remote/temporary_snapshot.h"
 #include "tools/vortex/commands.h"
 
 namespace vnetfs {
@@ -22,7 +25,14 @@ constexpr Duration kPause = milliseconds(300);
 // Reads the records of all partitions, page by page, from the current leader of each.
 class ClusterRecords final : public node::RecordSource {
  public:
-  explicit ClusterRecords(Remote& from) : from_(from), partitions_(from.session.members().settings.partitions) {}
+  // Epoch 0 is the present.
+  ClusterRecords(Remote& from, dht::SnapshotEpoch epoch)
+      : from_(from), epoch_(epoch), partitions_(from.session.members().settings.partitions) {}
+
+  void seek(const dht::Key& key) {
+    partition_ = dht::partition_of(key.partition_key, partitions_);
+    next_ = key;
+  }
 
   Task<Result<std::vector<dht::Record>>> more() override {
     std::vector<dht::Record> records;
@@ -57,7 +67,7 @@ class ClusterRecords final : public node::RecordSource {
       auto leader = leaders_.find(partition_);
       if (leader != leaders_.end()) {
         net::ReadRecordsRequest request{
-            .partition = partition_, .partition_key = next_.partition_key, .name = next_.name};
+            .partition = partition_, .partition_key = next_.partition_key, .name = next_.name, .epoch = epoch_};
         net::CallOptions options(deadline - from_.env.now());
         auto reply = co_await from_.session.peers().call<net::ReadRecords>(from_.session.target(leader->second),
                                                                            std::move(request), std::move(options));
@@ -72,18 +82,55 @@ class ClusterRecords final : public node::RecordSource {
   }
 
   Remote& from_;
+  const dht::SnapshotEpoch epoch_;
   const std::uint32_t partitions_;
   std::uint32_t partition_ = 0;
   dht::Key next_;
   std::map<std::uint32_t, NodeId> leaders_;
 };
 
+Task<Result<node::AuditReport>> audit_at(Remote& from, dht::SnapshotEpoch epoch) {
+  ClusterRecords records(from, epoch);
+  node::ChunkReader nodes(from.env, from.files, from.holders);
+  node::Audit audit(from.env, nodes, node::Audit::Cleanups::running);
+  co_return co_await audit.run(records);
+}
+
+Task<Result<node::AuditReport>> audit_in(Remote& from, remote::TemporarySnapshot& snapshot) {
+  CO_RETURN_IF_ERROR(co_await snapshot.create());
+  const dht::Key key = node::snapshot_key(node::kRootDirectory, snapshot.name());
+  ClusterRecords present(from, 0);
+  present.seek(key);
+  CO_ASSIGN_OR_RETURN(const std::vector<dht::Record> found, co_await present.more());
+  if (found.empty() || found.front().key != key) co_return Error(Code::stale, "the snapshot was deleted");
+  CO_ASSIGN_OR_RETURN(const auto record, node::decode_record<node::SnapshotRecord>(found.front().value));
+  CO_ASSIGN_OR_RETURN(node::AuditReport report, co_await audit_at(from, record.epoch));
+  // Manifests are read after the records, and may have been erased if the snapshot has expired meanwhile.
+  if (!report.sound()) CO_RETURN_IF_ERROR(co_await from.names.stat(snapshot.path(), true, from.timeout));
+  co_return report;
+}
+
+// Partitions are read one after the other, so a concurrent change can look like a defect. A snapshot shows them all at
+// one moment. It pauses writers and needs space, so it is only taken to confirm defects.
+Task<Result<node::AuditReport>> find_confirmed_defects(Remote& from, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(node::AuditReport first, co_await audit_at(from, 0));
+  if (first.sound()) co_return first;
+  remote::TemporarySnapshot snapshot(from, "/", "vortex doctor");
+  auto exact = co_await audit_in(from, snapshot);
+  co_await snapshot.stop();
+  if (exact.ok() || exact.is(Code::cancelled)) co_return std::move(exact);
+  // A full or damaged cluster may be unable to take one.
+  CO_ASSIGN_OR_RETURN(node::AuditReport second, co_await audit_at(from, 0));
+  if (second.sound() || second.findings == first.findings) co_return second;
+  for (const std::string& finding : second.findings) out.text("unconfirmed: " + remote::printable(finding) + "\n");
+  out.hint("repeat the check while nothing is written");
+  co_return Error(Code::busy,
+                  "files changed during the check, and no snapshot could be used: " + exact.error().to_string());
+}
+
 // Prints inconsistencies, and fails with `damaged` if there are any. Requires an administration key.
 Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) {
-  ClusterRecords records(from);
-  node::ChunkReader nodes(from.env, from.files, from.holders);
-  node::Audit audit(from.env, nodes);
-  CO_ASSIGN_OR_RETURN(node::AuditReport report, co_await audit.run(records));
+  CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await find_confirmed_defects(from, out));
   for (const std::string& finding : report.findings) out.text("defect: " + remote::printable(finding) + "\n");
   out.text(std::to_string(report.directories) + " directories, " + std::to_string(report.entries) + " entries, " +
            std::to_string(report.files) + " files, " + std::to_string(report.chunks) + " chunks, " +
@@ -101,7 +148,6 @@ Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) 
   out.put("defects", report.defects);
   out.put("findings", report.findings);
   if (report.sound()) co_return Status();
-  out.hint("changes during the check may be reported as defects: repeat it while nothing is written");
   co_return Error(Code::damaged, "the metadata of the file system is inconsistent");
 }
 

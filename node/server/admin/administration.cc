@@ -15,32 +15,28 @@ namespace {
 constexpr std::size_t kBytesAtOnce = 512 * kKiB;
 constexpr std::size_t kRecordsAtOnce = 4096;
 
-// Values that are not in memory are read after the walk.
-struct Gathered {
-  net::ReadRecordsResponse response;
-  std::vector<std::size_t> elsewhere;  // indexes in the response of records without a value yet
-  std::size_t bytes = 0;
-};
-
-bool gather(Gathered& into, const dht::PackedRecord& record) {
-  dht::Key key = record.key().copy();
-  net::ReadRecordsResponse& response = into.response;
-  if (into.bytes >= kBytesAtOnce || response.records.size() == kRecordsAtOnce) {
-    response.more = true;
-    response.next_partition_key = key.partition_key;
-    response.next_name = std::move(key.name);
-    return false;
+Task<Result<net::ReadRecordsResponse>> read_page_of_records(Env& env, dht::RecordCursor& cursor) {
+  net::ReadRecordsResponse page;
+  for (std::size_t bytes = 0;; cursor.next()) {
+    while (!cursor.ready()) CO_RETURN_IF_ERROR(co_await cursor.fetch(env));
+    if (cursor.done()) co_return page;
+    dht::PackedRecordPtr record = cursor.record();
+    dht::Key key = record->key().copy();
+    if (bytes >= kBytesAtOnce || page.records.size() == kRecordsAtOnce) {
+      page.more = true;
+      page.next_partition_key = key.partition_key;
+      page.next_name = std::move(key.name);
+      co_return page;
+    }
+    if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key) ||
+        key == TierList::record_key() || record->size() == 0)
+      continue;
+    if (record->in_file()) {
+      CO_ASSIGN_OR_RETURN(record, co_await dht::with_value(cursor.tables(), record));
+    }
+    bytes += record->size() + key.name.size() + sizeof(Id);
+    page.records.push_back({key.partition_key, std::move(key.name), to_vector(record->value())});
   }
-  if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key) || key == TierList::record_key())
-    return true;
-  into.bytes += record.size() + key.name.size() + sizeof(Id);
-  net::ReadRecord& read = response.records.emplace_back(net::ReadRecord{key.partition_key, std::move(key.name)});
-  if (record.in_file()) {
-    into.elsewhere.push_back(response.records.size() - 1);
-  } else {
-    read.value = to_vector(record.value());
-  }
-  return true;
 }
 
 // The records lack the writes of a transaction until it is finished here, though other partitions may have theirs. If
@@ -66,23 +62,22 @@ Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRe
   Instant deadline = env_.now() + timeout;
   HostRecords led(metadata_.host());
   if (request.name.empty()) CO_RETURN_IF_ERROR(co_await await_transactions(env_, led, request.partition, deadline));
-  Gathered gathered;
-  dht::Key from{request.partition_key, std::move(request.name)};
-  auto visit = [&gathered](const dht::PackedRecord& record) { return gather(gathered, record); };
+  const dht::Partition* state = led.state(request.partition);
+  if (!state) co_return Code::not_leader;
+  dht::CursorOptions options{.caching = dht::Caching::bypass};
+  if (request.epoch != 0) {
+    // A new leader may not have applied the epoch yet.
+    const std::optional<dht::Version> position = state->epochs().position_of(request.epoch);
+    if (!position) co_return Error(Code::busy, "the partition does not have the snapshot");
+    options.positions.front() = *position;
+  }
+  const dht::Key from{request.partition_key, std::move(request.name)};
   const dht::RecordRange range =
       dht::RecordRange::between(from, dht::first_key_of(section_of(RecordKind::pending_events)));
-  CO_RETURN_IF_ERROR(co_await walk_records(env_, led, request.partition, range, visit));
-  for (std::size_t index : gathered.elsewhere) {
-    net::ReadRecord& read = gathered.response.records[index];
-    dht::Key key{read.partition_key, read.name};
-    CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record,
-                        co_await metadata_.records().get(std::move(key), deadline - env_.now()));
-    // Records that were removed meanwhile are left out below.
-    if (record) read.value = std::move(record->value);
-  }
-  auto gone = [](const net::ReadRecord& read) { return read.value.empty(); };
-  std::erase_if(gathered.response.records, gone);
-  co_return std::move(gathered.response);
+  const auto cursor = std::make_unique<dht::RecordCursor>(state->records().view(), range, std::move(options));
+  auto page = co_await read_page_of_records(env_, *cursor);
+  if (!page.is(Code::cancelled) && !led.state(request.partition)) co_return Code::not_leader;
+  co_return std::move(page);
 }
 
 Task<Result<net::CreateTokenResponse>> Administration::act(LedgerEvent event, net::CreateTokenRequest request,

@@ -324,9 +324,11 @@ void Audit::check_references() {
     if (referred.contains(chunk) || record.unreferenced_since != 0) continue;
     if (report_.snapshots > 0) {
       ++report_.snapshot_chunks;
-      continue;
+    } else if (cleanups_ == Cleanups::running) {
+      ++report_.pending_cleanups;
+    } else {
+      report_.defect("the chunk " + chunk.short_hex() + " has no references, and is not marked for deletion");
     }
-    report_.defect("the chunk " + chunk.short_hex() + " has no references, and is not marked for deletion");
   }
   report_.pending_cleanups += uploads_.size();
 }

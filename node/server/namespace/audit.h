@@ -1,5 +1,5 @@
 // A consistency check of all metadata: each entry belongs to an existing directory, each directory has one entry, link
-// counts, small files' contents and chunk references are correct. Changes during the check may be reported as defects.
+// counts, small files' contents and chunk references are correct. The records must all be of the same moment.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +44,10 @@ struct AuditReport {
 
 class Audit {
  public:
-  Audit(Env& env, chunker::NodeSource& nodes) : env_(env), nodes_(nodes) {}
+  // A chunk is marked for deletion some time after its last reference or snapshot has gone.
+  enum class Cleanups { finished, running };
+  Audit(Env& env, chunker::NodeSource& nodes, Cleanups cleanups = Cleanups::finished)
+      : env_(env), nodes_(nodes), cleanups_(cleanups) {}
 
   Task<Result<AuditReport>> run(RecordSource& source);
 
@@ -82,6 +85,7 @@ class Audit {
 
   Env& env_;
   chunker::NodeSource& nodes_;
+  const Cleanups cleanups_;
   AuditReport report_;
   std::map<Id, DirectoryHeader> directories_;
   std::map<Id, PlacedPart> parts_;  // by partition key
