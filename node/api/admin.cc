@@ -4,7 +4,7 @@
 #include "net/messages/access.h"
 #include "node/api/core.h"
 #include "node/api/operations.h"
-#include "node/client/remote/cluster_summary.h"
+#include "node/client/health/assessment.h"
 
 namespace vortex {
 namespace {
@@ -49,8 +49,9 @@ Status change_nodes(node::Engine& engine, const std::vector<std::string>& nodes,
 
 ClusterStatus cluster_status_of(const node::ClusterSummary& summary) {
   const net::FailureTolerance tolerates = summary.tolerates();
+  const node::Assessment health = node::assess(summary);
   ClusterStatus status{.cluster_id = summary.members.cluster.hex(),
-                       .healthy = summary.healthy(),
+                       .healthy = health.healthy(),
                        .tolerates = {tolerates.disks, tolerates.machines, tolerates.zones},
                        .partitions = summary.members.settings.partitions,
                        .partitions_without_leader = summary.without_leader,
@@ -59,7 +60,7 @@ ClusterStatus cluster_status_of(const node::ClusterSummary& summary) {
                        .chunks_misplaced = summary.counts.misplaced,
                        .bytes_stored = summary.bytes_stored,
                        .bytes_capacity = summary.bytes_capacity};
-  if (!status.healthy) status.problems.push_back(summary.problem());
+  if (!status.healthy) status.problems.push_back(health.problem());
   for (const net::Problem& problem : summary.problems) status.problems.push_back(problem.text);
   for (const net::Member& member : summary.members.members) status.nodes.push_back(node_info_of(member, summary.nodes));
   return status;

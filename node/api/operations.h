@@ -4,7 +4,7 @@
 #include "net/messages/access.h"
 #include "net/messages/quotas.h"
 #include "node/api/convert.h"
-#include "node/client/remote/cluster_summary.h"
+#include "node/client/health/cluster_summary.h"
 
 namespace vortex {
 

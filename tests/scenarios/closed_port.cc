@@ -1,6 +1,6 @@
 // A firewall drops all connections to one node, and lets that node's own connections pass. Clients of the other nodes
 // must not fail, and must soon be served as before. The node stays dead meanwhile, and returns by itself.
-#include "node/client/remote/cluster_summary.h"
+#include "node/client/health/cluster_summary.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/fabric.h"

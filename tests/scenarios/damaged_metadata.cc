@@ -2,7 +2,7 @@
 // no command. Damage in the last replica costs what it touched: after a recovery, each file is intact or was named.
 #include "net/messages/recovery.h"
 #include "net/messages/repair.h"
-#include "node/client/remote/cluster_summary.h"
+#include "node/client/health/cluster_summary.h"
 #include "tests/scenarios/client_steps.h"
 #include "tests/scenarios/killed_at_end.h"
 

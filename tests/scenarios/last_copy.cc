@@ -4,8 +4,8 @@
 // last copy must cost only its file, and the space of everything must return when the files are removed.
 #include "base/endian.h"
 #include "net/messages/repair.h"
+#include "node/client/health/cluster_summary.h"
 #include "node/client/remote/client_parts.h"
-#include "node/client/remote/cluster_summary.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"

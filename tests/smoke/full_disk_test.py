@@ -15,6 +15,7 @@ import sys
 
 import mount_trouble
 from cluster import Cluster, CommandFailed, until
+from health_test import Observer
 
 NODES = 3
 DISK_MIB = 128
@@ -73,7 +74,7 @@ def warns_of_full_disks(cluster):
 
 def run(cluster):
     cluster.wait_healthy()
-    must(cluster.json("doctor")["findings"] == [], "doctor finds problems on a new cluster")
+    until("doctor finds problems on a new cluster", lambda: cluster.json("doctor")["findings"] == [])
     contents = {}
     while store(cluster, f"/{len(contents)}", contents):
         pass
@@ -84,6 +85,7 @@ def run(cluster):
     mount_trouble.cluster_full(cluster, cluster.file("mounted"))
     fill_with_others(cluster)
     until("status does not mention that the disks are full", lambda: warns_of_full_disks(cluster))
+    Observer(cluster).expect("critical", "has a full disk")
     cluster.run("dev", "stop", "2", "--data", cluster.data)
     cluster.run("dev", "start", "2", "--data", cluster.data)
     for path in list(contents)[::2]:

@@ -485,6 +485,8 @@ def monitoring(cluster, s3):
     until("the metrics do not show all members", lambda: value('vortex_members_known{health="alive"}') == 3)
     for interface in ("s3", "rest"):
         expect(re.search(f'vortex_http_requests_total{{.*interface="{interface}"', metrics), f"requests of {interface}")
+    monitor = {"Authorization": "Bearer " + cluster.json("key", "create", "r:/")["key"]}
+    metrics += ask("GET", "/_/api/status/metrics", **monitor)[1].decode()
     with open(os.path.join(MONITORING, "grafana-dashboard.json"), encoding="utf-8") as file:
         queries = [target["expr"] for panel in json.load(file)["panels"] for target in panel["targets"]]
     with open(os.path.join(MONITORING, "prometheus-alerts.yml"), encoding="utf-8") as file:

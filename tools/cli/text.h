@@ -10,16 +10,12 @@
 #include <sstream>
 #include <string>
 
+#include "base/readable_text.h"
 #include "base/result.h"
 
 namespace vnetfs::cli {
 
-template <class Items, class TextOf = std::identity>
-std::string joined(const Items& items, std::string_view separator, TextOf text_of = TextOf()) {
-  std::string text;
-  for (const auto& item : items) text.append(text.empty() ? "" : separator).append(std::invoke(text_of, item));
-  return text;
-}
+using vnetfs::joined;
 
 // Empty unless the whole text is a number that fits the type.
 template <class Number>

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <cstdio>
 
 #include "base/check.h"
 
@@ -12,12 +11,6 @@ namespace vnetfs {
 namespace {
 bool starts_character(char c) { return (static_cast<unsigned char>(c) & 0xC0) != 0x80; }
 bool control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7F; }
-
-std::string with_decimals(double value, const char* unit) {
-  std::array<char, 48> text{};
-  std::snprintf(text.data(), text.size(), "%.1f%s", value, unit);
-  return text.data();
-}
 }  // namespace
 
 std::size_t text_width(std::string_view text) {
@@ -59,35 +52,6 @@ std::string TextTable::to_text() const {
   line([this](std::size_t i) -> const std::string& { return columns_[i].title; });
   for (const auto& cells : rows_) line([&cells](std::size_t i) -> const std::string& { return cells[i]; });
   return text;
-}
-
-std::string human_size(std::uint64_t bytes) {
-  constexpr std::array<const char*, 7> kUnits = {" B", " KiB", " MiB", " GiB", " TiB", " PiB", " EiB"};
-  auto value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  // 1023.95 and more would be rounded to 1024.0.
-  while (value >= 1023.95 && unit + 1 < kUnits.size()) {
-    value /= 1024;
-    ++unit;
-  }
-  return unit == 0 ? std::to_string(bytes) + kUnits[0] : with_decimals(value, kUnits[unit]);
-}
-
-std::string human_share(double share) { return with_decimals(100 * share, "%"); }
-
-std::string human_age(std::uint64_t age_s) {
-  struct Unit {
-    std::uint64_t seconds;
-    const char* name;
-  };
-  constexpr std::array<Unit, 4> kUnits = {Unit{86'400, "d"}, Unit{3'600, "h"}, Unit{60, "m"}, Unit{1, "s"}};
-  for (std::size_t i = 0; i + 1 < kUnits.size(); ++i) {
-    if (age_s < kUnits[i].seconds) continue;
-    std::uint64_t rest = age_s % kUnits[i].seconds / kUnits[i + 1].seconds;
-    std::string text = std::to_string(age_s / kUnits[i].seconds) + kUnits[i].name;
-    return rest == 0 ? text : text + " " + std::to_string(rest) + kUnits[i + 1].name;
-  }
-  return std::to_string(age_s) + "s";
 }
 
 std::string bar(double share, std::size_t width) {

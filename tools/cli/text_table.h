@@ -1,4 +1,4 @@
-// Text tables with aligned columns, and human-readable numbers.
+// Text tables with aligned columns.
 #pragma once
 
 #include <cstddef>
@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/counted.h"
+#include "base/readable_text.h"
 
 namespace vnetfs {
 
@@ -33,12 +33,6 @@ class TextTable {
   std::vector<std::vector<std::string>> rows_;
 };
 
-// "1.5 TiB", "312 B".
-std::string human_size(std::uint64_t bytes);
-// "3.4%".
-std::string human_share(double share);
-// The two largest units: "3d 4h", "12m 5s", "0s".
-std::string human_age(std::uint64_t age_s);
 // A bar of `width` columns that is filled to `share`, from 0 to 1: "█████▌    ".
 std::string bar(double share, std::size_t width);
 

@@ -3,6 +3,7 @@
 
 #include "base/units.h"
 #include "net/messages/access.h"
+#include "node/client/health/node_names.h"
 #include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/local_server.h"
@@ -11,7 +12,6 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/remote/file_text.h"
-#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -44,7 +44,7 @@ Task<Status> token_list(Remote& at, const cli::Invocation&, cli::Output& out) {
     const bool spare = token.expires_ns == INT64_MAX;
     std::optional<std::string> machine;
     for (const net::Member& member : at.session.members().members)
-      if (member.id == token.maker) machine = remote::machine_name(member.id, member.location);
+      if (member.id == token.maker) machine = node::machine_name(member.id, member.location);
     const std::string expires =
         spare ? "never (spare of " + machine.value_or("a machine") + ")" : node::time_text(token.expires_ns);
     tokens.push_back({{"id", token.id},

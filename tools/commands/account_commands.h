@@ -2,7 +2,7 @@
 #pragma once
 
 #include "net/messages/access.h"
-#include "tools/commands/doctor.h"
+#include "node/client/health/doctor.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -14,7 +14,7 @@ Result<net::AccountChange> account_change_in(const cli::Invocation& invocation);
 Error explain_account(net::AccountKind kind, Error error, cli::Output& out);
 
 // Tenants whose tree is missing or nearly full. Nothing unless the caller administers them.
-Task<Result<std::vector<Finding>>> diagnose_tenants(remote::Remote& at);
+Task<Result<std::vector<node::Finding>>> diagnose_tenants(remote::Remote& at);
 // They are among account_commands().
 std::vector<cli::Command> tenant_commands();
 

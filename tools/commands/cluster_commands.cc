@@ -3,19 +3,19 @@
 #include <array>
 #include <nlohmann/json.hpp>
 
+#include "node/client/health/assessment.h"
+#include "node/client/health/doctor_hardware.h"
+#include "node/client/health/upgrade_progress.h"
 #include "node/client/remote/remote_trash.h"
 #include "node/model/protocol/trash_messages.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
-#include "tools/commands/doctor.h"
-#include "tools/commands/doctor_hardware.h"
 #include "tools/commands/json_list.h"
 #include "tools/commands/mirror_commands.h"
 #include "tools/commands/quota_commands.h"
 #include "tools/commands/redundancy.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/state_json.h"
-#include "tools/commands/upgrade_progress.h"
 #include "tools/commands/work_view.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/remote/failure.h"
@@ -34,7 +34,7 @@ constexpr Duration kConnectMin = milliseconds(1);
 // In seconds: the age from which on it is shown.
 constexpr std::uint64_t kOldCounts = 15;
 
-json partition_json(const net::PartitionReport& partition, const remote::NodeNames& names) {
+json partition_json(const net::PartitionReport& partition, const node::NodeNames& names) {
   json members = json::array();
   for (const net::PartitionReplica& replica : partition.members)
     members.push_back({{"id", replica.node.hex()}, {"name", names(replica.node)}, {"voter", replica.voter}});
@@ -51,7 +51,7 @@ json partition_json(const net::PartitionReport& partition, const remote::NodeNam
 
 Task<Status> partitions(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
-  const remote::NodeNames names(from.session.members().members);
+  const node::NodeNames names(from.session.members().members);
   json list = json::array();
   TextTable table{">PARTITION", "LEADER", ">TERM", ">VOTERS", ">REPLICAS", ">APPLIED", ">LAG", ">RECORDS", ">SIZE"};
   for (const net::PartitionReport& each : all.partitions) {
@@ -127,7 +127,7 @@ json status_with_totals(const ClusterState& state) {
   const net::FailureTolerance tolerates = state.tolerates();
   return {{"cluster_id", state.members.cluster.hex()},
           {"format_level", state.members.settings.format_level},
-          {"upgrade", UpgradeProgress(state).stage_name()},
+          {"upgrade", node::UpgradeProgress(state).stage_name()},
           {"machines_total", state.machines().size()},
           {"machines_alive", machines_with(state, is_alive)},
           {"machines_in_maintenance", machines_with(state, &net::Member::maintenance)},
@@ -166,8 +166,7 @@ json status_with_totals(const ClusterState& state) {
           {"bytes_stored", state.bytes_stored},
           {"bytes_metadata", state.bytes_metadata},
           {"bytes_capacity", state.bytes_capacity},
-          {"bytes_left", state.bytes_left},
-          {"warnings", warnings_of(state)}};
+          {"bytes_left", state.bytes_left}};
 }
 
 std::string chunks_text(const ClusterState& state) {
@@ -207,7 +206,8 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
     CO_RETURN_IF_ERROR(co_await from.session.ask<net::ControlManagers>(request, from.timeout));
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  out.put_all(status_json(state));
+  const node::Assessment health = node::assess(state);
+  out.put_all(status_json(state, health));
   out.text("cluster     " + state.members.cluster.short_hex() + "\n");
   out.text(machines_text(state));
   out.text("nodes       " + std::to_string(state.nodes_alive) + " of " + std::to_string(state.nodes_total) +
@@ -232,15 +232,18 @@ Task<Status> status(Remote& from, const cli::Invocation& invocation, cli::Output
   auto show = [&out](const std::string& title, const net::WorkReport& work) {
     if (work.active || work.paused || work.left > 0) out.text(title + work_text(work) + "\n");
   };
-  if (const UpgradeProgress upgrade(state); upgrade.target > upgrade.level)
+  if (const node::UpgradeProgress upgrade(state); upgrade.target > upgrade.level)
     out.text("upgrade     " + upgrade.text + "\n");
   show("repair      ", state.repair);
   show("rebalance   ", state.rebalance);
   if (state.conversion.left > 0) show("conversion  ", state.conversion);
   for (const net::MirrorReport& mirror : state.mirrors) out.text("mirror      " + mirror_text(mirror) + "\n");
-  for (const Finding& finding : diagnose_layout(state))
-    if (finding.severity == Finding::Severity::note) out.text("note        " + finding.problem + "\n");
-  for (const std::string& warning : warnings_of(state)) out.text("warning     " + warning + "\n");
+  // The other reasons follow as warnings.
+  const bool recovering = health.verdict == node::Assessment::Verdict::recovering;
+  out.text("health      " + health.verdict_name() + (recovering ? ": " + health.problem() : "") + "\n");
+  for (const node::Finding& finding : node::diagnose_layout(state))
+    if (finding.severity == node::Finding::Severity::note) out.text("note        " + finding.problem + "\n");
+  for (const std::string& warning : health.warnings()) out.text("warning     " + warning + "\n");
   co_return Status();
 }
 
@@ -251,7 +254,8 @@ Task<Status> check_health(Remote& from, bool& connected, Instant deadline) {
   if (state.totals_hidden)
     co_return Error(Code::permission_denied,
                     "only access keys that may read everything (r:/) are told whether chunks are missing");
-  if (!state.healthy()) co_return Error(Code::timed_out, state.problem());
+  const node::Assessment health = node::assess(state);
+  if (!health.healthy()) co_return Error(Code::timed_out, health.problem());
   co_return Status();
 }
 
@@ -332,8 +336,10 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
 
 }  // namespace
 
-json status_json(const ClusterState& state) {
+json status_json(const ClusterState& state, const node::Assessment& health) {
   json fields = status_with_totals(state);
+  fields["health"] = health.verdict_name();
+  fields["warnings"] = health.warnings();
   fields["nodes_encrypted"] = encrypted_nodes(state);
   fields["require_encryption"] = state.members.settings.require_encryption;
   fields["mirrors"] = json_list(state.mirrors, mirror_json);
@@ -352,6 +358,7 @@ std::vector<cli::Command> cluster_commands() {
       "A cluster is healthy when all nodes are alive and connected, all partitions have a leader and enough\n"
       "replicas, no replica is outdated, damaged or misplaced, and no chunk is under-replicated, misplaced or being\n"
       "converted. Copies and shards that are missing only because there are too few nodes do not count.\n"
+      "Nothing may be critical for 'vortex doctor', such as full disks. 'vortex status' shows the same verdict.\n"
       "Fails if that takes longer than --timeout."));
   all.push_back(
       cli::declare("Monitoring", "partitions", "", "list metadata partitions", remote::with_cluster(partitions)));

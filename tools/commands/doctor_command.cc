@@ -4,10 +4,10 @@
 
 #include "base/deadline.h"
 #include "base/task_group.h"
+#include "node/client/health/doctor.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/account_commands.h"
-#include "tools/commands/doctor.h"
 #include "tools/commands/json_list.h"
 #include "tools/commands/shared_commands.h"
 #include "tools/commands/state_json.h"
@@ -23,7 +23,7 @@ using remote::Remote;
 constexpr std::size_t kViewsMax = 64;
 constexpr Duration kViewWithin = seconds(3);
 
-Task<void> ask_view(Remote& from, net::Target target, std::vector<MembershipView>& into) {
+Task<void> ask_view(Remote& from, net::Target target, std::vector<node::MembershipView>& into) {
   net::ListMembersRequest request;
   net::CallOptions options(kViewWithin);
   auto seen = co_await from.session.peers().call<net::ListMembers>(target, std::move(request), std::move(options));
@@ -32,32 +32,37 @@ Task<void> ask_view(Remote& from, net::Target target, std::vector<MembershipView
     into.push_back({.node = target.id, .unreachable = std::string(seen.error().message())});
 }
 
-std::string word_of(Finding::Severity severity) {
-  if (severity == Finding::Severity::critical) return "critical";
-  return severity == Finding::Severity::warning ? "warning" : "note";
+std::string word_of(node::Finding::Severity severity) {
+  if (severity == node::Finding::Severity::critical) return "critical";
+  return severity >= node::Finding::Severity::warning ? "warning" : "note";
 }
 
-nlohmann::json finding_json(const Finding& finding) {
-  return {{"severity", word_of(finding.severity)}, {"message", finding.problem}, {"fix", finding.fix}};
+nlohmann::json finding_json(const node::Finding& finding) {
+  return {{"severity", word_of(finding.severity)},
+          {"message", finding.problem},
+          {"fix", finding.fix},
+          {"unhealthy", finding.is_unhealthy()}};
 }
 
 Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  std::vector<Finding> findings = co_await examine(from, state);
+  const node::Assessment health = co_await examine(from, state);
+  std::vector<node::Finding> findings = health.findings;
   if (state.without_leader == 0) {
     const auto tenants = co_await with_timeout(from.env, from.timeout / 4, diagnose_tenants(from));
     if (tenants.ok()) findings.insert(findings.end(), tenants->begin(), tenants->end());
-    std::ranges::stable_sort(findings, std::greater(), &Finding::severity);
+    std::ranges::stable_sort(findings, std::greater(), &node::Finding::severity);
   }
-  for (const Finding& finding : findings) {
+  for (const node::Finding& finding : findings) {
     out.text(word_of(finding.severity) + ": " + finding.problem + "\n");
     if (!finding.fix.empty()) out.text("  fix: " + finding.fix + "\n");
   }
   if (findings.empty())
     out.text("no problems found on " + counted(state.machines().size(), "machine", "machines") + " with " +
              counted(state.nodes_total, "node", "nodes") + "\n");
+  out.put("health", health.verdict_name());
   out.put("findings", findings_json(findings));
-  auto critical = [](const Finding& finding) { return finding.severity == Finding::Severity::critical; };
+  auto critical = [](const node::Finding& finding) { return finding.severity == node::Finding::Severity::critical; };
   const auto count = static_cast<std::uint64_t>(std::ranges::count_if(findings, critical));
   if (count > 0) co_return Error(Code::failed, counted(count, "critical problem", "critical problems") + " found");
   co_return Status();
@@ -65,10 +70,10 @@ Task<Status> doctor(Remote& from, const cli::Invocation&, cli::Output& out) {
 
 }  // namespace
 
-nlohmann::json findings_json(const std::vector<Finding>& findings) { return json_list(findings, finding_json); }
+nlohmann::json findings_json(const std::vector<node::Finding>& findings) { return json_list(findings, finding_json); }
 
-Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
-  std::vector<MembershipView> views;
+Task<node::Assessment> examine(Remote& from, const ClusterState& state) {
+  std::vector<node::MembershipView> views;
   TaskGroup asking(from.env.loop());
   // The first node of each machine, then the second, and so on.
   std::multimap<std::size_t, const net::Member*> ranked;
@@ -81,7 +86,7 @@ Task<std::vector<Finding>> examine(Remote& from, const ClusterState& state) {
   for (const auto& [rank, node] : ranked)
     if (asked++ < kViewsMax) asking.spawn(ask_view(from, net::Target(node->id, node->address), views));
   co_await asking.join();
-  co_return diagnose(state, views);
+  co_return node::assess(state, views);
 }
 
 cli::Command doctor_command() {

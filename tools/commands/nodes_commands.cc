@@ -28,7 +28,7 @@ std::map<NodeId, net::NodeReport> by_id(const ClusterState& state) {
 
 std::vector<NodeView> node_views(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports = by_id(state);
-  const remote::NodeNames names = state.names();
+  const node::NodeNames names = state.names();
   std::vector<NodeView> views;
   for (const net::Member& member : state.members.members) {
     const net::NodeReport& report = reports[member.id];
@@ -62,7 +62,7 @@ Task<Status> nodes(Remote& from, const cli::Invocation&, cli::Output& out) {
 
 RingView view_of(const ClusterState& state) {
   std::map<NodeId, net::NodeReport> reports = by_id(state);
-  const remote::NodeNames names = state.names();
+  const node::NodeNames names = state.names();
   RingView view{.copies = state.members.settings.replicas, .stored = state.bytes_stored};
   for (const net::Member& member : state.members.members) {
     RingNodeView& node = view.nodes.emplace_back();

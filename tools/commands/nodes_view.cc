@@ -6,9 +6,9 @@
 #include <set>
 #include <tuple>
 
+#include "node/client/health/node_names.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
-#include "tools/remote/node_names.h"
 
 namespace vnetfs {
 
@@ -29,7 +29,7 @@ nlohmann::json node_json(const NodeView& node) {
   return {{"id", node.id.hex()},
           {"address", node.address},
           {"name", node.name},
-          {"machine", remote::machine_name(node.id, node.location)},
+          {"machine", node::machine_name(node.id, node.location)},
           {"class", node.location.disk_class},
           {"encrypted", node.location.encrypted},
           {"read_only", node.location.read_only},
@@ -53,7 +53,7 @@ std::string count_line(const std::vector<NodeView>& nodes) {
   std::map<std::string, std::size_t> counts;
   for (const NodeView& node : nodes) ++counts[node.health];
   std::set<std::string> machines;
-  for (const NodeView& node : nodes) machines.insert(remote::machine_name(node.id, node.location));
+  for (const NodeView& node : nodes) machines.insert(node::machine_name(node.id, node.location));
   std::string text =
       counted(machines.size(), "machine", "machines") + " with " + counted(nodes.size(), "node", "nodes");
   for (const auto& [health, count] : counts) text += ", " + std::to_string(count) + " " + health;
@@ -63,7 +63,7 @@ std::string count_line(const std::vector<NodeView>& nodes) {
 }  // namespace
 
 std::string nodes_text(std::vector<NodeView> nodes) {
-  std::ranges::stable_sort(nodes, remote::listed_before<NodeView>);
+  std::ranges::stable_sort(nodes, node::listed_before<NodeView>);
   auto cell = [](const std::string& text) { return text.empty() ? "-" : text; };
   const bool some_encrypted = count_encrypted(nodes) > 0;
   TextTable table{"NODE",      "ADDRESS", "ZONE",   "CLASS", "HEALTH", "STATE",

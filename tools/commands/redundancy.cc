@@ -4,8 +4,8 @@
 
 #include "base/units.h"
 #include "dht/partition/key_space.h"
+#include "node/client/health/tolerance.h"
 #include "node/client/remote/session.h"
-#include "node/server/scan/tolerance.h"
 #include "tools/cli/text_table.h"
 
 namespace vnetfs {
@@ -15,25 +15,6 @@ namespace {
 // Positions of the ring that stand for all chunks.
 constexpr std::uint32_t kForecastPositions = 1024;
 
-dht::Ring ring_with_lost_nodes(net::ListMembersResponse members) {
-  members.lost.clear();
-  return node::ring_of(members);
-}
-
-// The ring must have `count` disks.
-net::FailureTolerance tolerance_of_owners(const dht::Ring& ring, std::uint32_t positions, std::size_t count,
-                                          std::size_t needed) {
-  std::vector<std::uint32_t> owners(count);
-  net::FailureTolerance lowest;
-  for (std::uint32_t position = 0; position < positions; ++position) {
-    ring.owners(dht::partition_id(position, positions), count, owners);
-    dht::Spread spread;
-    for (std::uint32_t owner : owners) spread.add(domains_of(ring.node(owner).id, ring.node(owner).location));
-    lowest.lower_to(node::tolerance_of(spread, needed));
-  }
-  return lowest;
-}
-
 bool survives_as_much(const net::FailureTolerance& one, const net::FailureTolerance& other) {
   return one.disks >= other.disks && one.machines >= other.machines && one.zones >= other.zones;
 }
@@ -42,31 +23,23 @@ std::string weaker_metadata_warning(const net::ListMembersResponse& members, con
   const std::string problem = "names and small files survive fewer failures than the code";
   for (std::size_t replicas = members.settings.metadata_replicas + 2; replicas <= net::kMetadataReplicasMax;
        replicas += 2)
-    if (survives_as_much(majority_tolerance(members, replicas), chunks))
+    if (survives_as_much(node::majority_tolerance(members, replicas), chunks))
       return problem + "; run 'vortex cluster set metadata-replicas=" + std::to_string(replicas) + "'";
   return problem + ", since they need a majority of their replicas";
 }
 
 }  // namespace
 
-net::FailureTolerance majority_tolerance(const net::ListMembersResponse& members, std::size_t replicas) {
-  const dht::Ring ring = ring_with_lost_nodes(members);
-  if (ring.size() == 0 || replicas == 0 || !dht::valid_partition_count(members.settings.partitions)) return {0, 0, 0};
-  std::size_t voters = std::min({replicas, ring.disks(), dht::kOwnersMax});
-  if (voters % 2 == 0) --voters;
-  return tolerance_of_owners(ring, members.settings.partitions, voters, voters / 2 + 1);
-}
-
 Result<CodeForecast> forecast_code(const net::ListMembersResponse& members, const node::FilePolicy& policy) {
   const chunker::CodePolicy code = policy.chunks.code;
   const std::string name = "code=" + chunker::to_string(code);
   const auto shards = static_cast<std::size_t>(code.shards());
-  const dht::Ring ring = ring_with_lost_nodes(members);
+  const dht::Ring ring = node::ring_with_lost_nodes(members);
   if (ring.disks() < shards)
     return Error(Code::precondition_failed, name + " needs " + std::to_string(shards) + " disks, but the cluster has " +
                                                 std::to_string(ring.disks()));
-  CodeForecast forecast{.chunks = tolerance_of_owners(ring, kForecastPositions, shards, code.data),
-                        .metadata = majority_tolerance(members, members.settings.metadata_replicas)};
+  CodeForecast forecast{.chunks = node::tolerance_of_owners(ring, kForecastPositions, shards, code.data),
+                        .metadata = node::majority_tolerance(members, members.settings.metadata_replicas)};
   if (ring.machines() > 1 && forecast.chunks.machines == 0)
     return Error(Code::precondition_failed, name + " would not survive the failure of a machine: one of the " +
                                                 std::to_string(ring.machines()) + " machines would hold more than " +

@@ -11,9 +11,6 @@
 
 namespace vnetfs {
 
-// What a majority of so many replicas survives.
-net::FailureTolerance majority_tolerance(const net::ListMembersResponse& members, std::size_t replicas);
-
 struct CodeForecast {
   net::FailureTolerance chunks, metadata;
   std::vector<std::string> warnings;

@@ -69,7 +69,7 @@ Task<Status> rebalance_rate(Remote& at, const cli::Invocation& invocation, cli::
 
 Task<Status> scrub_status(Remote& from, const cli::Invocation&, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  const remote::NodeNames names = state.names();
+  const node::NodeNames names = state.names();
   auto position = [&state](const net::MaintenanceReport& node) {
     return std::ranges::find(state.members.members, node.node, &net::Member::id);
   };
@@ -102,7 +102,7 @@ Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output
   net::ReportStatusRequest request(net::status::kEvents);
   request.events_max = static_cast<std::uint32_t>(std::min(count, 1000.0));
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.ask<net::ReportStatus>(request, from.timeout));
-  const remote::NodeNames names(from.session.members().members);
+  const node::NodeNames names(from.session.members().members);
   for (const net::EventReport& event : all.events) {
     std::string time = node::time_text(event.time_ns);
     out.text(time + "  " + names(event.node) + "  " + event.kind + ": " + remote::printable(event.text) + "\n");
@@ -113,7 +113,7 @@ Task<Status> events(Remote& from, const cli::Invocation& invocation, cli::Output
 
 }  // namespace
 
-json events_json(const std::vector<net::EventReport>& events, const remote::NodeNames& names) {
+json events_json(const std::vector<net::EventReport>& events, const node::NodeNames& names) {
   json list = json::array();
   for (const net::EventReport& event : events) {
     const std::string time = node::time_text(event.time_ns);

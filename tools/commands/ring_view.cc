@@ -11,10 +11,10 @@
 
 #include "base/hash.h"
 #include "base/units.h"
+#include "node/client/health/node_names.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
-#include "tools/remote/node_names.h"
 
 namespace vnetfs {
 
@@ -31,7 +31,7 @@ struct Line {
   char letter = '-';  // of its arc
   std::size_t zone = 0;
   std::string zone_name() const { return node.location.zone; }
-  std::string machine() const { return remote::machine_name(node.id, node.location); }
+  std::string machine() const { return node::machine_name(node.id, node.location); }
 };
 
 // A zone or a machine.
@@ -51,7 +51,7 @@ std::vector<Line> lines_of(const RingView& view) {
   for (std::size_t i = 0; i < ring.size(); ++i) by_id[ring.node(i).id] = share[i];
   std::vector<Line> lines;
   for (const RingNodeView& node : view.nodes) lines.push_back({.node = node, .share = by_id[node.id]});
-  std::ranges::stable_sort(lines, remote::listed_before<RingNodeView>, &Line::node);
+  std::ranges::stable_sort(lines, node::listed_before<RingNodeView>, &Line::node);
   std::map<std::string, std::size_t> arcs;
   for (std::size_t i = 0; i < lines.size(); ++i) {
     Line& line = lines[i];
@@ -250,7 +250,7 @@ std::string preview_text(const dht::RingPreview& preview, const RingView& before
   auto name = [&](const NodeId& id) -> std::string {
     const auto node = std::ranges::find(before.nodes, id, &RingNodeView::id);
     if (node == before.nodes.end()) return "(new)";
-    return by_machine ? remote::machine_name(id, node->location) : node->name;
+    return by_machine ? node::machine_name(id, node->location) : node->name;
   };
   using Route = std::pair<std::string, std::string>;
   std::map<Route, std::uint64_t> sums;

@@ -161,20 +161,22 @@ Task<Status> tenant_change(net::AccountAction action, remote::Remote& at, const 
 
 }  // namespace
 
-Task<Result<std::vector<Finding>>> diagnose_tenants(remote::Remote& at) {
+Task<Result<std::vector<node::Finding>>> diagnose_tenants(remote::Remote& at) {
   CO_ASSIGN_OR_RETURN(const auto tenants, co_await list_accounts(at, net::AccountKind::tenant));
-  std::vector<Finding> findings;
+  std::vector<node::Finding> findings;
   for (const net::AccountReport& tenant : tenants) {
     const std::string root = node::tenant_root(tenant.name), set = "vortex tenant set " + tenant.name;
     const auto quotas = co_await node::get_quotas(at.files, root, true, at.timeout);
     if (quotas.is(Code::cancelled)) break;
     if (quotas.is(Code::not_found))
-      findings.push_back({Finding::Severity::warning, "the tree of the tenant " + tenant.name + " is missing", set});
+      findings.push_back(
+          {node::Finding::Severity::warning, "the tree of the tenant " + tenant.name + " is missing", set});
     if (!quotas.ok() || quotas->empty() || quotas->front().path != root) continue;
     const net::QuotaReport& quota = quotas->front();
     const bool bytes = quota.bytes >= quota.bytes_max - quota.bytes_max / 10;
     if (bytes || quota.files >= quota.files_max - quota.files_max / 10)
-      findings.push_back({Finding::Severity::note, "the tenant " + tenant.name + " has used 90% of its quota or more",
+      findings.push_back({node::Finding::Severity::note,
+                          "the tenant " + tenant.name + " has used 90% of its quota or more",
                           set + (bytes ? " --quota SIZE" : " --files N")});
   }
   co_return findings;

@@ -2,19 +2,19 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "node/client/health/upgrade_progress.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/repeat.h"
 #include "tools/commands/shared_commands.h"
-#include "tools/commands/upgrade_progress.h"
 
 namespace vnetfs {
 
 namespace {
 
 void show_upgrade(const remote::ClusterState& state, cli::Output& out) {
-  const UpgradeProgress progress(state);
-  const remote::NodeNames names = state.names();
+  const node::UpgradeProgress progress(state);
+  const node::NodeNames names = state.names();
   TextTable table({"NODE", "VERSION", "SUPPORTS", "REQUIRES"});
   nlohmann::json nodes = nlohmann::json::array();
   for (const net::Member& member : state.members.members) {

@@ -4,6 +4,7 @@
 
 #include "chunker/manifest_reader.h"
 #include "dht/partition/key_space.h"
+#include "node/client/health/node_names.h"
 #include "node/client/transfer/chunk_reader.h"
 #include "node/model/schema/patches.h"
 #include "tools/cli/output.h"
@@ -11,7 +12,6 @@
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
 #include "tools/commands/shared_commands.h"
-#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -31,7 +31,7 @@ Task<Status> show_partition(Remote& from, Id partition_key, cli::Output& out) {
   const std::uint32_t partition = dht::partition_of(partition_key, partitions);
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.report(net::status::kPartitions, from.timeout));
   const auto report = std::ranges::find(all.partitions, partition, &net::PartitionReport::id);
-  const remote::NodeNames names(from.session.members().members);
+  const node::NodeNames names(from.session.members().members);
   json leader, members = json::array();
   std::string text = "partition  " + std::to_string(partition);
   if (report != all.partitions.end()) {
@@ -49,13 +49,13 @@ Task<Status> show_partition(Remote& from, Id partition_key, cli::Output& out) {
   co_return Status();
 }
 
-std::string name_list(const std::vector<NodeId>& nodes, const remote::NodeNames& names) {
+std::string name_list(const std::vector<NodeId>& nodes, const node::NodeNames& names) {
   return nodes.empty() ? "-" : cli::joined(nodes, " ", std::cref(names));
 }
 
 // Adds the holders to `entry`, first those of copies and then those of shards by index, and returns them as text.
 std::string describe_holders(node::ChunkRecord record, const std::vector<net::Member>& members,
-                             const remote::NodeNames& names, json& entry) {
+                             const node::NodeNames& names, json& entry) {
   if (record.stripe) std::ranges::stable_sort(record.stripe->shards, {}, &node::Holder::shard);
   std::vector<NodeId> holders, dead;
   json shards = json::array();
@@ -97,7 +97,7 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
   const std::uint64_t size = manifest.size;
   node::ChunkReader reader(from.env, from.files, from.holders);
   chunker::ManifestReader finder(reader, std::move(manifest));
-  const remote::NodeNames names(from.session.members().members);
+  const node::NodeNames names(from.session.members().members);
   json list = json::array();
   TextTable table{">OFFSET", ">LENGTH", "CHUNK", "HOLDERS", "OWNERS"};
   for (std::uint64_t at = 0; at < size && list.size() < count;) {

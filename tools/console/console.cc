@@ -59,8 +59,8 @@ Reply asset_reply(const HttpRequest& request, std::string_view name) {
 
 // What a local session may do although it may have been ended at another node.
 bool is_diagnostic(std::string_view name) {
-  constexpr std::string_view kNames[] = {"session", "overview",   "history", "stream", "status",
-                                         "nodes",   "partitions", "ring",    "events", "doctor"};
+  constexpr std::string_view kNames[] = {"session",    "overview", "history", "stream", "status",        "nodes",
+                                         "partitions", "ring",     "events",  "doctor", "status/metrics"};
   return std::ranges::count(kNames, name) > 0;
 }
 
@@ -125,6 +125,7 @@ class Console final : public gateway::NodePages {
     if (!viewer->tenant().empty() && !is_for_tenants(name))
       co_return error_reply(Error(Code::permission_denied, "the users of a tenant cannot see or manage the cluster"));
     if (route == "GET overview") co_return co_await reports_.overview(*viewer);
+    if (route == "GET status/metrics") co_return co_await reports_.metrics(*viewer);
     if (route == "GET history") co_return co_await reports_.history(*viewer, http.request().parameter("day"));
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
     const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);

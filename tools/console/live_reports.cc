@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/prometheus.h"
 #include "net/messages/status.h"
 #include "node/client/remote/client_parts.h"
 #include "node/gateway/http/transfer_limits.h"
@@ -60,14 +61,14 @@ nlohmann::json detailed_nodes(const remote::ClusterState& state) {
   return nodes;
 }
 
-std::string overview_text(const remote::ClusterState& state, const std::vector<Finding>& findings, WallTime now) {
+std::string overview_text(const remote::ClusterState& state, const node::Assessment& health, WallTime now) {
   return json_text({{"time_ms", now.time_since_epoch() / milliseconds(1)},
                     {"replicas", state.members.settings.replicas},
                     {"bytes_for_files", state.space.left(state.default_policy()).for_files},
-                    {"problem", state.problem()},
-                    {"status", status_json(state)},
+                    {"problem", health.problem()},
+                    {"status", status_json(state, health)},
                     {"nodes", detailed_nodes(state)},
-                    {"findings", findings_json(findings)}});
+                    {"findings", findings_json(health.findings)}});
 }
 
 std::string history_text(const net::HistoryReport& history) {
@@ -100,8 +101,20 @@ Task<Result<std::string>> read_history(node::ClientParts& client, bool day) {
 Task<Result<std::string>> read_overview(node::ClientParts& client) {
   remote::Remote from(client, kApiTimeout);
   CO_ASSIGN_OR_RETURN(const remote::ClusterState state, co_await remote::read_cluster_state(from));
-  const std::vector<Finding> findings = co_await examine(from, state);
-  co_return overview_text(state, findings, client.env.clock().wall_now());
+  const node::Assessment health = co_await examine(from, state);
+  co_return overview_text(state, health, client.env.clock().wall_now());
+}
+
+Task<Result<std::string>> read_health_metrics(node::ClientParts& client) {
+  CO_ASSIGN_OR_RETURN(const auto state, co_await node::read_cluster_summary(client.session, kApiTimeout));
+  const node::Assessment health = node::assess(state);
+  Metrics metrics;
+  for (const char* verdict : node::Assessment::kVerdictNames) {
+    const Labels labels{{"health", verdict}};
+    metrics.gauge("vortex_cluster_health", "1 for the health that status shows; only at /_/api/status/metrics", labels)
+        .set(health.verdict_name() == verdict ? 1 : 0);
+  }
+  co_return prometheus_text(metrics);
 }
 
 // events[] as of `vortex events`.
@@ -109,7 +122,7 @@ Task<Result<std::string>> read_events(node::ClientParts& client) {
   net::ReportStatusRequest request(net::status::kEvents);
   request.events_max = kEventsShown;
   CO_ASSIGN_OR_RETURN(const auto all, co_await client.session.ask<net::ReportStatus>(request, kApiTimeout));
-  co_return json_text({{"events", events_json(all.events, remote::NodeNames(client.session.members().members))}});
+  co_return json_text({{"events", events_json(all.events, node::NodeNames(client.session.members().members))}});
 }
 
 // The history: step_s, and a list for each field of the samples.
@@ -118,7 +131,8 @@ Task<Result<std::string>> read_day(node::ClientParts& client) { return read_hist
 
 }  // namespace
 
-LiveReports::Audience::Audience(Env& env) : overview(env, kOverviewInterval), events(env, kOverviewInterval) {}
+LiveReports::Audience::Audience(Env& env)
+    : overview(env, kOverviewInterval), events(env, kOverviewInterval), metrics(env, kOverviewInterval) {}
 
 LiveReports::LiveReports(Env& env, gateway::KeyClients& keys, Authenticator& authenticator)
     : env_(env),
@@ -142,6 +156,16 @@ Task<Result<std::string>> LiveReports::read(Reader reader, const Viewer& viewer)
 Task<Reply> LiveReports::overview(const Viewer& viewer) {
   const auto text = co_await get(audience_of(viewer).overview, read_overview, viewer);
   co_return report_reply(text);
+}
+
+Task<Reply> LiveReports::metrics(const Viewer& viewer) {
+  const auto text = co_await get(audience_of(viewer).metrics, read_health_metrics, viewer);
+  if (!text.ok()) co_return error_reply(text.error());
+  Reply reply;
+  reply.head.add("Content-Type", "text/plain; version=0.0.4");
+  reply.head.add("Cache-Control", "no-store");
+  reply.body = **text;
+  co_return reply;
 }
 
 Task<Reply> LiveReports::history(const Viewer& viewer, bool day) {
@@ -197,6 +221,7 @@ void LiveReports::expire() {
   for (Audience* audience : {&everything_, &limited_}) {
     audience->overview.expire();
     audience->events.expire();
+    audience->metrics.expire();
   }
   changed_.notify_all();
 }

@@ -18,6 +18,8 @@ class LiveReports {
   LiveReports(Env& env, gateway::KeyClients& keys, Authenticator& authenticator);
 
   Task<gateway::Reply> overview(const Viewer& viewer);
+  // The health of the cluster in Prometheus' text format.
+  Task<gateway::Reply> metrics(const Viewer& viewer);
   // Of the last day, or else of the last hour.
   Task<gateway::Reply> history(const Viewer& viewer, bool day);
   // Sends the events `overview` and `events` whenever these change, and `failure` if they cannot be read. Ends with
@@ -33,7 +35,7 @@ class LiveReports {
   // Each is read with the key of a viewer for whom it is meant, so the nodes decide what it contains.
   struct Audience {
     explicit Audience(Env& env);
-    SharedReport overview, events;
+    SharedReport overview, events, metrics;
   };
   Audience& audience_of(const Viewer& viewer) { return viewer.reads_everything() ? everything_ : limited_; }
   using Reader = Task<Result<std::string>> (*)(node::ClientParts&);

@@ -1,12 +1,9 @@
-// The state of a cluster, with the names and in the order that commands show.
+// The state of a cluster, in the order that commands show.
 #pragma once
 
-#include <map>
 #include <optional>
-#include <string>
 
-#include "node/client/remote/cluster_summary.h"
-#include "tools/remote/node_names.h"
+#include "node/client/health/cluster_summary.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs::remote {
@@ -14,11 +11,7 @@ namespace vnetfs::remote {
 using node::MemberGroup;
 using node::SharedDevice;
 
-struct ClusterState : node::ClusterSummary {
-  NodeNames names() const { return NodeNames(members.members); }
-  // By name. Groups point into `members`.
-  std::map<std::string, MemberGroup> machines() const;
-};
+using ClusterState = node::ClusterSummary;
 
 Task<Result<ClusterState>> read_cluster_state(Remote& from);
 

@@ -18,20 +18,4 @@ std::string last_name(const std::string& path) {
   return path.substr(begin, end + 1 - begin);
 }
 
-std::string printable(const std::string& name) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  for (char c : name) {
-    auto byte = static_cast<unsigned char>(c);
-    if (byte >= 32 && byte != 127 && c != '\\') {
-      out += c;
-    } else {
-      out += "\\x";
-      out += kDigits[byte >> 4];
-      out += kDigits[byte & 15];
-    }
-  }
-  return out;
-}
-
 }  // namespace vnetfs::remote

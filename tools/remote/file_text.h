@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "base/readable_text.h"
 #include "base/result.h"
 
 namespace vnetfs::remote {
@@ -14,7 +15,6 @@ Error about(const std::string& what, const Error& error);
 std::string below(const std::string& directory, const std::string& name);
 std::string last_name(const std::string& path);
 
-// Escapes control characters and backslashes as \xHH, so that names cannot control the terminal.
-std::string printable(const std::string& name);
+using vnetfs::printable;
 
 }  // namespace vnetfs::remote

@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "net/messages/recovery.h"
+#include "node/client/health/node_names.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
 #include "tools/commands/json_list.h"
 #include "tools/remote/file_text.h"
-#include "tools/remote/node_names.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
 
@@ -81,7 +81,7 @@ nlohmann::json recoveries_json(const std::vector<net::Recovery>& recoveries) {
   return list;
 }
 
-void add_forecast_rows(const net::PartitionForecast& forecast, const remote::NodeNames& names, TextTable& table) {
+void add_forecast_rows(const net::PartitionForecast& forecast, const node::NodeNames& names, TextTable& table) {
   const std::string number = std::to_string(forecast.partition);
   if (forecast.empty) table.row({number, "none", "-", "-", "-", loss_text(forecast)});
   for (const net::SurveyedReplica& replica : forecast.replicas) {
@@ -96,7 +96,7 @@ void add_forecast_rows(const net::PartitionForecast& forecast, const remote::Nod
   }
 }
 
-std::string absence_text(const net::AbsentNode& absent, const remote::NodeNames& names) {
+std::string absence_text(const net::AbsentNode& absent, const node::NodeNames& names) {
   const std::string node = "node " + names(absent.node) + " at " + absent.address.to_string();
   if (absent.responds) return node + " does not take part: " + absent.why;
   if (absent.why.empty()) return node + " does not respond";
@@ -104,7 +104,7 @@ std::string absence_text(const net::AbsentNode& absent, const remote::NodeNames&
 }
 
 // The partitions without a majority, what they would lose, and the nodes that are missing.
-void show_forecast(const net::ReportRecoveryResponse& report, const remote::NodeNames& names, cli::Output& out) {
+void show_forecast(const net::ReportRecoveryResponse& report, const node::NodeNames& names, cli::Output& out) {
   TextTable table{">PARTITION", "SURVIVOR", ">FILES", ">DIRECTORIES", ">CHUNKS", "WOULD LOSE"};
   nlohmann::json partitions = nlohmann::json::array(), nodes = nlohmann::json::array();
   std::string notes;
@@ -180,7 +180,7 @@ void show_recoveries(const net::ReportRecoveryResponse& report, cli::Output& out
 }
 
 // What to do after the partitions of this report were rebuilt.
-void show_next_steps(const net::ReportRecoveryResponse& report, const remote::NodeNames& names, cli::Output& out) {
+void show_next_steps(const net::ReportRecoveryResponse& report, const node::NodeNames& names, cli::Output& out) {
   std::string steps = "\nNext:\n";
   for (const net::AbsentNode& absent : report.absent)
     if (!absent.responds)
@@ -322,7 +322,7 @@ Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse repor
   if (after.ok()) show_recoveries(*after, out);
   if (after.ok()) done = co_await show_losses(at, *after, out);
   if (!done.ok()) out.hint("the partitions are rebuilt; 'vortex recover' lists what they have lost");
-  show_next_steps(report, remote::NodeNames(at.session.members().members), out);
+  show_next_steps(report, node::NodeNames(at.session.members().members), out);
   co_return done;
 }
 
@@ -344,7 +344,7 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
   if (!invocation.arguments.empty())
     std::erase_if(report.partitions, [&named](const auto& forecast) { return !named.contains(forecast.partition); });
   if (report.partitions.empty() && invocation.arguments.empty()) out.text("all partitions have a majority\n");
-  show_forecast(report, remote::NodeNames(at.session.members().members), out);
+  show_forecast(report, node::NodeNames(at.session.members().members), out);
   if (invocation.has("--yes-lose-data") && !named.empty())
     co_return co_await recover_named(at, std::move(report), std::move(named), out);
   show_recoveries(report, out);

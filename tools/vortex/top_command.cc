@@ -5,9 +5,9 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "node/client/health/assessment.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text_table.h"
-#include "tools/commands/doctor.h"
 #include "tools/remote/cluster_state.h"
 #include "tools/vortex/commands.h"
 #include "tools/vortex/mount_activity.h"
@@ -43,7 +43,7 @@ void show(const ClusterState& state, const Sample& now, const Sample& before, cl
   const double seconds = before.nodes.empty() ? 0 : to_seconds(now.at - before.at);
   TextTable table{"NODE",      "ADDRESS", "HEALTH", ">USED",      ">SHARE",
                   ">STORED/s", ">CHUNKS", ">LEADS", ">CHANGES/s", ">METADATA"};
-  const remote::NodeNames names = state.names();
+  const node::NodeNames names = state.names();
   nlohmann::json nodes = nlohmann::json::array();
   for (const net::Member& member : state.members.members) {
     auto report = now.nodes.find(member.id);
@@ -75,7 +75,7 @@ void show(const ClusterState& state, const Sample& now, const Sample& before, cl
                      {"metadata_bytes", node.metadata_bytes}});
   }
   out.text(table.to_text());
-  for (const std::string& warning : warnings_of(state)) out.text("warning: " + warning + "\n");
+  for (const std::string& warning : node::assess(state).warnings()) out.text("warning: " + warning + "\n");
   out.put("nodes", nodes);
 }
 

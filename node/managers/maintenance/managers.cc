@@ -11,12 +11,12 @@
 #include "net/messages/status.h"
 #include "net/typed_handlers.h"
 #include "node/managers/recovery/block_repair.h"
+#include "node/client/health/tolerance.h"
 #include "node/managers/replication/stripe_scrub.h"
 #include "node/model/access/access_events.h"
 #include "node/model/ledger/outbox.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/disks/chunk_store.h"
-#include "node/server/scan/tolerance.h"
 #include "wal/value_store/options.h"
 
 namespace vnetfs::node {

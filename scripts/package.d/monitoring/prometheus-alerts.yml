@@ -1,8 +1,14 @@
 # Alert rules for Prometheus. They expect that the job "vortex" reads /_/metrics of each machine with a key that may
-# read everything.
+# read everything, and another job /_/api/status/metrics of some machines.
 groups:
   - name: vortex
     rules:
+      - alert: VortexCritical
+        expr: max(vortex_cluster_health{health="critical"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Operations fail, or data is at risk; run 'vortex doctor'"
       - alert: VortexMachineDown
         expr: up{job="vortex"} == 0
         for: 5m

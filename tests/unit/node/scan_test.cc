@@ -3,11 +3,11 @@
 
 #include "base/hash.h"
 #include "dht/tables/merge.h"
+#include "node/client/health/tolerance.h"
 #include "node/managers/inventory/inventory.h"
 #include "node/managers/recovery/surveyor.h"
 #include "node/managers/removal/removal_check.h"
 #include "node/model/schema/readable.h"
-#include "node/server/scan/tolerance.h"
 #include "tests/unit/node/file_rig.h"
 
 namespace vnetfs::node {

@@ -1,12 +1,16 @@
-#include "tools/commands/doctor.h"
+#include "node/client/health/doctor.h"
 
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/client/health/assessment.h"
 #include "tests/unit/test.h"
 #include "tools/commands/node_arguments.h"
+#include "tools/remote/cluster_state.h"
 
 using namespace vnetfs;
+using node::Finding;
+using node::MembershipView;
 
 namespace {
 
@@ -83,7 +87,7 @@ TEST_CASE("a dead node is reported with the command to use, and is severe until 
   EXPECT(findings.size() == 1);
   state.members.lost.push_back(dead.id);
   findings = diagnose(state, {});
-  EXPECT(says(findings, Finding::Severity::warning, "so long", evict));
+  EXPECT(says(findings, Finding::Severity::degraded, "so long", evict));
 }
 
 TEST_CASE("differing views point to a bad connection between two nodes") {
@@ -94,6 +98,7 @@ TEST_CASE("differing views point to a bad connection between two nodes") {
   views[3].members.settings.version = 2;
   auto findings = diagnose(state, views);
   EXPECT(findings.size() == 3);
+  EXPECT_EQ(assess(state, views).verdict_name(), assess(state).verdict_name());
   EXPECT(says(findings, Finding::Severity::warning, "10.0.0.4:7400 as dead, but", "firewall"));
   EXPECT(says(findings, Finding::Severity::warning, "does not know 1 member", "--contact"));
   EXPECT(says(findings, Finding::Severity::note, "10.0.0.4:7400 has not received the latest cluster settings", ""));
@@ -131,6 +136,8 @@ TEST_CASE("too few nodes, too many for all-to-all, and groups without a leader a
   EXPECT(findings.front().severity == Finding::Severity::critical);
   EXPECT(says(findings, Finding::Severity::critical, "7 partitions have no leader", "wait some seconds"));
   EXPECT(says(findings, Finding::Severity::warning, "3 copies are required", "vortex token create"));
+  few.leaderless.without_majority = 1;
+  EXPECT(says(diagnose(few, {}), Finding::Severity::critical, "no leader", "rebuilt: vortex recover"));
   few.members.members.front().health = net::Health::dead;
   findings = diagnose(few, {});
   EXPECT(says(findings, Finding::Severity::critical, "7 partitions have no leader", "restart the dead nodes"));
@@ -218,8 +225,9 @@ TEST_CASE("the doctor follows an upgrade, and reports replicas that have stopped
 TEST_CASE("a cluster is not healthy while replicas are misplaced or records cannot be read") {
   remote::ClusterState state = well(4);
   state.unreadable_records = 1;
-  EXPECT_EQ(state.problem(), "1 metadata record cannot be read");
+  EXPECT(state.problem().starts_with("1 metadata record cannot be read"));
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "cannot be read", "--deep"));
+  state.unreadable_records = 0;
   state.partitions_misplaced = 2;
   EXPECT_EQ(state.problem(), "2 partitions have misplaced replicas");
 }
@@ -259,6 +267,21 @@ TEST_CASE("whatever makes stores fail for lack of space is critical") {
   EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "", ""));
   state.nodes[1].used = kCapacity - kMiB;
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "the cluster is full: 2 of 3 nodes", "remove files"));
+  EXPECT(!state.healthy());
+
+  remote::ClusterState machines = well(3, 2);
+  for (std::size_t i = 0; i < 3; ++i) machines.nodes[i].used = kCapacity;
+  EXPECT(machines.healthy());
+  machines.nodes[3].used = kCapacity;
+  EXPECT(machines.problem().starts_with("the cluster is full: 4 of 6 nodes"));
+
+  remote::ClusterState five = well(5);
+  five.partitions.emplace_back().members = {
+      {five.nodes[0].id, true}, {five.nodes[1].id, true}, {five.nodes[2].id, true}};
+  five.disks[0].nearly_full = five.disks[4].nearly_full = true;
+  EXPECT(five.healthy());
+  five.disks[1].nearly_full = true;
+  EXPECT_EQ(five.problem(), "most disks of 1 partition are full, so some stores fail");
 }
 
 TEST_CASE("a dead machine that is needed for all copies should be replaced before it is evicted") {
@@ -302,10 +325,10 @@ TEST_CASE("a zone is named first when all of its nodes are dead") {
   members[3].health = net::Health::dead;
   EXPECT_EQ(diagnose(state, {}).front().problem, "all nodes of zone rack1 are dead (2 nodes)");
   state.members.lost = {members[2].id, members[3].id};
-  EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "all nodes of zone rack1", "power"));
+  EXPECT(says(diagnose(state, {}), Finding::Severity::degraded, "all nodes of zone rack1", "power"));
   // A node that waits for the confirmation of its start is running.
   state.waiting.emplace_back().node = members[3].id;
-  EXPECT(!says(diagnose(state, {}), Finding::Severity::warning, "all nodes of zone", ""));
+  EXPECT(!says(diagnose(state, {}), Finding::Severity::degraded, "all nodes of zone", ""));
 }
 
 TEST_CASE("fewer zones than copies are reported") {
@@ -322,8 +345,8 @@ TEST_CASE("replicas that are not replaced yet are listed, and so are nodes that 
   damaged.groups = {4, 17};
   auto findings = diagnose(state, {});
   EXPECT(findings.size() == 1);
-  EXPECT(says(findings, Finding::Severity::warning, "10.0.0.2:7400 has 3 outdated", "start dead nodes"));
-  EXPECT(says(findings, Finding::Severity::warning, "(partitions 4, 17, …)", ""));
+  EXPECT(says(findings, Finding::Severity::degraded, "10.0.0.2:7400 has 3 outdated", "start dead nodes"));
+  EXPECT(says(findings, Finding::Severity::degraded, "(partitions 4, 17, …)", ""));
   net::WaitingNode& waiting = state.waiting.emplace_back();
   waiting.node = state.members.members[2].id;
   waiting.needed_for = 1;
@@ -337,11 +360,11 @@ TEST_CASE("a cluster is not healthy while replicas on an old disk are listed as 
   remote::ClusterState state = well(3);
   EXPECT(state.healthy());
   state.waiting.emplace_back();
-  EXPECT_EQ(state.problem(), "1 node does not take part yet");
-  EXPECT(says(diagnose(state, {}), Finding::Severity::note, "until other nodes have confirmed its start", ""));
+  EXPECT_EQ(assess(state).verdict_name(), "recovering");
+  EXPECT(says(diagnose(state, {}), Finding::Severity::pending, "until other nodes have confirmed its start", ""));
   state.waiting.clear();
   state.damaged.emplace_back().count = 16;
-  EXPECT_EQ(state.problem(), "1 node has outdated or damaged metadata replicas");
+  EXPECT(state.problem().find("16 outdated or damaged metadata replicas") != std::string::npos);
 }
 
 TEST_CASE("missing copies, paused repair and full disks are reported, and shown by every command") {
@@ -359,7 +382,7 @@ TEST_CASE("missing copies, paused repair and full disks are reported, and shown 
   EXPECT(says(findings, Finding::Severity::warning, "7 chunks have fewer copies than the policy", "add nodes"));
   EXPECT(says(findings, Finding::Severity::warning, "repair is paused", "vortex repair resume"));
   EXPECT(says(findings, Finding::Severity::warning, "left on its disk", "add a node"));
-  EXPECT_EQ(warnings_of(state).size(), findings.size());
+  EXPECT_EQ(assess(state).warnings().size(), findings.size());
 }
 
 TEST_CASE("a dead machine is one finding, and is not to be evicted during its maintenance") {
@@ -374,7 +397,7 @@ TEST_CASE("a dead machine is one finding, and is not to be evicted during its ma
   for (std::size_t i = 0; i < 12; ++i) members[i].maintenance = true;
   findings = diagnose(state, {});
   EXPECT_EQ(findings.size(), 1);
-  EXPECT(says(findings, Finding::Severity::warning, "in maintenance and down", "vortex maintenance stop m0"));
+  EXPECT(says(findings, Finding::Severity::degraded, "in maintenance and down", "vortex maintenance stop m0"));
 }
 
 TEST_CASE("a suggested eviction names exactly the dead nodes") {
@@ -401,7 +424,7 @@ TEST_CASE("one or two machines are healthy, with a note on what they do not surv
     remote::ClusterState state = well(machines, 4);
     state.metadata_tolerates = {1, 0, 0};
     EXPECT(state.healthy());
-    EXPECT(warnings_of(state).empty());
+    EXPECT(assess(state).warnings().empty());
     EXPECT(says(diagnose(state, {}), Finding::Severity::note, "does not survive", "three machines"));
   }
 }
@@ -458,7 +481,7 @@ TEST_CASE("unevenly filled disks are only noted while copies move") {
   state.nodes[1].chunks = 1000;
   EXPECT(says(diagnose(state, {}), Finding::Severity::warning, "unevenly filled: m0/disk1", "vortex ring"));
   state.counts.misplaced = 1;
-  EXPECT(warnings_of(state).empty());
+  EXPECT(assess(state).warnings().empty());
 }
 
 TEST_CASE("chunks that wait for disks are a warning, and only those that can be converted are waited for") {

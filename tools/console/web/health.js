@@ -16,47 +16,50 @@ function those(holds) {
   return whole.length === 1 ? `Machine ${whole[0].name} is` : `${whole.length} machines are`;
 }
 
-// {level, word, sentence}. The numbers of chunks are missing for keys that may not read everything.
+const LEVELS = {healthy: 'good', unknown: 'note', recovering: 'busy', degraded: 'warning', critical: 'critical'};
+
+// [word, sentence] for the verdict of the nodes. Numbers of chunks are missing for keys that may not read everything.
+function headline({status, nodes, findings, problem}) {
+  const dead = nodes.filter(isDead).length, full = nodes.filter(isFull).length;
+  const down = `${those(isDead)} down`;
+  const under = `${counted(status.chunks_underreplicated ?? 0, 'chunk lacks', 'chunks lack')} a copy`;
+  if (status.partitions_without_leader)
+    return ['Unavailable', `${dead ? `${down}, and some` : 'Some'} files cannot be read or changed.`];
+  if (status.chunks_lost)
+    return ['Data lost', `${counted(status.chunks_lost, 'chunk has', 'chunks have')} no known copy.`];
+  if (full)
+    return ['Nearly full', full === nodes.length ? 'The cluster is running out of space.'
+      : `${dead ? `${down}, and ` : ''}${counted(full, 'node is', 'nodes are')} running out of space.`];
+  if (status.repair?.left && !status.repair.paused)
+    return ['Healing', `${dead ? `${down}; the` : 'The'} cluster is replacing the missing copies.`];
+  const maintained = node => node.maintenance;
+  if (status.health !== 'critical' && nodes.some(maintained) && nodes.filter(isDead).every(maintained))
+    return ['Maintenance', `${those(maintained)} in maintenance.`];
+  if (dead && (!status.repair || status.partitions_not_counted)) return ['Degraded', `${down}.`];
+  if (dead)
+    return ['Degraded', `${down}, ${status.chunks_underreplicated ? `and ${under}` : 'but no copy is missing'}.`];
+  if (status.warnings.length) {
+    const {message} = findings[0], brief = message.length > HEADLINE_MAX ? message.split(': ')[0] : message;
+    return ['Needs attention', `${capital(brief)}.`];
+  }
+  const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;
+  if (status.health === 'unknown') return ['Running', `${up}.`];
+  if (status.health === 'healthy')
+    return ['Healthy', nodes.length > 1 ? `${up}, and every chunk has all its copies.` : `${up}.`];
+  if (status.rebalance?.left && !status.rebalance.paused)
+    return ['Rebalancing', 'The cluster is moving chunks to their new owners.'];
+  if (status.chunks_converting && !status.chunks_underreplicated)
+    return ['Converting', 'The cluster is converting chunks between copies, shards and tiers.'];
+  return ['Recovering', `${capital(problem)}.`];
+}
+
+// {level, word, sentence}.
 export function health() {
   const say = (level, word, sentence) => ({level, word, sentence});
   if (state.failure) return say('critical', 'No contact', `The state of the cluster is unknown: ${state.failure}.`);
   if (!state.overview) return say('note', 'Connecting', 'Asking the nodes…');
-  const {status, nodes, findings, problem} = state.overview;
-  const dead = nodes.filter(isDead).length, full = nodes.filter(isFull).length;
-  const down = `${those(isDead)} down`;
-  const under = `${counted(status.chunks_underreplicated ?? 0, 'chunk lacks', 'chunks lack')} a copy`;
-  const gravest = findings[0]?.severity ?? 'note';
-  if (status.partitions_without_leader)
-    return say('critical', 'Unavailable', `${dead ? `${down}, and some` : 'Some'} files cannot be read or changed.`);
-  if (status.chunks_lost)
-    return say('critical', 'Data lost', `${counted(status.chunks_lost, 'chunk has', 'chunks have')} no known copy.`);
-  if (full)
-    return say(gravest === 'critical' ? gravest : 'warning', 'Nearly full',
-      full === nodes.length ? 'The cluster is running out of space.'
-        : `${dead ? `${down}, and ` : ''}${counted(full, 'node is', 'nodes are')} running out of space.`);
-  if (status.repair?.left && !status.repair.paused)
-    return say('busy', 'Healing', `${dead ? `${down}; the` : 'The'} cluster is replacing the missing copies.`);
-  const maintained = node => node.maintenance;
-  if (gravest !== 'critical' && nodes.some(maintained) && nodes.filter(isDead).every(maintained))
-    return say('busy', 'Maintenance', `${those(maintained)} in maintenance.`);
-  if (dead) {
-    const level = gravest === 'critical' ? gravest : 'warning';
-    if (!status.repair || status.partitions_not_counted) return say(level, 'Degraded', `${down}.`);
-    return say(level, 'Degraded',
-      `${down}, ${status.chunks_underreplicated ? `and ${under}` : 'but no copy is missing'}.`);
-  }
-  if (gravest !== 'note') {
-    const {message} = findings[0], brief = message.length > HEADLINE_MAX ? message.split(': ')[0] : message;
-    return say(gravest, 'Needs attention', `${capital(brief)}.`);
-  }
-  if (status.rebalance?.left && !status.rebalance.paused)
-    return say('busy', 'Rebalancing', 'The cluster is moving chunks to their new owners.');
-  if (status.chunks_converting && !status.chunks_underreplicated)
-    return say('busy', 'Converting', 'The cluster is converting chunks between copies, shards and tiers.');
-  if (problem && (status.repair || status.nodes_alive < nodes.length))
-    return say('busy', 'Recovering', `${capital(problem)}.`);
-  const up = nodes.length === 1 ? 'The only node is up' : `All ${nodes.length} nodes are up`;
-  return say('good', 'Healthy', status.repair && nodes.length > 1 ? `${up}, and every chunk has all its copies.` : `${up}.`);
+  const {status} = state.overview, warns = status.warnings.length && status.health !== 'critical';
+  return say(warns ? 'warning' : LEVELS[status.health], ...headline(state.overview));
 }
 
 // What the console can do in place of a command that a finding suggests: {label, run}.

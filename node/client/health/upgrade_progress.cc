@@ -1,11 +1,11 @@
-#include "tools/commands/upgrade_progress.h"
+#include "node/client/health/upgrade_progress.h"
 
 #include <algorithm>
 #include <array>
 
-namespace vnetfs {
+namespace vnetfs::node {
 
-UpgradeProgress::UpgradeProgress(const remote::ClusterState& state)
+UpgradeProgress::UpgradeProgress(const ClusterSummary& state)
     : level(state.members.settings.format_level), target(level) {
   for (const net::NodeReport& node : state.nodes) target = std::max(target, node.levels.supported.newest);
   std::size_t upgraded = 0, bound = 0;
@@ -37,4 +37,4 @@ const char* UpgradeProgress::stage_name() const {
   return kStageNames.at(static_cast<std::size_t>(stage));
 }
 
-}  // namespace vnetfs
+}  // namespace vnetfs::node

@@ -1,19 +1,21 @@
-#include "node/client/remote/cluster_summary.h"
+#include "node/client/health/cluster_summary.h"
 
 #include <algorithm>
 #include <map>
 #include <set>
 #include <tuple>
 
-#include "base/counted.h"
 #include "dht/partition/key_space.h"
 #include "dht/ring/spread.h"
+#include "node/client/health/assessment.h"
 #include "node/client/remote/space_left.h"
-#include "node/client/remote/writable_disks.h"
 
 namespace vnetfs::node {
 
 namespace {
+
+// By then, all replicas of a partition report that it has no leader.
+constexpr std::uint64_t kLeaderLossNoticedS = 5;
 
 void add(net::WorkReport& sum, const net::WorkReport& one) {
   sum.active = sum.active || one.active;
@@ -69,14 +71,19 @@ void summarize_chunks(ClusterSummary& state) {
 // Of each partition, the replica with the latest state counts. Those that another node leads are skipped.
 void summarize_leaderless(ClusterSummary& state) {
   std::map<std::uint32_t, const net::LeaderlessPartition*> latest;
+  std::map<std::uint32_t, std::size_t> voters;
   for (const net::ReplicationReport& node : state.replication)
     for (const net::LeaderlessPartition& partition : node.leaderless) {
       const net::LeaderlessPartition*& best = latest[partition.id];
       if (!best || partition.applied > best->applied) best = &partition;
+      if (std::ranges::count(partition.voters, node.node) > 0) ++voters[partition.id];
     }
   for (const net::PartitionReport& led : state.partitions) latest.erase(led.id);
+  state.leaderless.without_majority = state.without_leader - std::min(state.without_leader, latest.size());
   for (const auto& [id, partition] : latest) {
     ++state.leaderless.partitions;
+    if (2 * voters[id] <= partition->voters.size() && partition->age_s >= kLeaderLossNoticedS)
+      ++state.leaderless.without_majority;
     state.leaderless.age_s = std::max(state.leaderless.age_s, partition->age_s);
     if (!partition->counted) continue;
     ++state.leaderless.counted;
@@ -193,41 +200,13 @@ net::FailureTolerance ClusterSummary::tolerates() const {
   return all;
 }
 
-std::string ClusterSummary::problem() const {
-  if (nodes_alive < nodes_total) return counted(nodes_total - nodes_alive, "node is", "nodes are") + " not alive";
-  if (without_leader > 0) return counted(without_leader, "partition has", "partitions have") + " no leader";
-  if (short_of_replicas > 0)
-    return counted(short_of_replicas, "partition has", "partitions have") + " too few replicas";
-  // The leaders of their partitions may still take these replicas for voters.
-  if (!waiting.empty()) return counted(waiting.size(), "node does", "nodes do") + " not take part yet";
-  if (std::ranges::any_of(damaged, &net::DamagedReplicas::stopped))
-    return "metadata replicas have stopped at data that they cannot decode";
-  if (!damaged.empty())
-    return counted(damaged.size(), "node has", "nodes have") + " outdated or damaged metadata replicas";
-  if (nodes.size() < nodes_total) return "not all nodes respond";
-  if (partitions_misplaced > 0)
-    return counted(partitions_misplaced, "partition has", "partitions have") + " misplaced replicas";
-  auto should_tolerate_more = [this](const net::PartitionReport& partition) {
-    return (std::ranges::count(partition.members, true, &net::PartitionReplica::voter) - 1) / 2 >
-           metadata_tolerates.disks;
-  };
-  if (!partitions.empty() && std::ranges::all_of(partitions, should_tolerate_more))
-    return "some nodes cannot reach each other";
-  if (partitions_unscanned > 0)
-    return counted(partitions_unscanned, "partition is", "partitions are") + " not scanned yet";
-  if (totals_hidden) return "an access key that may not read everything (r:/) is not told whether chunks are missing";
-  if (unreadable_records > 0)
-    return counted(unreadable_records, "metadata record", "metadata records") + " cannot be read";
-  if (ledger.partitions_full > 0 || ledger_is_stalled()) return "events are waiting for the ledger";
-  for (const net::MaintenanceReport& node : maintenance)
-    if (!node.failing_tiers.empty()) return "tier " + node.failing_tiers.front() + " is failing";
-  if (lacks_writable_disks(ring_of(members), members.settings.replicas / 2 + 1))
-    return "so many disks are read-only that stores fail";
-  if (counts.under > 0) return counted(counts.under, "chunk is", "chunks are") + " under-replicated";
-  if (counts.misplaced > 0) return counted(counts.misplaced, "chunk is", "chunks are") + " misplaced";
-  if (counts.converting > 0) return counted(counts.converting, "chunk is", "chunks are") + " being converted";
-  return "";
+std::map<std::string, MemberGroup> ClusterSummary::machines() const {
+  std::map<std::string, MemberGroup> all;
+  for (const net::Member& member : members.members) all[machine_name(member.id, member.location)].push_back(&member);
+  return all;
 }
+
+std::string ClusterSummary::problem() const { return assess(*this).problem(); }
 
 Task<Result<ClusterSummary>> read_cluster_summary(Session& session, Duration timeout) {
   ClusterSummary state;

@@ -1,4 +1,4 @@
-#include "tools/commands/doctor.h"
+#include "node/client/health/doctor.h"
 
 #include <algorithm>
 #include <functional>
@@ -6,18 +6,17 @@
 #include <map>
 #include <set>
 
+#include "base/readable_text.h"
 #include "dht/ring/analysis.h"
+#include "node/client/health/doctor_hardware.h"
+#include "node/client/health/doctor_metadata.h"
+#include "node/client/health/doctor_progress.h"
+#include "node/client/health/doctor_space.h"
+#include "node/client/health/tolerance.h"
+#include "node/client/health/upgrade_progress.h"
 #include "node/client/remote/session.h"
-#include "node/client/remote/space_left.h"
-#include "node/client/remote/writable_disks.h"
-#include "tools/cli/text_table.h"
-#include "tools/commands/doctor_hardware.h"
-#include "tools/commands/doctor_metadata.h"
-#include "tools/commands/redundancy.h"
-#include "tools/commands/upgrade_progress.h"
-#include "tools/remote/file_text.h"
 
-namespace vnetfs {
+namespace vnetfs::node {
 
 namespace {
 
@@ -28,13 +27,6 @@ using net::MembershipState;
 
 // With more nodes, all-to-all heartbeats cause too much traffic.
 constexpr std::size_t kAllToAllMax = 300;
-// A node that is fuller than this will soon refuse new chunks.
-constexpr double kNearlyFull = 0.9;
-// The same for its disk, which other files may fill.
-constexpr double kDiskNearlyFull = 0.97;
-constexpr const char* kMakeSpace = "remove files, add a node, or free space on this disk";
-// With less space than this, or than a quarter of a small capacity, a node refuses chunks of the usual size.
-constexpr std::uint64_t kSpaceForChunks = 8 * kMiB;
 // By then, a new node has received its first metadata replica.
 constexpr std::uint64_t kFirstReplicaSeconds = 30;
 constexpr const char* kCheckAddress =
@@ -44,18 +36,14 @@ constexpr const char* kCheckAddress =
 struct Subject {
   std::string title;
   std::string argument;  // names exactly these nodes in a command
-  remote::MemberGroup nodes;
+  MemberGroup nodes;
   bool machine = false;
 };
 
-std::uint64_t least_space(const net::NodeReport& node) { return std::min(kSpaceForChunks, node.capacity / 4); }
-
 class Doctor {
  public:
-  Doctor(const remote::ClusterState& state, const std::vector<MembershipView>& views) : state_(state), views_(views) {
+  Doctor(const ClusterSummary& state, const std::vector<MembershipView>& views) : state_(state), views_(views) {
     for (const net::NodeReport& report : state.nodes) reports_[report.id] = &report;
-    for (const net::ReplicationReport& report : state.replication)
-      if (report.capacity_given) capacity_given_.insert(report.node);
     for (const net::DiskReport& disk : state.disks) {
       disks_[disk.node] = &disk;
       for (const net::DiskFailure& failure : disk.failures) failures_[failure.node] = failure.why;
@@ -69,15 +57,12 @@ class Doctor {
     auto drains = [this](const Member& node) { return node.state == MembershipState::draining && report_of(node.id); };
     for (const Subject& subject : subjects(drains)) report_draining(subject);
     for (const Member& member : state_.members.members) {
-      check_space(member);
       check_disk(member);
       check_replicas(member);
     }
     if (state_.totals_hidden)
       find(Severity::note, "this access key may not read everything: missing chunks and full disks are not shown to it",
            "use a key with the permission r:/");
-    check_total_space();
-    check_writable_disks();
     check_chunks();
     check_tiers();
     check_work();
@@ -86,10 +71,10 @@ class Doctor {
     check_old_disks();
     check_addresses();
     check_size();
-    for (const net::Problem& each : state_.problems) find(Severity::warning, remote::printable(each.text), each.fix);
+    for (const net::Problem& each : state_.problems) find(Severity::warning, printable(each.text), each.fix);
     check_placement();
     check_tolerance();
-    for (auto check : {diagnose_metadata, diagnose_layout, compare_disks})
+    for (auto check : {diagnose_space, diagnose_progress, diagnose_metadata, diagnose_layout, compare_disks})
       std::ranges::move(check(state_), std::back_inserter(findings_));
     auto more_severe = [](const Finding& a, const Finding& b) { return a.severity > b.severity; };
     std::stable_sort(findings_.begin(), findings_.end(), more_severe);
@@ -111,9 +96,7 @@ class Doctor {
   bool has_failed(const Member& node) const {
     return node.health == Health::dead && !waits(node.id) && !node.maintenance;
   }
-  std::string name_of(const Member& member) const {
-    return "node " + names_(member.id) + " at " + member.address.to_string();
-  }
+  std::string name_of(const Member& member) const { return names_.title(member); }
   std::string name_of_id(const NodeId& id) const {
     for (const Member& member : state_.members.members)
       if (member.id == id) return name_of(member);
@@ -123,9 +106,7 @@ class Doctor {
   // In a command, the name of the first node of a divided disk means all of them.
   Subject subject_of(const Member& node) const {
     const bool divided = node.location.shared_disk != 0;
-    return {name_of(node),
-            divided ? remote::printable(qualified_node_name(node.id, node.location)) : names_(node.id),
-            {&node}};
+    return {name_of(node), divided ? printable(qualified_node_name(node.id, node.location)) : names_(node.id), {&node}};
   }
 
   // The nodes for which the condition holds, combined to whole machines and disks.
@@ -139,11 +120,11 @@ class Doctor {
             {"machine " + machine + where + " (" + counted(nodes.size(), "node", "nodes") + ")", machine, nodes, true});
         continue;
       }
-      std::map<std::uint64_t, remote::MemberGroup> disks;
+      std::map<std::uint64_t, MemberGroup> disks;
       for (const Member* node : nodes) disks[node->domains().disk].push_back(node);
       for (const Member* node : nodes) {
         if (!holds(node)) continue;
-        const remote::MemberGroup& disk = disks[node->domains().disk];
+        const MemberGroup& disk = disks[node->domains().disk];
         const std::string name = names_(disk.front()->id);
         const bool whole = disk.back()->name().starts_with(name + ".") && std::ranges::all_of(disk, holds);
         if (!whole)
@@ -174,12 +155,12 @@ class Doctor {
       report_dead(subject);
     auto suspect = [](const Member& node) { return node.health == Health::suspect && !node.maintenance; };
     for (const Subject& subject : subjects(suspect))
-      find(Severity::note, subject.title + " is not responding; its state will be confirmed within seconds");
+      find(Severity::pending, subject.title + " is not responding; its state will be confirmed within seconds");
     auto silent = [this](const Member& node) {
       return node.health == Health::alive && !report_of(node.id) && !node.maintenance;
     };
     for (const Subject& subject : subjects(silent))
-      find(Severity::warning,
+      find(Severity::degraded,
            subject.title + " is not responding; if it has stopped, that will be confirmed within seconds",
            "if it stays alive, it is overloaded, or does not listen at this address (see --listen and --advertise): "
            "check its log on " +
@@ -187,14 +168,14 @@ class Doctor {
   }
 
   static std::string host_of(const Member& node) {
-    return node.location.machine.empty() ? node.address.host : remote::printable(node.location.machine);
+    return node.location.machine.empty() ? node.address.host : printable(node.location.machine);
   }
 
   void report_dead(const Subject& subject) {
     const Member& first = *subject.nodes.front();
     const auto failure = failures_.find(first.id);
     const std::string why = failure == failures_.end() ? "" : " (" + failure->second + ")";
-    const remote::MemberGroup& siblings = machines_.at(remote::machine_name(first.id, first.location));
+    const MemberGroup& siblings = machines_.at(machine_name(first.id, first.location));
     std::string fix = "restart it on " + host_of(first) + " (if it runs, check that its port is reachable)";
     if (subject.machine) fix = "check the power, the network and the service vortex-node of " + host_of(first);
     if (std::ranges::count(siblings, Health::alive, &Member::health) > 0)
@@ -202,7 +183,7 @@ class Doctor {
     fix += state_.without_leader > 0 ? "; if its data is lost, see what can be rebuilt: vortex recover"
                                      : ", or " + removal_of(subject);
     if (std::ranges::all_of(subject.nodes, [this](const Member* node) { return lost(node->id); }))
-      return find(Severity::warning,
+      return find(Severity::degraded,
                   subject.title + " has been dead for so long that its data is re-replicated to other nodes" + why,
                   fix);
     find(Severity::critical, subject.title + " is dead" + why, fix);
@@ -214,7 +195,8 @@ class Doctor {
     if (down > 0)
       problem += (down == subject.nodes.size() ? " and down" : " with " + counted(down, "node", "nodes") + " down") +
                  ": missing copies are not replaced";
-    find(Severity::warning, problem,
+    auto works = [this](const Member* node) { return node->health == Health::alive && report_of(node->id); };
+    find(std::ranges::all_of(subject.nodes, works) ? Severity::warning : Severity::degraded, problem,
          "end the maintenance when the work is done: vortex maintenance stop " + subject.argument);
   }
 
@@ -229,39 +211,6 @@ class Doctor {
       return find(Severity::note, subject.title + " is draining: it still holds " + human_size(used) + " and " +
                                       counted(groups, "partition", "partitions"));
     find(Severity::note, subject.title + " is drained and holds no data", removal_of(subject));
-  }
-
-  void check_space(const Member& member) {
-    const net::NodeReport* report = report_of(member.id);
-    if (!report || report->capacity == 0 || state_.totals_hidden) return;
-    auto disk = disks_.find(member.id);
-    const std::uint64_t used = report->used + (disk == disks_.end() ? 0 : disk->second->metadata.bytes);
-    const std::uint64_t promised = report->capacity - std::min(report->capacity, used);
-    double share = static_cast<double>(used) / static_cast<double>(report->capacity);
-    if (share > kNearlyFull)
-      find(Severity::warning, name_of(member) + " is " + human_share(share) + " full",
-           "add a node, or restart this one with a larger --capacity");
-    if (promised == 0) return;
-    if (disk != disks_.end() && disk->second->nearly_full) return report_full_disk(member, *disk->second);
-    const auto little = static_cast<std::uint64_t>(static_cast<double>(report->capacity) * (1 - kDiskNearlyFull));
-    if (report->disk_available < std::min(promised, std::max(little, least_space(*report))))
-      return find(Severity::warning,
-                  name_of(member) + " has " + human_size(report->disk_available) +
-                      " left on its disk, beside the reserve for deleting data",
-                  kMakeSpace);
-    // Other files may use the space that --capacity reserves.
-    if (capacity_given_.contains(member.id) && report->disk_available < promised / 2)
-      find(Severity::warning,
-           name_of(member) + " has " + human_size(report->disk_available) +
-               " left on its disk, but its capacity allows " + human_size(promised) + " more",
-           "free disk space, or restart it with a smaller --capacity");
-  }
-
-  void report_full_disk(const Member& member, const net::DiskReport& disk) {
-    if (disk.full)
-      return find(Severity::critical, name_of(member) + " has a full disk: it can only delete data", kMakeSpace);
-    find(Severity::warning, name_of(member) + " has only " + human_size(disk.available) + " left on its disk",
-         kMakeSpace);
   }
 
   void check_disk(const Member& member) {
@@ -280,40 +229,6 @@ class Doctor {
          name_of(member) + " is alive, but holds none of its " + counted(owned->second, "partition", "partitions") +
              ": other nodes may be unable to connect to this address",
          kCheckAddress);
-  }
-
-  void check_total_space() {
-    if (state_.totals_hidden) return;
-    std::size_t storing = 0, full = 0, read_only = 0;
-    for (const Member& member : state_.members.members) {
-      const net::NodeReport* report = report_of(member.id);
-      if (!report || member.state != MembershipState::active) continue;
-      ++storing;
-      auto disk = disks_.find(member.id);
-      if (member.location.read_only) {
-        ++read_only;
-      } else if (node::space_left(*report) < least_space(*report) ||
-                 (disk != disks_.end() && disk->second->nearly_full)) {
-        ++full;
-      }
-    }
-    // By default, a store needs a majority of its copies.
-    if (full > 0 &&
-        storing - full - read_only < std::min<std::size_t>(storing, state_.members.settings.replicas / 2 + 1))
-      find(Severity::critical,
-           "the cluster is full: " + std::to_string(full + read_only) + " of " + counted(storing, "node", "nodes") +
-               " cannot store more data, so stores fail",
-           "remove files and empty the trash, or add nodes");
-  }
-
-  void check_writable_disks() {
-    const dht::Ring ring = node::ring_of(state_.members);
-    const std::size_t copies = state_.members.settings.replicas;
-    if (!node::lacks_writable_disks(ring, copies)) return;
-    const bool fail = node::lacks_writable_disks(ring, copies / 2 + 1);
-    find(fail ? Severity::critical : Severity::warning,
-         std::string("so many disks are read-only that ") + (fail ? "stores fail" : "new files get too few copies"),
-         "add disks, or restart the nodes without read-only=yes");
   }
 
   void check_tiers() {
@@ -451,7 +366,7 @@ class Doctor {
       std::string partitions;
       for (std::uint32_t group : damaged.groups) partitions += (partitions.empty() ? "" : ", ") + std::to_string(group);
       if (damaged.count > damaged.groups.size()) partitions += ", …";
-      find(Severity::warning,
+      find(Severity::degraded,
            name_of_id(damaged.node) + " has " +
                counted(damaged.count, "outdated or damaged metadata replica", "outdated or damaged metadata replicas") +
                " that are not replaced yet (partitions " + partitions + ")",
@@ -461,7 +376,7 @@ class Doctor {
     }
     for (const net::WaitingNode& waiting : state_.waiting) {
       if (waiting.needed_for == 0) {
-        find(Severity::note,
+        find(Severity::pending,
              name_of_id(waiting.node) + " does not take part until other nodes have confirmed its start");
         continue;
       }
@@ -490,6 +405,15 @@ class Doctor {
     return small && state_.machines().size() == 1 ? Severity::note : Severity::warning;
   }
 
+  std::string advice_without_leader() const {
+    if (any_dead()) return "restart the dead nodes; if their disks are lost, see what can be rebuilt: vortex recover";
+    const bool all_take_part = state_.nodes.size() == state_.nodes_total && state_.waiting.empty();
+    if (all_take_part && state_.leaderless.without_majority > 0)
+      return "too few of their replicas are intact to elect one; see what can be rebuilt: vortex recover";
+    return "wait some seconds until new leaders are elected; if it lasts, check the network, and run 'vortex recover' "
+           "to see which replicas are missing";
+  }
+
   void check_size() {
     const net::ClusterSettings& settings = state_.members.settings;
     std::set<std::uint64_t> disks;
@@ -510,8 +434,7 @@ class Doctor {
       find(Severity::critical,
            counted(state_.without_leader, "partition has", "partitions have") +
                " no leader: some files cannot be read or changed",
-           any_dead() ? "restart the dead nodes; if their disks are lost, see what can be rebuilt: vortex recover"
-                      : "wait some seconds until new leaders are elected; if it lasts, check the network");
+           advice_without_leader());
     if (state_.leaderless.counts.lost > 0)
       find(Severity::critical, counted(state_.leaderless.counts.lost, "chunk", "chunks") +
                                    " of partitions without a leader had no known copy " +
@@ -529,14 +452,13 @@ class Doctor {
     for (const auto& [zone, members] : zones)
       if (std::ranges::all_of(members, is_dead) &&
           members.front()->domains().machine != members.back()->domains().machine)
-        find(std::ranges::all_of(members, is_lost) ? Severity::warning : Severity::critical,
-             "all nodes of zone " + remote::printable(zone) + " are dead (" + counted(members.size(), "node", "nodes") +
-                 ")",
+        find(std::ranges::all_of(members, is_lost) ? Severity::degraded : Severity::critical,
+             "all nodes of zone " + printable(zone) + " are dead (" + counted(members.size(), "node", "nodes") + ")",
              "check the power and the network of this zone");
   }
 
   void check_placement() {
-    dht::Ring ring = node::ring_of(state_.members);
+    dht::Ring ring = ring_of(state_.members);
     if (ring.size() == 0) return;
     for (const std::string& warning : dht::placement_warnings(ring, state_.members.settings.replicas))
       find(Severity::warning, warning,
@@ -573,12 +495,11 @@ class Doctor {
       check(&FailureTolerance::zones, "zone", "zones");
   }
 
-  const remote::ClusterState& state_;
+  const ClusterSummary& state_;
   const std::vector<MembershipView>& views_;
-  const remote::NodeNames names_ = state_.names();
-  const std::map<std::string, remote::MemberGroup> machines_ = state_.machines();
+  const NodeNames names_ = state_.names();
+  const std::map<std::string, MemberGroup> machines_ = state_.machines();
   std::map<NodeId, const net::NodeReport*> reports_;
-  std::set<NodeId> capacity_given_;
   std::map<NodeId, const net::DiskReport*> disks_;
   std::map<NodeId, std::string> failures_;  // why nodes have ended, as they announced
   std::vector<Finding> findings_;
@@ -586,15 +507,8 @@ class Doctor {
 
 }  // namespace
 
-std::vector<Finding> diagnose(const remote::ClusterState& state, const std::vector<MembershipView>& views) {
+std::vector<Finding> diagnose(const ClusterSummary& state, const std::vector<MembershipView>& views) {
   return Doctor(state, views).diagnose();
 }
 
-std::vector<std::string> warnings_of(const remote::ClusterState& state) {
-  std::vector<std::string> warnings;
-  for (Finding& finding : diagnose(state, {}))
-    if (finding.severity != Severity::note) warnings.push_back(std::move(finding.problem));
-  return warnings;
-}
-
-}  // namespace vnetfs
+}  // namespace vnetfs::node

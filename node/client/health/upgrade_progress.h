@@ -3,13 +3,13 @@
 
 #include <string>
 
-#include "tools/remote/cluster_state.h"
+#include "node/client/health/cluster_summary.h"
 
-namespace vnetfs {
+namespace vnetfs::node {
 
 struct UpgradeProgress {
   enum class Stage { none, rolling, ready, finishing };
-  explicit UpgradeProgress(const remote::ClusterState& state);
+  explicit UpgradeProgress(const ClusterSummary& state);
   const char* stage_name() const;
 
   Stage stage = Stage::none;
@@ -17,4 +17,4 @@ struct UpgradeProgress {
   std::string text, advice;
 };
 
-}  // namespace vnetfs
+}  // namespace vnetfs::node

@@ -1,18 +1,15 @@
-#include "tools/commands/doctor_hardware.h"
+#include "node/client/health/doctor_hardware.h"
 
 #include <algorithm>
 #include <map>
 #include <set>
 
-#include "tools/cli/text.h"
-#include "tools/cli/text_table.h"
-#include "tools/remote/file_text.h"
+#include "base/readable_text.h"
 
-namespace vnetfs {
+namespace vnetfs::node {
 
 namespace {
 
-using remote::ClusterState;
 using Severity = Finding::Severity;
 
 constexpr std::size_t kMachinesForMajority = 3;
@@ -25,9 +22,9 @@ constexpr std::uint64_t kUnevenChunksMin = 200;
 
 bool is_storing(const net::Member* node) { return node->state == net::MembershipState::active; }
 
-void find_shared_devices(const ClusterState& state, std::size_t machines, std::vector<Finding>& findings) {
-  const remote::NodeNames names = state.names();
-  for (const remote::SharedDevice& device : state.shared_devices()) {
+void find_shared_devices(const ClusterSummary& state, std::size_t machines, std::vector<Finding>& findings) {
+  const NodeNames names = state.names();
+  for (const SharedDevice& device : state.shared_devices()) {
     // A trial, or one fast device for the metadata of a machine that may fail as a whole.
     const bool intended = device.nodes.front()->address.is_loopback() ||
                           (!device.chunks && !device.several_machines && machines >= kMachinesForMajority);
@@ -37,14 +34,14 @@ void find_shared_devices(const ClusterState& state, std::size_t machines, std::v
     if (device.several_machines) fix = "they run on one host: start them with the same --machine; " + fix;
     findings.push_back({intended ? Severity::note : Severity::warning,
                         "nodes " +
-                            cli::joined(device.nodes, ", ", [&](const net::Member* node) { return names(node->id); }) +
-                            " use the same device (" + remote::printable(device.name) +
+                            joined(device.nodes, ", ", [&](const net::Member* node) { return names(node->id); }) +
+                            " use the same device (" + printable(device.name) +
                             (device.chunks ? ")" : ") for metadata") + ", so they fail together",
                         fix});
   }
 }
 
-void find_shared_names(const ClusterState& state, std::vector<Finding>& findings) {
+void find_shared_names(const ClusterSummary& state, std::vector<Finding>& findings) {
   for (const auto& [machine, nodes] : state.machines()) {
     std::map<std::uint64_t, std::string> hosts;
     for (const net::Member* node : nodes) {
@@ -54,13 +51,13 @@ void find_shared_names(const ClusterState& state, std::vector<Finding>& findings
     if (hosts.size() > 1)
       findings.push_back({Severity::warning,
                           std::to_string(hosts.size()) + " hosts use the machine name " + machine + " (" +
-                              cli::joined(hosts, ", ", [](const auto& host) { return host.second; }) +
+                              joined(hosts, ", ", [](const auto& host) { return host.second; }) +
                               "), so they count as one machine",
                           "unless they do fail together, restart each with its own --machine NAME"});
   }
 }
 
-void find_unencrypted(const ClusterState& state, std::vector<Finding>& findings) {
+void find_unencrypted(const ClusterSummary& state, std::vector<Finding>& findings) {
   std::vector<NodeId> plain;
   bool some_encrypted = false;
   for (const net::Member& node : state.members.members) {
@@ -81,7 +78,7 @@ void find_unencrypted(const ClusterState& state, std::vector<Finding>& findings)
 }
 
 // Nodes on one device count once, so they are never compared with each other.
-void find_slow_disks(const ClusterState& state, net::StorageReport net::DiskReport::*storage,
+void find_slow_disks(const ClusterSummary& state, net::StorageReport net::DiskReport::*storage,
                      const std::string& content, std::vector<Finding>& findings) {
   using Device = std::pair<std::uint64_t, std::vector<std::string>>;
   std::map<std::string, std::map<Device, const net::DiskReport*>> classes;
@@ -94,7 +91,7 @@ void find_slow_disks(const ClusterState& state, net::StorageReport net::DiskRepo
     const net::DiskReport*& fastest = classes[node.location.disk_class][device];
     if (!fastest || time_of(&disk) < time_of(fastest)) fastest = &disk;
   }
-  const remote::NodeNames names = state.names();
+  const NodeNames names = state.names();
   for (const auto& [name, devices] : classes) {
     if (devices.size() <= kComparedDisksMin) continue;
     std::vector<const net::DiskReport*> disks;
@@ -107,14 +104,14 @@ void find_slow_disks(const ClusterState& state, net::StorageReport net::DiskRepo
                             "the disk of " + names(disk->node) + " is slow: syncing " + content + " takes " +
                                 std::to_string(time_of(disk) / 1000) + " ms, but " +
                                 std::to_string((usual + 999) / 1000) + " ms on others of its class",
-                            "check " + remote::printable(cli::joined((disk->*storage).devices, ", ")) +
+                            "check " + printable(joined((disk->*storage).devices, ", ")) +
                                 " (smartctl, dmesg) and what else uses it; give a slower kind of disk its own class"});
   }
 }
 
 // Differences between machines follow from their sizes, which dht::placement_warnings() covers.
-void find_uneven_disks(const ClusterState& state, std::vector<Finding>& findings) {
-  const remote::NodeNames names = state.names();
+void find_uneven_disks(const ClusterSummary& state, std::vector<Finding>& findings) {
+  const NodeNames names = state.names();
   auto fill = [](const net::NodeReport* node) {
     return static_cast<double>(node->used) / static_cast<double>(node->capacity);
   };
@@ -140,7 +137,7 @@ void find_uneven_disks(const ClusterState& state, std::vector<Finding>& findings
 
 }  // namespace
 
-std::vector<Finding> diagnose_layout(const ClusterState& state) {
+std::vector<Finding> diagnose_layout(const ClusterSummary& state) {
   std::vector<Finding> findings;
   std::size_t machines = 0;
   for (const auto& [name, nodes] : state.machines()) machines += std::ranges::any_of(nodes, is_storing) ? 1 : 0;
@@ -157,7 +154,7 @@ std::vector<Finding> diagnose_layout(const ClusterState& state) {
   return findings;
 }
 
-std::vector<Finding> compare_disks(const ClusterState& state) {
+std::vector<Finding> compare_disks(const ClusterSummary& state) {
   std::vector<Finding> findings;
   find_slow_disks(state, &net::DiskReport::chunk_storage, "chunks", findings);
   find_slow_disks(state, &net::DiskReport::metadata_storage, "metadata", findings);
@@ -165,4 +162,4 @@ std::vector<Finding> compare_disks(const ClusterState& state) {
   return findings;
 }
 
-}  // namespace vnetfs
+}  // namespace vnetfs::node

@@ -1,10 +1,10 @@
-#include "tools/remote/node_names.h"
+#include "node/client/health/node_names.h"
 
 #include <cstring>
 
-#include "tools/remote/file_text.h"
+#include "base/readable_text.h"
 
-namespace vnetfs::remote {
+namespace vnetfs::node {
 
 NodeNames::NodeNames(const std::vector<net::Member>& members) {
   std::map<std::string, std::size_t> uses;
@@ -29,4 +29,4 @@ int compare_locations(const net::NodeLocation& a, const net::NodeLocation& b) {
   return 0;
 }
 
-}  // namespace vnetfs::remote
+}  // namespace vnetfs::node

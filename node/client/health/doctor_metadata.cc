@@ -1,11 +1,10 @@
-#include "tools/commands/doctor_metadata.h"
+#include "node/client/health/doctor_metadata.h"
 
 #include <algorithm>
 
-#include "tools/cli/text.h"
-#include "tools/cli/text_table.h"
+#include "base/readable_text.h"
 
-namespace vnetfs {
+namespace vnetfs::node {
 
 namespace {
 
@@ -38,7 +37,7 @@ void check_chunk_index(const std::string& node, std::uint64_t chunks, std::uint6
   findings.push_back({Severity::warning, has + ", and will refuse more than " + std::to_string(most), fix});
 }
 
-void check_ledger(const remote::ClusterState& state, std::vector<Finding>& findings) {
+void check_ledger(const ClusterSummary& state, std::vector<Finding>& findings) {
   const net::LedgerReport& ledger = state.ledger;
   if (ledger.partitions_full == 0 && !state.ledger_is_stalled()) return;
   std::string problem = human_size(ledger.pending_bytes) + " of events are waiting for the ledger";
@@ -46,15 +45,15 @@ void check_ledger(const remote::ClusterState& state, std::vector<Finding>& findi
   if (ledger.partitions_full > 0)
     problem += ": changes in audited directories wait in " + counted(ledger.partitions_full, "partition", "partitions");
   findings.push_back(
-      {ledger.partitions_full > 0 ? Severity::critical : Severity::warning, problem,
+      {ledger.partitions_full > 0 ? Severity::critical : Severity::degraded, problem,
        "start the nodes that are down, or free disk space; 'vortex policy set DIR audit=off' ends the auditing"});
 }
 
 }  // namespace
 
-std::vector<Finding> diagnose_metadata(const remote::ClusterState& state) {
+std::vector<Finding> diagnose_metadata(const ClusterSummary& state) {
   std::vector<Finding> findings;
-  const remote::NodeNames names = state.names();
+  const NodeNames names = state.names();
   for (const net::DiskReport& disk : state.disks) {
     const std::string node = "node " + names(disk.node);
     check_tables(node, disk.metadata, findings);
@@ -72,4 +71,4 @@ std::vector<Finding> diagnose_metadata(const remote::ClusterState& state) {
   return findings;
 }
 
-}  // namespace vnetfs
+}  // namespace vnetfs::node

@@ -7,6 +7,7 @@
 
 #include "dht/members/member.h"
 #include "net/messages/status.h"
+#include "node/client/health/node_names.h"
 #include "node/client/remote/session.h"
 #include "node/client/remote/space_left.h"
 
@@ -56,8 +57,13 @@ struct ClusterSummary : net::StatusReport {
     std::size_t counted = 0;     // whose chunks are included below
     net::ChunkCounts counts;
     std::uint64_t age_s = 0;  // since the first of them lost its leader
+    // Those that have too few intact replicas for an election, on the nodes that respond.
+    std::size_t without_majority = 0;
   } leaderless;
 
+  NodeNames names() const { return NodeNames(members.members); }
+  // By name. Groups point into `members`.
+  std::map<std::string, MemberGroup> machines() const;
   // Missing copies, for whatever reason.
   std::uint64_t under_replicated() const { return counts.under + below_policy; }
   FilePolicy default_policy() const { return {.replicas = static_cast<std::uint8_t>(members.settings.replicas)}; }
@@ -66,8 +72,8 @@ struct ClusterSummary : net::StatusReport {
   // Of all data. A lower bound if devices are shared.
   net::FailureTolerance tolerates() const;
   bool ledger_is_stalled() const { return ledger.stalled_s >= kLedgerStalledAfterS; }
+  // Both as in the Assessment of this state.
   bool healthy() const { return problem().empty(); }
-  // Why the cluster is not healthy; empty if it is.
   std::string problem() const;
 };
 

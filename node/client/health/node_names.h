@@ -7,13 +7,17 @@
 
 #include "net/messages/members.h"
 
-namespace vnetfs::remote {
+namespace vnetfs::node {
 
 class NodeNames {
  public:
   explicit NodeNames(const std::vector<net::Member>& members);
   // Printable, and different for all members. A node that is no member is shown by its id.
   std::string operator()(const NodeId& id) const;
+  // "node alpha/disk1 at 10.0.0.1:7400".
+  std::string title(const net::Member& member) const {
+    return "node " + (*this)(member.id) + " at " + member.address.to_string();
+  }
 
  private:
   std::map<NodeId, std::string> names_;
@@ -32,4 +36,4 @@ bool listed_before(const Node& a, const Node& b) {
   return order != 0 ? order < 0 : a.address < b.address;
 }
 
-}  // namespace vnetfs::remote
+}  // namespace vnetfs::node

@@ -3,13 +3,13 @@
 
 #include <vector>
 
-#include "tools/commands/doctor.h"
+#include "node/client/health/doctor.h"
 
-namespace vnetfs {
+namespace vnetfs::node {
 
 // What limits the failures that the cluster survives: few machines, shared devices, one name for several hosts.
-std::vector<Finding> diagnose_layout(const remote::ClusterState& state);
+std::vector<Finding> diagnose_layout(const ClusterSummary& state);
 // Disks that are much slower or fuller than comparable ones.
-std::vector<Finding> compare_disks(const remote::ClusterState& state);
+std::vector<Finding> compare_disks(const ClusterSummary& state);
 
-}  // namespace vnetfs
+}  // namespace vnetfs::node
