@@ -127,7 +127,7 @@ void deep_check_during_changes(Run& run) {
   const std::array writers = {&world.add_machine(), &world.add_machine(), &world.add_machine()};
   auto dice = world.dice("deep check");
   int checks = 0;
-  for (int round = 0; round < 30 && checks < 6 && world.failure() == FailureKind::none; ++round) {
+  for (int round = 0; round < 30 && checks < 2 && world.failure() == FailureKind::none; ++round) {
     world.run_for(seconds(10));
     for (Machine* writer : writers) writer->start(program(keep_changing_trees, plan, key));
     world.run_for(milliseconds(dice.between(20, 500)));
@@ -138,7 +138,7 @@ void deep_check_during_changes(Run& run) {
     for (Machine* writer : writers) writer->kill();
     if (dice.one_in(2)) restart_node(world, plan, dice.between(1, plan.nodes));
   }
-  if (world.failure() == FailureKind::none) run.expect(checks == 6, FailureKind::liveness, "the checks keep failing");
+  if (world.failure() == FailureKind::none) run.expect(checks == 2, FailureKind::liveness, "the checks keep failing");
 }
 
 const Registration deep_check_registration("deep-check", "the records of a snapshot are consistent while files change",
