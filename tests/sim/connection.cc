@@ -173,6 +173,7 @@ Task<Result<std::unique_ptr<Connection>>> SimListener::accept() {
     bool woken = co_await acceptor_.wait();
     if (!woken) co_return Code::cancelled;
   }
+  if (network_.process().machine().faults().no_descriptors) co_return Error(Code::busy, "too many open files");
   Stream& stream = *waiting_.front();
   waiting_.pop_front();
   std::unique_ptr<Connection> connection = std::make_unique<SimConnection>(network_, stream, Stream::Side::listener);

@@ -12,6 +12,10 @@ constexpr std::string_view kOpNames[] = {"open",           "read", "write",  "sy
                                          "truncate",       "size", "rename", "remove", "make_directories",
                                          "sync_directory", "list", "space",  "lock"};
 static_assert(std::size(kOpNames) == static_cast<std::size_t>(DiskOp::lock) + 1);
+
+bool changes_drive(DiskOp op) {
+  return op != DiskOp::open && op != DiskOp::read && op != DiskOp::size && op != DiskOp::list && op != DiskOp::space;
+}
 }  // namespace
 
 std::string_view to_string(DiskOp op) { return kOpNames[static_cast<std::size_t>(op)]; }
@@ -97,7 +101,8 @@ Duration Drive::delay_of(const DiskCall& call) {
   Duration now = machine_.world().now();
   busy_until_ = std::max(busy_until_, now) + Duration(static_cast<Duration::rep>(transfer * slowness_));
   double latency = static_cast<double>(delay.sample(dice_).count()) * slowness_;
-  return busy_until_ - now + Duration(static_cast<Duration::rep>(latency));
+  const Duration seek = call.op() == DiskOp::read || call.op() == DiskOp::sync ? seek_time_ : Duration(0);
+  return busy_until_ - now + seek + Duration(static_cast<Duration::rep>(latency));
 }
 
 void Drive::begin(DiskCall& call) {
@@ -105,12 +110,16 @@ void Drive::begin(DiskCall& call) {
   std::optional<DiskEffect> effect = effect_on(call);
   if (effect == DiskEffect::io_error) call.failure_ = Code::io_error;
   if (effect == DiskEffect::no_space) call.failure_ = Code::no_space;
+  if (read_only_ && changes_drive(call.op())) call.failure_ = Code::permission_denied;
+  if (machine_.faults().no_descriptors && (call.op() == DiskOp::open || call.op() == DiskOp::list))
+    call.failure_ = Code::busy;
   if (effect) machine_.world().note(EventKind::fault, &machine_, "disk call " + std::to_string(calls_ - 1));
   call.begin();
   under_way_.push_back(&call);
   call.due_ = machine_.world().now() + delay_of(call);
   machine_.world().event_queue().arm(call, call.due_);
-  if (hung_) {
+  if (hung_ == Calls::all || (hung_ == Calls::reads && call.op() == DiskOp::read) ||
+      (hung_ == Calls::changes && changes_drive(call.op()))) {
     machine_.world().event_queue().disarm(call);
     hanging_.push_back(&call);
   }
@@ -141,10 +150,8 @@ void Drive::set_slowness(double factor) {
   }
 }
 
-void Drive::hang() { hung_ = true; }
-
 void Drive::release() {
-  hung_ = false;
+  hung_ = Calls::none;
   for (DiskCall* call : std::exchange(hanging_, {})) machine_.world().event_queue().arm(*call, machine_.world().now());
 }
 

@@ -104,8 +104,13 @@ class Drive {
   void clear_faults() { faults_.clear(); }
   // Multiplies the duration of all operations, including the rest of those in progress.
   void set_slowness(double factor);
-  // Calls do not return until release().
-  void hang();
+  // Added to each read and sync.
+  void set_seek_time(Duration time) { seek_time_ = time; }
+  // Calls that would change something fail.
+  void set_read_only(bool read_only) { read_only_ = read_only; }
+  // These calls do not return until release().
+  enum class Calls : std::uint8_t { none, reads, changes, all };
+  void hang(Calls calls = Calls::all) { hung_ = calls; }
   void release();
   // All calls fail from now on.
   void set_broken(bool broken) { broken_ = broken; }
@@ -148,7 +153,9 @@ class Drive {
   std::uint64_t epoch_ = 0;
   Duration busy_until_{0};
   double slowness_ = 1;
-  bool hung_ = false;
+  Duration seek_time_{0};
+  Calls hung_ = Calls::none;
+  bool read_only_ = false;
   bool broken_ = false;
 };
 

@@ -46,6 +46,10 @@ void Fabric::heal_all() {
   }
 }
 
+void Fabric::retransmit() {
+  for (Link& link : links_) link.deliver_held();
+}
+
 void Fabric::power_restored(Machine& machine) {
   for (Link& link : links_)
     if (&link.to() == &machine) link.deliver_held();

@@ -42,6 +42,8 @@ class Fabric {
   void slow(Machine& from, Machine& to, Duration extra_delay, std::uint64_t bytes_per_second);
   // Ends all cuts and delays.
   void heal_all();
+  // Call it when a network fault in Machine::faults() has ended.
+  void retransmit();
 
   // Resets the connections between the two machines, after an arbitrary part of the data in transit.
   std::size_t reset(Machine& one, Machine& other);

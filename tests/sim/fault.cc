@@ -77,6 +77,53 @@ void bad_network(FaultTarget& target) {
 }
 void good_network(FaultTarget& target) { target.world.network().options() = target.world.options().network; }
 
+void close_ports(FaultTarget& target) { target.world.network().close_ports(*target.machine); }
+void open_ports(FaultTarget& target) { target.world.network().open_ports(*target.machine); }
+void lose_packets(FaultTarget& target) { target.machine->faults().packet_loss = target.fault.number("share", 0.2); }
+void lose_large_packets(FaultTarget& target) { target.machine->faults().packet_max = 1400; }
+void end_packet_loss(FaultTarget& target) {
+  target.machine->faults().packet_loss = 0;
+  if (std::exchange(target.machine->faults().packet_max, 0) > 0) target.world.network().retransmit();
+}
+void no_descriptors(FaultTarget& target) { target.machine->faults().no_descriptors = true; }
+void end_no_descriptors(FaultTarget& target) { target.machine->faults().no_descriptors = false; }
+
+void set_link_down(Machine& machine, bool down) {
+  if (std::exchange(machine.faults().link_down, down) && !down) machine.world().network().retransmit();
+}
+void set_paused(Machine& machine, bool paused) { paused ? machine.pause() : machine.resume(); }
+
+// A fault that comes and goes. A machine has one at a time.
+struct FaultCycle {
+  Machine* machine;
+  void (*set)(Machine&, bool down);
+  Duration down_for, up_for;
+  std::uint64_t number;
+
+  void enter(bool down) const {
+    if (machine->faults().cycle != number) return;
+    set(*machine, down);
+    machine->world().after(down ? down_for : up_for, UniqueFunction<void()>([*this, down] { enter(!down); }));
+  }
+};
+void end_cycle(FaultTarget& target) {
+  ++target.machine->faults().cycle;
+  set_link_down(*target.machine, false);
+  set_paused(*target.machine, false);
+}
+void begin_cycle(FaultTarget& target, void (*set)(Machine&, bool), double down_ms, double up_ms) {
+  auto time = [&target](std::string_view name, double otherwise) {
+    return milliseconds(std::max(1LL, std::llround(target.fault.number(name, otherwise))));
+  };
+  end_cycle(target);
+  Machine* machine = target.machine;
+  FaultCycle{machine, set, time("down_ms", down_ms), time("up_ms", up_ms), machine->faults().cycle}.enter(true);
+}
+void flap(FaultTarget& target) { begin_cycle(target, set_link_down, 2000, 2000); }
+void pause_repeatedly(FaultTarget& target) { begin_cycle(target, set_paused, 2000, 2000); }
+// Code takes no virtual time, so a twentieth of a processor is a twentieth of the time.
+void starve(FaultTarget& target) { begin_cycle(target, set_paused, 285, 15); }
+
 void disk_full(FaultTarget& target) {
   Drive& drive = target.machine->drive();
   drive.set_capacity(drive.space().used + static_cast<std::uint64_t>(target.fault.number("left_bytes", 0)));
@@ -87,6 +134,12 @@ void end_disk_full(FaultTarget& target) {
 void disk_slow(FaultTarget& target) { target.machine->drive().set_slowness(target.fault.number("factor", 20)); }
 void disk_quick(FaultTarget& target) { target.machine->drive().set_slowness(1); }
 void disk_hang(FaultTarget& target) { target.machine->drive().hang(); }
+void reads_hang(FaultTarget& target) { target.machine->drive().hang(Drive::Calls::reads); }
+void writes_hang(FaultTarget& target) { target.machine->drive().hang(Drive::Calls::changes); }
+void disk_read_only(FaultTarget& target) { target.machine->drive().set_read_only(true); }
+void disk_writable(FaultTarget& target) { target.machine->drive().set_read_only(false); }
+void disk_seeks(FaultTarget& target) { target.machine->drive().set_seek_time(milliseconds(8)); }
+void end_disk_seeks(FaultTarget& target) { target.machine->drive().set_seek_time(Duration(0)); }
 void disk_release(FaultTarget& target) { target.machine->drive().release(); }
 void disk_broken(FaultTarget& target) { target.machine->drive().set_broken(true); }
 void end_disk_broken(FaultTarget& target) { target.machine->drive().set_broken(false); }
@@ -155,6 +208,13 @@ std::span<const Action> actions() {
       {"restart", Needs::machine, {}, restart},
       {"pause", Needs::machine, {}, pause, resume, true},
       {"resume", Needs::machine, {}, resume},
+      {"pause-repeatedly", Needs::machine, {"down_ms", "up_ms"}, pause_repeatedly, end_cycle, true},
+      {"starve", Needs::machine, {}, starve, end_cycle, true},
+      {"no-descriptors", Needs::machine, {}, no_descriptors, end_no_descriptors},
+      {"close-ports", Needs::machine, {}, close_ports, open_ports},
+      {"lose-packets", Needs::machine, {"share"}, lose_packets, end_packet_loss},
+      {"lose-large-packets", Needs::machine, {}, lose_large_packets, end_packet_loss},
+      {"flap", Needs::machine, {"down_ms", "up_ms"}, flap, end_cycle},
       {"partition", Needs::group, {}, partition, rejoin},
       {"cut", Needs::link, {}, cut, heal},
       {"heal", Needs::link, {}, heal},
@@ -168,6 +228,10 @@ std::span<const Action> actions() {
       {"disk-full", Needs::machine, {"left_bytes"}, disk_full, end_disk_full},
       {"disk-slow", Needs::machine, {"factor"}, disk_slow, disk_quick},
       {"disk-hang", Needs::machine, {}, disk_hang, disk_release},
+      {"reads-hang", Needs::machine, {}, reads_hang, disk_release},
+      {"writes-hang", Needs::machine, {}, writes_hang, disk_release},
+      {"disk-read-only", Needs::machine, {}, disk_read_only, disk_writable, true},
+      {"disk-seeks", Needs::machine, {}, disk_seeks, end_disk_seeks},
       {"disk-broken", Needs::machine, {}, disk_broken, end_disk_broken},
       {"disk-errors", Needs::machine, {"read", "write", "sync", "names", "flips"}, disk_errors, disk_sound},
       {"disk-call", Needs::machine, {"effect", "op", "path", "skip", "count"}, disk_call, forget_disk_calls},
@@ -294,7 +358,8 @@ void recover(World& world) {
     Fault fault;
     FaultTarget target{world, fault, &machine, nullptr, {}, {}};
     for (FaultFunction end :
-         {end_disk_full, disk_quick, disk_release, end_disk_broken, disk_sound, forget_disk_calls, resume})
+         {end_disk_full, disk_quick, disk_release, end_disk_broken, disk_sound, forget_disk_calls, disk_writable,
+          end_disk_seeks, open_ports, end_packet_loss, end_no_descriptors, end_cycle})
       end(target);
     machine.set_clock_rate(machine.clock().rate());
     start_again(target);

@@ -44,6 +44,7 @@ FaultInjector::FaultInjector(World& world, FaultInjectorOptions options)
       {"flip-bits", o.flip_bits, &FaultInjector::flips},
       {"clock-rate", o.clock_rate, &FaultInjector::clock_rate},
       {"wall-jump", o.wall_jump, &FaultInjector::wall_jump},
+      {"half-failure", o.half_failure, &FaultInjector::half_failure},
   };
 }
 
@@ -93,6 +94,16 @@ std::size_t FaultInjector::machines_down() const {
 std::string FaultInjector::any_machine() { return options_.machines[dice_.below(options_.machines.size())]; }
 
 void FaultInjector::one_machine(Fault& fault) { fault.machine = any_machine(); }
+
+void FaultInjector::half_failure(Fault& fault) {
+  static constexpr const char* kActions[] = {"reads-hang",  "writes-hang",      "disk-read-only",     "disk-seeks",
+                                             "close-ports", "lose-packets",     "lose-large-packets", "flap",
+                                             "starve",      "pause-repeatedly", "no-descriptors"};
+  one_machine(fault);
+  fault.action = kActions[dice_.below(std::size(kActions))];
+  // Most should outlast their detection.
+  fault.lasts *= 2;
+}
 
 void FaultInjector::two_machines(Fault& fault) {
   fault.machine = any_machine();

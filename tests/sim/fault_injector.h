@@ -22,6 +22,8 @@ struct FaultInjectorOptions {
   double partition = 2, cut = 2, clog = 2, slow_link = 1, reset = 3, silence = 1, bad_network = 1;
   double disk_slow = 1, disk_hang = 0.5, disk_full = 0.5;
   double clock_rate = 0, wall_jump = 1;
+  // A machine that works only in part: any of the faults in fault_injector.cc.
+  double half_failure = 0;
   // These lose or damage data. Enable them only for systems with copies elsewhere, or that expect them.
   double lose_disk = 0, flip_bits = 0, disk_errors = 0, disk_broken = 0;
   // The rates of all clocks stay within this factor of each other.
@@ -50,6 +52,7 @@ class FaultInjector final : private ScheduledEvent {
   const Kind& draw_kind();
   std::string any_machine();
   void one_machine(Fault& fault);
+  void half_failure(Fault& fault);
   void two_machines(Fault& fault);
   void some_machines(Fault& fault);
   void slow_link(Fault& fault);

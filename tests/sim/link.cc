@@ -11,6 +11,7 @@ namespace vnetfs::sim {
 namespace {
 // The longest delay between the end of a cut and a retransmission.
 constexpr Duration kRetransmitMax = seconds(3);
+constexpr Duration kRetransmitMin = milliseconds(200);
 constexpr Duration kLoopback = microseconds(10);
 }  // namespace
 
@@ -29,7 +30,7 @@ void Delivery::send(Link& link, Duration at) {
 }
 
 void Delivery::fire() {
-  if (link_->open()) {
+  if (link_->carries(bytes())) {
     arrive();
     return;
   }
@@ -40,6 +41,21 @@ void Delivery::fire() {
 }
 
 bool Link::open() const { return !cut_ && !clogged_ && to_.powered(); }
+
+bool Link::carries(std::size_t bytes) const {
+  auto drops = [bytes](const MachineFaults& end) {
+    return end.link_down || (end.packet_max > 0 && bytes > end.packet_max);
+  };
+  return open() && (&from_ == &to_ || !(drops(from_.faults()) || drops(to_.faults())));
+}
+
+// The delay of a segment by lost packets. As in TCP, the timeout doubles with each loss.
+Duration Link::retransmissions() {
+  const double loss = std::max(from_.faults().packet_loss, to_.faults().packet_loss);
+  Duration delay{0};
+  while (loss > 0 && delay < kRetransmitMax && fabric_.dice().chance(loss)) delay += delay + kRetransmitMin;
+  return delay;
+}
 
 void Link::set_cut(bool cut) {
   cut_ = cut;
@@ -65,6 +81,7 @@ Duration Link::arrival(std::size_t bytes) {
     auto transfer = static_cast<Duration::rep>(bytes * 1'000'000'000 / speed);
     now = busy_until_ = std::max(busy_until_, now) + Duration(transfer);
   }
+  now += retransmissions();
   return now + extra_delay_ + options.latency.sample(fabric_.dice());
 }
 

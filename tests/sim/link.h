@@ -28,6 +28,7 @@ class Delivery : public ScheduledEvent {
  protected:
   virtual void arrive() = 0;
   virtual void on_held() {}
+  virtual std::size_t bytes() const { return 0; }
 
  private:
   friend class Link;
@@ -43,6 +44,8 @@ class Link {
   Machine& from() const { return from_; }
   Machine& to() const { return to_; }
   bool open() const;
+  // Whether a segment of this size gets through now.
+  bool carries(std::size_t bytes) const;
 
   // Packets are lost, and retransmitted some time after the link works again.
   void set_cut(bool cut);
@@ -60,6 +63,8 @@ class Link {
 
  private:
   friend class Delivery;
+  Duration retransmissions();
+
   Fabric& fabric_;
   Machine& from_;
   Machine& to_;

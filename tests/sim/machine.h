@@ -18,6 +18,15 @@ struct DriveOptions;
 class Process;
 class World;
 
+// Faults of a machine that keeps running.
+struct MachineFaults {
+  double packet_loss = 0;       // probability, in both directions
+  std::size_t packet_max = 0;   // larger packets are always lost; 0: no limit
+  bool link_down = false;       // all packets are lost
+  bool no_descriptors = false;  // no file or connection can be opened or accepted
+  std::uint64_t cycle = 0;      // raising it ends the fault that comes and goes
+};
+
 class Machine {
  public:
   Machine(World& world, std::uint32_t number, std::string name, const DriveOptions& drive);
@@ -32,6 +41,7 @@ class Machine {
   Drive& drive() { return *drive_; }
   MachineClock& clock() { return clock_; }
   Dice& dice() { return dice_; }
+  MachineFaults& faults() { return faults_; }
 
   // Starts the process, and powers the machine on if necessary. The factory is kept for later starts.
   void start(ProgramFactory factory);
@@ -98,6 +108,7 @@ class Machine {
   Dice dice_;
   MachineClock clock_;
   std::unique_ptr<Drive> drive_;
+  MachineFaults faults_;
   ProgramFactory factory_;
   std::unique_ptr<Process> process_;
   std::uint64_t processes_ = 0;

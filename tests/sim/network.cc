@@ -61,6 +61,10 @@ Task<Result<std::unique_ptr<Connection>>> SimNetwork::connect(Address to) {
     co_await process_.yield();
     co_return Code::cancelled;
   }
+  if (process_.machine().faults().no_descriptors) {
+    co_await process_.yield();
+    co_return Error(Code::busy, "too many open files");
+  }
   Machine* target = fabric().resolve(process_.machine(), to.host);
   if (!target) {
     CO_RETURN_IF_ERROR(co_await sleep_for(process_, kUnknownHost));

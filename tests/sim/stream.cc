@@ -91,6 +91,8 @@ void Stream::depart(End& from) {
   from.head.send(*from.out, std::max(fabric_.world().now(), from.under_way.front().arrives));
 }
 
+std::size_t Stream::Head::bytes() const { return stream->end(side).under_way.front().bytes.size(); }
+
 void Stream::Head::on_held() {
   Fabric& fabric = stream->fabric_;
   if (!stream->end(side).give_up_timer.armed())

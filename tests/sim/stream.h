@@ -61,6 +61,7 @@ class Stream {
   struct Head final : Delivery {
     void arrive() override { stream->arrived(side); }
     void on_held() override;
+    std::size_t bytes() const override;
     Stream* stream = nullptr;
     Side side{};
   };
