@@ -27,6 +27,7 @@ constexpr Duration kLookupTimeout = seconds(10);
 
 // Files of the data directory.
 constexpr const char* kLock = "LOCK";
+constexpr const char* kProbe = "probe";         // also in a separate metadata directory
 constexpr const char* kMetaLock = "meta.lock";  // in the metadata directory, which may be a separate one
 
 }  // namespace
@@ -101,6 +102,7 @@ Task<Status> Node::Parts::open() {
   membership->set_decision_duty([this] { return metadata->duty(); });
   co_await managers->disk_reporter().find_devices(options.chunk_path(), options.metadata_path());
   watch_disks();
+  open_checks();
   co_return Status();
 }
 
@@ -129,7 +131,8 @@ Task<Status> Node::Parts::open_membership() {
 
 Task<Status> Node::Parts::open_device() {
   const auto access = wal::device::DeviceDisk::Access::read_write;
-  CO_ASSIGN_OR_RETURN(device, co_await wal::device::attach_to_store(env, options.device, path("chunks"), access));
+  CO_ASSIGN_OR_RETURN(device,
+                      co_await wal::device::attach_to_store(storage_env, options.device, path("chunks"), access));
   if (!device) co_return Status();
   device_disk = std::make_unique<DiskMonitor>(device->env(), path("chunks"), "STORE");
   device_disk->open_device(device->table().space());
@@ -157,7 +160,7 @@ Task<Status> Node::Parts::open_chunks() {
   chunk_options.on_readable = [this](const Id& value) {
     if (managers) managers->readable(value);
   };
-  Env& chunk_env = device ? device->env() : env;
+  Env& chunk_env = device ? device->env() : storage_env;
   CO_ASSIGN_OR_RETURN(chunks, co_await ChunkStore::open(chunk_env, path("chunks"), chunk_options));
   co_return Status();
 }
@@ -179,7 +182,7 @@ Task<Status> Node::Parts::open_metadata() {
   tables.cipher = cipher.get();
   tables.decoder = options.formats.decoder;
   tables.summarizer = kSummarizer;
-  CO_ASSIGN_OR_RETURN(metadata, co_await Metadata::open(env, dispatcher, *membership, meta, disk, tables));
+  CO_ASSIGN_OR_RETURN(metadata, co_await Metadata::open(storage_env, dispatcher, *membership, meta, disk, tables));
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   if (options.formats.extend) extension.spawn(options.formats.extend(env, dispatcher, *membership, *metadata));
   co_return Status();
@@ -219,7 +222,16 @@ Quotas* Node::Parts::open_quotas() {
   return quotas.get();
 }
 
+void Node::Parts::open_checks() {
+  std::list<DiskProbe> disks;
+  disks.emplace_back(env, path(kProbe), DiskProbe::Access::read_write);
+  if (meta_disk) disks.emplace_back(env, options.metadata_path() + "/" + kProbe, DiskProbe::Access::read_write);
+  if (device) disks.emplace_back(device->env(), path("chunks/STORE"), DiskProbe::Access::read);
+  checks = std::make_unique<PeerChecks>(env, dispatcher, *membership, std::move(disks), status->problems_of("disks"));
+}
+
 void Node::Parts::watch_disks() {
+  storage_env.before_fail_stop = [this](std::string_view why) { managers->disk_reporter().announce_failure_now(why); };
   data_disk->check = [this] { return chunks->state(); };
   for (DiskMonitor* disk : {data_disk.get(), meta_disk.get(), device_disk.get()}) {
     if (!disk) continue;
@@ -387,5 +399,9 @@ Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::
   co_return read;
 }
 const std::string& Node::waits_for() const { return parts_->membership->start_check().reason(); }
+std::string_view Node::impairment() const {
+  const auto cause = parts_->membership->directory().impairment(id());
+  return cause ? describe(*cause).cause : std::string_view();
+}
 
 }  // namespace vnetfs::node

@@ -54,6 +54,8 @@ class Node {
   Address address() const;
   // Why the node does not take part in its cluster yet, for administrators; empty if it does.
   const std::string& waits_for() const;
+  // Why the other nodes avoid this one; empty if they do not. An impaired node is not ready.
+  std::string_view impairment() const;
   // A token that admits one node within the next minutes.
   Task<Result<std::string>> create_join_token();
   // A token that admits one node as long as this one is a member. Returns `old` if it is one, and otherwise revokes it.

@@ -14,8 +14,10 @@
 #include "node/server/admin/cluster_clock.h"
 #include "node/server/admin/history_service.h"
 #include "node/server/admin/node_reporter.h"
+#include "node/server/checks/peer_checks.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
+#include "node/server/disks/storage_env.h"
 #include "node/server/feed/feed_service.h"
 #include "node/server/feed/journal_trimmer.h"
 #include "node/server/leases/client_leases.h"
@@ -54,6 +56,7 @@ struct Node::Parts {
   void open_recovery();
   void serve_sessions();
   void watch_disks();
+  void open_checks();
   // Whether this node is far from refusing new files. The other nodes are assumed to be as full.
   bool has_space() const;
   void serve_status();
@@ -68,6 +71,7 @@ struct Node::Parts {
   Task<void> stop();
 
   CorrectedEnv env;
+  StorageEnv storage_env{env};
   const NodeOptions options;
   bool founding = false;  // this start writes the first records of the cluster
   std::unique_ptr<FileLock> lock, meta_lock;
@@ -106,6 +110,7 @@ struct Node::Parts {
   std::unique_ptr<TenantScheduler> tenants;
   std::unique_ptr<Notifier> notifier;
   std::unique_ptr<ClusterClock> clock;
+  std::unique_ptr<PeerChecks> checks;
   TaskGroup providing{env.loop()};
 };
 

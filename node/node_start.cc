@@ -67,6 +67,7 @@ Task<Status> Node::Parts::begin() {
     providing.spawn(clock->watch([this](const std::string& error) {
       managers->events().add("clock", "the clock of the machine " + options.location.machine + " is " + error);
     }));
+    providing.spawn(checks->run());
     managers->start();
     notifier->start(membership->settings().partitions);
     retention->start();

@@ -36,6 +36,7 @@ raft::Options raft_options(const GroupContext& shared, GroupId id, const Base& b
                        .append_bytes_max = kAppendBytes,
                        .in_flight_max = kAppendsInFlight,
                        .backlogged = [&shared](const NodeId& node) { return shared.backlogged(node); },
+                       .impaired = shared.options.impaired,
                        .uncommitted_bytes_max = kUncommittedBytes};
 }
 

@@ -33,6 +33,8 @@ struct HostOptions {
   std::function<bool()> disk_nearly_full;
   // Whether a node is likely to keep running when this one stops. hand_over() prefers such nodes.
   std::function<bool(const NodeId&)> stays_up = [](const NodeId&) { return true; };
+  // See raft::Options.
+  std::function<bool(const NodeId&)> impaired = [](const NodeId&) { return false; };
 };
 
 // Called on the loop thread, outside of any call into the host.

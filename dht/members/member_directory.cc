@@ -342,9 +342,20 @@ Status MemberDirectory::merge_all(const std::vector<Member>& members) {
 }
 
 void MemberDirectory::notify(std::size_t index, const MemberChange& change) {
+  ++view_changes_;
   if (observers_.empty()) return;
   Member now = expand_as_observed(entry(index));
   for (auto& [number, observer] : observers_) observer(now, change);
+}
+
+void MemberDirectory::set_impairment(const NodeId& id, std::optional<net::Impairment> cause) {
+  const bool changed = cause ? impaired_.insert_or_assign(id, *cause).second : impaired_.erase(id) > 0;
+  if (changed) ++view_changes_;
+}
+
+std::optional<net::Impairment> MemberDirectory::impairment(const NodeId& id) const {
+  const auto found = impaired_.find(id);
+  return found == impaired_.end() ? std::nullopt : std::optional(found->second);
 }
 
 std::optional<Member> MemberDirectory::find(const NodeId& id) const {

@@ -18,6 +18,7 @@
 #include "base/random.h"
 #include "dht/members/intern_pool.h"
 #include "dht/members/member.h"
+#include "net/messages/peer_checks.h"
 
 namespace vnetfs::dht {
 
@@ -98,9 +99,16 @@ class MemberDirectory {
   void set_lost(const NodeId& id, bool lost);
   bool lost(const NodeId& id) const;
 
+  // Marks a member that runs, but should be avoided. Not gossiped: see docs/design/impaired-nodes.md.
+  void set_impairment(const NodeId& id, std::optional<net::Impairment> cause);
+  std::optional<net::Impairment> impairment(const NodeId& id) const;
+  bool works(const NodeId& id) const { return health(id) != Health::dead && !impaired_.contains(id); }
+
   // Counters: changes of any kind, and changes that affect the ring (membership, location, capacity, lost).
   std::uint64_t changes() const { return changes_; }
   std::uint64_t placement_changes() const { return placement_changes_; }
+  // Also counts members that become unreachable or impaired, or cease to be.
+  std::uint64_t view_changes() const { return view_changes_; }
 
   // Observers are called within merge(), after each change. They may read the directory but not merge. Returns a number
   // for unobserve().
@@ -158,7 +166,8 @@ class MemberDirectory {
   InternPool<std::string> hosts_{kMembersMax};
   InternPool<NodeLocation> locations_{kMembersMax};
   std::size_t alive_ = 0, member_count_ = 0;
-  std::uint64_t changes_ = 0, placement_changes_ = 0;
+  std::uint64_t changes_ = 0, placement_changes_ = 0, view_changes_ = 0;
+  std::map<NodeId, net::Impairment> impaired_;
   std::vector<std::uint32_t> log_;  // the latest changes: index of the entry, at [position % kLogMax]
   std::uint32_t digest_ = 0;
   Digests digests_{};

@@ -154,6 +154,9 @@ void Raft::on_vote_request(const Message& message, Instant now) {
   // Votes are refused while the leader is alive, so that an isolated or removed replica cannot disturb the group.
   bool undisturbed = !message.leadership_transfer && hears_leader(now) && leader_ != message.from;
   if (undisturbed || !may_vote(message.from, message.leadership_transfer, now)) return answer(true);
+  // An impaired node gets its turn when this replica has tried in vain: it may have the only log that can win.
+  const bool passed_over = options_.impaired(message.from.node) && may_campaign() && rounds_ <= kQuickRounds;
+  if (pre && passed_over) return answer(true);
   if (pre) return answer(!(message.term > hard_.term && log_is_as_good(message)));
 
   if (message.term > hard_.term) become_follower(message.term, std::nullopt, now);

@@ -91,7 +91,7 @@ void Raft::continue_transfer() {
 // This term has no lease any more, and the target may still be elected. A new term resolves both.
 void Raft::give_up_transfer(Instant now) {
   step_down(now);
-  campaign(false, true, now);
+  if (!options_.impaired(options_.self.node)) campaign(false, true, now);
 }
 
 // The latest time at which a majority had received a heartbeat and was not in a newer term. An acknowledgement counts

@@ -35,6 +35,8 @@ struct Options {
   std::size_t in_flight_max = 64;
   // While much waits to be sent to a node, its replica gets one small append at a time.
   std::function<bool(const NodeId&)> backlogged = [](const NodeId&) { return false; };
+  // Such a node leads only if the group cannot do without it. Safety does not depend on the answers.
+  std::function<bool(const NodeId&)> impaired = [](const NodeId&) { return false; };
   // Limit for uncommitted entries; beyond it propose() returns `busy`.
   std::size_t uncommitted_bytes_max = 16 * 1024 * 1024;
 

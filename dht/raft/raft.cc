@@ -21,6 +21,25 @@ bool well_formed(const Message& message) {
   return true;
 }
 
+// The voter that should lead instead of an impaired leader. None unless the others can elect it by themselves.
+std::optional<Replica> successor_if_impaired(const Raft& raft, const NodeLiveness& liveness, Instant now) {
+  const Options& options = raft.options();
+  if (!options.impaired(options.self.node)) return std::nullopt;
+  auto works = [&](const Replica& voter) {
+    return !options.impaired(voter.node) && raft.match_of(voter) > Index(0) &&
+           now < liveness.heard(voter.node) + 2 * options.election_timeout;
+  };
+  if (!raft.configuration().majority(works)) return std::nullopt;
+  std::optional<Replica> best;
+  // Among equals, different groups choose different voters.
+  const std::vector<Replica>& voters = raft.configuration().voters;
+  for (std::size_t i = 0; i < voters.size(); ++i) {
+    const Replica& voter = voters[(options.group + i) % voters.size()];
+    if (works(voter) && (!best || raft.match_of(voter) > raft.match_of(*best))) best = voter;
+  }
+  return best;
+}
+
 }  // namespace
 
 Raft::Raft(Options options, Restored restored, const NodeLiveness& liveness, Random& random, Instant now)
@@ -56,6 +75,7 @@ void Raft::tick(Instant now) {
     check_quorum(now);
     if (role_ != Role::leader) return;
     retry_appends(now);
+    if (const auto other = successor_if_impaired(*this, liveness_, now)) (void)transfer_to(*other, now).ok();
     if (transfer_target_ && now >= transfer_deadline_) give_up_transfer(now);
     return;
   }

@@ -7,6 +7,7 @@
 
 #include "net/messages/members.h"
 #include "net/messages/message_row.h"
+#include "net/messages/peer_checks.h"
 
 namespace vnetfs::net {
 
@@ -18,7 +19,14 @@ struct ListMembersResponse {
   std::vector<Member> members;
   std::vector<NodeId> lost;  // dead for so long that their data is replicated elsewhere
   bool paced = false;        // the caller has a limited bandwidth, and should send AwaitBandwidth
-  VORTEX_FIELDS(cluster, settings, members, lost, kExtensions, paced)
+  std::vector<ImpairedMember> impaired;
+
+  std::optional<Impairment> impairment(const NodeId& id) const {
+    for (const ImpairedMember& member : impaired)
+      if (member.id == id) return member.cause;
+    return std::nullopt;
+  }
+  VORTEX_FIELDS(cluster, settings, members, lost, kExtensions, paced, impaired)
 };
 
 struct CreateTokenRequest {

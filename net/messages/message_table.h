@@ -17,6 +17,7 @@
 #include "net/messages/mount_reports.h"
 #include "net/messages/notifications.h"
 #include "net/messages/old_disks.h"
+#include "net/messages/peer_checks.h"
 #include "net/messages/quotas.h"
 #include "net/messages/raft.h"
 #include "net/messages/read_records.h"
@@ -33,6 +34,7 @@
   VORTEX_CHUNK_MESSAGES(X)         \
   VORTEX_MEMBERS_MESSAGES(X)       \
   VORTEX_LEVELS_MESSAGES(X)        \
+  VORTEX_PEER_CHECKS_MESSAGES(X)   \
   VORTEX_OLD_DISKS_MESSAGES(X)     \
   VORTEX_KADEMLIA_MESSAGES(X)      \
   VORTEX_RAFT_MESSAGES(X)          \

@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kClockFollowedEvery = seconds(2);
 
 Task<Result<WallTime>> wall_time_of(Env& env) { co_return env.clock().wall_now(); }
+Task<Result<std::string>> impairment_of(node::Node& node) { co_return std::string(node.impairment()); }
 Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.requires_encryption(); }
 
 // Objects must not expire by a clock that is not corrected yet.
@@ -133,6 +134,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   service.keep_retry_cache(
       [this](dht::Batch batch) { return ask_node<dht::Commit>([=, this] { return node_.commit_records(batch); }); });
+  service.learn_impairment_from([this] { return ask_node<std::string>([this] { return impairment_of(node_); }); });
   if (options_.metrics_text) service.serve_metrics_from(options_.metrics_text);
   if (options_.pages)
     background.spawn(service.add_pages(options_.pages(accounts()), env, keys).watch(problems_of("console")));

@@ -102,6 +102,15 @@ Task<void> HttpService::answer_preflight(HttpConnection& http, HttpFields permis
   if (!sent.ok()) http.close();
 }
 
+Task<std::string> HttpService::why_not_ready() {
+  if (impairment_) {
+    const auto cause = co_await impairment_();
+    if (cause.ok() && !cause->empty()) co_return "this node is impaired: " + *cause;
+  }
+  const auto root = co_await buckets_.find_file("/");
+  co_return std::string(root.ok() ? "" : "this node cannot read the metadata now");
+}
+
 Task<void> HttpService::serve_node_page(HttpConnection& http, std::string_view page) {
   const HttpRequest& request = http.request();
   if (pages_ && page != "health" && page != "ready" && page != "metrics")
@@ -118,9 +127,9 @@ Task<void> HttpService::serve_node_page(HttpConnection& http, std::string_view p
     response.status = 501;
     body = "'vortex status' shows how many machines may be stopped\n";
   } else if (page == "ready") {
-    const auto ready = co_await buckets_.find_file("/");
-    response.status = ready.ok() ? 200 : 503;
-    body = ready.ok() ? "ok\n" : "this node cannot read the metadata now\n";
+    const std::string why = co_await why_not_ready();
+    response.status = why.empty() ? 200 : 503;
+    body = why.empty() ? "ok\n" : why + "\n";
   } else if (page == "metrics") {
     response.add("Content-Type", "text/plain; version=0.0.4");
     body = metrics_text_();

@@ -22,6 +22,8 @@ class HttpService {
     return *pages_;
   }
   void serve_metrics_from(std::function<std::string()> text) { metrics_text_ = std::move(text); }
+  // See Node::impairment().
+  void learn_impairment_from(std::function<Task<Result<std::string>>()> ask) { impairment_ = std::move(ask); }
   void keep_retry_cache(webhdfs::CommitRecords commit) { webhdfs_.keep_retry_cache(std::move(commit)); }
   void stop_pages() {
     if (pages_) pages_->stop();
@@ -29,10 +31,13 @@ class HttpService {
 
  private:
   Task<void> serve_node_page(HttpConnection& http, std::string_view page);
+  // Empty if it is ready.
+  Task<std::string> why_not_ready();
   // Answers a browser that asks whether a web page may send a request.
   Task<void> answer_preflight(HttpConnection& http, HttpFields permission);
 
   std::function<std::string()> metrics_text_;
+  std::function<Task<Result<std::string>>()> impairment_;  // may be empty
   BucketCache& buckets_;
   const std::string domain_, website_domain_;
   TransferLimits limits_;

@@ -72,6 +72,7 @@ bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
   FaultInjectorOptions faults;
   for (std::size_t number : cluster.plan().contacts) faults.machines.push_back(run.world().machine(number).name());
   faults.disk_full = 0;  // it would empty the trash
+  faults.half_failure = 4;
   run.inject_faults(faults);
   Machine& firewalled = run.world().machine(1 + run.seed() % cluster.plan().nodes);
   if (run.seed() % 7 == 3) run.world().network().close_ports(firewalled);

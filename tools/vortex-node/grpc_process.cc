@@ -161,7 +161,9 @@ Task<void> GrpcProcess::serve_link() {
 
 Task<void> GrpcProcess::answer(rpc::Question question) {
   rpc::Answer reply{.number = question.number};
-  if (question.key.empty()) {
+  if (question.key.empty() && !node_.impairment().empty()) {
+    reply.code = static_cast<std::uint16_t>(Code::busy);
+  } else if (question.key.empty()) {
     const auto root = co_await node_.find_file("/");
     if (!root.ok()) reply.code = static_cast<std::uint16_t>(root.error().code());
   } else {

@@ -187,7 +187,8 @@ net::FailureTolerance ClusterSummary::tolerates() const {
   // The leaders count on a node until it is confirmed dead.
   dht::Spread suspects;
   for (const net::Member& member : members.members)
-    if (member.health == net::Health::suspect) suspects.add(member.domains());
+    if (member.health == net::Health::suspect || (member.health == net::Health::alive && members.impairment(member.id)))
+      suspects.add(member.domains());
   auto subtract = [&](std::uint8_t& failures, dht::Spread::Level level) {
     failures -= static_cast<std::uint8_t>(std::min<std::size_t>(failures, suspects.distinct(level)));
   };

@@ -151,6 +151,12 @@ class Doctor {
   }
 
   void check_health() {
+    auto impairment = [this](const Member& node) { return state_.members.impairment(node.id); };
+    for (const Subject& subject : subjects([&](const Member& node) { return impairment(node).has_value(); })) {
+      const net::ImpairmentText text = describe(*impairment(*subject.nodes.front()));
+      find(Severity::critical, subject.title + " is impaired: " + std::string(text.cause),
+           "on " + host_of(*subject.nodes.front()) + ", " + std::string(text.fix) + "; it returns by itself");
+    }
     for (const Subject& subject : subjects([this](const Member& node) { return has_failed(node); }))
       report_dead(subject);
     auto suspect = [](const Member& node) { return node.health == Health::suspect && !node.maintenance; };

@@ -12,7 +12,8 @@ class MembersView final : public ClusterView {
 
   const dht::Ring& ring() override;
   net::Target target(const NodeId& node) override;
-  bool dead(const NodeId& node) override { return directory_.health(node) == dht::Health::dead; }
+  bool dead(const NodeId& node) override { return !directory_.works(node); }
+  bool declared_dead(const NodeId& node) override { return directory_.health(node) == dht::Health::dead; }
   net::FailureDomains domains(const NodeId& node) override { return directory_.domains(node); }
   std::string name(const NodeId& node) override { return directory_.name(node); }
 

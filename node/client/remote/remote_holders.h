@@ -18,7 +18,7 @@ class ClusterView {
   virtual net::Target target(const NodeId& node) = 0;
   // Tries to learn the address of a node that may have joined a moment ago.
   virtual Task<void> discover(NodeId, Instant) { co_return; }
-  // Nodes that are considered dead are tried last.
+  // Nodes that are considered dead, or are impaired, are tried last.
   virtual bool dead(const NodeId& node) = 0;
   virtual bool declared_dead(const NodeId& node) { return dead(node); }
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }

@@ -18,6 +18,8 @@ constexpr Duration kAskNextAfter = milliseconds(500);
 // How long a node that has failed is used only if there is no other.
 constexpr Duration kAvoidedFor = seconds(10);
 constexpr Duration kRefreshEarliest = milliseconds(500);
+// No request fails at an impaired node, so only the list of members tells a client to avoid it.
+constexpr Duration kRefreshWhileActive = seconds(2), kActiveFor = seconds(10);
 constexpr Duration kBackoffMax = seconds(1);
 // A node is pinged when calls have waited for this long. If it stays silent, other nodes are asked about it.
 constexpr Duration kPingAfter = seconds(1);
@@ -144,7 +146,9 @@ Task<void> Session::keep_fresh() {
     Status slept = co_await sleep_for(env_, kRefreshEarliest);
     if (!slept.ok()) co_return;
     if (!failed_recently(gateway_.address)) {
-      Status waited = co_await refresh_early_.wait(env_.now() + options_.refresh - kRefreshEarliest);
+      const bool active = env_.now() < active_until_;
+      const Duration period = active ? std::min(kRefreshWhileActive, options_.refresh) : options_.refresh;
+      Status waited = co_await refresh_early_.wait(env_.now() + period - kRefreshEarliest);
       if (waited.is(Code::cancelled)) co_return;
     }
     Status refreshed = co_await refresh(options_.refresh);
@@ -170,7 +174,7 @@ Task<void> Session::watch() {
     if (!searched.ok()) continue;
     for (const net::Peers::SilentPeer& peer : silent) {
       const net::Member* known = member(peer.target.id);
-      const bool reported = known && known->health != net::Health::alive;
+      const bool reported = known && !is_sound(*known);
       if (!reported && peer.silent < kCutOffAfter + peer.sending) continue;
       failed(peer.target, Error(Code::timed_out));
       peers_.give_up(peer.target);
@@ -187,19 +191,26 @@ Task<Status> Session::refresh(Duration timeout) {
 }
 
 void Session::learn(net::ListMembersResponse members) {
-  members_ = std::move(members);
+  const net::ListMembersResponse before = std::exchange(members_, std::move(members));
   member_index_.clear();
   failures_.erase(gateway_.address);
   std::erase_if(failures_, [this](const auto& failure) { return !failed_recently(failure.first); });
   for (std::size_t i = 0; i < members_.members.size(); ++i) member_index_[members_.members[i].id] = i;
   ring_ = ring_of(members_);
+  for (const net::ImpairedMember& impaired : members_.impaired) {
+    if (before.impairment(impaired.id)) continue;
+    // Requests that wait there are sent again.
+    failed(target(impaired.id), Error(Code::timed_out));
+    peers_.give_up(target(impaired.id));
+  }
   choose_helpers();
 }
 
 // Keeps the current helpers, since connections to them are open.
 void Session::choose_helpers() {
   std::vector<net::Target> all = candidates();
-  std::erase_if(all, [this](const net::Target& node) { return failed_recently(node.address); });
+  std::erase_if(
+      all, [this](const net::Target& node) { return failed_recently(node.address) || members_.impairment(node.id); });
   std::erase_if(helpers_, [&](const net::Target& helper) {
     return helper.address == gateway_.address || !has_address(all, helper.address);
   });
@@ -226,12 +237,13 @@ net::Target Session::any_member() {
 
 std::optional<net::Target> Session::leader_target(const NodeId& leader) const {
   const net::Member* known = member(leader);
-  if (!known || known->health != net::Health::alive || failed_recently(known->address)) return std::nullopt;
+  if (!known || !is_sound(*known) || failed_recently(known->address)) return std::nullopt;
   return known->address == gateway_.address ? gateway_ : net::Target(leader, known->address);
 }
 
 std::optional<net::Target> Session::leader_for(std::string_view route) {
   if (members_.members.size() < 2) return std::nullopt;
+  active_until_ = env_.now() + kActiveFor;
   const std::optional<NodeId> leader = routes_.leader_for(route);
   std::optional<net::Target> target = leader ? leader_target(*leader) : std::nullopt;
   return target && peers_.connected(*target) ? target : std::nullopt;
@@ -245,6 +257,10 @@ Task<void> Session::connect_to(NodeId leader, Instant deadline) {
 const net::Member* Session::member(const NodeId& id) const {
   auto found = member_index_.find(id);
   return found == member_index_.end() ? nullptr : &members_.members[found->second];
+}
+
+bool Session::is_sound(const net::Member& member) const {
+  return member.health == net::Health::alive && !members_.impairment(member.id);
 }
 
 bool Session::failed_recently(const Address& address) const {
@@ -266,8 +282,7 @@ std::vector<net::Target> Session::candidates() const {
     const Instant failed = failed_recently(target.address) ? failures_.at(target.address) : Instant();
     found.push_back({alive, failed, env_.random().below(UINT32_MAX), std::move(target)});
   };
-  for (const net::Member& member : members_.members)
-    add(net::Target(member.id, member.address), member.health == net::Health::alive);
+  for (const net::Member& member : members_.members) add(net::Target(member.id, member.address), is_sound(member));
   // Members may be known under addresses that this client cannot use.
   for (const Address& address : options_.addresses) {
     auto same = [&address](const net::Member& member) { return member.address == address; };
@@ -343,7 +358,9 @@ Task<Result<net::StatusReport>> Session::report(std::uint32_t sections, Duration
   return ask<net::ReportStatus>(net::ReportStatusRequest(sections), timeout);
 }
 
-bool Session::dead(const NodeId& node) { return declared_dead(node) || failed_recently(member(node)->address); }
+bool Session::dead(const NodeId& node) {
+  return declared_dead(node) || members_.impairment(node) || failed_recently(member(node)->address);
+}
 
 bool Session::declared_dead(const NodeId& node) {
   const net::Member* known = member(node);

@@ -24,7 +24,7 @@ struct SessionOptions {
   AccessKeyText key;
   std::string credential;  // in place of the id of the key; usually empty
   net::Transport transport = net::Transport::tls;
-  // How often the list of members is refreshed.
+  // How often the list of members is refreshed while the client is idle.
   Duration refresh = seconds(5);
 
   SessionOptions() {}
@@ -86,6 +86,7 @@ class Session final : public NodeSelector, public ClusterView {
   const net::Member* member(const NodeId& id) const;
   // Nothing if it should not be used.
   std::optional<net::Target> leader_target(const NodeId& leader) const;
+  bool is_sound(const net::Member& member) const;
   bool failed_recently(const Address& address) const;
   std::vector<net::Target> candidates() const;
   void choose_helpers();
@@ -102,6 +103,7 @@ class Session final : public NodeSelector, public ClusterView {
   net::Target gateway_;
   std::vector<net::Target> helpers_;  // in addition to the gateway
   std::size_t in_flight_ = 0, turn_ = 0;
+  Instant active_until_{};
   net::ListMembersResponse members_;
   std::map<NodeId, std::size_t> member_index_;  // index in members_
   std::map<Address, Instant> failures_;         // when requests of this client to the node last failed

@@ -1,6 +1,7 @@
 #include "node/client/transfer/chunk_sender.h"
 
 #include <algorithm>
+#include <map>
 
 #include "base/bounded_tasks.h"
 #include "base/decrease.h"
@@ -24,6 +25,39 @@ bool for_now(const Error& error) {
 bool has_node(const std::vector<Receipt>& receipts, const NodeId& node) {
   return std::ranges::count(receipts, node, &Receipt::node) > 0;
 }
+
+// The syncs of one round. It does not wait for nodes that have become dead or impaired meanwhile. Those that were so
+// before have copies because no other node could take them.
+class SyncRound {
+ public:
+  SyncRound(Env& env, ChunkHolders& holders) : env_(env), holders_(holders), syncs_(env.loop()) {}
+  void add(const NodeId& node, Task<void> sync) { syncs_.spawn(run(node, std::move(sync))); }
+  Task<void> join() {
+    check_later();
+    co_await join_or_cancel(syncs_);
+    env_.clock().cancel(timer_);
+  }
+
+ private:
+  Task<void> run(NodeId node, Task<void> sync) {
+    const auto entry = awaited_.emplace(node, holders_.dead(node));
+    co_await std::move(sync);
+    awaited_.erase(entry);
+  }
+  void check_later() {
+    timer_ = env_.clock().call_at(env_.now() + kAskOwnersAgain, [this] {
+      check_later();
+      auto has_failed = [this](const auto& entry) { return !entry.second && holders_.dead(entry.first); };
+      if (std::ranges::all_of(awaited_, has_failed)) syncs_.cancel();
+    });
+  }
+
+  Env& env_;
+  ChunkHolders& holders_;
+  std::multimap<NodeId, bool> awaited_;  // and whether it was dead at the start
+  TimerId timer_ = kNoTimer;
+  TaskGroup syncs_;
+};
 
 }  // namespace
 
@@ -233,10 +267,11 @@ Task<void> ChunkSender::sync_round(std::vector<std::unique_ptr<PendingChunk>>& p
     pending->staged.clear();
   }
   std::vector<std::vector<Receipt>> durable(staged.size());
-  TaskGroup group(env_.loop());
+  SyncRound round(env_, holders_);
   std::size_t index = 0;
-  for (auto& [holder, receipts] : staged) group.spawn(sync_node(holder.first, std::move(receipts), durable[index++]));
-  co_await join_or_cancel(group);
+  for (auto& [holder, receipts] : staged)
+    round.add(holder.first, sync_node(holder.first, std::move(receipts), durable[index++]));
+  co_await round.join();
   std::map<ChunkId, PendingChunk*> by_chunk;
   for (auto& pending : pending_chunks) by_chunk[pending->chunk] = pending.get();
   for (auto& list : durable)

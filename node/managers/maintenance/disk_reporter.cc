@@ -165,6 +165,14 @@ Task<void> DiskReporter::announce_failure(std::string why) {
   co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
 }
 
+void DiskReporter::announce_failure_now(std::string_view why) {
+  const net::AnnounceSpaceRequest request{.disk_failure = std::string(why.substr(0, kFailureTextMax))};
+  membership_.directory().for_each([&](const dht::Member& member) {
+    if (net::Channel* channel = membership_.peers().connected(member.id, net::Purpose::control))
+      (void)channel->notify<net::AnnounceSpace>(request, Buffer()).ok();
+  });
+}
+
 net::DiskReport DiskReporter::report() const {
   net::DiskReport report{.node = membership_.id(), .bytes_dead = dead_bytes(), .problems = problems_};
   report.available = std::min(disks_.data->available(), disks_.metadata->available());
@@ -175,8 +183,12 @@ net::DiskReport DiskReporter::report() const {
   report.metadata_storage = {metadata_hardware_.devices, metadata_syncs_.median_us()};
   if (condemned_bytes) report.bytes_condemned = condemned_bytes();
   if (metadata_usage) report.metadata = metadata_usage();
-  for (const auto& [node, why] : failures_)
-    if (membership_.directory().health(node) != dht::Health::alive) report.failures.push_back({node, why});
+  const dht::MemberDirectory& members = membership_.directory();
+  for (const auto& [process, why] : failures_) {
+    const auto& [node, boot_epoch] = process;
+    if (members.health(node) != dht::Health::alive && members.health_version(node).boot_epoch <= boot_epoch)
+      report.failures.push_back({node, why});
+  }
   return report;
 }
 
@@ -186,8 +198,9 @@ void DiskReporter::serve(net::Dispatcher& dispatcher) {
     if (request.disk_permille) free_space_.note(node, *request.disk_permille);
     if (!request.disk_failure) return Status();
     if (failures_.size() >= kFailuresKept) failures_.erase(failures_.begin());
-    failures_[node] = request.disk_failure->substr(0, kFailureTextMax);
-    events_.add("disk", "node " + membership_.directory().name(node) + " ends: " + failures_[node]);
+    std::string& why = failures_[{node, context.peer->boot_epoch}];
+    why = request.disk_failure->substr(0, kFailureTextMax);
+    events_.add("disk", "node " + membership_.directory().name(node) + " ends: " + why);
     return Status();
   });
 }

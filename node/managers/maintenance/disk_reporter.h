@@ -51,6 +51,8 @@ class DiskReporter {
   void add_problem(std::string text);
   // Tells all members why this node is about to end.
   Task<void> announce_failure(std::string why);
+  // The same without waiting: only over open connections, and as far as they accept it at once.
+  void announce_failure_now(std::string_view why);
   // The size of all copies that will be erased after their grace period. Set before the first request.
   std::function<std::uint64_t()> condemned_bytes;
   std::function<net::MetadataUsage()> metadata_usage;
@@ -69,7 +71,7 @@ class DiskReporter {
   FreeSpace& free_space_;
   EventLog& events_;
   std::vector<std::string> problems_;
-  std::map<NodeId, std::string> failures_;  // of other nodes
+  std::map<std::pair<NodeId, std::uint64_t>, std::string> failures_;  // of other nodes, by id and boot epoch
   DiskHardware chunk_hardware_, metadata_hardware_;
   bool shares_device_ = false;
   RecentLatency chunk_syncs_, metadata_syncs_;

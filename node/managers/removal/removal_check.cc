@@ -93,7 +93,7 @@ void RemovalCheck::count_votes(dht::PartitionNumber partition, const net::CheckR
   const std::vector<dht::raft::Replica> lost = host_.lost_members(partition);
   auto usable = [&](const dht::raft::Replica& replica) {
     return !is_among(request.nodes, replica.node) && dht::is_member(directory.membership_state(replica.node)) &&
-           directory.health(replica.node) != dht::Health::dead && std::ranges::count(lost, replica) == 0 &&
+           directory.works(replica.node) && std::ranges::count(lost, replica) == 0 &&
            !membership_.failure_detector().link_is_down(replica.node);
   };
   bool votes = false, running_votes = false, with_removed_voter = false, majority = true;

@@ -39,6 +39,7 @@ net::ListMembersResponse NodeReporter::members() const {
     if (!dht::is_member(member.state)) return;
     response.members.push_back(member);
     if (directory.lost(member.id)) response.lost.push_back(member.id);
+    if (const auto cause = directory.impairment(member.id)) response.impaired.push_back({member.id, *cause});
   });
   return response;
 }

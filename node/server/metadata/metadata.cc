@@ -79,9 +79,10 @@ Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher
   options.disk_nearly_full = [&disk] { return disk.nearly_full(); };
   // The nodes of a machine are usually stopped together.
   options.stays_up = [&members = membership.directory(), own = membership.id()](const NodeId& node) {
-    return members.health(node) == dht::Health::alive && !members.in_maintenance(node) &&
+    return members.health(node) == dht::Health::alive && !members.in_maintenance(node) && members.works(node) &&
            members.domains(node).machine != members.domains(own).machine;
   };
+  options.impaired = [&membership](const NodeId& node) { return membership.directory().impairment(node).has_value(); };
   CO_ASSIGN_OR_RETURN(metadata->host_, co_await dht::groups::Host::open(env, options, metadata->machines_,
                                                                         membership.failure_detector().liveness(),
                                                                         dispatcher, membership.peers(), address_of));
@@ -130,7 +131,7 @@ void Metadata::start() {
   options.cut_off = [this] {
     std::vector<NodeId> nodes = partners_.all();
     std::erase_if(nodes, [this](const NodeId& node) {
-      return !membership_.failure_detector().link_is_down(node) ||
+      return !membership_.failure_detector().link_is_down(node) || membership_.directory().impairment(node) ||
              membership_.directory().health(node) != dht::Health::alive;
     });
     return nodes;

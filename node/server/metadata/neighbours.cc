@@ -12,7 +12,7 @@ using dht::groups::NodeAvailability;
 NodeAvailability Neighbours::state(const NodeId& node) const {
   dht::MembershipState state = directory_.membership_state(node);
   if (!dht::is_member(state)) return NodeAvailability::gone;
-  if (directory_.health(node) == dht::Health::dead || directory_.lost(node)) return NodeAvailability::unavailable;
+  if (!directory_.works(node) || directory_.lost(node)) return NodeAvailability::unavailable;
   return state == dht::MembershipState::draining ? NodeAvailability::draining : NodeAvailability::available;
 }
 

@@ -25,7 +25,7 @@ class Neighbours final : public dht::groups::PlacementView {
   dht::groups::NodeAvailability state(const NodeId& node) const override;
   std::size_t replicas() const override { return settings_.metadata_replicas; }
   bool in_maintenance(const NodeId& node) const override { return directory_.in_maintenance(node); }
-  std::uint64_t changes() const override { return directory_.changes(); }
+  std::uint64_t changes() const override { return directory_.view_changes(); }
   // The members that a Kademlia lookup of the partition's id finds, nearest first.
   std::vector<NodeId> nearest(dht::groups::GroupId group, std::size_t count) const;
 

@@ -66,9 +66,16 @@ Options options_of(std::size_t uncommitted, bool backlogged = false) {
   return options;
 }
 
+Options with_impaired(Options options, const std::set<NodeId>& nodes) {
+  options.impaired = [&nodes](const NodeId& node) { return nodes.contains(node); };
+  return options;
+}
+
 struct LeaderRig {
   explicit LeaderRig(std::size_t uncommitted = kMiB, bool backlogged = false)
-      : dice(1, "raft"), raft(options_of(uncommitted, backlogged), long_log(), heartbeats, dice, heartbeats.now) {
+      : dice(1, "raft"),
+        raft(with_impaired(options_of(uncommitted, backlogged), impaired), long_log(), heartbeats, dice,
+             heartbeats.now) {
     for (int i = 0; i < 100 && !raft.is_leader(); ++i) pass(milliseconds(100));
     REQUIRE(raft.is_leader());
   }
@@ -106,6 +113,7 @@ struct LeaderRig {
   }
 
   AllHeard heartbeats;
+  std::set<NodeId> impaired;
   sim::Dice dice;
   Raft raft;
   bool follows = true;
@@ -121,6 +129,40 @@ TEST_CASE("a follower that was not heard since the election is asked for its las
   for (int i = 0; i < 100; ++i) rig.pass(milliseconds(100));
   EXPECT_EQ(rig.snapshots, 0);
   EXPECT(rig.raft.commit() > kLast);
+}
+
+TEST_CASE("an impaired leader stays until the other voters have a majority") {
+  LeaderRig rig;
+  rig.impaired.insert(replica(1).node);
+  for (int i = 0; i < 30; ++i) {
+    rig.pass(milliseconds(100));
+    REQUIRE((rig.raft.is_leader() && !rig.raft.transferring()));
+  }
+  Message reply{.from = replica(3), .to = replica(1), .boot_epoch = 1, .kind = MessageKind::append_reply};
+  reply.term = rig.raft.term();
+  reply.index = rig.raft.log().last_index();
+  rig.raft.step(reply, rig.heartbeats.now);
+  rig.pass(milliseconds(100));
+  EXPECT(rig.raft.transferring());
+}
+
+TEST_CASE("an impaired candidate gets a pre-vote only from a replica that has failed to be elected") {
+  AllHeard heartbeats;
+  sim::Dice dice(1, "raft");
+  const std::set<NodeId> impaired = {replica(2).node};
+  Raft raft(with_impaired(options_of(kMiB), impaired), long_log(), heartbeats, dice, heartbeats.now);
+  auto grants = [&](std::uint8_t number) {
+    Message request{.from = replica(number), .to = replica(1), .boot_epoch = 1, .kind = MessageKind::pre_vote};
+    request.term = 2;
+    request.index = kLast + 1;
+    request.log_term = 1;
+    raft.step(request, heartbeats.now);
+    return !raft.take_ready().send_now.back().refused;
+  };
+  EXPECT(!grants(2));
+  EXPECT(grants(3));
+  for (int i = 0; i < 50; ++i) raft.tick(heartbeats.now += milliseconds(100));
+  EXPECT(grants(2));
 }
 
 TEST_CASE("a leader without responding followers accepts commands up to a size limit") {

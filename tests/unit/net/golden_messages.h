@@ -20,6 +20,7 @@ inline constexpr const char* kGoldenMessages =
 #include "tests/unit/net/golden_messages/mount_reports.inc"
 #include "tests/unit/net/golden_messages/notifications.inc"
 #include "tests/unit/net/golden_messages/old_disks.inc"
+#include "tests/unit/net/golden_messages/peer_checks.inc"
 #include "tests/unit/net/golden_messages/quotas.inc"
 #include "tests/unit/net/golden_messages/raft.inc"
 #include "tests/unit/net/golden_messages/read_records.inc"

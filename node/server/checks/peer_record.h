@@ -1,0 +1,54 @@
+// The recent checks of one member, and whether it fails them. Pure bookkeeping without clock or network.
+#pragma once
+
+#include <deque>
+#include <optional>
+
+#include "base/time.h"
+#include "net/messages/peer_checks.h"
+
+namespace vnetfs::node {
+
+struct CheckResult {
+  enum class Outcome : std::uint8_t {
+    completed,
+    unanswered,     // over a connection, although the member sends other messages
+    no_connection,  // although the member sends messages
+    silent,         // the member may be dead
+  };
+  Outcome outcome = Outcome::completed;
+  Duration response{0};
+  // As in net::CheckPeerResponse.
+  Duration disk{0};
+  std::optional<net::Impairment> fault;
+  bool delayed = false;
+};
+
+class PeerRecord {
+ public:
+  void add(const CheckResult& result, Instant now);
+  // Judges the latest check by that of another member in the same round. It stands for the time `round`. Returns
+  // whether it has failed.
+  bool compare(const PeerRecord& reference, Duration round);
+
+  // Why the member should be avoided, if it should. One that is `impaired` already needs less evidence.
+  std::optional<net::Impairment> failure(Instant now, bool impaired) const;
+
+ private:
+  struct Check {
+    Instant at;
+    CheckResult result;
+    std::optional<net::Impairment> failure;
+    Duration round{0};
+  };
+  Duration level(Duration CheckResult::*time) const;
+  std::optional<net::Impairment> judge(const CheckResult& result, const PeerRecord& reference) const;
+  void note_outage(Instant now);
+
+  std::deque<Check> checks_;  // of the last seconds
+  Duration usual_response_{0}, usual_disk_{0};
+  std::optional<Instant> heard_, delayed_;
+  std::optional<Instant> outage_, earlier_outage_;  // the last silent check of each
+};
+
+}  // namespace vnetfs::node

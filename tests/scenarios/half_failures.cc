@@ -1,0 +1,239 @@
+// A machine works only in part. Clients of the others must not fail, and must soon be served as before. The machine is
+// named with the cause, leads nothing, is not ready, and returns by itself. If the cluster has no better machines, none
+// is avoided. In the end, all acknowledged files are readable.
+#include "node/client/health/cluster_summary.h"
+#include "tests/scenarios/full_node.h"
+#include "tests/scenarios/killed_at_end.h"
+#include "tests/sim/fabric.h"
+#include "tests/sim/scenario.h"
+
+namespace vnetfs::sim {
+
+namespace {
+
+constexpr Duration kHalfFailureTimeout = seconds(30);
+
+struct HalfFailure {
+  Fault fault;
+  std::optional<net::Impairment> cause;  // none: the node must not be avoided, unless it has ended
+};
+
+const std::vector<HalfFailure> kHalfFailures = {
+    {{.action = "disk-seeks"}, std::nullopt},
+    {{.action = "writes-hang"}, net::Impairment::slow_disk},
+    {{.action = "close-ports"}, net::Impairment::unreachable},
+    {{.action = "lose-large-packets"}, net::Impairment::network},
+    {{.action = "disk-slow", .numbers = {{"factor", 100}}}, net::Impairment::slow_disk},
+    {{.action = "lose-packets"}, net::Impairment::network},
+    {{.action = "starve"}, net::Impairment::processor},
+    {{.action = "flap"}, net::Impairment::network},
+    {{.action = "pause-repeatedly"}, net::Impairment::processor},
+    {{.action = "reads-hang"}, net::Impairment::slow_disk},
+    {{.action = "no-descriptors"}, net::Impairment::descriptors},
+    {{.action = "disk-read-only"}, std::nullopt},
+    {{.action = "restart"}, std::nullopt},  // at another address
+};
+
+struct SteadyLoad {
+  std::map<std::string, ByteVector> files;  // acknowledged ones
+  bool may_fail = false, ending = false, verified = false;
+};
+
+Task<Status> fetch_and_compare(FullClient& client, std::string path, const ByteVector& content) {
+  node::MemorySink sink;
+  const node::FetchOptions fetching;
+  CO_RETURN_IF_ERROR(co_await client.fetcher.fetch(path, sink, fetching));
+  co_return sink.take() == content ? Status() : Status(Code::damaged);
+}
+
+Task<Status> store_and_read_back(FullClient& client, std::size_t number, SteadyLoad& load) {
+  const std::string directory = "/" + std::to_string(number), path = directory + "/file";
+  const node::Attributes usual;
+  CO_RETURN_IF_ERROR(co_await client.names.make_directory(directory, false, usual, kHalfFailureTimeout));
+  ByteVector content(number % 2 == 0 ? 3000 : 70'000);
+  client.env.random().fill(content);
+  node::MemorySource source(content);
+  node::StoreOptions storing;
+  storing.change = client.names.change(kHalfFailureTimeout);
+  CO_RETURN_IF_ERROR(co_await client.storer.store(path, source, storing));
+  load.files[path] = content;
+  co_return co_await fetch_and_compare(client, path, content);
+}
+
+Task<void> keep_storing_files(Env& env, Run* run, ClusterPlan plan, node::AccessKeyText key, SteadyLoad* load) {
+  FullClient client(env, plan, key);
+  Status status = co_await client.session.connect(kHalfFailureTimeout);
+  for (std::size_t number = 0; status.ok() && !load->ending; ++number) {
+    status = co_await store_and_read_back(client, number, *load);
+    if (status.ok() || load->may_fail) status = co_await sleep_for(env, milliseconds(300));
+  }
+  for (const auto& [path, content] : load->files)
+    if (status.ok()) status = co_await fetch_and_compare(client, path, content);
+  load->verified = status.ok();
+  if (!status.ok()) run->expect(false, FailureKind::liveness, "a client failed: " + status.error().to_string());
+  co_await client.session.stop();
+}
+
+Task<Result<node::ClusterSummary>> summarize_cluster(Env& env, ClusterPlan plan, node::AccessKeyText key) {
+  FullClient admin(env, plan, key);
+  Result<node::ClusterSummary> summary = Code::unreachable;
+  const Status connected = co_await admin.session.connect(kHalfFailureTimeout);
+  if (connected.ok()) summary = co_await node::read_cluster_summary(admin.session, kHalfFailureTimeout);
+  co_await admin.session.stop();
+  co_return summary;
+}
+
+class HalfFailureRun {
+ public:
+  HalfFailureRun(Run& run, std::size_t nodes, const HalfFailure& failure)
+      : run_(run), world_(run.make_world(world_options())), failure_(failure), plan_{.nodes = nodes} {}
+
+  void on_one_of_many() {
+    if (!start()) return;
+    const std::size_t usual = files_within(seconds(5));
+    const NodeId id = node_on(victim_).id();
+    inject(victim_);
+    world_.run_for(seconds(10));
+    for (int round = 0; round < 3 && passing(); ++round) {
+      const std::size_t files = files_within(seconds(5));
+      expect(2 * files >= usual, std::to_string(files) + " files instead of " + std::to_string(usual));
+      for (std::size_t number : plan_.contacts) {
+        expect(node_on(number).impairment().empty(), "a sound node is impaired");
+        if (failure_.cause && is_ready(world_, victim_))
+          expect(gauge(number, "vortex_members_impaired") == 1, "the node is not avoided");
+      }
+    }
+    if (passing()) check_report(id);
+    finish();
+  }
+
+  void without_better_machines() {
+    load_.may_fail = true;
+    if (!start()) return;
+    world_.run_for(seconds(3));
+    for (std::size_t number = 1; number <= plan_.nodes; ++number)
+      if (number == victim_ || plan_.nodes > 2) inject(number);
+    for (int second = 0; second < 15; ++second, world_.run_for(seconds(1)))
+      for (std::size_t number = 1; number <= plan_.nodes; ++number)
+        if (is_ready(world_, number)) expect(node_on(number).impairment().empty(), "a node that is needed is impaired");
+    if (passing() && failure_.fault.action == "writes-hang") {
+      const auto summary = summarize();
+      expect(summary.ok() && !summary->problems.empty(), "the disk is not reported");
+    }
+    finish();
+  }
+
+ private:
+  static WorldOptions world_options() {
+    WorldOptions options;
+    // As on a real network, a process that ends can still send why.
+    options.network.writes_now = true;
+    options.network.read_splits = 0;
+    return options;
+  }
+  bool passing() const { return world_.failure() == FailureKind::none; }
+  bool expect(bool holds, const std::string& otherwise) {
+    return run_.expect(holds, FailureKind::liveness,
+                       failure_.fault.action + " with " + std::to_string(plan_.nodes) + " machines: " + otherwise);
+  }
+  node::Node& node_on(std::size_t number) { return *world_.machine(number).as<FullNode>().node(); }
+  double gauge(std::size_t number, const char* name) {
+    return world_.machine(number).env().metrics().gauge(name, "").value();
+  }
+  Result<node::ClusterSummary> summarize() { return world_.run(*admin_, summarize_cluster, plan_, key_); }
+  std::size_t files_within(Duration time) {
+    const std::size_t before = load_.files.size();
+    world_.run_for(time);
+    return load_.files.size() - before;
+  }
+
+  bool becomes_healthy() {
+    for (int tries = 0; tries < 60 && passing(); ++tries, world_.run_for(seconds(3)))
+      if (const auto summary = summarize(); summary.ok() && summary->healthy()) return true;
+    return expect(false, "the cluster does not become healthy");
+  }
+
+  bool start() {
+    key_ = start_cluster(world_, plan_);
+    for (std::size_t number = 1; number <= plan_.nodes; ++number)
+      if (number != victim_) plan_.contacts.insert(number);
+    admin_ = &world_.add_machine();
+    if (!becomes_healthy()) return false;
+    world_.add_machine().start(program(keep_storing_files, &run_, plan_, key_, &load_));
+    return true;
+  }
+
+  void inject(std::size_t number) {
+    if (failure_.fault.action == "restart" && plan_.nodes > 1) {
+      ClusterPlan moved = plan_;
+      ++moved.port;
+      return restart_node(world_, moved, number);
+    }
+    Fault fault = failure_.fault;
+    fault.machine = world_.machine(number).name();
+    CHECK(apply(world_, fault).ok());
+  }
+
+  void check_report(const NodeId& id) {
+    const auto summary = summarize();
+    if (!expect(summary.ok(), "there is no status")) return;
+    if (!is_ready(world_, victim_)) {
+      auto names_it = [](const net::DiskReport& disk) { return !disk.failures.empty(); };
+      expect(std::ranges::any_of(summary->disks, names_it), "the node has ended without a reason");
+      return;
+    }
+    const auto cause = summary->members.impairment(id);
+    expect(cause == failure_.cause, "the cause is: " + std::string(cause ? describe(*cause).cause : "none"));
+    if (!cause) return;
+    expect(!summary->healthy() && summary->tolerates().machines == 0, "the status counts on the node");
+    if (cause == net::Impairment::unreachable) expect(summary->nodes_alive < plan_.nodes, "the node counts as alive");
+    expect(gauge(victim_, "vortex_raft_groups_leading") == 0, "the node still leads");
+    // Without descriptors, it accepts neither its verdict nor the question whether it is ready.
+    if (cause != net::Impairment::descriptors) expect(!node_on(victim_).impairment().empty(), "the node is ready");
+  }
+
+  void finish() {
+    if (!passing()) return;
+    recover(world_);
+    if (load_.may_fail) world_.run_for(seconds(15));
+    load_.ending = true;
+    expect(world_.run_until([this] { return load_.verified; }, seconds(120)), "the client is stuck");
+    becomes_healthy();
+  }
+
+  Run& run_;
+  World& world_;
+  const HalfFailure& failure_;
+  ClusterPlan plan_;
+  const std::size_t victim_ = world_.dice("victim").between(1, plan_.nodes);
+  node::AccessKeyText key_;
+  Machine* admin_ = nullptr;
+  SteadyLoad load_;
+  const KilledAtEnd killed_{world_};
+};
+
+// In both, 26 consecutive seeds have each fault with each size.
+void half_failure(Run& run) {
+  HalfFailureRun(run, run.seed() % 2 == 0 ? 5 : 3, kHalfFailures[run.seed() % kHalfFailures.size()]).on_one_of_many();
+}
+
+void half_failure_of_few(Run& run) {
+  HalfFailureRun(run, 2 - run.seed() % 2, kHalfFailures[run.seed() % kHalfFailures.size()]).without_better_machines();
+}
+
+void half_failure_of_all(Run& run) {
+  const char* action = std::array{"writes-hang", "disk-slow", "lose-packets", "starve", "reads-hang"}[run.seed() % 5];
+  const auto failure = std::ranges::find(kHalfFailures, action, [](const HalfFailure& it) { return it.fault.action; });
+  HalfFailureRun(run, run.seed() % 2 == 0 ? 5 : 3, *failure).without_better_machines();
+}
+
+const Registration half_failure_registration("half-failure", "a machine that works only in part stops no other",
+                                             half_failure);
+const Registration half_failure_of_few_registration("half-failure-of-few", "of one or two machines, none is avoided",
+                                                    half_failure_of_few);
+const Registration half_failure_of_all_registration("half-failure-of-all",
+                                                    "when all machines are slow, none is avoided", half_failure_of_all);
+
+}  // namespace
+
+}  // namespace vnetfs::sim
