@@ -190,6 +190,7 @@ if(NOT VORTEX_SANITIZE)
   vortex_test(cluster package ${python} ${here}/install/test_package.py ${CMAKE_BINARY_DIR})
   vortex_test(cluster netns ${python} ${here}/netns/test_netns.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
   vortex_test(cluster netns_machines ${python} ${here}/netns/test_machines.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+  vortex_test(cluster netns_frozen ${python} ${here}/netns/test_half_failures.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} frozen)
   vortex_test(cluster netns_bootstrap ${python} ${here}/netns/test_bootstrap.py ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
   # They require that no node is late, so nothing else may use the processors.
   set_tests_properties(netns netns_machines PROPERTIES RUN_SERIAL TRUE)

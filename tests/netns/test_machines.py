@@ -62,10 +62,10 @@ class Disk:
 class Server:
     """A machine with its disks and its one service."""
 
-    def __init__(self, machine, name, directory, programs):
+    def __init__(self, machine, name, sizes, directory, programs):
         self.machine, self.name = machine, name
         self.state, self.log = f"{directory}/{name}/state", f"{directory}/{name}/log"
-        self.disks = [Disk(f"{directory}/{name}/disk{i}", gib) for i, gib in enumerate(DISK_GIB[name], 1)]
+        self.disks = [Disk(f"{directory}/{name}/disk{i}", gib) for i, gib in enumerate(sizes, 1)]
         self.nodes = [f"{name}/{os.path.basename(disk.path)}" for disk in self.disks]
         self.http = f"{machine.address}:{HTTP_PORT}"
         os.mkdir(self.state)
@@ -174,12 +174,12 @@ class S3Load(Load):
 class Site:
     """The cluster and its clients, which are on the switch."""
 
-    def __init__(self, servers, programs):
+    def __init__(self, servers, programs, contacts=3):
         self.servers, self.loads, self.since = servers, [], time.monotonic()
         servers[0].switch_on("--create")
         for server in servers[1:]:
             server.switch_on("--join", servers[0].secret("join.token"))
-        addresses = ",".join(f"{server.machine.address}:{PORT}" for server in servers)
+        addresses = ",".join(f"{server.machine.address}:{PORT}" for server in servers[:contacts])
         self.command = [f"{programs}/vortex", "--connect", addresses, "--key", servers[0].secret("root.key")]
 
     def vortex(self, *words):
@@ -264,6 +264,17 @@ def break_link(site, one, other, third):
     site.end_phase(f"the link between {one.name} and {other.name} was broken")
 
 
+def start_loads(site, mount_point, cleanup):
+    os.mkdir(mount_point)
+    mount = cleanup.enter_context(subprocess.Popen([*site.command, "mount", "--foreground", mount_point]))
+    cleanup.callback(mount.kill)
+    until("the mount does not appear", lambda: os.path.ismount(mount_point))
+    key = json.loads(site.vortex("--json", "key", "create", "rw:/"))
+    site.loads = [MountLoad(mount_point), S3Load(site.servers[:2], key)]
+    for load in site.loads:
+        load.start()
+
+
 def end_loads(site):
     mount, s3 = site.loads
     site.loads = []
@@ -298,14 +309,7 @@ def play(site, mount_point, cleanup):
     site.vortex("policy", "set", "/", f"chunk={CHUNK}")
     site.vortex("mkdir", "/load")
     site.store_chunks("/before", CHUNKS // 4)
-    os.mkdir(mount_point)
-    mount = cleanup.enter_context(subprocess.Popen([*site.command, "mount", "--foreground", mount_point]))
-    cleanup.callback(mount.kill)
-    until("the mount does not appear", lambda: os.path.ismount(mount_point))
-    key = json.loads(site.vortex("--json", "key", "create", "rw:/"))
-    site.loads = [MountLoad(mount_point), S3Load([alpha, beta], key)]
-    for load in site.loads:
-        load.start()
+    start_loads(site, mount_point, cleanup)
     site.end_phase("the cluster is healthy and under load")
     replace_disk(site, alpha)
     switch_off_and_on(site, gamma)
@@ -318,7 +322,9 @@ def play(site, mount_point, cleanup):
     break_link(site, alpha, beta, gamma)
 
 
-def main(programs):
+@contextlib.contextmanager
+def three_servers(programs, disk_gib, run_within):
+    """Yields the servers, a path for a mount, and an ExitStack."""
     if os.geteuid() != 0 or not shutil.which("mkfs.ext4") or not os.access("/dev/fuse", os.W_OK):
         netns_world.skip("it needs root, mkfs.ext4 and /dev/fuse")
     if not os.path.exists(run("losetup", "--find", check=False).stdout.strip()):
@@ -326,20 +332,26 @@ def main(programs):
     # When the first process of a PID namespace ends, so do all others. That frees the mounts and the loop devices.
     netns_world.enter("--pid", "--mount-proc")
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(1))
-    signal.signal(signal.SIGALRM, lambda *unused: sys.exit(f"not done after {RUN_WITHIN} s"))
-    signal.alarm(RUN_WITHIN)
-    with netns_world.World(len(DISK_GIB)) as world, contextlib.ExitStack() as cleanup:
+    signal.signal(signal.SIGALRM, lambda *unused: sys.exit(f"not done after {run_within} s"))
+    signal.alarm(run_within)
+    with netns_world.World(len(disk_gib)) as world, contextlib.ExitStack() as cleanup:
         run("mount", "-t", "tmpfs", "none", world.directory)
         cleanup.callback(run, "umount", "--lazy", world.directory)
-        servers = [Server(machine, name, world.directory, programs) for machine, name in zip(world.machines, DISK_GIB)]
+        servers = [Server(machine, name, sizes, world.directory, programs)
+                   for machine, (name, sizes) in zip(world.machines, disk_gib.items())]
         for machine in world.machines:
             cleanup.callback(machine.end)
         try:
-            play(Site(servers, programs), f"{world.directory}/mount", cleanup)
+            yield servers, f"{world.directory}/mount", cleanup
         except BaseException:
             for server in servers:
                 print(f"--- {server.name}\n{server.logged()[-6000:]}", flush=True)
             raise
+
+
+def main(programs):
+    with three_servers(programs, DISK_GIB, RUN_WITHIN) as (servers, mount_point, cleanup):
+        play(Site(servers, programs), mount_point, cleanup)
 
 
 if __name__ == "__main__":
