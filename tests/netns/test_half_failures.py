@@ -141,10 +141,10 @@ FAULTS = {
     "large-packets": (lambda server: dropping(server, "ip length > 1400"), "loses or delays packets"),
     "loss": (lambda server: dropping(server, "numgen random mod 100 < 20"), "loses or delays packets"),
     "flapping": (lambda server: repeatedly(lambda: dropping(server, "")), "loses or delays packets"),
-    "starved": (lambda server: limited(server, "cpu", "cpu.cfs_quota_us", "5000", "-1"), "processor time"),
     "paused": (lambda server: repeatedly(lambda: paused(server)), "is paused"),
     "descriptors": (without_descriptors, "descriptors|open files"),
     "read-only": (read_only, "[Rr]ead-only|returns errors"),
+    "starved": (lambda server: limited(server, "cpu", "cpu.cfs_quota_us", "5000", "-1"), "processor time"),
 }
 
 
