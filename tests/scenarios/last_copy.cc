@@ -5,8 +5,7 @@
 #include "base/endian.h"
 #include "net/messages/repair.h"
 #include "node/client/health/cluster_summary.h"
-#include "node/client/remote/client_parts.h"
-#include "tests/scenarios/full_node.h"
+#include "tests/scenarios/client_steps.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"
 #include "wal/value_store/format.h"
@@ -24,18 +23,12 @@ class LastCopy {
   static constexpr Duration kTimeout = seconds(5);
   // Even the shards of the large file are longer than any other value, and have this many blocks.
   static constexpr std::size_t kLargeBlocks = 7, kSectorBytes = 4 * kKiB;
-  using Work = Task<Status> (LastCopy::*)(node::ClientParts&);
+  using Work = ClientSteps<LastCopy>::Step;
   struct Flip {
     std::size_t machine = 0;
     std::string path;
     std::uint64_t offset = 0;
   };
-
-  Task<Status> as_client(Env& env, Work work);
-  Status attempt(Work work) {
-    return world_.run(*client_, [this, work](Env& env) { return as_client(env, work); });
-  }
-  bool eventually(Work work, FailureKind kind, const std::string& what);
 
   Task<Status> set_policy(node::ClientParts& client);
   Task<Status> store(node::ClientParts& client, ByteVector content);
@@ -63,31 +56,12 @@ class LastCopy {
   World& world_;
   Dice dice_;
   ClusterPlan plan_{.partitions = 4, .reclaim_grace = seconds(20), .capacity = 256 * kMiB};
-  node::AccessKeyText key_;
-  Machine* client_ = nullptr;
+  ClientSteps<LastCopy> client_{run_, world_, *this, plan_, kTimeout};
   std::map<std::string, Id> files_;   // the hashes of those that must exist
   std::set<std::string> unreadable_;  // at the last attempt
   std::uint64_t names_ = 0, failed_reads_ = 0;
   std::size_t replicas_min_ = 1;
 };
-
-Task<Status> LastCopy::as_client(Env& env, Work work) {
-  const auto client = std::make_unique<node::ClientParts>(env, session_options(plan_, key_), kTimeout);
-  Status status = co_await client->session.connect(kTimeout);
-  if (status.ok()) status = co_await std::invoke(work, this, *client);
-  co_await client->session.stop();
-  co_return status;
-}
-
-bool LastCopy::eventually(Work work, FailureKind kind, const std::string& what) {
-  const Duration end = world_.now() + seconds(400);
-  Status status = attempt(work);
-  while (!status.ok() && world_.now() < end && world_.failure() == FailureKind::none) {
-    world_.run_for(seconds(5));
-    status = attempt(work);
-  }
-  return run_.expect(status.ok(), kind, status.ok() ? "" : what + ": " + status.error().to_string());
-}
 
 Task<Status> LastCopy::set_policy(node::ClientParts& client) {
   node::AttributeChange change;
@@ -223,7 +197,7 @@ void LastCopy::disturb() {
     if (restarts && dice_.one_in(3)) {
       restart(dice_.between(1, plan_.nodes));
     } else {
-      (void)attempt(works[dice_.below(std::size(works))]).ok();
+      (void)client_.attempt(works[dice_.below(std::size(works))]).ok();
     }
     world_.run_for(dice_.between(Duration(0), dice_.one_in(4) ? seconds(50) : seconds(2)));
   }
@@ -257,9 +231,9 @@ std::size_t LastCopy::damage_large_values(std::size_t machine, std::size_t block
 bool LastCopy::damage_all_copies() {
   replicas_min_ = std::min<std::size_t>(plan_.nodes, 2);
   for (const Work work : {&LastCopy::set_policy, &LastCopy::store_large})
-    if (!eventually(work, FailureKind::liveness, "storing the large file")) return false;
+    if (!client_.eventually(work, FailureKind::liveness, "storing the large file")) return false;
   world_.run_for(seconds(30));
-  if (!eventually(&LastCopy::check_healthy, FailureKind::liveness, "the large file lacks copies")) return false;
+  if (!client_.eventually(&LastCopy::check_healthy, FailureKind::liveness, "the large file lacks copies")) return false;
   const bool restarts = dice_.one_in(2);
   const std::size_t shift = dice_.below(plan_.nodes), stride = dice_.between(1, kLargeBlocks - 1);
   std::size_t damaged = 0;
@@ -270,28 +244,31 @@ bool LastCopy::damage_all_copies() {
   }
   run_.measure("damaged for good", damaged);
   return run_.expect(damaged >= replicas_min_, FailureKind::safety, "the large file was not found") &&
-         eventually(&LastCopy::read_all, FailureKind::safety, "intact blocks are not combined") &&
-         eventually(&LastCopy::check_healthy, FailureKind::liveness, "the cluster does not heal after combining");
+         client_.eventually(&LastCopy::read_all, FailureKind::safety, "intact blocks are not combined") &&
+         client_.eventually(&LastCopy::check_healthy, FailureKind::liveness,
+                            "the cluster does not heal after combining");
 }
 
 // On a single server.
 bool LastCopy::damage_any_file() {
-  if (!eventually(&LastCopy::store_some, FailureKind::liveness, "storing")) return false;
+  if (!client_.eventually(&LastCopy::store_some, FailureKind::liveness, "storing")) return false;
   const std::vector<DirectoryEntry> files = files_of(1, "");
   const DirectoryEntry& file = files[dice_.below(files.size())];
   const std::uint64_t offset = dice_.below(dice_.one_in(2) ? file.size : std::min<std::uint64_t>(file.size, 256));
   Drive& drive = world_.machine(1).drive();
   CHECK((dice_.one_in(2) ? drive.flip_bit(file.name, offset, 0) : drive.lose_block(file.name, offset)).ok());
   restart(1);
-  if (!eventually(&LastCopy::scrub, FailureKind::liveness, "starting with damage in " + file.name)) return false;
+  if (!client_.eventually(&LastCopy::scrub, FailureKind::liveness, "starting with damage in " + file.name))
+    return false;
   world_.run_for(seconds(30));
-  (void)attempt(&LastCopy::read_all).ok();
+  (void)client_.attempt(&LastCopy::read_all).ok();
   run_.measure("lost files", unreadable_.size());
   // A sector can hold the end of one value and the beginning of the next.
   const std::size_t lost_max = file.name.find("segment-") == std::string::npos ? 0 : offset < kSectorBytes ? 1 : 2;
   return run_.expect(unreadable_.size() <= lost_max, FailureKind::safety, "too much is lost with " + file.name) &&
-         eventually(&LastCopy::remove_unreadable, FailureKind::liveness, "removing lost files") &&
-         eventually(&LastCopy::check_healthy, FailureKind::liveness, "the server does not heal without the lost files");
+         client_.eventually(&LastCopy::remove_unreadable, FailureKind::liveness, "removing lost files") &&
+         client_.eventually(&LastCopy::check_healthy, FailureKind::liveness,
+                            "the server does not heal without the lost files");
 }
 
 void LastCopy::expect_empty_disks() {
@@ -310,25 +287,24 @@ void LastCopy::run() {
   plan_.nodes = std::array<std::size_t, 4>{5, 1, 2, 3}[run_.seed() % 4];
   plan_.encrypted = encrypts_nodes(world_);
   const KilledAtEnd killed(world_);
-  key_ = start_cluster(world_, plan_);
+  client_.key = start_cluster(world_, plan_);
   if (world_.failure() != FailureKind::none) return;
   for (std::size_t number = 1; number <= plan_.nodes; ++number) world_.machine(number).drive().options().cached = 0;
-  client_ = &world_.add_machine();
-  if (!eventually(&LastCopy::set_policy, FailureKind::liveness, "setting the policy")) return;
+  if (!client_.eventually(&LastCopy::set_policy, FailureKind::liveness, "setting the policy")) return;
   for (int round = 0; round < 3; ++round) {
-    if (!eventually(&LastCopy::store_some, FailureKind::liveness, "storing")) return;
+    if (!client_.eventually(&LastCopy::store_some, FailureKind::liveness, "storing")) return;
     disturb();
   }
   run_.measure("failed reads", failed_reads_);
-  if (!eventually(&LastCopy::read_all, FailureKind::safety, "an intact file is not readable")) return;
-  if (!eventually(&LastCopy::check_healthy, FailureKind::liveness, "the cluster does not heal")) return;
+  if (!client_.eventually(&LastCopy::read_all, FailureKind::safety, "an intact file is not readable")) return;
+  if (!client_.eventually(&LastCopy::check_healthy, FailureKind::liveness, "the cluster does not heal")) return;
   if (!damage_all_copies()) return;
   for (int round = 0; round < 4 && plan_.nodes == 1; ++round)
     if (!damage_any_file()) return;
   // Damage that stays must not keep the space of deleted files.
   toggle(choose_flips());
-  (void)attempt(&LastCopy::read_all).ok();
-  if (eventually(&LastCopy::remove_all, FailureKind::liveness, "space does not return")) expect_empty_disks();
+  (void)client_.attempt(&LastCopy::read_all).ok();
+  if (client_.eventually(&LastCopy::remove_all, FailureKind::liveness, "space does not return")) expect_empty_disks();
 }
 
 void last_copy(Run& run) { LastCopy(run).run(); }
