@@ -150,7 +150,6 @@ class Raft {
   void continue_transfer();
   void give_up_transfer(Instant now);
   void name_successor();
-  std::optional<Replica> replacement_if_impaired(Instant now) const;
   Instant majority_acknowledged(Instant now, const NodeId* without = nullptr) const;
 
   Message message_to(const Replica& to, MessageKind kind) const;
