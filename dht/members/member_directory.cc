@@ -87,6 +87,8 @@ struct MemberDirectory::Entry {
   Health observed_health() const { return unreachable ? Health::dead : gossiped_health(); }
   void set_health(Health value) { health = static_cast<unsigned>(value) & 3; }
   MembershipState state_now() const { return static_cast<MembershipState>(state); }
+  bool states_the_same(const Member& member) const;
+  std::uint32_t digest(const InternPool<std::string>& hosts, const InternPool<NodeLocation>& locations) const;
 };
 
 MemberDirectory::MemberDirectory() : slots_(kSlotsMin, 0), log_(kLogMax, 0) { static_assert(sizeof(Entry) == 64); }
@@ -187,15 +189,16 @@ Member MemberDirectory::expand_as_observed(const Entry& it) const {
   return member;
 }
 
-std::uint32_t MemberDirectory::digest_of(const Entry& it) const {
+std::uint32_t MemberDirectory::Entry::digest(const InternPool<std::string>& hosts,
+                                             const InternPool<NodeLocation>& locations) const {
   std::array<std::uint64_t, 6> words;
-  words[0] = it.id.prefix();
-  words[1] = std::uint64_t(it.boot_epoch) << 32 | it.incarnation;
-  words[2] = std::uint64_t(it.port) << 8 | it.health;
-  words[3] = std::uint64_t(it.state) << 56 | std::uint64_t(it.maintenance) << 55 | it.decision_version;
-  words[4] = it.named ? xxh3(as_bytes(hosts_.at(it.host))) : it.host;
-  words[5] = it.capacity_mib;
-  if (it.location != 0) words[5] ^= xxh3(encode(locations_.at(it.location)));
+  words[0] = id.prefix();
+  words[1] = std::uint64_t(boot_epoch) << 32 | incarnation;
+  words[2] = std::uint64_t(port) << 8 | health;
+  words[3] = std::uint64_t(state) << 56 | std::uint64_t(maintenance) << 55 | decision_version;
+  words[4] = named ? xxh3(as_bytes(hosts.at(host))) : host;
+  words[5] = capacity_mib;
+  if (location != 0) words[5] ^= xxh3(encode(locations.at(location)));
   std::uint64_t sum = xxh3(ByteView(reinterpret_cast<const std::uint8_t*>(words.data()), sizeof words));
   return static_cast<std::uint32_t>(sum);
 }
@@ -204,7 +207,7 @@ void MemberDirectory::subtract_from_totals(const Entry& it) {
   bool here = is_member(it.state_now());
   if (here) --member_count_;
   if (here && it.observed_health() != Health::dead) --alive_;
-  std::uint32_t digest = digest_of(it);
+  std::uint32_t digest = it.digest(hosts_, locations_);
   digest_ -= digest;
   digests_[bucket_of(it.id)] -= digest;
 }
@@ -213,7 +216,7 @@ void MemberDirectory::add_to_totals(const Entry& it) {
   bool here = is_member(it.state_now());
   if (here) ++member_count_;
   if (here && it.observed_health() != Health::dead) ++alive_;
-  std::uint32_t digest = digest_of(it);
+  std::uint32_t digest = it.digest(hosts_, locations_);
   digest_ += digest;
   digests_[bucket_of(it.id)] += digest;
 }
@@ -272,10 +275,9 @@ bool MemberDirectory::nothing_new(const Entry& it, const Member& member) const {
          member.location == locations_.at(it.location) && member.maintenance == (it.maintenance != 0);
 }
 
-bool MemberDirectory::states_the_same(const Entry& it, const Member& member) const {
-  return HealthVersion{it.boot_epoch, it.incarnation} == health_version_of(member) &&
-         it.gossiped_health() == member.health && it.decision_version == member.decision_version &&
-         it.state_now() == member.state;
+bool MemberDirectory::Entry::states_the_same(const Member& member) const {
+  return HealthVersion{boot_epoch, incarnation} == health_version_of(member) && gossiped_health() == member.health &&
+         decision_version == member.decision_version && state_now() == member.state;
 }
 
 Status MemberDirectory::fill(Entry& it, const Member& member) {
@@ -300,7 +302,7 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
   if (index) {
     Entry& it = entry(*index);
     if (nothing_new(it, member)) {
-      change.exact = states_the_same(it, member);
+      change.exact = it.states_the_same(member);
       return change;
     }
     subtract_from_totals(it);
@@ -324,7 +326,7 @@ Result<MemberChange> MemberDirectory::merge(const Member& member) {
     add_to_totals(fresh);
     change.added = true;
   }
-  change.exact = states_the_same(entry(*index), member);
+  change.exact = entry(*index).states_the_same(member);
   if (change.any()) {
     ++changes_;
     entry(*index).changed = position();

@@ -150,12 +150,10 @@ class MemberDirectory {
   Status set_location(Entry& entry, const NodeLocation& location);
   void forget_unused_names();
   bool nothing_new(const Entry& entry, const Member& member) const;
-  bool states_the_same(const Entry& entry, const Member& member) const;
   Status fill(Entry& entry, const Member& member);
   void notify(std::size_t index, const MemberChange& change);
   Status merge_health(Entry& entry, const Member& member, MemberChange& change);
   Status merge_decision(Entry& entry, const Member& member, MemberChange& change);
-  std::uint32_t digest_of(const Entry& entry) const;
   // Remove the entry from, or add it to, the totals and digests.
   void subtract_from_totals(const Entry& entry);
   void add_to_totals(const Entry& entry);
