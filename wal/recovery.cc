@@ -302,6 +302,8 @@ Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
       read_gap(log_id_, Lsn(id, found.from), found.bytes, 0, body_);
       damage(id, file.slot.name, found.from, found.to - found.from, "a group is missing or its header is damaged");
       damage_pieces(body_, file.slot.name);
+      // Zeros behind a damaged header are an empty group. A block of nothing but zeros may have had any records.
+      if (body_.pieces.empty() && all_zero(found.bytes)) loss_detector_.unknown(Lsn(id, found.from), Lsn(id, found.to));
       after_damage_ = true;
       continue;
     }

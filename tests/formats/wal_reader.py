@@ -155,7 +155,7 @@ class Log:
             for group, data, begin in self.groups_of(slots[segment], segment):
                 if group is None:
                     self.sound, damaged = False, True
-                    self.take_damaged(pieces_of(data[GROUP_HEADER:], self.log_id, begin + GROUP_HEADER), True)
+                    self.take_damaged(pieces_of(data[GROUP_HEADER:], self.log_id, begin + GROUP_HEADER), any(data))
                     continue
                 pieces = pieces_of(data[GROUP_HEADER : GROUP_HEADER + group.length], self.log_id, group.place + GROUP_HEADER)
                 sound = is_sound(group, data, pieces)
