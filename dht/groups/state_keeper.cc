@@ -68,10 +68,13 @@ void StateKeeper::maintain(Instant now) {
     machine.maintain(members_have(*group, watched, now), eager);
     if (!group->checkpointing && machine.wants_checkpoint()) context_.schedule(*group);
     const std::optional<Error> damage = machine.damage();
-    if (!damage) watched.report_at.reset();
-    if (!damage) watched.failed_repairs = 0;
-    if (damage && now >= watched.repair_at) start_repair(*group);
-    if (!damage || now < watched.report_at.value_or(now)) continue;
+    if (!damage) {
+      watched.report_at.reset();
+      watched.failed_repairs = 0;
+      continue;
+    }
+    if (watched.failed_repairs == 0 || now >= watched.repair_at) start_repair(*group);
+    if (now < watched.report_at.value_or(now)) continue;
     if (!watched.report_at)
       context_.env.log().error("raft", "a replica is damaged; trying to repair it", Field("group", id),
                                Field("why", *damage));
