@@ -266,9 +266,9 @@ def daemon(table, cluster, programs):
     with open(os.path.join(other, "identity"), "rb") as file:
         identity = file.read()
     with open(os.path.join(other, "identity"), "wb") as file:
-        newer = identity[:4] + b"\x09" + identity[5:4096 - 8]
+        newer = identity[:4] + bytes([99]) + identity[5:4096 - 8]
         file.write(newer + xxh3(newer).to_bytes(8, "little") + identity[4096:])
-    start(1, "format 9", "--data", other, "--listen", "127.0.0.1:0")
+    start(1, "format 99", "--data", other, "--listen", "127.0.0.1:0")
     with open(os.path.join(other, "identity"), "wb") as file:
         file.write(identity)
     token = cluster.json("token", "create")["token"]
