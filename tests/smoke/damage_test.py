@@ -118,9 +118,9 @@ def follow_advice(server):
     server.vortex("scrub", "start")
     until("the scrub does not end", lambda: not json.loads(server.vortex("--json", "scrub", "status"))["nodes"][0]["active"])
     named |= recover(server)
-    for each in json.loads(server.attempt("--json", "verify", "/").stdout)["damaged"]:
-        named.add(each["path"])
-        server.vortex("rm", each["path"])
+    for path in json.loads(server.attempt("--json", "verify", "/").stdout)["damaged"]:
+        named.add(path)
+        server.vortex("rm", path)
     server.vortex("trash", "empty", "/")
     server.vortex("wait", "healthy")
     return named
