@@ -2,6 +2,13 @@
 
 namespace vnetfs::dht {
 
+namespace {
+struct NoOtherReplicas final : groups::OtherReplicas {
+  std::size_t count() const override { return 0; }
+  Task<Result<ByteVector>> ask(std::size_t, ByteVector) override { co_return Code::not_found; }
+};
+}  // namespace
+
 Task<Result<bool>> matches_totals(Env& env, RecordView view, const Partition& state) {
   std::vector<RecordTotals> expected;
   for (const SnapshotEpochs::RetainedEpoch& epoch : state.epochs().retained()) expected.push_back(epoch.totals);
@@ -14,7 +21,10 @@ Task<Status> TableRepair::run(groups::OtherReplicas& others) {
   CO_RETURN_IF_ERROR(co_await examine());
   if (!remains_.empty()) {
     CO_ASSIGN_OR_RETURN(const MergePlan plan, co_await compactor_.begin_repair());
-    const Result<Merged> repaired = co_await reconstruct_verified(plan.input, others);
+    Result<Merged> repaired = co_await reconstruct_verified(plan.input, others);
+    // A damaged or late replica may have added records that are deleted here, to holes that lack nothing.
+    NoOtherReplicas alone;
+    if (repaired.is(Code::damaged) && others.count() > 0) repaired = co_await reconstruct_verified(plan.input, alone);
     compactor_.end_repair(plan, repaired);
     CO_RETURN_IF_ERROR(repaired);
     CO_RETURN_IF_ERROR(co_await examine());
