@@ -20,7 +20,7 @@ bool may_have_size(const Remains& value, std::size_t size) {
          (value.bytes.size() > size && std::ranges::count(value.blocks, BlockState::intact) == 0);
 }
 
-// Bytes that no checksum confirms count as missing, but stay for now: the id may confirm them.
+// Bytes that no checksum confirms count as missing, but are kept: the id may confirm them.
 void fill_range(CombinedChunk& chunk, CombinedChunk::Range range, ByteView bytes, BlockState state) {
   const MutableBytes into = chunk.stored.writable().subspan(range.offset, range.length);
   std::fill(std::ranges::copy(bytes, into.begin()).out, into.end(), std::uint8_t(0));
