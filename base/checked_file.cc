@@ -14,6 +14,7 @@ namespace vnetfs {
 
 namespace {
 constexpr std::size_t kFrameHead = 6, kFrameLength = 4, kFrameSum = 8;
+constexpr std::size_t kCopySectorBytes = 4096;
 
 std::size_t head_of(const FileFrame& frame) {
   return frame.layout == FileFrame::Layout::sized ? kFrameHead + kFrameLength : kFrameHead;
@@ -72,6 +73,26 @@ Result<ByteVector> open_frame(const FileFrame& frame, ByteView file, const Ciphe
   auto plain = cipher->open(as_bytes(frame.name), body);
   if (!plain.ok()) return mismatch(" was encrypted with the data key of another node");
   return plain;
+}
+
+Task<Result<ByteVector>> read_copies(Disk& disk, std::string path, std::size_t bytes_max) {
+  Result<ByteVector> whole = co_await read_file(disk, path, bytes_max);
+  if (!whole.is(Code::io_error)) co_return whole;
+  OpenOptions options;
+  options.read_only = true;
+  CO_ASSIGN_OR_RETURN(const auto file, co_await disk.open(path, options));
+  CO_ASSIGN_OR_RETURN(const std::uint64_t size, co_await file->size());
+  ByteVector content(std::min<std::uint64_t>(size, bytes_max));
+  bool any_read = false;
+  for (std::size_t at = 0; at < content.size(); at += kCopySectorBytes) {
+    const MutableBytes sector = MutableBytes(content).subspan(at, std::min(kCopySectorBytes, content.size() - at));
+    const Result<std::size_t> read = co_await file->read_at(at, sector);
+    if (!read.is(Code::io_error)) CO_RETURN_IF_ERROR(read);
+    if (!read.ok()) std::ranges::fill(sector, 0);
+    any_read = any_read || read.ok();
+  }
+  if (!any_read) co_return whole;
+  co_return content;
 }
 
 Task<Status> overwrite_blocks(Disk& disk, std::string path, ByteVector block, BlockChoice which) {

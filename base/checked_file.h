@@ -33,6 +33,10 @@ Result<ByteView> remove_frame(const FileFrame& frame, ByteView file);
 // The same for a file that may be encrypted. `bad_config` if it is intact, but `cipher` is not the one that wrote it.
 Result<ByteVector> open_frame(const FileFrame& frame, ByteView file, const Cipher* cipher);
 
+// Reads a file with several copies of its content. A sector that cannot be read is returned as zeros, which no checksum
+// accepts. `io_error` only if no sector can be read.
+Task<Result<ByteVector>> read_copies(Disk& disk, std::string path, std::size_t bytes_max);
+
 enum class BlockChoice : std::uint8_t { first, second, both };
 // Writes one or both blocks of a file that consists of two blocks of this size. They are overwritten in place, one
 // after the other: this needs no free space, and a power failure damages at most one of them. A missing file is

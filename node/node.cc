@@ -30,6 +30,18 @@ constexpr const char* kLock = "LOCK";
 constexpr const char* kProbe = "probe";         // also in a separate metadata directory
 constexpr const char* kMetaLock = "meta.lock";  // in the metadata directory, which may be a separate one
 
+// Adds the next step to an error from opening the metadata.
+Error with_way_to_start(const Error& error, const NodeOptions& options) {
+  if (error.code() != Code::io_error && error.code() != Code::damaged) return error;
+  const char* step =
+      error.code() == Code::io_error && !options.accept_old_data
+          ? ". Check the disk. If a sector stays unreadable, start the node once with --accept-old-data, "
+            "which may lose its last changes"
+          : ". If other nodes have the data, evict this one and replace its disk. Otherwise 'vortex "
+            "salvage' extracts the files";
+  return Error(error.code(), std::string(error.message()) + step);
+}
+
 }  // namespace
 
 Task<Status> Node::Parts::open_directory() {
@@ -182,7 +194,10 @@ Task<Status> Node::Parts::open_metadata() {
   tables.cipher = cipher.get();
   tables.decoder = options.formats.decoder;
   tables.summarizer = kSummarizer;
-  CO_ASSIGN_OR_RETURN(metadata, co_await Metadata::open(storage_env, dispatcher, *membership, meta, disk, tables));
+  auto opened =
+      co_await Metadata::open(storage_env, dispatcher, *membership, meta, disk, tables, options.accept_old_data);
+  if (!opened.ok()) co_return with_way_to_start(opened.error(), options);
+  metadata = std::move(*opened);
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   if (options.formats.extend) extension.spawn(options.formats.extend(env, dispatcher, *membership, *metadata));
   co_return Status();

@@ -88,7 +88,7 @@ void declare(Settings& settings, NodeOptions& options) {
   settings.flag("new-root-key", options.new_root_key,
                 "write a new access key with all rights to root.key in the data directory");
   settings.flag("accept-old-data", options.accept_old_data,
-                "if the disks of most nodes were restored to earlier states, continue with what they contain");
+                "continue although most disks were restored to earlier states, or the end of the log is unreadable");
   settings.flag("allow-unencrypted", options.encryption.allow_unencrypted,
                 "despite an encryption key, run nodes that were created without one; new disks are encrypted");
   settings.address("listen", options.listen, "address to listen on");

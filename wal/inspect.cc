@@ -34,7 +34,7 @@ void add_line(std::string& text, const char* format, ...) {
 }
 
 Task<Result<RecoveryReport>> inspect(Env& env, std::string directory, const Cipher* cipher) {
-  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, false, true, cipher));
+  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover_read_only(env, directory, cipher));
   co_return std::move(recovered.report);
 }
 

@@ -24,7 +24,7 @@ Log::~Log() { CHECK(writer_.size() == 0 && helpers_.size() == 0); }
 Task<Result<std::unique_ptr<Log>>> Log::open(Env& env, std::string directory, Options options) {
   CO_RETURN_IF_ERROR(options.check());
   CO_RETURN_IF_ERROR(co_await env.disk().make_directories(directory));
-  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, options.direct, false, options.cipher));
+  CO_ASSIGN_OR_RETURN(Recovered recovered, co_await recover(env, directory, options));
   std::unique_ptr<Log> log(new Log(env, directory, options));
   CO_RETURN_IF_ERROR(co_await log->start(std::move(recovered)));
   co_return log;

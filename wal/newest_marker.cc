@@ -1,5 +1,6 @@
 #include "wal/newest_marker.h"
 
+#include "base/checked_file.h"
 #include "base/hash.h"
 #include "base/log.h"
 #include "wal/files.h"
@@ -37,7 +38,7 @@ Task<Result<NewestSegment>> read_newest_marker(Env& env, std::string directory) 
   NewestSegment newest;
   // Read again if a block is invalid: the read error may be transient.
   for (int attempt = 0; attempt < 2 && !newest.certain; ++attempt) {
-    auto bytes = co_await read_file(env.disk(), path_in(directory), 2 * kBlock);
+    auto bytes = co_await read_copies(env.disk(), path_in(directory), 2 * kBlock);
     if (bytes.is(Code::cancelled) || bytes.is(Code::closed)) co_return std::move(bytes).error();
     if (!bytes.ok()) continue;
     std::size_t valid = 0;

@@ -28,6 +28,9 @@ struct Options {
   std::function<std::uint64_t()> disk_reserve;
   // Encrypts the payloads of records, and must outlive the log. A log keeps the key that it was created with, or none.
   const Cipher* cipher = nullptr;
+  // The errors of a disk may pass, so a log whose end cannot be read is not opened. With this it is, and all owners are
+  // told that they may have lost records.
+  bool accept_unreadable_end = false;
 
   Options() {}
   // Returns `bad_config` naming the setting.

@@ -13,8 +13,9 @@ namespace {
 // A segment file, and the segment that it seems to hold.
 struct Candidate {
   Slot slot;
-  SegmentId segment = 0;    // 0: none
-  bool unreadable = false;  // the first block
+  SegmentId segment = 0;           // 0: none
+  bool unreadable = false;         // the first block
+  bool unreadable_behind = false;  // any other block; only known if the first one is not valid
   bool first_block_zero = true;
   bool zero_behind = true;  // all blocks but the first
   bool discard = false;     // unreadable, and all needed segments are in other files
@@ -77,6 +78,7 @@ Task<Status> identify_segment(Candidate& file, std::uint64_t log_id) {
     file.log_id = header.log_id;
     file.key_id = header.key_id;
   }
+  file.unreadable_behind = reader.unreadable(kBlock, file.slot.bytes);
   co_return Status();
 }
 
@@ -88,8 +90,8 @@ struct LogBounds {
 
 class Recovery {
  public:
-  Recovery(Env& env, std::string directory, bool direct, bool read_only, const Cipher* cipher)
-      : env_(env), directory_(std::move(directory)), direct_(direct), read_only_(read_only), cipher_(cipher) {}
+  Recovery(Env& env, std::string directory, Options options, bool read_only)
+      : env_(env), directory_(std::move(directory)), options_(std::move(options)), read_only_(read_only) {}
 
   Task<Result<Recovered>> run() {
     CO_RETURN_IF_ERROR(co_await list());
@@ -123,6 +125,7 @@ class Recovery {
   Task<Status> read_bounds();
   bool all_found() const;
   Status check_readable();
+  Status give_up_end(const Candidate& file, std::uint64_t offset);
   Task<Status> read_segment(SegmentId id);
   Task<Status> report_missing_newest(SegmentId last);
   Task<Status> read_groups(SegmentId id, Candidate& file);
@@ -136,9 +139,8 @@ class Recovery {
 
   Env& env_;
   const std::string directory_;
-  const bool direct_;
+  const Options options_;
   const bool read_only_;
-  const Cipher* const cipher_;
   std::vector<Candidate> files_;
   std::map<SegmentId, std::size_t> by_segment_;
   LogBounds bounds_;
@@ -167,7 +169,7 @@ Task<Status> Recovery::list() {
     Candidate file;
     file.slot.name = entry.name;
     OpenOptions how;
-    how.direct = direct_;
+    how.direct = options_.direct;
     how.read_only = read_only_;
     std::string path = directory_ + "/" + entry.name;
     CO_ASSIGN_OR_RETURN(file.slot.file, co_await env_.disk().open(path, how));
@@ -186,7 +188,7 @@ Status Recovery::index_segments() {
     if (file.log_id != log_id_ || file.foreign)
       return Error(Code::damaged,
                    "wal: " + directory_ + " holds segments of different logs, one of them in " + file.slot.name);
-    RETURN_IF_ERROR(check_key_id(file.key_id, cipher_, directory_));
+    RETURN_IF_ERROR(check_key_id(file.key_id, options_.cipher, directory_));
     if (auto [at, added] = by_segment_.emplace(file.segment, i); !added)
       return Error(Code::damaged, "wal: " + file.slot.name + " and " + files_[at->second].slot.name +
                                       " both claim to be segment " + std::to_string(file.segment));
@@ -229,10 +231,22 @@ bool Recovery::all_found() const {
 Status Recovery::check_readable() {
   for (Candidate& file : files_) {
     if (!file.unreadable || (file.segment != 0 && file.segment >= bounds_.oldest)) continue;
-    if (!all_found())
+    // If the rest of the file has no needed group, at most the first one of a segment is lost.
+    if (!all_found() && (by_segment_.empty() || file.unreadable_behind))
       return Error(Code::io_error, "wal: " + file.slot.name + " cannot be read and may hold needed records");
+    if (!all_found()) RETURN_IF_ERROR(give_up_end(file, 0));
     file.discard = true;
   }
+  return Status();
+}
+
+// An unreadable block must not be mistaken for the end of the log: any records may have followed. That is also true if
+// the next segment is missing, so the log continues as in that case. Nothing overwrites the block.
+Status Recovery::give_up_end(const Candidate& file, std::uint64_t offset) {
+  if (!options_.accept_unreadable_end)
+    return Error(Code::io_error, "wal: " + file.slot.name + " cannot be read at " + std::to_string(offset));
+  marker_.segment = std::max(marker_.segment, by_segment_.rbegin()->first + 1);
+  bounds_.synced = std::numeric_limits<std::uint64_t>::max();
   return Status();
 }
 
@@ -292,9 +306,9 @@ Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
   while (!cut_) {
     CO_ASSIGN_OR_RETURN(ScanResult found, co_await scanner.next());
     if (found.kind == ScanResult::Kind::end) {
-      // An unreadable block must not be mistaken for the end of the log.
-      if (id == by_segment_.rbegin()->first && scanner.reader().unreadable(found.from, found.from + kBlock))
-        co_return Error(Code::io_error, "wal: " + file.slot.name + " cannot be read at " + std::to_string(found.from));
+      const bool is_newest = id == std::max(by_segment_.rbegin()->first, marker_.segment);
+      if (is_newest && scanner.reader().unreadable(found.from, found.from + kBlock))
+        CO_RETURN_IF_ERROR(give_up_end(file, found.from));
       break;
     }
     std::uint64_t sequence = last_.sequence + 1;
@@ -314,9 +328,10 @@ Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
       CO_RETURN_IF_ERROR(co_await scanner.read_again(found));
       read_group(header, found.bytes, body_);
     }
-    if ((!body_.intact || !body_.padding_zero || !follows) && header.sequence > bounds_.synced) {
-      if (scanner.reader().unreadable(found.from, found.to))
-        co_return Error(Code::io_error, "wal: " + file.slot.name + " cannot be read at " + std::to_string(found.from));
+    const bool valid = body_.intact && body_.padding_zero && follows;
+    if (!valid && header.sequence > bounds_.synced && scanner.reader().unreadable(found.from, found.to))
+      CO_RETURN_IF_ERROR(give_up_end(file, found.from));
+    if (!valid && header.sequence > bounds_.synced) {
       out_.report.torn_tail = TornTail{.segment = id, .offset = found.from, .bytes = header.bytes()};
       // The missing groups before this one were durable. So the log continues here, behind the damage.
       if (have_group_ && header.sequence > sequence) {
@@ -331,6 +346,7 @@ Task<Status> Recovery::read_groups(SegmentId id, Candidate& file) {
       read_group(header, found.bytes, body_);
     }
     take_group(found, file.slot.name);
+    if (scanner.reader().unreadable(found.from, found.to)) out_.last_group_intact = false;
     if (summary.groups++ == 0) summary.first_sequence = header.sequence;
     summary.last_sequence = header.sequence;
     summary.records += header.records;
@@ -439,8 +455,17 @@ Result<Recovered> Recovery::finish() {
 
 }  // namespace
 
-Task<Result<Recovered>> recover(Env& env, std::string directory, bool direct, bool read_only, const Cipher* cipher) {
-  Recovery recovery(env, std::move(directory), direct, read_only, cipher);
+Task<Result<Recovered>> recover(Env& env, std::string directory, Options options) {
+  Recovery recovery(env, std::move(directory), std::move(options), false);
+  co_return co_await recovery.run();
+}
+
+Task<Result<Recovered>> recover_read_only(Env& env, std::string directory, const Cipher* cipher) {
+  Options options;
+  options.direct = false;
+  options.cipher = cipher;
+  options.accept_unreadable_end = true;
+  Recovery recovery(env, std::move(directory), std::move(options), true);
   co_return co_await recovery.run();
 }
 

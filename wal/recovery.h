@@ -45,7 +45,8 @@ struct Recovered {
 
 // Only reads. Damage within the log is part of the report. Returns `damaged` if the files do not form one log,
 // and `bad_config` for the wrong cipher.
-Task<Result<Recovered>> recover(Env& env, std::string directory, bool direct, bool read_only,
-                                const Cipher* cipher = nullptr);
+Task<Result<Recovered>> recover(Env& env, std::string directory, Options options);
+// The same for a log that will not be written, perhaps on a read-only disk. It accepts an unreadable end.
+Task<Result<Recovered>> recover_read_only(Env& env, std::string directory, const Cipher* cipher);
 
 }  // namespace vnetfs::wal

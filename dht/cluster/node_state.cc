@@ -81,7 +81,7 @@ Result<std::vector<Member>> decode_contacts(ByteView file, const Cipher* cipher)
 
 Task<Result<NodeState>> NodeStore::open(net::LevelRange levels) {
   CO_RETURN_IF_ERROR(co_await env_.disk().make_directories(directory_));
-  auto file = co_await read_file(env_.disk(), path("identity"), kStateCopies * kStateCopyBytes);
+  auto file = co_await read_copies(env_.disk(), path("identity"), kStateCopies * kStateCopyBytes);
   if (!file.ok() && !file.is(Code::not_found)) co_return std::move(file).error();
   if (!file.ok()) {
     NodeState fresh(net::Identity::generate(env_.random()));

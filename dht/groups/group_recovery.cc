@@ -47,9 +47,11 @@ std::pair<raft::Term, Index> effective_end_of(const LogRemains& remains) {
 
 void GroupRecovery::loaded() {
   for (const auto& [id, group] : replicas_.all()) {
-    auto recovery = known().all().find(id);
-    if (recovery != known().all().end() && recovery->second.epoch == group->base().group_epoch)
-      note(as_rebuilt(recovery->second));
+    const std::uint32_t epoch = group->base().group_epoch;
+    // The list was damaged, and there may be no other node that has it. Whether the check had ended is not known.
+    if (known().epoch_of(id) < epoch && group->raft().configuration().members().size() == 1)
+      note(as_rebuilt({.partition = id, .epoch = epoch, .node = context_.options.self}));
+    if (epoch != 0 && known().epoch_of(id) == epoch) note(as_rebuilt(known().all().at(id)));
   }
 }
 

@@ -37,8 +37,8 @@ Result<std::vector<net::Recovery>> decode_recoveries(ByteView file, const Cipher
 Task<Status> Recoveries::load() {
   auto file = co_await read_file(env_.disk(), path_, kRecoveriesBytesMax);
   if (file.is(Code::not_found)) co_return Status();
-  if (!file.ok()) co_return std::move(file).error();
-  auto read = decode_recoveries(*file, cipher_);
+  if (!file.is(Code::io_error)) CO_RETURN_IF_ERROR(file);
+  auto read = file.ok() ? decode_recoveries(*file, cipher_) : Result<std::vector<net::Recovery>>(file.error());
   if (read.is(Code::unsupported_version)) co_return std::move(read).error().with_context(path_);
   if (!read.ok()) {
     env_.log().warn("raft", "cannot read the list of recoveries", Field("error", read.error()));

@@ -43,15 +43,12 @@ Result<Marks> decode_marks(ByteView file, const Cipher* cipher) {
 
 Task<Status> Starts::begin(std::uint64_t boot_epoch, wal::Lsn log_end) {
   CO_RETURN_IF_ERROR(co_await read_blocks());
-  auto marks = co_await read_file(env_.disk(), directory_ + "/marks", kMarksBytesMax);
-  if (marks.ok()) {
-    auto read = decode_marks(*marks, cipher_);
-    if (read.ok()) marks_ = std::move(*read);
-    if (!read.ok())
-      env_.log().warn("raft", "cannot read the saved log positions of other nodes", Field("error", read.error()));
-  } else if (!marks.is(Code::not_found)) {
-    co_return std::move(marks).error();
-  }
+  const auto file = co_await read_file(env_.disk(), directory_ + "/marks", kMarksBytesMax);
+  if (!file.is(Code::not_found) && !file.is(Code::io_error)) CO_RETURN_IF_ERROR(file);
+  Result<Marks> marks = file.ok() ? decode_marks(*file, cipher_) : Result<Marks>(file.error());
+  if (marks.ok()) marks_ = std::move(*marks);
+  if (!marks.ok() && !marks.is(Code::not_found))
+    env_.log().warn("raft", "cannot read the saved log positions of other nodes", Field("error", marks.error()));
   Start start{.boot_epoch = boot_epoch, .log_end = log_end.value};
   while (start.id == 0) start.id = env_.random().next();
   // Otherwise repeated attempts to start on an old disk would displace the starts that prove its age.
@@ -74,7 +71,7 @@ Task<Status> Starts::announce() {
 
 Task<Status> Starts::read_blocks() {
   std::string path = directory_ + "/starts";
-  auto bytes = co_await read_file(env_.disk(), path, 2 * kStartsBlockBytes);
+  auto bytes = co_await read_copies(env_.disk(), path, 2 * kStartsBlockBytes);
   if (bytes.is(Code::not_found)) co_return Status();
   if (!bytes.ok()) co_return std::move(bytes).error();
   for (std::size_t from = 0; from + kStartsBlockBytes <= bytes->size(); from += kStartsBlockBytes) {
@@ -85,12 +82,15 @@ Task<Status> Starts::read_blocks() {
   co_return Status();
 }
 
-// The blocks are written alternately, so that one of them is always intact.
+// Both blocks get the content, so that losing one loses no start. The older one is first, so that one is always intact.
 Task<Status> Starts::write_block() {
-  ++block_.turn;
-  ByteVector block = encode_starts(block_, cipher_);
-  const BlockChoice which = block_.turn % 2 == 0 ? BlockChoice::first : BlockChoice::second;
-  co_return co_await overwrite_blocks(env_.disk(), directory_ + "/starts", std::move(block), which);
+  for (int copy = 0; copy < 2; ++copy) {
+    ++block_.turn;
+    ByteVector block = encode_starts(block_, cipher_);
+    const BlockChoice which = block_.turn % 2 == 0 ? BlockChoice::first : BlockChoice::second;
+    CO_RETURN_IF_ERROR(co_await overwrite_blocks(env_.disk(), directory_ + "/starts", std::move(block), which));
+  }
+  co_return Status();
 }
 
 // The records of a start end where the next start found the end of the log.

@@ -32,7 +32,7 @@ class LogReader {
         cipher_(cipher) {}
 
   Task<Status> run() {
-    auto recovered = co_await wal::recover(env_, wal_, false, true, cipher_);
+    auto recovered = co_await wal::recover_read_only(env_, wal_, cipher_);
     if (recovered.is(Code::cancelled) || recovered.is(Code::unsupported_version)) co_return recovered.error();
     if (recovered.ok()) {
       take_report(*recovered);

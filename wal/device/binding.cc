@@ -39,7 +39,7 @@ Task<Status> record_start(Disk& host, DeviceDisk& disk, std::uint64_t starts) {
 }  // namespace
 
 Task<Result<std::optional<Binding>>> read_binding(Disk& disk, std::string directory) {
-  auto bytes = co_await read_file(disk, directory + kBindingFile, 2 * kPageBytes);
+  auto bytes = co_await read_copies(disk, directory + kBindingFile, 2 * kPageBytes);
   if (bytes.is(Code::not_found)) co_return std::optional<Binding>();
   if (!bytes.ok()) co_return std::move(bytes).error();
   auto binding = decode_binding(*bytes);

@@ -15,7 +15,7 @@ constexpr std::size_t kInspectedFileMax = 1 * kMiB;
 
 // Empty if the file does not exist.
 Task<Result<ByteVector>> read_if_present(Disk& disk, std::string path) {
-  auto bytes = co_await read_file(disk, std::move(path), kInspectedFileMax);
+  auto bytes = co_await read_copies(disk, std::move(path), kInspectedFileMax);
   if (bytes.is(Code::not_found)) co_return ByteVector();
   co_return bytes;
 }

@@ -68,13 +68,15 @@ std::vector<net::Target> Metadata::random_members() const {
 Task<Result<std::unique_ptr<Metadata>>> Metadata::open(Env& env, net::Dispatcher& dispatcher,
                                                        dht::Membership& membership, std::string directory,
                                                        const DiskMonitor& disk,
-                                                       dht::PartitionMachineFactory::Options tables) {
+                                                       dht::PartitionMachineFactory::Options tables,
+                                                       bool accept_unreadable_end) {
   auto metadata = std::unique_ptr<Metadata>(new Metadata(env, membership, tables));
   Metadata* self = metadata.get();
   auto address_of = [self](const NodeId& id) { return self->address_of(id); };
   dht::groups::HostOptions options{
       .self = membership.id(), .boot_epoch = membership.boot_epoch(), .directory = std::move(directory)};
   options.wal.cipher = tables.cipher;
+  options.wal.accept_unreadable_end = accept_unreadable_end;
   options.wal.disk_reserve = [&disk] { return disk.margins().log + disk.needs(); };
   options.disk_nearly_full = [&disk] { return disk.nearly_full(); };
   // The nodes of a machine are usually stopped together.

@@ -36,7 +36,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   static Task<Result<std::unique_ptr<Metadata>>> open(Env& env, net::Dispatcher& dispatcher,
                                                       dht::Membership& membership, std::string directory,
                                                       const DiskMonitor& disk,
-                                                      dht::PartitionMachineFactory::Options tables);
+                                                      dht::PartitionMachineFactory::Options tables,
+                                                      bool accept_unreadable_end);
   ~Metadata() override;
 
   // Creates the partitions of a new cluster, with this node as only member. Skips those that exist.

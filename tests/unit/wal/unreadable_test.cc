@@ -69,3 +69,30 @@ TEST_CASE("a spare slot with an unreadable start is abandoned when all segments 
     EXPECT(rig.reopen().is(Code::io_error));
   }
 }
+
+TEST_CASE("one unreadable block loses no record silently, and the log continues if that loss is accepted") {
+  int refusals = 0;
+  for (const char* file : {"wal/000000.wal", "wal/000001.wal", "wal/000002.wal", "wal/newest"}) {
+    for (std::uint64_t offset = 0;; offset += kBlock) {
+      INFO(std::string(file), " at ", offset);
+      Rig rig;
+      auto written = rig.with_log<Contents>(write_some);
+      REQUIRE(written.ok());
+      const auto bytes = rig.machine.drive().peek(file);
+      if (!bytes.ok() || offset >= bytes->size()) break;
+      REQUIRE(rig.machine.drive().lose_block(file, offset).ok());
+      if (rig.reopen().is(Code::io_error)) {
+        ++refusals;
+        Options accepting = small_options();
+        accepting.accept_unreadable_end = true;
+        REQUIRE(rig.with_log<Contents>([](Env&, wal::Log& log) { return contents(log); }, accepting).ok());
+      }
+      REQUIRE(rig.with_log<Contents>(write_some).ok());
+      auto back = rig.reopen();
+      REQUIRE(back.ok());
+      const std::size_t lost = 2 * (*written)[1].size() - (*back)[1].size();
+      EXPECT(lost <= (rig.inspect()->losses.empty() ? 0 : 1));
+    }
+  }
+  EXPECT(refusals > 0);
+}
