@@ -11,6 +11,12 @@ namespace vnetfs {
 using TimerId = std::uint64_t;
 inline constexpr TimerId kNoTimer = 0;
 
+// What the scheduler has given a thread since it began.
+struct ProcessorTime {
+  Duration running{0};
+  Duration waiting{0};  // ready to run, but without a processor
+};
+
 class Clock {
  public:
   virtual ~Clock() = default;
@@ -24,6 +30,8 @@ class Clock {
 
   // For what must not expire early: the wall time that has been reached even if this clock is wrong.
   virtual WallTime wall_at_least() const { return wall_now(); }
+  // Of the loop thread. Zero if the system does not tell.
+  virtual ProcessorTime processor_time() const { return {}; }
 };
 
 }  // namespace vnetfs

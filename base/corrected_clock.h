@@ -26,6 +26,7 @@ class CorrectedClock final : public Clock {
     return machine_.call_at(at, std::move(action));
   }
   void cancel(TimerId timer) override { machine_.cancel(timer); }
+  ProcessorTime processor_time() const override { return machine_.processor_time(); }
   WallTime wall_at_least() const override {
     return origin_ ? std::min(wall_now(), WallTime(earliest_ + now().time_since_epoch())) : WallTime();
   }

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <asio/posix/stream_descriptor.hpp>
+#include <fstream>
 #include <utility>
 
 namespace vnetfs {
@@ -70,6 +71,12 @@ RealClock::~RealClock() = default;
 
 Instant RealClock::now() const { return Instant(read_clock(CLOCK_BOOTTIME)); }
 WallTime RealClock::wall_now() const { return WallTime(read_clock(CLOCK_REALTIME)); }
+
+ProcessorTime RealClock::processor_time() const {
+  std::int64_t running_ns = 0, waiting_ns = 0;
+  if (!(std::ifstream("/proc/thread-self/schedstat") >> running_ns >> waiting_ns)) return {};
+  return {Duration(running_ns), Duration(waiting_ns)};
+}
 
 TimerId RealClock::call_at(Instant at, UniqueFunction<void()> action) {
   std::uint32_t index;

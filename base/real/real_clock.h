@@ -21,6 +21,7 @@ class RealClock final : public Clock {
   WallTime wall_now() const override;
   TimerId call_at(Instant at, UniqueFunction<void()> action) override;
   void cancel(TimerId timer) override;
+  ProcessorTime processor_time() const override;
 
  private:
   class Alarm;

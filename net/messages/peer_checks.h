@@ -52,7 +52,9 @@ struct CheckPeerResponse {
   bool delayed = false;                      // its timers have recently been late
   std::vector<NodeId> failing;               // the members that fail its own checks
   std::optional<ImpairmentVerdict> verdict;  // on the caller
-  VORTEX_FIELDS(disk_us, fault, delayed, failing, verdict)
+  // For how much of a second its event loop has recently run, and has waited for a processor.
+  std::uint32_t running_ms = 0, waiting_ms = 0;
+  VORTEX_FIELDS(disk_us, fault, delayed, failing, verdict, running_ms, waiting_ms)
 };
 
 // Verdicts do not use the connection of the checks, which may be stuck.

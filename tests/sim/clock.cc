@@ -26,6 +26,9 @@ Instant SimClock::now() const { return process_.machine().clock().boot_time(proc
 
 WallTime SimClock::wall_now() const { return process_.machine().clock().wall_time(process_.world().now()); }
 
+// Code takes no virtual time.
+ProcessorTime SimClock::processor_time() const { return {Duration(1), process_.machine().faults().throttled}; }
+
 TimerId SimClock::call_at(Instant at, UniqueFunction<void()> action) {
   if (free_.empty()) {
     auto place = static_cast<std::uint32_t>(timers_.size());

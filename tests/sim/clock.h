@@ -20,6 +20,7 @@ class SimClock final : public Clock {
   WallTime wall_now() const override;
   TimerId call_at(Instant at, UniqueFunction<void()> action) override;
   void cancel(TimerId timer) override;
+  ProcessorTime processor_time() const override;
 
   // Timers set and not yet fired or cancelled.
   std::size_t timers() const { return timers_.size() - free_.size(); }

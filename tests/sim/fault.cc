@@ -121,8 +121,13 @@ void begin_cycle(FaultTarget& target, void (*set)(Machine&, bool), double down_m
 }
 void flap(FaultTarget& target) { begin_cycle(target, set_link_down, 2000, 2000); }
 void pause_repeatedly(FaultTarget& target) { begin_cycle(target, set_paused, 2000, 2000); }
-// Code takes no virtual time, so a twentieth of a processor is a twentieth of the time.
-void starve(FaultTarget& target) { begin_cycle(target, set_paused, 285, 15); }
+// As by a control group. Code takes no virtual time, so a twentieth of a processor is a twentieth of the time.
+constexpr int kThrottledMs = 95, kUnthrottledMs = 5;
+void set_throttled(Machine& machine, bool throttled) {
+  if (!throttled) machine.faults().throttled += milliseconds(kThrottledMs);
+  set_paused(machine, throttled);
+}
+void starve(FaultTarget& target) { begin_cycle(target, set_throttled, kThrottledMs, kUnthrottledMs); }
 
 void disk_full(FaultTarget& target) {
   Drive& drive = target.machine->drive();

@@ -25,6 +25,7 @@ struct MachineFaults {
   bool link_down = false;       // all packets are lost
   bool no_descriptors = false;  // no file or connection can be opened or accepted
   std::uint64_t cycle = 0;      // raising it ends the fault that comes and goes
+  Duration throttled{0};        // the total time for which it was denied a processor
 };
 
 class Machine {

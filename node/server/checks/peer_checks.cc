@@ -47,6 +47,8 @@ Result<net::Reply<net::CheckPeer>> PeerChecks::serve(net::RequestContext& contex
 
 net::CheckPeerResponse PeerChecks::own_condition() const {
   net::CheckPeerResponse own{.delayed = env_.now() < delayed_until_};
+  own.running_ms = static_cast<std::uint32_t>(to_ms(processor_.per_second().running));
+  own.waiting_ms = static_cast<std::uint32_t>(to_ms(processor_.per_second().waiting));
   for (const DiskProbe& disk : disks_) {
     own.disk_us = std::max(own.disk_us, static_cast<std::uint64_t>(disk.latency() / microseconds(1)));
     if (disk.status().ok()) continue;
@@ -80,6 +82,7 @@ Task<void> PeerChecks::run() {
     if (!slept.ok()) break;
     if (env_.now() > begun + pause + kTimerLate) delayed_until_ = env_.now() + kTimerLateReported;
     verdicts_.expire();
+    if (!peers_.empty()) processor_.update();
     report_own_disks();
     update_duties();
     TaskGroup checks(env_.loop());
@@ -130,7 +133,9 @@ Task<void> PeerChecks::check(NodeId id, Peer& peer) {
     result = {.response = env_.now() - begun,
               .disk = microseconds(response.disk_us),
               .fault = response.fault,
-              .delayed = response.delayed};
+              .delayed = response.delayed,
+              .running = milliseconds(response.running_ms),
+              .waiting = milliseconds(response.waiting_ms)};
     peer.failing = std::move(response.failing);
     if (response.verdict) verdicts_.accept(*response.verdict);
   } else if (silent()) {

@@ -9,6 +9,7 @@
 #include "net/messages/problem.h"
 #include "node/server/checks/observers.h"
 #include "node/server/checks/peer_record.h"
+#include "node/server/checks/processor_use.h"
 #include "node/server/checks/verdicts.h"
 #include "node/server/disks/disk_probe.h"
 
@@ -44,6 +45,7 @@ class PeerChecks {
   dht::Membership& membership_;
   dht::MemberDirectory& directory_ = membership_.directory();
   std::list<DiskProbe> disks_;
+  ProcessorUse processor_{env_.clock()};
   const net::ReportProblems report_;
   Verdicts verdicts_{env_, directory_};
   CheckDuties duties_;

@@ -20,6 +20,9 @@ constexpr Duration kSlowResponseMin = milliseconds(100);
 constexpr int kTimesUsual = 10, kTimesReference = 5;
 // For a disk that is slow from the first check on.
 constexpr Duration kUsualDiskMax = milliseconds(50);
+// A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
+constexpr Duration kStarvedWaitingMin = milliseconds(200);
+constexpr int kStarvedTimesRunning = 5;
 
 // Falls within seconds, and rises within minutes.
 void follow_usual(Duration& usual, Duration time) {
@@ -55,6 +58,8 @@ std::optional<net::Impairment> PeerRecord::judge(const CheckResult& result, cons
   const bool answered = result.outcome == CheckOutcome::completed;
   if (result.response > limit(kSlowResponseMin, answered ? usual_response_ : Duration(0), &CheckResult::response))
     return net::Impairment::network;
+  const Duration starved = std::max(kStarvedWaitingMin, kStarvedTimesRunning * result.running);
+  if (result.waiting > limit(starved, Duration(0), &CheckResult::waiting)) return net::Impairment::processor;
   // A busy process also takes longer to notice that its disk has finished.
   const Duration disk = result.disk - std::max(Duration(0), 2 * (result.response - usual_response_));
   if (disk > limit(kSlowDiskMin, std::min(usual_disk_, kUsualDiskMax), &CheckResult::disk))

@@ -22,6 +22,7 @@ struct CheckResult {
   Duration disk{0};
   std::optional<net::Impairment> fault;
   bool delayed = false;
+  Duration running{0}, waiting{0};
 };
 
 class PeerRecord {
