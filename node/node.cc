@@ -239,9 +239,8 @@ Quotas* Node::Parts::open_quotas() {
 
 void Node::Parts::open_checks() {
   std::list<DiskProbe> disks;
-  disks.emplace_back(env, path(kProbe), DiskProbe::Access::read_write);
-  if (meta_disk) disks.emplace_back(env, options.metadata_path() + "/" + kProbe, DiskProbe::Access::read_write);
-  if (device) disks.emplace_back(device->env(), path("chunks/STORE"), DiskProbe::Access::read);
+  disks.emplace_back(device ? device->env() : env, path(kProbe));
+  if (meta_disk) disks.emplace_back(env, options.metadata_path() + "/" + kProbe);
   checks = std::make_unique<PeerChecks>(env, dispatcher, *membership, std::move(disks), status->problems_of("disks"));
 }
 

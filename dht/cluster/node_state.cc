@@ -10,8 +10,8 @@ namespace vnetfs::dht {
 namespace {
 constexpr std::size_t kContactsBytesMax = 4 * kMiB;
 // The format of `identity` stands for the whole data directory: it is raised when stored records change.
-constexpr FileFrame kIdentity = {"identity", 0x44495856, 9, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
-constexpr FileFrame kContacts = {"members", 0x424d5856, 3, FileFrame::Layout::to_end, 0};                 // "VXMB"
+constexpr FileFrame kIdentity = {"identity", 0x44495856, 10, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
+constexpr FileFrame kContacts = {"members", 0x424d5856, 3, FileFrame::Layout::to_end, 0};                  // "VXMB"
 
 struct StateFields {
   std::string key;

@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (!layout.ok()) return 0;
   CHECK(layout->slots() > 0 && layout->slots() <= layout->pages() * device::kSlotsPerPage);
   CHECK(layout->page_offset(0, layout->pages()) <= layout->slot_offset(0));
-  CHECK(layout->slot_offset(layout->slots()) <= layout->page_offset(1, 0));
+  CHECK(layout->slot_offset(layout->slots()) <= layout->probe_offset());
   static_cast<void>(device::decode_page(*layout, 0, input));
   device::TablePage page;
   std::memcpy(page.slots.data(), data + 8, std::min(size - 8, sizeof(page.slots)));

@@ -44,8 +44,8 @@ DeviceDisk::DeviceDisk(Env& env, std::string path, std::string directory, std::u
 Task<Result<std::unique_ptr<DeviceDisk>>> DeviceDisk::attach(Env& env, std::string path, std::string directory,
                                                              Access access) {
   OpenOptions options, uncached;
-  options.read_only = access == Access::read_only;
-  options.exclusive = uncached.read_only = uncached.direct = true;
+  options.read_only = uncached.read_only = access == Access::read_only;
+  options.exclusive = uncached.direct = true;
   CO_ASSIGN_OR_RETURN(auto file, co_await env.disk().open(path, options));
   CO_ASSIGN_OR_RETURN(const std::uint64_t size, co_await file->size());
   auto layout = co_await read_layout(*file, path, 0);
@@ -67,15 +67,22 @@ std::optional<std::uint32_t> DeviceDisk::segment_of(std::string_view path) const
   return values::parse_segment_name(path.substr(directory_.size() + 1));
 }
 
-Task<Status> DeviceDisk::probe() {
+// Without a sync, which would also wait for all chunks in the page cache.
+Task<Status> DeviceDisk::probe(Access access) {
   auto layout = co_await read_layout(*uncached_, path_, 0);
-  if (layout.ok() && layout->id == table_.layout().id) co_return Status();
   if (!layout.ok() && !layout.is(Code::bad_config)) co_return std::move(layout).error();
-  co_return Error(Code::io_error, path_ + " is gone or was overwritten");
+  if (!layout.ok() || layout->id != table_.layout().id)
+    co_return Error(Code::io_error, path_ + " is gone or was overwritten");
+  if (access == Access::read_only) co_return Status();
+  Buffer page = Buffer::allocate(kPageBytes);
+  std::ranges::fill(page.writable(), 0);
+  const ByteView zeros = page;
+  co_return co_await uncached_->write_at(layout->probe_offset(), std::span(&zeros, 1));
 }
 
 Task<Result<std::unique_ptr<File>>> DeviceDisk::open(std::string path, OpenOptions options) {
-  if (options.direct) CO_RETURN_IF_ERROR(co_await probe());
+  const Access access = options.read_only ? Access::read_only : Access::read_write;
+  if (options.direct) CO_RETURN_IF_ERROR(co_await probe(access));
   const auto number = segment_of(path);
   if (!number) co_return co_await host_.open(std::move(path), options);
   if (options.truncate) co_return Code::unsupported;

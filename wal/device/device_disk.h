@@ -26,7 +26,7 @@ class DeviceDisk final : public Disk {
   const std::string& path() const { return path_; }
   const std::string& directory() const { return directory_; }
 
-  // Opening a file with `direct`, which tests whether a disk responds, tests the device as well.
+  // Opening a file with `direct`, which tests whether a disk responds, tests the device for the same access.
   Task<Result<std::unique_ptr<File>>> open(std::string path, OpenOptions options) override;
   Task<Status> rename(std::string from, std::string to) override;
   Task<Status> remove(std::string path) override;
@@ -40,7 +40,7 @@ class DeviceDisk final : public Disk {
  private:
   DeviceDisk(Env& env, std::string path, std::string directory, std::unique_ptr<File> device, Layout layout);
   std::optional<std::uint32_t> segment_of(std::string_view path) const;
-  Task<Status> probe();
+  Task<Status> probe(Access access);
 
   Disk& host_;
   const std::string path_, directory_;

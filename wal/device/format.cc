@@ -48,7 +48,7 @@ std::uint64_t Layout::slot_bytes() const {
 std::uint32_t Layout::pages() const { return static_cast<std::uint32_t>(bytes / slot_bytes() / kSlotsPerPage + 1); }
 
 std::uint32_t Layout::slots() const {
-  return static_cast<std::uint32_t>((page_offset(1, 0) - slot_offset(0)) / slot_bytes());
+  return static_cast<std::uint32_t>((probe_offset() - slot_offset(0)) / slot_bytes());
 }
 
 std::uint64_t Layout::page_offset(unsigned copy, std::uint32_t page) const {

@@ -34,6 +34,8 @@ struct Layout {
   std::uint32_t slots() const;
   std::uint64_t page_offset(unsigned copy, std::uint32_t page) const;
   std::uint64_t slot_offset(std::uint32_t slot) const;
+  // A page without content, for testing whether the device completes writes.
+  std::uint64_t probe_offset() const { return page_offset(1, 0) - kPageBytes; }
   // Where a range begins in the segment that consists of these slots. The extent may be shorter than the range.
   Extent locate(std::span<const std::uint32_t> segment, std::uint64_t offset, std::size_t length) const;
 };

@@ -29,18 +29,15 @@ Task<void> DiskProbe::run() {
 // Opens the file each time, which needs a free descriptor. Bypasses the page cache if possible.
 Task<Status> DiskProbe::probe() {
   OpenOptions options;
-  options.read_only = access_ == Access::read;
-  options.create = !options.read_only;
+  options.create = true;
   options.direct = true;
   CO_ASSIGN_OR_RETURN(auto file, co_await env_.disk().open(path_, options));
   call_ended();
   Buffer block = Buffer::allocate(Buffer::kAlignment);
-  if (!options.read_only) {
-    std::ranges::fill(block.writable(), 0);
-    const std::array<ByteView, 1> pieces = {block};
-    CO_RETURN_IF_ERROR(co_await file->write_durable(0, pieces));
-    call_ended();
-  }
+  std::ranges::fill(block.writable(), 0);
+  const std::array<ByteView, 1> pieces = {block};
+  CO_RETURN_IF_ERROR(co_await file->write_durable(0, pieces));
+  call_ended();
   CO_RETURN_IF_ERROR(co_await file->read_at(0, block.writable()));
   co_return Status();
 }

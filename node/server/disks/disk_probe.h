@@ -14,10 +14,8 @@ inline constexpr Duration kSlowDiskMin = milliseconds(25);
 
 class DiskProbe {
  public:
-  enum class Access : std::uint8_t { read, read_write };
-
-  // With `read_write`, the file belongs to the probe and is created. Otherwise it must exist.
-  DiskProbe(Env& env, std::string path, Access access) : env_(env), path_(std::move(path)), access_(access) {}
+  // The file belongs to the probe, which creates it.
+  DiskProbe(Env& env, std::string path) : env_(env), path_(std::move(path)) {}
   // Until it is cancelled.
   Task<void> run();
 
@@ -32,7 +30,6 @@ class DiskProbe {
 
   Env& env_;
   const std::string path_;
-  const Access access_;
   std::optional<Instant> call_begun_;
   Duration slowest_call_{0};          // of the probe in progress
   std::array<Duration, 2> latest_{};  // the same of earlier ones
