@@ -4,7 +4,7 @@ namespace vnetfs::dht {
 
 namespace {
 // Until then the connection may only be waiting to be made again.
-constexpr Duration kLinkDownAfter = seconds(10);
+constexpr Duration kLinkDownAfter = seconds(3);
 }  // namespace
 
 void MemberMonitor::become(State state, Instant now) {

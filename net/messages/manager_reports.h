@@ -115,8 +115,9 @@ struct ReplicationReport {
   FailureTolerance chunks;       // each chunk keeps a copy
   FailureTolerance degraded;     // the same, of chunks that tolerate less than their own number of copies could
   std::uint64_t unreadable = 0;  // records that cannot be read
+  std::vector<NodeId> cut_off;   // members that are alive, but that this node cannot reach
   VORTEX_FIELDS(node, below_policy, copies_wanted, counted_ms, capacity_given, leaderless, metadata, chunks, degraded,
-                unreadable, kExtensions)
+                unreadable, kExtensions, cut_off)
 };
 
 struct TrashTotals {

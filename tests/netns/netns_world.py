@@ -96,6 +96,11 @@ class Machine:
         chain, handle = rule
         self.nft(f"delete rule inet {TABLE} {chain} handle {handle}")
 
+    def set_address(self, address):
+        """Of its interface. The others still expect it at `self.address`."""
+        run("ip", "-n", self.name, "addr", "flush", "dev", "net")
+        run("ip", "-n", self.name, "addr", "add", f"{address}/24", "dev", "net")
+
     def lose(self, per_thousand):
         """Drops this share of the packets that the machine sends, permanently."""
         self.add_rule("output", f"numgen random mod 1000 < {per_thousand} counter drop")

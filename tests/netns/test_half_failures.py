@@ -8,12 +8,14 @@ With --strict, for idle machines, the clients have half their former rate after 
 import concurrent.futures
 import contextlib
 import http.client
+import ipaddress
 import json
 import os
 import pathlib
 import re
 import resource
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -132,6 +134,33 @@ def without_descriptors(server):
             resource.prlimit(pid, resource.RLIMIT_NOFILE, before)
 
 
+@contextlib.contextmanager
+def failing_reads(server):
+    """strace makes the calls fail. The node ends if that lasts."""
+    words = ["strace", "-f", "-qq", "-o", "/dev/null", "--trace=pread64,preadv2", "--inject=pread64,preadv2:error=EIO"]
+    with subprocess.Popen([*words, "-p", str(process_of(server).pid)]) as tracer:
+        try:
+            yield
+        finally:
+            tracer.terminate()
+
+
+@contextlib.contextmanager
+def at_another_address(server):
+    """The node keeps running, and listens at the old one."""
+    old, new = server.machine.address, server.machine.address.rsplit(".", 1)[0] + ".99"
+    server.machine.set_address(new)
+    try:
+        yield
+    finally:
+        server.machine.set_address(old)
+
+
+def cut_from_previous(server):
+    previous = ipaddress.ip_address(server.machine.address) - 1
+    return dropping(server, f"ip saddr {previous}", ["input"])
+
+
 # The fault, and what `doctor` says about it.
 FAULTS = {
     "frozen": (frozen, "disk hangs"),
@@ -145,6 +174,9 @@ FAULTS = {
     "descriptors": (without_descriptors, "descriptors|open files"),
     "read-only": (read_only, "[Rr]ead-only|returns errors"),
     "starved": (lambda server: limited(server, "cpu", "cpu.cfs_quota_us", "5000", "-1"), "processor time"),
+    "read-errors": (failing_reads, "returns errors|Input/output error"),
+    "address": (at_another_address, "is dead"),
+    "broken-link": (cut_from_previous, "cannot reach each other"),
 }
 
 
@@ -179,7 +211,8 @@ def try_fault(site, name, strict):
         measuring = pool.submit(rates, site, RECOVERED_AFTER) if strict else None
         named = until(f"{name}: doctor does not name the cause", lambda: is_named(site, victim, cause))
         shares = [now / before for now, before in zip(measuring.result(), usual)] if strict else []
-        until(f"{name}: the machine is ready", lambda: not is_ready(victim))
+        # Both ends of a broken link serve through the third machine.
+        until(f"{name}: its readiness is wrong", lambda: is_ready(victim) == (name == "broken-link"))
         until(f"{name}: a sound machine is not ready", lambda: all(map(is_ready, sound)))
         site.end_phase(f"{name}: named after {named:.0f} s" + "".join(
             f"; {load.name} at {share:.0%} of {rate:.1f} files/s" for load, share, rate in zip(site.loads, shares, usual)))

@@ -32,6 +32,8 @@ const std::vector<HalfFailure> kHalfFailures = {
     {{.action = "no-descriptors"}, net::Impairment::descriptors},
     {{.action = "disk-read-only"}, std::nullopt},
     {{.action = "restart"}, std::nullopt},  // at another address
+    {{.action = "cut"}, std::nullopt},      // from one other machine
+    {{.action = "disk-errors", .numbers = {{"read", 1}}}, net::Impairment::disk_errors},
 };
 
 struct SteadyLoad {
@@ -171,6 +173,12 @@ class HalfFailureRun {
     }
     Fault fault = failure_.fault;
     fault.machine = world_.machine(number).name();
+    if (fault.action == "cut") {
+      if (plan_.nodes == 1) return;
+      fault.to = world_.machine(number % plan_.nodes + 1).name();
+      CHECK(apply(world_, fault).ok());
+      std::swap(fault.machine, fault.to);
+    }
     CHECK(apply(world_, fault).ok());
   }
 
@@ -184,6 +192,7 @@ class HalfFailureRun {
     }
     const auto cause = summary->members.impairment(id);
     expect(cause == failure_.cause, "the cause is: " + std::string(cause ? describe(*cause).cause : "none"));
+    if (failure_.fault.action == "cut") expect(!summary->healthy(), "the link is not reported");
     if (!cause) return;
     expect(!summary->healthy() && summary->tolerates().machines == 0, "the status counts on the node");
     if (cause == net::Impairment::unreachable) expect(summary->nodes_alive < plan_.nodes, "the node counts as alive");
@@ -212,7 +221,7 @@ class HalfFailureRun {
   const KilledAtEnd killed_{world_};
 };
 
-// In both, 26 consecutive seeds have each fault with each size.
+// In both, 30 consecutive seeds have each fault with each size.
 void half_failure(Run& run) {
   HalfFailureRun(run, run.seed() % 2 == 0 ? 5 : 3, kHalfFailures[run.seed() % kHalfFailures.size()]).on_one_of_many();
 }

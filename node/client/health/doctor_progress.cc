@@ -1,6 +1,7 @@
 #include "node/client/health/doctor_progress.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "base/readable_text.h"
@@ -9,23 +10,27 @@ namespace vnetfs::node {
 
 namespace {
 
-// All replicas are in place on nodes that are alive, and yet they tolerate less than their number allows.
-bool has_broken_links(const ClusterSummary& state) {
-  if (state.nodes_alive < state.nodes_total || state.partitions.empty() || !state.damaged.empty() ||
-      !state.waiting.empty() || state.without_leader + state.short_of_replicas + state.partitions_misplaced > 0)
-    return false;
-  return std::ranges::all_of(state.partitions, [&state](const net::PartitionReport& partition) {
-    return (std::ranges::count(partition.members, true, &net::PartitionReplica::voter) - 1) / 2 >
-           state.metadata_tolerates.disks;
-  });
+// The pairs of machines that work, but cannot reach each other.
+std::set<std::pair<std::string, std::string>> broken_links(const ClusterSummary& state) {
+  std::map<NodeId, std::string> machines;
+  for (const auto& [name, nodes] : state.machines())
+    for (const net::Member* node : nodes)
+      if (node->health == net::Health::alive && !state.members.impairment(node->id)) machines[node->id] = name;
+  std::set<std::pair<std::string, std::string>> links;
+  for (const net::ReplicationReport& report : state.replication)
+    for (const NodeId& other : report.cut_off)
+      if (machines.contains(report.node) && machines.contains(other))
+        links.insert(std::minmax(machines[report.node], machines[other]));
+  return links;
 }
 
 }  // namespace
 
 std::vector<Finding> diagnose_progress(const ClusterSummary& state) {
   std::vector<Finding> findings;
-  if (has_broken_links(state))
-    findings.push_back({Finding::Severity::degraded, "some nodes cannot reach each other",
+  for (const auto& [one, other] : broken_links(state))
+    findings.push_back({Finding::Severity::degraded,
+                        "nodes of " + (one == other ? one : one + " and " + other) + " cannot reach each other",
                         "check the network and the firewalls between the machines"});
   std::set<std::string> tiers;
   for (const net::MaintenanceReport& report : state.maintenance)

@@ -22,6 +22,7 @@
 namespace vnetfs::node {
 namespace {
 
+constexpr std::size_t kCutOffReported = 16;
 constexpr Duration kFindTimeout = seconds(2);
 constexpr Duration kSettingsEvery = seconds(3);
 constexpr Duration kSettingsTimeout = seconds(10);
@@ -449,6 +450,10 @@ net::ReplicationReport Managers::replication_report() const {
   // A leader does not know of a broken link between its followers.
   const dht::FailureDetector& links = membership_.failure_detector();
   auto is_cut_off = [&links](const dht::raft::Replica& voter) { return links.link_is_down(voter.node); };
+  membership_.directory().for_each([&](const dht::Member& member) {
+    if (member.health == dht::Health::alive && links.link_is_down(member.id) && own.cut_off.size() < kCutOffReported)
+      own.cut_off.push_back(member.id);
+  });
   for (dht::groups::GroupId group : metadata_.host().groups()) {
     const auto view = metadata_.host().view(group);
     if (view && view->leader && std::ranges::any_of(view->configuration.voters, is_cut_off))
