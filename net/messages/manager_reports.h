@@ -111,13 +111,14 @@ struct ReplicationReport {
   bool capacity_given = false;      // by an administrator; otherwise it is the size of the disk
   std::vector<LeaderlessPartition> leaderless;
   // In the partitions that the node leads:
-  FailureTolerance metadata;     // each keeps a majority of its voters
-  FailureTolerance chunks;       // each chunk keeps a copy
-  FailureTolerance degraded;     // the same, of chunks that tolerate less than their own number of copies could
-  std::uint64_t unreadable = 0;  // records that cannot be read
-  std::vector<NodeId> cut_off;   // members that are alive, but that this node cannot reach
+  FailureTolerance metadata;         // each keeps a majority of its voters
+  FailureTolerance chunks;           // each chunk keeps a copy
+  FailureTolerance degraded;         // the same, of chunks that tolerate less than their own number of copies could
+  std::uint64_t unreadable = 0;      // records that cannot be read
+  std::vector<NodeId> cut_off;       // members that are alive, but that this node cannot reach
+  std::uint8_t copies_required = 0;  // the highest min-replicas of a directory; 0 if not known
   VORTEX_FIELDS(node, below_policy, copies_wanted, counted_ms, capacity_given, leaderless, metadata, chunks, degraded,
-                unreadable, kExtensions, cut_off)
+                unreadable, kExtensions, cut_off, copies_required)
 };
 
 struct TrashTotals {

@@ -48,6 +48,14 @@ class SpaceDoctor {
   const net::NodeReport* report_of(const NodeId& id) const { return reports_.contains(id) ? reports_.at(id) : nullptr; }
   bool refuses_metadata(const NodeId& id) const { return disks_.contains(id) && disks_.at(id)->nearly_full; }
 
+  // By the strictest policy. Until that is known, a store is assumed to need a majority of its copies.
+  std::size_t copies_required() const {
+    std::size_t most = 0;
+    for (const net::ReplicationReport& report : state_.replication)
+      most = std::max<std::size_t>(most, report.copies_required);
+    return most > 0 ? most : state_.members.settings.replicas / 2 + 1;
+  }
+
   void check_space(const Member& member) {
     const net::NodeReport* report = report_of(member.id);
     if (!report || report->capacity == 0 || state_.totals_hidden) return;
@@ -103,8 +111,7 @@ class SpaceDoctor {
         any_full = one.location.read_only = true;
       if (one.location.read_only) ++refusing;
     }
-    // By default, a store needs a majority of its copies.
-    if (any_full && lacks_writable_disks(dht::Ring(storing), state_.members.settings.replicas / 2 + 1))
+    if (any_full && lacks_writable_disks(dht::Ring(storing), copies_required()))
       return find(Severity::critical,
                   "the cluster is full: " + std::to_string(refusing) + " of " +
                       counted(storing.size(), "node", "nodes") + " cannot store more data, so stores fail",
@@ -118,9 +125,9 @@ class SpaceDoctor {
 
   void check_writable_disks() {
     const dht::Ring ring = ring_of(state_.members);
-    const std::size_t copies = state_.members.settings.replicas;
+    const std::size_t copies = std::max<std::size_t>(state_.members.settings.replicas, copies_required());
     if (!lacks_writable_disks(ring, copies)) return;
-    const bool fail = lacks_writable_disks(ring, copies / 2 + 1);
+    const bool fail = lacks_writable_disks(ring, copies_required());
     find(fail ? Severity::critical : Severity::warning,
          std::string("so many disks are read-only that ") + (fail ? "stores fail" : "new files get too few copies"),
          "add disks, or restart the nodes without read-only=yes");

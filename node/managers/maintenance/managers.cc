@@ -441,6 +441,7 @@ net::ReplicationReport Managers::replication_report() const {
   const ReplicationCounts counts = scanner_.counts();
   own.below_policy = counts.below_policy;
   own.copies_wanted = static_cast<std::uint32_t>(counts.copies_wanted);
+  own.copies_required = counts.copies_required;
   own.counted_ms = static_cast<std::uint64_t>(to_ms(scanner_.age()));
   own.chunks = counts.tolerance;
   own.degraded = counts.degraded;

@@ -42,7 +42,7 @@ void limit(net::StatusReport& report) {
     node.scrub.values = node.scrub.bytes = node.scrub.damaged = 0;
   }
   for (net::ReplicationReport& node : report.replication) {
-    node.below_policy = node.unreadable = node.copies_wanted = 0;
+    node.below_policy = node.unreadable = node.copies_wanted = node.copies_required = 0;
     node.chunks = node.degraded = net::FailureTolerance();
     for (net::LeaderlessPartition& partition : node.leaderless) {
       partition.applied = partition.records = 0;

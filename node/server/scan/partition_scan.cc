@@ -6,6 +6,7 @@
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/readable.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/summary.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "node/model/schema/write_lease.h"
 
@@ -89,6 +90,7 @@ class PartitionScanner {
   ScanResult finish() {
     for (const auto& [number, slice] : cursor_.slices) found_.counts.add(slice.counts);
     found_.counts.unreadable += std::max(cursor_.names.unreadable, cursor_.names.unreadable_before);
+    found_.counts.copies_required = cursor_.copies_required;
     std::sort(found_.needs.begin(), found_.needs.end());
     // Findings before the start of their kind are reported by the next scan.
     for (std::size_t kind = 0; kind < kFindingKinds; ++kind) found_.more = found_.more || next_[kind] || from_[kind];
@@ -354,6 +356,7 @@ class ScanPass {
     const dht::Version version = state->applied();
     const bool names_changed = std::ranges::any_of(
         kNameKinds, [&](RecordKind kind) { return state->changed(section_of(kind)) > cursor_.names.begun; });
+    const bool policies_changed = state->changed(section_of(RecordKind::header)) > cursor_.policies_read;
     const Slices slices = choose_slices(*state);
     const std::uint64_t placement = placement_.changes();
     // After a failure, all slices are read again.
@@ -365,6 +368,7 @@ class ScanPass {
     CO_RETURN_IF_ERROR(co_await read_unfinished(RecordKind::upload, cursor_.empty_at[1]));
     CO_RETURN_IF_ERROR(co_await read_operations(version));
     if (cursor_.names.next || names_changed) CO_RETURN_IF_ERROR(co_await read_names(version));
+    if (policies_changed) CO_RETURN_IF_ERROR(co_await read_policies(version));
     ScanResult found = scanner_.finish();
     found.more = found.more || left_out_;
     co_return found;
@@ -477,6 +481,19 @@ class ScanPass {
     co_return walked;
   }
 
+  Task<Status> read_policies(dht::Version version) {
+    std::uint8_t required = 0;
+    VisitRecord visit = [&required](const dht::PackedRecord& record) {
+      if (const auto policy = policy_use_in(record.key().name)) required = std::max(required, policy->replicas_min);
+      return true;
+    };
+    CO_RETURN_IF_ERROR(
+        co_await walk_records(env_, records_, partition_, all_of_kind(Id(), RecordKind::policy_use), visit));
+    cursor_.copies_required = required;
+    cursor_.policies_read = version;
+    co_return Status();
+  }
+
   Task<Status> read_names(dht::Version version) {
     ScanCursor::Names& pass = cursor_.names;
     if (!earn(pass.credit, kReviewedPerScan)) co_return Status();
@@ -528,6 +545,7 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   bytes_to_encode += other.bytes_to_encode;
   below_policy += other.below_policy;
   copies_wanted = std::max(copies_wanted, other.copies_wanted);
+  copies_required = std::max(copies_required, other.copies_required);
   bytes += other.bytes;
   bytes_condemned += other.bytes_condemned;
   unreadable += other.unreadable;

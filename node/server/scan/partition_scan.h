@@ -80,6 +80,7 @@ struct Garbage {
 struct ReplicationCounts : net::ChunkCounts {
   std::uint64_t below_policy = 0;     // not under-replicated, but only because there are fewer nodes than copies wanted
   std::size_t copies_wanted = 0;      // the highest number of copies that a chunk should have
+  std::uint8_t copies_required = 0;   // the highest min-replicas of a directory
   std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
   std::uint64_t bytes_to_encode = 0;  // all copies that shards are about to replace
   std::uint64_t unreadable = 0;       // records
@@ -135,6 +136,9 @@ struct ScanCursor {
   // The least versions that operation records, and those of the last batches of mounts, can have.
   dht::Version oldest_operation = 1, oldest_last_batch = 1;
   Credit operations_credit = 0;
+
+  std::uint8_t copies_required = 0;
+  dht::Version policies_read = 0;  // that number includes all changes up to it
 
   // The pass over directories and files, which only counts unreadable records.
   struct Names {

@@ -265,6 +265,9 @@ TEST_CASE("whatever makes stores fail for lack of space is critical") {
   remote::ClusterState state = well(3);
   state.nodes[0].disk_available = kMiB;
   EXPECT(!says(diagnose(state, {}), Finding::Severity::critical, "", ""));
+  remote::ClusterState strict = state;
+  strict.replication.emplace_back().copies_required = 3;
+  EXPECT(strict.problem().starts_with("the cluster is full: 1 of 3 nodes"));
   state.nodes[1].used = kCapacity - kMiB;
   EXPECT(says(diagnose(state, {}), Finding::Severity::critical, "the cluster is full: 2 of 3 nodes", "remove files"));
   EXPECT(!state.healthy());
