@@ -27,7 +27,10 @@ struct ReadLedgerRequest {
 struct ReadLedgerResponse {
   std::vector<Id> peaks;  // of the tree of the entries before `first`
   std::vector<std::string> entries;
-  VORTEX_FIELDS(peaks, entries)
+  // So many entries from `first` on are lost, perhaps beyond `end`. Then `peaks` include them, and no entry is
+  // returned.
+  std::uint64_t lost = 0;
+  VORTEX_FIELDS(peaks, entries, lost)
 };
 
 // Records that the caller has found this hash of a file. `precondition_failed` if the file has another ETag now.

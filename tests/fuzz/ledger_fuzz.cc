@@ -22,7 +22,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (auto event = LedgerEvent::parse(line); event.ok()) (void)has_content(file, 8, event->content);
     return Status();
   };
-  (void)read_export(stream, visit).ok();
+  (void)read_export(stream, visit, [](const LedgerGap&) { return Status(); }).ok();
   if (auto pending = decode_record<PendingEvents>(input); pending.ok()) (void)pending->entries();
   if (auto head = decode_record<LedgerHead>(input); head.ok()) head->tree.append(head->tree.root());
   if (auto segment = decode_record<LedgerSegment>(input); segment.ok()) segment->before.append(Id());

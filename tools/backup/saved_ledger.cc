@@ -27,7 +27,7 @@ node::SignedCheckpoint saved_before(const Repository& repository, std::uint32_t 
 }
 
 // `damaged` unless the entries lead from one checkpoint to the other.
-Task<Status> save_entries(node::RemoteLedger& ledger, node::SignedCheckpoint old, node::SignedCheckpoint now,
+Task<Status> save_entries(node::RemoteLedger ledger, node::SignedCheckpoint old, node::SignedCheckpoint now,
                           const AddChunk& add, std::vector<Id>& chunks) {
   const Error differs(Code::damaged, "the entries in the cluster are not those that its checkpoint covers");
   std::string lines;
@@ -36,12 +36,16 @@ Task<Status> save_entries(node::RemoteLedger& ledger, node::SignedCheckpoint old
     lines.append(entry).append("\n");
     return Status();
   };
+  ledger.visit_gap = [&lines](const node::LedgerGap& gap) {
+    lines.append(gap.to_line()).append("\n");
+    return Status();
+  };
   while (old.size < now.size) {
     const std::uint64_t end = std::min(old.size + kLedgerEntriesAtOnce, now.size);
     CO_ASSIGN_OR_RETURN(const node::MerkleTree tree, co_await ledger.read(old.size, end, keep));
-    old.size = end;
+    old.size = tree.size;
     old.root = tree.root();
-    for (; lines.size() >= (end == now.size ? 1 : kLedgerChunkBytes); lines.erase(0, kLedgerChunkBytes)) {
+    for (; lines.size() >= (old.size == now.size ? 1 : kLedgerChunkBytes); lines.erase(0, kLedgerChunkBytes)) {
       const ByteView content = as_bytes(std::string_view(lines).substr(0, kLedgerChunkBytes));
       const ObjectKey key = key_of_content(ObjectKind::chunk, content);
       CO_RETURN_IF_ERROR(co_await add(key, content));

@@ -47,11 +47,17 @@ Task<Status> ledger_show(remote::Remote& at, const cli::Invocation& invocation, 
       bytes -= found.extract(found.begin()).mapped().entry_size_max();
     return Status();
   };
+  std::map<std::uint64_t, std::string> gaps;  // by their ends, since the same one can be met again further down
+  ledger.visit_gap = [&gaps](const node::LedgerGap& gap) {
+    gaps[gap.tree.size] = gap.to_text();
+    return Status();
+  };
   for (std::uint64_t end = std::min(before.value_or(UINT64_MAX), checkpoint.size);
        end > 0 && !enough && found.size() < wanted;) {
     const std::uint64_t first = end - std::min(end, below.empty() ? wanted : kEntriesSearchedAtOnce);
     CO_RETURN_IF_ERROR(co_await ledger.read(first, std::exchange(end, first), keep));
   }
+  for (const auto& [end, text] : gaps) out.warn(text);
   std::vector<ShownEntry> entries;
   for (auto& [index, event] : found) entries.push_back({index, std::move(event)});
   out.put("entries", json_list(entries, ledger_entry_json));

@@ -26,6 +26,7 @@ struct EvidenceFile {
   std::string path;
   std::ifstream stream;
   std::uint64_t size = 0;
+  std::optional<node::LedgerGap> last_gap;  // that read_export() has passed
 
   static Result<EvidenceFile> open(const std::string& name) {
     std::error_code error;
@@ -40,7 +41,11 @@ struct EvidenceFile {
     return stream.seekg(0);
   }
   Result<SignedCheckpoint> read_export(const node::VisitEntry& visit) {
-    auto checkpoint = node::read_export(from_start(), visit);
+    last_gap.reset();
+    auto checkpoint = node::read_export(from_start(), visit, [this](const node::LedgerGap& gap) {
+      last_gap = gap;
+      return Status();
+    });
     if (!checkpoint.ok()) return std::move(checkpoint).error().with_context(path);
     return checkpoint;
   }
@@ -54,10 +59,14 @@ Error cannot_write_evidence(const std::string& path) {
   return Error(Code::failed, "cannot write " + path + ": " + std::strerror(errno));
 }
 
-Task<Status> write_export(node::RemoteLedger& ledger, SignedCheckpoint checkpoint, std::string path) {
+Task<Status> write_export(node::RemoteLedger ledger, SignedCheckpoint checkpoint, std::string path, cli::Output& out) {
   std::ofstream file(path, std::ios::binary);
   const node::VisitEntry write = [&](const std::string& entry, const node::MerkleTree&) {
     return file << entry << '\n' ? Status() : cannot_write_evidence(path);
+  };
+  ledger.visit_gap = [&](const node::LedgerGap& gap) {
+    out.warn(gap.to_text());
+    return write(gap.to_line(), gap.tree);
   };
   if (!file) co_return cannot_write_evidence(path);
   CO_ASSIGN_OR_RETURN(const node::MerkleTree tree, co_await ledger.read(0, checkpoint.size, write));
@@ -73,7 +82,7 @@ Task<Status> ledger_export(remote::Remote& at, const cli::Invocation& invocation
   if (std::filesystem::exists(path, ignored)) co_return Error(Code::exists, path + " exists; choose another name");
   node::RemoteLedger ledger(at.session, at.timeout);
   CO_ASSIGN_OR_RETURN(const SignedCheckpoint checkpoint, co_await fresh_checkpoint(ledger, out));
-  CO_RETURN_IF_ERROR(co_await write_export(ledger, checkpoint, path));
+  CO_RETURN_IF_ERROR(co_await write_export(ledger, checkpoint, path, out));
   out.text("exported " + counted(checkpoint.size, "entry", "entries") + " to " + path + "\n");
   co_return Status();
 }
@@ -152,6 +161,9 @@ Status ledger_verify(const cli::Invocation& invocation, cli::Output& out) {
     if (named.second.key != own.key || size > own.size || (size == own.size && named.second.root != own.root))
       return history_rewritten(named.first);
   }
+  if (file.last_gap)
+    return Error(Code::damaged, file.last_gap->to_text() + ". The later ones match the checkpoint of " + file.path +
+                                    "; only an older export can prove earlier ones");
   out.put_all({{"size", own.size}, {"signer", own.signer()}, {"trusted", signer || !trusted.empty()}});
   if (is_proof) out.put("entry", ledger_entry_json(proven.front()));
   out.text(is_proof ? ledger_table(proven) + "the proof is valid\n"
@@ -231,6 +243,13 @@ Status ledger_prove(const cli::Invocation& invocation, cli::Output& out) {
   ASSIGN_OR_RETURN(EvidenceFile copy, EvidenceFile::open(invocation.arguments[2]));
   ContentSearch search(path.to_string(), copy, time);
   ASSIGN_OR_RETURN(SignedCheckpoint checkpoint, file.read_export(std::bind_front(&ContentSearch::visit, &search)));
+  if (const auto gap = file.last_gap; gap && search.found && search.found->index < gap->first) {
+    search.found.reset();
+    RETURN_IF_ERROR(file.read_export([&](const std::string& entry, const node::MerkleTree& before) {
+      return before.size < gap->first ? Status() : search.visit(entry, before);
+    }));
+    if (!search.found) return Error(Code::damaged, gap->to_text() + ", so only an older export can prove earlier ones");
+  }
   if (!search.found) {
     out.hint(
         "for files that are very large, changed in place or not audited, 'vortex ledger attest' records the content");

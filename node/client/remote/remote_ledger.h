@@ -16,6 +16,8 @@ class RemoteLedger {
 
   // Visits the entries in [first, end), and returns the tree that ends with them. Without entries it is empty.
   Task<Result<MerkleTree>> read(std::uint64_t first, std::uint64_t end, VisitEntry visit);
+  // Gets what read() finds to be lost. If it accepts a gap that reaches beyond `end`, the tree does, too.
+  VisitGap visit_gap = refuse_gap;
 
  private:
   Session& session_;

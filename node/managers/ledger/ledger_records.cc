@@ -23,6 +23,24 @@ dht::Key segment_key(const Id& ledger, std::uint64_t index) {
   return key_of(group, RecordKind::ledger_segment, name);
 }
 
+// A recovery has lost the entry `first`. The next segment, or else the head, has the tree that continues behind the
+// gap.
+Task<Result<net::ReadLedgerResponse>> skip_lost_entries(dht::Records& records, LedgerHead head, std::uint64_t first,
+                                                        Duration timeout) {
+  const dht::ScanLimits one{.records = 1};
+  for (std::uint64_t index = first; index < head.tree.size; index += kEntriesInGroup - index % kEntriesInGroup) {
+    const dht::Key from = segment_key(head.id, index), end = segment_key(head.id, head.tree.size);
+    CO_ASSIGN_OR_RETURN(const dht::Page page,
+                        co_await records.scan(from.partition_key, from.name, end.name, one, timeout));
+    if (page.records.empty()) continue;
+    CO_ASSIGN_OR_RETURN(LedgerSegment next, decode_record<LedgerSegment>(page.records.front().value));
+    head.tree = std::move(next.before);
+    break;
+  }
+  if (head.tree.size <= first) co_return Error(Code::damaged, "a segment of the ledger lacks entries");
+  co_return net::ReadLedgerResponse{.peaks = std::move(head.tree.peaks), .lost = head.tree.size - first};
+}
+
 }  // namespace
 
 Id ledger_home() { return sha256(as_bytes(std::string_view("vortex ledger"))); }
@@ -76,8 +94,7 @@ Task<Result<net::ReadLedgerResponse>> read_entries(dht::Records& records, Ledger
     }
     if (first) response.peaks = std::move(segment.before.peaks);
   }
-  if (response.entries.empty())
-    co_return Error(Code::damaged, "entry " + std::to_string(range.first) + " of the ledger is lost");
+  if (response.entries.empty()) co_return co_await skip_lost_entries(records, std::move(head), range.first, timeout);
   co_return response;
 }
 
