@@ -313,8 +313,13 @@ Task<Status> compare_with_forecast(FullClient& at, State& state) {
     const net::PartitionForecast& forecast = state.forecast.partitions[i];
     if (recovery.stage != net::RecoveryStage::checked) co_return Error(Code::busy, "the check is not complete");
     CO_ASSIGN_OR_RETURN(const std::uint64_t files, co_await count_files(at, recovery.partition));
+    // The check adds the names that files in other partitions list, and reports them.
+    const net::ListLossesRequest first{.partition = recovery.partition};
+    CO_ASSIGN_OR_RETURN(const auto listed, co_await at.session.ask<net::ListLosses>(first, kStep));
+    const auto restored = static_cast<std::uint64_t>(
+        std::ranges::count(listed.losses, "may lack its last change", &net::RecoveryLoss::what));
     if (recovery.partition != forecast.partition ||
-        files != (forecast.empty ? 0 : forecast.replicas.front().content.value().files))
+        files - restored != (forecast.empty ? 0 : forecast.replicas.front().content.value().files))
       co_return wrong("partition " + std::to_string(forecast.partition) + " differs from the forecast");
   }
   co_return Status();

@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "base/hash.h"
 #include "base/log.h"
 #include "node/model/schema/journal_record.h"
 #include "node/server/namespace/tree.h"
@@ -12,7 +13,7 @@ namespace {
 
 constexpr Duration kDirectoryTimeout = seconds(10);
 // The owner and the permissions are lost. The root must stay usable in mounts.
-constexpr std::uint32_t kRestoredMode = 0700, kRootMode = 0755;
+constexpr std::uint32_t kRestoredMode = 0700, kRootMode = 0755, kFoundFileMode = 0600;
 constexpr const char* kPartRestored = "created a lost part of a directory again";
 
 BatchPlan if_unchanged(const dht::Record& record) {
@@ -37,6 +38,14 @@ Task<Result<bool>> is_below_itself(dht::Records& records, dht::Record directory,
 }  // namespace
 
 std::string found_name(const Id& inode) { return "lost+found-" + inode.hex().substr(0, 16); }
+
+std::optional<Inode> found_inode(const Id& id, ByteView content_record, FileTime now) {
+  const Result<SmallContent> content = decode_record<SmallContent>(content_record);
+  if (!content.ok() || chunker::etag_of_inline(content->bytes) != content->etag) return std::nullopt;
+  Inode inode{.id = id, .version = next_version(0, now), .size = content->bytes.size(), .etag = content->etag};
+  inode.attributes = {.mode = kFoundFileMode, .accessed = now, .modified = now, .changed = now, .born = now};
+  return inode;
+}
 
 Task<Result<std::optional<dht::Record>>> DirectoryRestorer::get(dht::Key key) {
   return records_.get(std::move(key), kDirectoryTimeout);
@@ -111,6 +120,14 @@ Task<Status> DirectoryRestorer::restore_target(const dht::Record& record, const 
   BatchPlan plan = if_unchanged(record);
   if (!target && entry.kind == EntryKind::linked) {
     plan.require_absent(key_of(entry.id, RecordKind::header));
+    CO_ASSIGN_OR_RETURN(const auto content, co_await get(key_of(entry.id, RecordKind::content, entry.id.bytes)));
+    const FileTime now = env_.clock().wall_now().time_since_epoch().count();
+    if (const auto inode = content ? found_inode(entry.id, content->value, now) : std::nullopt) {
+      plan.require_version(content->key, content->version);
+      plan.write(key_of(entry.id, RecordKind::header), encode_record(*inode));
+      losses_.note(plan, entry.id, {dht::Loss::Kind::record, key_of(entry.id, RecordKind::header)});
+      co_return co_await commit(std::move(plan), counts_.names, "created a lost inode again", std::move(name));
+    }
     plan.erase(record.key);
     losses_.note(plan, entry.id, {dht::Loss::Kind::record, record.key});
     co_return co_await commit(std::move(plan), counts_.lost_files, "removed the name of a lost file", std::move(name));
@@ -153,29 +170,84 @@ Task<Status> DirectoryRestorer::restore_name(const dht::Record& record, Director
       co_return co_await commit(std::move(cycle), counts_.names, "a directory was below itself", std::move(name));
     }
   }
-  // While a part is being split, the entry may be in it or in one of its halves.
-  dht::Key key;
-  for (Part part;; part = part.child(hash_of(header.name))) {
-    key = entry_key(partition_key_of(header.parent, part), header.name);
-    CO_ASSIGN_OR_RETURN(const auto found, co_await get(key));
+  CO_ASSIGN_OR_RETURN(const NameSlot slot, co_await find_slot(plan, header.parent, header.name));
+  if (slot.part_is_lost) co_return Status();
+  if (slot.entry) {
+    if (slot.entry->id == header.id || header.name == found_name(header.id)) co_return Status();
+    std::string taken = std::exchange(header.name, found_name(header.id));
+    plan.write(record.key, encode_record(header));
+    co_return co_await commit(std::move(plan), counts_.names, "the name of a directory is taken", std::move(taken));
+  }
+  plan.write(slot.key, encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
+  co_return co_await commit(std::move(plan), counts_.names, "restored the name of a directory", std::move(header.name));
+}
+
+// While a part is being split, the entry may be in it or in one of its halves.
+Task<Result<DirectoryRestorer::NameSlot>> DirectoryRestorer::find_slot(BatchPlan& plan, Id directory,
+                                                                       std::string name) {
+  NameSlot slot;
+  for (Part part;; part = part.child(hash_of(name))) {
+    slot.key = entry_key(partition_key_of(directory, part), name);
+    CO_ASSIGN_OR_RETURN(const auto found, co_await get(slot.key));
+    plan.require_version(slot.key, found ? found->version : 0);
     if (found) {
-      CO_ASSIGN_OR_RETURN(const Entry entry, decode_entry(found->value));
-      if (entry.id == header.id || header.name == found_name(header.id)) co_return Status();
-      std::string taken = std::exchange(header.name, found_name(header.id));
-      plan.require_version(key, found->version);
-      plan.write(record.key, encode_record(header));
-      co_return co_await commit(std::move(plan), counts_.names, "the name of a directory is taken", std::move(taken));
+      CO_ASSIGN_OR_RETURN(slot.entry, decode_entry(found->value));
+      co_return slot;
     }
-    plan.require_absent(key);
-    CO_ASSIGN_OR_RETURN(const auto fork, co_await get(key_of(key.partition_key, RecordKind::fork)));
+    CO_ASSIGN_OR_RETURN(const auto fork, co_await get(key_of(slot.key.partition_key, RecordKind::fork)));
     if (!fork || part.depth == kPartDepthMax) break;
   }
-  // A lost part is created again by this pass, and the name restored by the next one.
-  CO_ASSIGN_OR_RETURN(const auto part, co_await get(key_of(key.partition_key, RecordKind::part)));
-  if (!part) co_return Status();
-  plan.require_exists(part->key);
-  plan.write(key, encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
-  co_return co_await commit(std::move(plan), counts_.names, "restored the name of a directory", std::move(header.name));
+  CO_ASSIGN_OR_RETURN(const auto part, co_await get(key_of(slot.key.partition_key, RecordKind::part)));
+  if (part) plan.require_exists(part->key);
+  slot.part_is_lost = !part;
+  co_return slot;
+}
+
+Task<Status> DirectoryRestorer::restore_links(const dht::Record& record, Inode inode, bool orphans) {
+  const dht::ScanLimits limits;
+  std::uint32_t names = 0;
+  for (ByteVector from = begin_of(RecordKind::link); !from.empty();) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(record.key.partition_key, std::move(from),
+                                                               end_of(RecordKind::link), limits, kDirectoryTimeout));
+    for (dht::Record& link : page.records) {
+      BatchPlan plan = if_unchanged(link);
+      plan.require_exists(record.key);
+      CO_RETURN_IF_ERROR(co_await restore_link(std::move(plan), std::move(link), inode.type, orphans));
+      ++names;
+    }
+    from = std::move(page.next);
+  }
+  if (!orphans || names >= inode.links) co_return Status();
+  if (names > 0) {
+    inode.links = names;
+    inode.version = next_version(inode.version, env_.clock().wall_now().time_since_epoch().count());
+  }
+  BatchPlan plan = if_unchanged(record);
+  plan.write(record.key, encode_record(inode));
+  if (names == 0) plan.write(link_key(inode.id, kRootDirectory, found_name(inode.id)), ByteVector());
+  co_return co_await commit(std::move(plan), counts_.names, "a file has lost names", inode.id.hex());
+}
+
+Task<Status> DirectoryRestorer::restore_link(BatchPlan plan, dht::Record link, FileType type, bool orphans) {
+  const Id file = link.key.partition_key;
+  const std::optional<LinkName> listed = link_name_in(link.key);
+  if (!listed) co_return Status();
+  CO_ASSIGN_OR_RETURN(const auto parent, co_await get(key_of(listed->directory, RecordKind::header)));
+  if (!parent && !orphans) co_return Status();
+  if (!parent)
+    co_return co_await create_directory(std::move(plan), listed->directory, kRootDirectory,
+                                        found_name(listed->directory));
+  CO_ASSIGN_OR_RETURN(const NameSlot slot, co_await find_slot(plan, listed->directory, listed->name));
+  if (slot.part_is_lost || (slot.entry && slot.entry->id == file)) co_return Status();
+  if (slot.entry) {
+    plan.erase(link.key);
+    plan.write(link_key(file, listed->directory, found_name(sha256(encode(link.key)))), ByteVector());
+    co_return co_await commit(std::move(plan), counts_.names, "the name of a file is taken", listed->name);
+  }
+  plan.write(slot.key, encode_record(entry_of(EntryKind::linked, file, type)));
+  // What is lost may also be the removal of the name from the list.
+  losses_.note(plan, slot.key.partition_key, {dht::Loss::Kind::outdated, slot.key});
+  co_return co_await commit(std::move(plan), counts_.names, "restored a name of a file", listed->name);
 }
 
 Task<Status> DirectoryRestorer::restore_directory(const dht::Record& record, Id directory, bool orphans) {

@@ -13,6 +13,8 @@ namespace vnetfs::node {
 
 // For a directory or file whose name is lost.
 std::string found_name(const Id& inode);
+// For the content of a small file whose inode is lost. Nothing if the record has patches instead.
+std::optional<Inode> found_inode(const Id& id, ByteView content_record, FileTime now);
 
 // All functions add what they have restored to `counts`, and return `stale` if a record has changed meanwhile.
 class DirectoryRestorer {
@@ -23,11 +25,15 @@ class DirectoryRestorer {
       : env_(env), records_(records), losses_(losses), policy_(policy), counts_(counts) {}
 
   Task<Status> restore_root();
-  // A directory that is lost is created again, empty. The name of a file whose inode is lost is removed.
+  // A directory that is lost is created again, empty. The name of a file whose inode is lost is removed, unless
+  // the file is small and its content is intact.
   Task<Status> restore_target(const dht::Record& record, const Entry& entry);
   // A directory gets its entry in its parent again. `orphans`: a missing parent is created in the root, as
   // lost+found-ID.
   Task<Status> restore_name(const dht::Record& record, DirectoryHeader header, bool orphans);
+  // A file with an inode record of its own gets the names again that it lists. lost+found-ID replaces one that is
+  // taken. `orphans`: as above; and the list is complete, so it decides the count of links.
+  Task<Status> restore_links(const dht::Record& record, Inode inode, bool orphans);
   // The halves of a split part are created again, empty.
   Task<Status> restore_halves(const dht::Record& record, PartFork fork);
   // The directory to which the record belongs gets its first part again; with `orphans` also its header.
@@ -35,6 +41,14 @@ class DirectoryRestorer {
   Task<Status> commit(BatchPlan plan);
 
  private:
+  struct NameSlot {
+    dht::Key key;
+    std::optional<Entry> entry;
+    bool part_is_lost = false;  // this pass creates it again, so the next one can write the entry
+  };
+  // Adds the conditions to the plan under which the result holds.
+  Task<Result<NameSlot>> find_slot(BatchPlan& plan, Id directory, std::string name);
+  Task<Status> restore_link(BatchPlan plan, dht::Record link, FileType type, bool orphans);
   Task<Status> create_directory(BatchPlan plan, Id id, Id parent, std::string name);
   // Adds the creation of the part to the plan, unless it exists. Returns whether it is missing.
   Task<Result<bool>> plan_part(BatchPlan& plan, Id directory, Part part);

@@ -2,6 +2,7 @@
 
 #include "dht/partition/key_space.h"
 #include "dht/tables/record_view.h"
+#include "node/model/schema/journal_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/trash.h"
 
@@ -121,10 +122,9 @@ Task<Result<std::string>> Losses::path_of_inode(Id id) {
   const dht::ScanLimits first{.records = 1};
   CO_ASSIGN_OR_RETURN(const dht::Page links, co_await records_.scan(id, begin_of(RecordKind::link),
                                                                     end_of(RecordKind::link), first, kLossTimeout));
-  if (!links.records.empty() && links.records.front().key.name.size() > 1 + Id::kSize) {
-    const ByteView link = *name_in(links.records.front().key, RecordKind::link);
-    std::ranges::copy(link.first(Id::kSize), id.bytes.begin());
-    path = "/" + std::string(as_text(link.subspan(Id::kSize)));
+  if (const auto link = links.records.empty() ? std::nullopt : link_name_in(links.records.front().key)) {
+    id = link->directory;
+    path = "/" + link->name;
   }
   while (id != kRootDirectory) {
     if (path.size() > kPathMax) co_return "…" + path;

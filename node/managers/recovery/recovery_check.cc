@@ -378,8 +378,9 @@ Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net
     if (header.ok() && header->id == record.key.partition_key)
       co_return co_await directories.restore_name(record, *header, orphans);
     const auto inode = decode_record<Inode>(record.value);
-    if (inode.ok() && inode->id == record.key.partition_key)
-      co_return co_await references_.restore(record, *inode, counts);
+    if (!inode.ok() || inode->id != record.key.partition_key) co_return Status();
+    CO_RETURN_IF_ERROR(co_await directories.restore_links(record, *inode, orphans));
+    co_return co_await references_.restore(record, *inode, counts);
   }
   co_return Status();
 }

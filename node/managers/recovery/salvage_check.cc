@@ -8,9 +8,6 @@ namespace vnetfs::node {
 
 namespace {
 
-// Its owner is not known.
-constexpr std::uint32_t kAdoptedMode = 0600;
-
 // The inode in an entry, a record of the trash or a record of its own, and the partition key of its content.
 std::optional<std::pair<Inode, Id>> file_in(const dht::Record& record) {
   Result<Entry> entry = Code::not_found;
@@ -121,23 +118,33 @@ Task<Status> SalvageCheck::give_up_content(dht::Record owner) {
   co_return Status();
 }
 
-// The content of a small file whose name is lost gets a new one, in the same directory.
+// The content of a small file whose name is lost gets a new one, in the same directory. Patches are of no use alone.
 Task<Status> SalvageCheck::adopt_content(dht::Record record) {
-  const SmallContent content = decode_record<SmallContent>(record.value).value();
+  BatchPlan plan;
+  plan.require_version(record.key, record.version);
+  plan.erase(record.key);
+  const auto found = found_inode(Id(), record.value, env_.clock().wall_now().time_since_epoch().count());
+  if (!found) co_return co_await directories_.commit(std::move(plan));
   const auto part = parts_.find(record.key.partition_key);
-  if (part == parts_.end() || chunker::etag_of_inline(content.bytes) != content.etag) co_return Status();
-  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
-  Inode inode{.version = next_version(0, now), .size = content.bytes.size(), .etag = content.etag};
-  inode.attributes = {.mode = kAdoptedMode, .accessed = now, .modified = now, .changed = now, .born = now};
+  Inode inode = *found;
+  // Without a directory, it gets an inode record of its own, for which the next pass finds or makes a name.
+  if (part == parts_.end()) {
+    if (!orphans_) co_return Status();
+    const Id place = record.key.partition_key;
+    inode.id = record.key == key_of(place, RecordKind::content, place.bytes) ? place : env_.random().id();
+    plan.require_absent(key_of(inode.id, RecordKind::header));
+    plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
+    plan.write(key_of(inode.id, RecordKind::content, inode.id.bytes), std::move(record.value));
+    CO_RETURN_IF_ERROR(co_await directories_.commit(std::move(plan)));
+    ++counts_.names;
+    co_return Status();
+  }
   do {
     inode.id = env_.random().id();
   } while (std::uint64_t(hash_of(found_name(inode.id))) >> (32 - part->second.depth) != part->second.prefix);
   const dht::Key entry = entry_key(part->first, found_name(inode.id));
-  BatchPlan plan;
-  plan.require_version(record.key, record.version);
   plan.require_exists(key_of(part->first, RecordKind::part));
   plan.require_absent(entry);
-  plan.erase(record.key);
   plan.write(key_of(part->first, RecordKind::content, inode.id.bytes), std::move(record.value));
   plan.write(entry, encode_record(entry_with(std::move(inode))));
   CO_RETURN_IF_ERROR(co_await directories_.commit(std::move(plan)));

@@ -48,4 +48,12 @@ dht::Key link_key(const Id& file, const Id& directory, std::string_view name) {
   return key;
 }
 
+std::optional<LinkName> link_name_in(const dht::Key& key) {
+  const std::optional<ByteView> bytes = name_in(key, RecordKind::link);
+  if (!bytes || bytes->size() <= Id::kSize) return std::nullopt;
+  LinkName link{.name = std::string(as_text(bytes->subspan(Id::kSize)))};
+  std::ranges::copy(bytes->first(Id::kSize), link.directory.bytes.begin());
+  return link;
+}
+
 }  // namespace vnetfs::node

@@ -69,5 +69,11 @@ struct JournalRecord {
 
 // An inode with a record of its own has an empty record for each of its names.
 dht::Key link_key(const Id& file, const Id& directory, std::string_view name);
+struct LinkName {
+  Id directory;
+  std::string name;
+};
+// Nothing for the key of another record.
+std::optional<LinkName> link_name_in(const dht::Key& key);
 
 }  // namespace vnetfs::node

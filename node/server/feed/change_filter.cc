@@ -67,12 +67,10 @@ Task<Result<std::vector<std::string>>> ChangeFilter::paths_of(Id file) {
   for (ByteVector from = begin_of(RecordKind::link); !from.empty();) {
     CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(file, from, end_of(RecordKind::link), limits, timeout_));
     for (const dht::Record& record : page.records) {
-      const ByteView link = *name_in(record.key, RecordKind::link);
-      if (link.size() <= Id::kSize) co_return Error(Code::damaged, "a name of " + file.short_hex() + " is invalid");
-      Id directory;
-      std::copy_n(link.begin(), Id::kSize, directory.bytes.begin());
-      CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(directory));
-      std::string path = visible(above, std::string(as_text(link.subspan(Id::kSize))));
+      const std::optional<LinkName> link = link_name_in(record.key);
+      if (!link) co_return Error(Code::damaged, "a name of " + file.short_hex() + " is invalid");
+      CO_ASSIGN_OR_RETURN(const std::string above, co_await present_path(link->directory));
+      std::string path = visible(above, link->name);
       bytes += path.size();
       if (!path.empty()) paths.push_back(std::move(path));
       if (bytes > kChangesBytesMax || paths.size() > kNamesFoundMax || parents_.size() > parents_max)

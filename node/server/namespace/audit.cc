@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/model/schema/journal_record.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/trash.h"
@@ -119,6 +120,8 @@ void Audit::take(const dht::Record& record) {
     lock_holds_.emplace(partition_key, id_in(*hold));
   } else if (name_in(record.key, RecordKind::exclusive_lease)) {
     exclusive_leases_.insert(partition_key);
+  } else if (name_in(record.key, RecordKind::link)) {
+    links_.insert(record.key);
   }
 }
 
@@ -167,6 +170,7 @@ void Audit::check_entries() {
                        " does not name the directory of its entry as its parent");
       }
     } else if (named.entry.kind == EntryKind::linked) {
+      links_.erase(link_key(named.entry.id, in.directory, named.name));
       auto file = files_.find(named.entry.id);
       if (file == files_.end()) {
         report_.defect("the name " + quoted_name(named.name) + " refers to a missing file");
@@ -181,6 +185,9 @@ void Audit::check_entries() {
       file.inode = std::move(*named.entry.inode);
     }
   }
+  for (const dht::Key& link : links_)
+    if (files_.contains(link.partition_key))
+      report_.defect("file " + link.partition_key.short_hex() + " lists a name that it does not have");
 }
 
 void Audit::check_directories() {

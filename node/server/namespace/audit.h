@@ -90,6 +90,7 @@ class Audit {
   std::map<Id, DirectoryHeader> directories_;
   std::map<Id, PlacedPart> parts_;  // by partition key
   std::vector<Named> entries_;
+  std::set<dht::Key> links_;                            // the names that files list, unless their entries were seen
   std::map<Id, File> files_;                            // by inode id
   std::map<std::pair<Id, Id>, SmallContent> contents_;  // partition key, inode id
   std::map<Id, ChunkRecord> chunks_;                    // by chunk
