@@ -43,8 +43,6 @@ Task<Result<net::ReadLedgerResponse>> skip_lost_entries(dht::Records& records, L
 
 }  // namespace
 
-Id ledger_home() { return sha256(as_bytes(std::string_view("vortex ledger"))); }
-
 dht::Key LedgerHead::key(const std::string& tenant) {
   return key_of(ledger_home(), RecordKind::ledger_head, as_bytes(tenant));
 }

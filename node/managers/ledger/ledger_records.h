@@ -4,12 +4,10 @@
 #include "base/env.h"
 #include "net/messages/ledger.h"
 #include "node/model/ledger/merkle_tree.h"
+#include "node/model/ledger/outbox.h"
 #include "node/model/schema/batch_plan.h"
 
 namespace vnetfs::node {
-
-// The partition key of all heads.
-Id ledger_home();
 
 struct LedgerHead {
   static constexpr std::uint8_t kFormat = 1;

@@ -136,6 +136,7 @@ Task<Status> FileCensus::release_lost_holds() {
     }
     BatchPlan plan;
     plan.require_version(hold.owner, record ? record->version : 0);
+    if (!record) losses_.note(plan, hold.owner.partition_key, {dht::Loss::Kind::record, hold.owner});
     dht::Batch batch = plan.take();
     dht::EpochCoordinator::release(batch, hold.epoch, hold.owner);
     CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), kCensusTimeout));

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "net/messages/file_records.h"
+#include "node/managers/recovery/losses.h"
 #include "node/model/schema/trash.h"
 #include "node/server/metadata/metadata.h"
 
@@ -41,8 +42,8 @@ class FileCensus {
   // Asks the leader of the partition, until that succeeds.
   using List = std::function<Task<Result<net::ListFileRecordsResponse>>(net::ListFileRecordsRequest)>;
   // The references must outlive it.
-  FileCensus(Env& env, Metadata& metadata, std::uint32_t partitions, List list)
-      : env_(env), metadata_(metadata), partitions_(partitions), list_(std::move(list)) {}
+  FileCensus(Env& env, Metadata& metadata, const Losses& losses, std::uint32_t partitions, List list)
+      : env_(env), metadata_(metadata), losses_(losses), partitions_(partitions), list_(std::move(list)) {}
 
   // Goes through the files of the cluster. Adds the number of those that it has repaired, or must see again.
   Task<Status> run(std::uint64_t& repaired);
@@ -67,6 +68,7 @@ class FileCensus {
 
   Env& env_;
   Metadata& metadata_;
+  const Losses& losses_;
   const std::uint32_t partitions_;
   const List list_;
 };

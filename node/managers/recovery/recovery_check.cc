@@ -236,7 +236,7 @@ Task<Status> RecoveryCheck::check() {
   FileCensus::List list = [this, digest](net::ListFileRecordsRequest request) {
     return ask_until_done<net::ListFileRecords>(std::move(request), digest);
   };
-  FileCensus census(env_, metadata_, membership_.settings().partitions, std::move(list));
+  FileCensus census(env_, metadata_, losses(), membership_.settings().partitions, std::move(list));
   std::uint64_t files = 0;
   bool announced = false;
   for (int pass = 1;; ++pass) {

@@ -1,7 +1,5 @@
 #include "node/managers/recovery/salvage_check.h"
 
-#include "base/hash.h"
-#include "dht/tables/filter.h"
 #include "node/model/schema/trash.h"
 
 namespace vnetfs::node {
@@ -81,10 +79,8 @@ Task<Status> SalvageCheck::take(dht::Record record) {
 }
 
 Task<Status> SalvageCheck::note_missing_names(dht::Key part) {
-  const auto entries = dht::RecordRange::of(part.partition_key, begin_of(RecordKind::entry), end_of(RecordKind::entry));
-  const std::uint64_t prefix = xxh3(ByteView(entries.from).first(dht::kKeyPrefixBytes));
   for (const dht::Loss& lost : ranges_) {
-    if (!lost.range.overlaps(entries.from, entries.end) || !dht::may_contain(lost.range.filter, prefix)) continue;
+    if (!may_have_held(lost.range, part.partition_key, RecordKind::entry)) continue;
     const dht::Loss names{dht::Loss::Kind::siblings, part, {lost.range.from, lost.range.end, lost.range.newest}};
     BatchPlan plan;
     losses_.note(plan, part.partition_key, names);

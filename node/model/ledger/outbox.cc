@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "base/hash.h"
 #include "dht/partition/key_space.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/file_description.h"
@@ -72,6 +73,8 @@ void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<Ledge
     batch.writes.push_back({key_of(outbox, RecordKind::pending_events, name), encode_record(pending)});
   }
 }
+
+Id ledger_home() { return sha256(as_bytes(std::string_view("vortex ledger"))); }
 
 Id outbox_beside(Id partition_key) {
   partition_key.bytes[dht::kPartitionedBytes] ^= 0xff;

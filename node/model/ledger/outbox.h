@@ -28,6 +28,8 @@ void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<Ledge
 inline std::string unknown_path(const Id& directory) { return "(directory " + directory.short_hex() + ")"; }
 // In the same partition as this key, and in none of its ranges.
 Id outbox_beside(Id partition_key);
+// The partition key of the heads of all ledgers.
+Id ledger_home();
 
 // Makes all changes of files look for `audit=on` from now on. Can be repeated.
 Task<Status> announce_auditing(Env& env, dht::Records& records, std::vector<Id> bins, Duration timeout);
