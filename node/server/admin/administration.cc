@@ -1,84 +1,13 @@
 #include "node/server/admin/administration.h"
 
-#include "base/backoff.h"
 #include "net/channel.h"
 #include "net/typed_handlers.h"
 #include "node/model/access/access_events.h"
 #include "node/model/ledger/outbox.h"
+#include "node/server/admin/read_records.h"
 #include "node/server/admin/upgrades.h"
-#include "node/server/scan/led_records.h"
-#include "node/server/tiers/tier_list.h"
 
 namespace vnetfs::node {
-namespace {
-
-constexpr std::size_t kBytesAtOnce = 512 * kKiB;
-constexpr std::size_t kRecordsAtOnce = 4096;
-
-Task<Result<net::ReadRecordsResponse>> read_page_of_records(Env& env, dht::RecordCursor& cursor) {
-  net::ReadRecordsResponse page;
-  for (std::size_t bytes = 0;; cursor.next()) {
-    while (!cursor.ready()) CO_RETURN_IF_ERROR(co_await cursor.fetch(env));
-    if (cursor.done()) co_return page;
-    dht::PackedRecordPtr record = cursor.record();
-    dht::Key key = record->key().copy();
-    if (bytes >= kBytesAtOnce || page.records.size() == kRecordsAtOnce) {
-      page.more = true;
-      page.next_partition_key = key.partition_key;
-      page.next_name = std::move(key.name);
-      co_return page;
-    }
-    if (AccessRegistry::keeps(key.partition_key) || dht::DecisionStore::is_secret(key) ||
-        key == TierList::record_key() || record->size() == 0)
-      continue;
-    if (record->in_file()) {
-      CO_ASSIGN_OR_RETURN(record, co_await dht::with_value(cursor.tables(), record));
-    }
-    bytes += record->size() + key.name.size() + sizeof(Id);
-    page.records.push_back({key.partition_key, std::move(key.name), to_vector(record->value())});
-  }
-}
-
-// The records lack the writes of a transaction until it is finished here, though other partitions may have theirs. If
-// its coordinator has died, that takes two passes of the resolver.
-Task<Status> await_transactions(Env& env, const LedRecords& led, dht::PartitionNumber partition, Instant deadline) {
-  std::vector<dht::TransactionId> awaited;
-  if (const dht::Partition* state = led.state(partition))
-    for (const auto& prepared : state->intents().prepared()) awaited.push_back(prepared.first);
-  for (Backoff backoff(env, deadline, milliseconds(5), milliseconds(500)); !awaited.empty();) {
-    if (backoff.expired()) co_return Error(Code::busy, "the partition has unfinished transactions");
-    CO_RETURN_IF_ERROR(co_await backoff.pause());
-    const dht::Partition* state = led.state(partition);
-    std::erase_if(awaited, [state](const auto& id) { return !state || !state->intents().prepared().contains(id); });
-  }
-  co_return Status();
-}
-
-}  // namespace
-
-// Returns raw records, for the consistency check in node/server/namespace/audit.h. Those that contain secrets are left
-// out, and so is the ledger.
-Task<Result<net::ReadRecordsResponse>> Administration::answer(net::ReadRecordsRequest request, Duration timeout) {
-  Instant deadline = env_.now() + timeout;
-  HostRecords led(metadata_.host());
-  if (request.name.empty()) CO_RETURN_IF_ERROR(co_await await_transactions(env_, led, request.partition, deadline));
-  const dht::Partition* state = led.state(request.partition);
-  if (!state) co_return Code::not_leader;
-  dht::CursorOptions options{.caching = dht::Caching::bypass};
-  if (request.epoch != 0) {
-    // A new leader may not have applied the epoch yet.
-    const std::optional<dht::Version> position = state->epochs().position_of(request.epoch);
-    if (!position) co_return Error(Code::busy, "the partition does not have the snapshot");
-    options.positions.front() = *position;
-  }
-  const dht::Key from{request.partition_key, std::move(request.name)};
-  const dht::RecordRange range =
-      dht::RecordRange::between(from, dht::first_key_of(section_of(RecordKind::pending_events)));
-  const auto cursor = std::make_unique<dht::RecordCursor>(state->records().view(), range, std::move(options));
-  auto page = co_await read_page_of_records(env_, *cursor);
-  if (!page.is(Code::cancelled) && !led.state(request.partition)) co_return Code::not_leader;
-  co_return std::move(page);
-}
 
 Task<Result<net::CreateTokenResponse>> Administration::act(LedgerEvent event, net::CreateTokenRequest request,
                                                            Duration timeout) {
@@ -126,7 +55,10 @@ void Administration::serve(net::Dispatcher& dispatcher) {
       [this](net::RequestContext context, auto request) {
         return act(event_by(context.peer->rights.get(), ""), std::move(request), context.deadline - env_.now());
       });
-  dispatcher.on<net::ListTokens, net::ReadRecords>([this](net::RequestContext context, auto request) {
+  dispatcher.on<net::ReadRecords>([this](net::RequestContext context, auto request) {
+    return read_led_records(env_, metadata_.host(), std::move(request), context.deadline);
+  });
+  dispatcher.on<net::ListTokens>([this](net::RequestContext context, auto request) {
     return answer(std::move(request), context.deadline - env_.now());
   });
 }

@@ -4,7 +4,6 @@
 #include "dht/cluster/decision_store.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/admin.h"
-#include "net/messages/read_records.h"
 #include "node/model/access/access_registry.h"
 #include "node/model/ledger/ledger_event.h"
 #include "node/server/metadata/metadata.h"
@@ -22,7 +21,6 @@ class Administration {
   Task<Result<net::CreateTokenResponse>> act(LedgerEvent event, net::CreateTokenRequest request, Duration timeout);
   Task<Result<net::ListTokensResponse>> answer(net::ListTokensRequest request, Duration timeout);
   Task<Status> act(LedgerEvent event, net::RevokeTokenRequest request, Duration timeout);
-  Task<Result<net::ReadRecordsResponse>> answer(net::ReadRecordsRequest request, Duration timeout);
   Task<Status> act(LedgerEvent event, net::ReplaceSecretRequest, Duration timeout);
 
   Env& env_;
