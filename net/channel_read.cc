@@ -18,12 +18,17 @@ namespace {
 // After this time, the other frames of a client wait for their next turn. One read can bring thousands of requests.
 constexpr Duration kClientTimeSlice = milliseconds(2);
 
-// The methods that help to find out why a cluster does not work, and to recover it. They use no records, and they are
+// The methods that help to find out why a cluster does not work, and to recover it. They are also
 // served to clients whose access key cannot be looked up because a majority of the nodes is missing. Those for recovery
 // require an administration key.
-constexpr std::array kDiagnosticMethods = {
-    Echo::kInfo.number,           ListMembers::kInfo.number,       ReportStatus::kInfo.number,
-    ReportRecovery::kInfo.number, RecoverPartitions::kInfo.number, ListLosses::kInfo.number};
+constexpr std::array kDiagnosticMethods = {Echo::kInfo.number,
+                                           ListMembers::kInfo.number,
+                                           ReportStatus::kInfo.number,
+                                           ReportRecovery::kInfo.number,
+                                           RecoverPartitions::kInfo.number,
+                                           ListLosses::kInfo.number,
+                                           ReviewLostChunks::kInfo.number,
+                                           ReleaseLostFiles::kInfo.number};
 
 Task<void> respond_if_refused(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Status> scheduled) {
   const Status ran = co_await std::move(scheduled);

@@ -16,8 +16,9 @@ struct ReadRecordsRequest {
   std::uint32_t partition = 0;
   Id partition_key;
   ByteVector name;
-  std::uint64_t epoch = 0;  // of a snapshot; 0: the present
-  VORTEX_FIELDS(partition, partition_key, name, epoch)
+  std::uint64_t epoch = 0;   // of a snapshot; 0: the present
+  bool one_section = false;  // end with the section of the name
+  VORTEX_FIELDS(partition, partition_key, name, epoch, one_section)
 };
 struct ReadRecord {
   Id partition_key;

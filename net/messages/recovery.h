@@ -194,6 +194,28 @@ struct ListLossesResponse {
   VORTEX_FIELDS(losses, next)
 };
 
+// Finds the files that need chunks of which no intact copy is known. Needs a leader in all partitions.
+struct ReviewLostChunksRequest {
+  bool give_up = false;  // these chunks do not count against the health any more
+  VORTEX_FIELDS(give_up)
+};
+struct ReviewLostChunksResponse {
+  std::uint64_t chunks = 0;
+  std::uint64_t given_up = 0;      // of these, now or earlier
+  std::uint64_t in_snapshots = 0;  // of these: only snapshots need them
+  std::vector<RecoveryLoss> files;
+  bool more = false;  // files than fit
+  VORTEX_FIELDS(chunks, given_up, in_snapshots, files, more)
+};
+
+// Removes the references of files that do not exist, so that the space of their chunks returns. `precondition_failed`
+// while a member is down or a recovery is not checked.
+struct ReleaseLostFilesRequest : Empty {};
+struct ReleaseLostFilesResponse {
+  std::uint64_t references = 0;
+  VORTEX_FIELDS(references)
+};
+
 // clang-format off
 #define VORTEX_RECOVERY_MESSAGES(X) \
   X(203, ListRecoveries,    ListRecoveriesRequest,    ListRecoveriesResponse,    kFrameBodyMax, 0, 0, frame, true, member, control) \
@@ -203,7 +225,9 @@ struct ListLossesResponse {
   X(207, RestoreRecords,    RestoreRecordsRequest,    RestoreRecordsResponse,    64 * kKiB,     0, 0, frame, true, member, normal) \
   X(208, ReportRecovery,    ReportRecoveryRequest,    ReportRecoveryResponse,    kFrameBodyMax, 0, 0, frame, true, admin, normal) \
   X(209, RecoverPartitions, RecoverPartitionsRequest, RecoverPartitionsResponse, kFrameBodyMax, 0, 0, frame, true, admin, normal) \
-  X(210, ListLosses,        ListLossesRequest,        ListLossesResponse,        kFrameBodyMax, 0, 0, frame, true, admin, normal)
+  X(210, ListLosses,        ListLossesRequest,        ListLossesResponse,        kFrameBodyMax, 0, 0, frame, true, admin, normal) \
+  X(374, ReviewLostChunks,  ReviewLostChunksRequest,  ReviewLostChunksResponse,  kFrameBodyMax, 0, 0, frame, true, admin, normal) \
+  X(375, ReleaseLostFiles,  ReleaseLostFilesRequest,  ReleaseLostFilesResponse,  4 * kKiB,      0, 0, frame, true, admin, normal)
 // clang-format on
 VORTEX_RECOVERY_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -149,6 +149,7 @@ json status_with_totals(const ClusterState& state) {
           {"chunks_underreplicated_peak", state.under_peak},
           {"chunks_endangered", state.counts.endangered},
           {"chunks_lost", state.counts.lost},
+          {"chunks_given_up", state.counts.given_up},
           {"chunks_misplaced", state.counts.misplaced},
           {"chunks_condemned", state.counts.condemned},
           {"chunks_coded", state.counts.coded},

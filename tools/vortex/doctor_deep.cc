@@ -148,6 +148,9 @@ Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) 
   out.put("defects", report.defects);
   out.put("findings", report.findings);
   if (report.sound()) co_return Status();
+  out.hint(
+      "'vortex recover' names the files with lost chunks; with --all --yes-lose-data it releases the chunks of removed "
+      "files");
   co_return Error(Code::damaged, "the metadata of the file system is inconsistent");
 }
 

@@ -17,6 +17,7 @@
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
 #include "tools/vortex/commands.h"
+#include "tools/vortex/recover_losses.h"
 
 namespace vnetfs {
 
@@ -27,8 +28,6 @@ constexpr Duration kSurveyTime = seconds(30), kRecoveryTime = std::chrono::hours
 constexpr Duration kRecoveryPause = milliseconds(500);
 
 constexpr const char* kStageNames[] = {"fenced", "rebuilt", "checked"};
-
-constexpr std::size_t kLossesPrinted = 50;
 
 bool is_salvaged(const net::PartitionForecast& forecast) {
   return !forecast.empty && (forecast.replicas.front().damaged || forecast.replicas.front().unreadable);
@@ -185,6 +184,9 @@ void show_next_steps(const net::ReportRecoveryResponse& report, const node::Node
   for (const net::AbsentNode& absent : report.absent)
     if (!absent.responds)
       steps += "  vortex evict " + names(absent.node) + "   lets other nodes take over its replicas now\n";
+  if (!report.absent.empty())
+    steps +=
+        "  vortex recover --all --yes-lose-data   after that, gives up lost chunks and frees the space of lost files\n";
   steps +=
       "  vortex events           tells what the check has restored, and what it found to be lost\n"
       "  vortex doctor --deep    finds changes that were lost in part\n"
@@ -231,30 +233,6 @@ Task<Result<net::ReportRecoveryResponse>> read_recovery_report(remote::Remote& a
   }
 }
 
-// What the recoveries have lost. It is known when the check is complete.
-Task<Status> show_losses(remote::Remote& at, const net::ReportRecoveryResponse& report, cli::Output& out) {
-  if (!report.partitions.empty() || check_is_pending(report)) co_return Status();
-  std::set<std::tuple<std::string, std::uint32_t, std::string>> losses;
-  for (const net::Recovery& recovery : report.recoveries) {
-    net::ListLossesRequest request{.partition = recovery.partition};
-    do {
-      CO_ASSIGN_OR_RETURN(auto page, co_await at.session.ask<net::ListLosses>(request, at.timeout + kSurveyTime));
-      for (const net::RecoveryLoss& loss : page.losses) losses.emplace(loss.path, loss.partition, loss.what);
-      request.from = std::move(page.next);
-    } while (!request.from.empty());
-  }
-  nlohmann::json list = nlohmann::json::array();
-  for (const auto& [path, partition, what] : losses) {
-    list.push_back({{"partition", partition}, {"path", path}, {"what", what}});
-    const std::string subject = path.empty() ? "partition " + std::to_string(partition) : path;
-    if (list.size() <= kLossesPrinted) out.text("  " + remote::printable(subject + " " + what) + "\n");
-  }
-  if (list.size() > kLossesPrinted)
-    out.text("  and " + std::to_string(list.size() - kLossesPrinted) + " more: 'vortex recover --json' lists all\n");
-  out.put("losses", std::move(list));
-  co_return Status();
-}
-
 net::AcceptedForecast accept_forecast(const net::ReportRecoveryResponse& report, std::uint32_t partition) {
   net::AcceptedForecast accepted{.partition = partition};
   const auto shown = std::ranges::find(report.partitions, partition, &net::PartitionForecast::partition);
@@ -291,8 +269,24 @@ Task<Result<net::ReportRecoveryResponse>> await_recovery_check(remote::Remote& a
   }
 }
 
+// Shows the recoveries and what is lost. With `accept`, gives up lost chunks, and releases those of lost files.
+Task<Status> conclude(remote::Remote& at, net::ReportRecoveryResponse report, bool accept, cli::Output& out) {
+  Result<net::ReviewLostChunksResponse> chunks = net::ReviewLostChunksResponse();
+  if (report.partitions.empty()) chunks = co_await review_lost_chunks(at, accept);
+  // The check may have been waiting for one of these chunks.
+  if (accept && chunks.ok() && chunks->chunks > 0 && check_is_pending(report)) {
+    CO_ASSIGN_OR_RETURN(report, co_await await_recovery_check(at));
+  }
+  show_recoveries(report, out);
+  if (!report.partitions.empty()) co_return Status();
+  CO_RETURN_IF_ERROR(chunks);
+  CO_RETURN_IF_ERROR(co_await show_losses(at, std::move(report.recoveries), std::move(*chunks), out));
+  if (accept) CO_RETURN_IF_ERROR(co_await release_lost_files(at, out));
+  co_return Status();
+}
+
 Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse report, std::set<std::uint32_t> named,
-                           cli::Output& out) {
+                           bool all, cli::Output& out) {
   std::vector<net::Recovery> rebuilt;
   Status done;
   while (done.ok() && !named.empty()) {
@@ -319,8 +313,8 @@ Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse repor
   }
   auto after = co_await await_recovery_check(at);
   if (!after.ok()) out.text("the result of the check is not known yet: 'vortex recover' lists what is lost\n");
-  if (after.ok()) show_recoveries(*after, out);
-  if (after.ok()) done = co_await show_losses(at, *after, out);
+  // Absent nodes may have copies that the rebuilt partitions do not know of.
+  if (after.ok()) done = co_await conclude(at, *after, all && report.absent.empty(), out);
   if (!done.ok()) out.hint("the partitions are rebuilt; 'vortex recover' lists what they have lost");
   show_next_steps(report, node::NodeNames(at.session.members().members), out);
   co_return done;
@@ -346,11 +340,11 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
   if (report.partitions.empty() && invocation.arguments.empty()) out.text("all partitions have a majority\n");
   show_forecast(report, node::NodeNames(at.session.members().members), out);
   if (invocation.has("--yes-lose-data") && !named.empty())
-    co_return co_await recover_named(at, std::move(report), std::move(named), out);
-  show_recoveries(report, out);
+    co_return co_await recover_named(at, std::move(report), std::move(named), invocation.has("--all"), out);
   show_rebuilt({}, out);
+  CO_RETURN_IF_ERROR(co_await conclude(at, report, invocation.has("--yes-lose-data"), out));
   if (named.empty() && !report.partitions.empty()) show_warning(report, out);
-  if (named.empty()) co_return co_await show_losses(at, report, out);
+  if (named.empty()) co_return Status();
   out.hint("add --yes-lose-data if the missing nodes are lost for good, and switched off");
   co_return Error(Code::invalid_argument, "nothing was rebuilt, since that can lose data");
 }
@@ -359,10 +353,9 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
 
 cli::Command recover_command() {
   return cli::declare(
-      "Disaster", "recover", "[PARTITION...]",
-      "show metadata partitions that are unavailable or damaged, or rebuild them",
+      "Disaster", "recover", "[PARTITION...]", "show what is lost or damaged beyond repair, or accept that loss",
       remote::without_connection(run_recover),
-      {{"--all", "", "name all partitions that have no majority or no intact replica"},
+      {{"--all", "", "name all partitions that have no majority or no intact replica, and all lost chunks"},
        {"--yes-lose-data", "", "rebuild the named partitions, although changes may be lost"}},
       "Without arguments it changes nothing, and shows what has survived and what would be lost. If the missing nodes\n"
       "can be started, do that instead. Rebuilding uses the survivor with the newest data; a partition without any\n"
@@ -370,7 +363,8 @@ cli::Command recover_command() {
       "recovery.key in the data directory of the node that you connect to. If that is encrypted,\n"
       "'vortex-node unseal' prints it.\n"
       "A damaged replica is rebuilt from all that can be read, and its files are kept. Afterwards the command lists\n"
-      "what is lost, by path.");
+      "what is lost, by path. A lost chunk is given up: the cluster is healthy again, and its files stay as they are.\n"
+      "If no node is missing, the chunks of files whose names are lost are released.");
 }
 
 }  // namespace vnetfs

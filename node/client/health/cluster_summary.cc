@@ -32,6 +32,7 @@ void add(net::ChunkCounts& sum, const net::ChunkCounts& one) {
   sum.chunks += one.chunks;
   sum.condemned += one.condemned;
   sum.lost += one.lost;
+  sum.given_up += one.given_up;
   sum.endangered += one.endangered;
   sum.under += one.under;
   sum.misplaced += one.misplaced;

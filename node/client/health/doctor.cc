@@ -261,8 +261,13 @@ class Doctor {
            counted(counts.lost, "chunk has", "chunks have") + " no known copy" +
                (counts.coded > 0 ? ", or too few shards" : "") +
                (counts.tiers.empty() ? "" : ", and no intact object in a tier"),
-           "'vortex doctor --deep' lists the damaged files; restart nodes that are down, or restore the files from a "
-           "backup");
+           "restart nodes that are down, and check the disks. 'vortex recover' names the files: restore them from a "
+           "backup, or accept the loss with 'vortex recover --all --yes-lose-data'");
+    if (counts.given_up > 0)
+      find(
+          Severity::warning,
+          "files are incomplete, since " + counted(counts.given_up, "lost chunk was", "lost chunks were") + " given up",
+          "'vortex recover' names the files: replace or remove them");
     if (counts.endangered > counts.lost)
       find(Severity::warning,
            counted(counts.endangered - counts.lost, "chunk has", "chunks have") + " at most one available copy" +

@@ -103,6 +103,7 @@ void publish_replication(Metrics& metrics, const net::MaintenanceReport& report)
   leader_gauge("vortex_chunks_under_replicated", "Chunks that lack copies", counts.under);
   leader_gauge("vortex_chunks_endangered", "Chunks that one more failure may lose", counts.endangered);
   leader_gauge("vortex_chunks_lost", "Chunks of which no remaining node has a copy", counts.lost);
+  leader_gauge("vortex_chunks_given_up", "Chunks whose loss an administrator has accepted", counts.given_up);
   leader_gauge("vortex_chunks_misplaced", "Chunks with copies on other nodes than their owners", counts.misplaced);
   leader_gauge("vortex_chunks_coded", "Chunks that are stored as shards", counts.coded);
   leader_gauge("vortex_chunks_converting", "Chunks to be converted between copies, shards and tiers",

@@ -17,10 +17,6 @@ namespace {
 constexpr std::size_t kFileRecordsInResponse = 768;
 static_assert(kFileRecordsInResponse * (dht::kRecordNameMax + 256) < kFrameBodyMax);
 
-bool may_be_listed(ByteView name) {
-  return name_in(name, RecordKind::entry) || name_in(name, RecordKind::header) || name_in(name, RecordKind::trash);
-}
-
 Status add_file_record(dht::Record record, net::ListFileRecordsResponse& response) {
   RETURN_IF_ERROR(check_readable(record));
   std::optional<FileRecord> found = FileRecord::of(std::move(record));
@@ -48,6 +44,10 @@ bool keeps_id_rather(const FileRecord& a, const FileRecord& b) {
 }
 
 }  // namespace
+
+bool FileRecord::may_be_named(ByteView name) {
+  return name_in(name, RecordKind::entry) || name_in(name, RecordKind::header) || name_in(name, RecordKind::trash);
+}
 
 std::optional<FileRecord> FileRecord::of(dht::Record record) {
   FileRecord found{.record = std::move(record)};
@@ -78,7 +78,7 @@ Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata&
   std::vector<dht::Key> on_disk;
   Status added;
   VisitRecord gather = [&response, &on_disk, &added](const dht::PackedRecord& packed) {
-    if (!may_be_listed(packed.key().name)) return true;
+    if (!FileRecord::may_be_named(packed.key().name)) return true;
     dht::Record record{.key = packed.key().copy()};
     response.more = response.files.size() + on_disk.size() >= kFileRecordsInResponse;
     if (response.more) {

@@ -26,6 +26,7 @@ struct FileRecord {
   std::optional<Inode> inode;
   std::optional<TrashRecord> trashed;  // if it is a record of the trash
 
+  static bool may_be_named(ByteView name);
   // Nothing for other records, and for names in the trash that contain no inode.
   static std::optional<FileRecord> of(dht::Record record);
   bool is_inode_record() const { return name_in(record.key, RecordKind::header).has_value(); }

@@ -31,6 +31,7 @@ class Recovery {
   ShardFinder shards_;
   ReferenceRestorer references_;
   RecoveryCheck check_;
+  TaskGroup releases_;
 };
 
 }  // namespace vnetfs::node

@@ -9,7 +9,7 @@
 #include "dht/groups/group_recovery.h"
 #include "dht/records_client/epoch_records.h"
 #include "node/managers/mirror/mirror_records.h"
-#include "node/managers/recovery/call_member.h"
+#include "node/managers/recovery/call_leader.h"
 #include "node/managers/recovery/file_census.h"
 #include "node/managers/recovery/salvage_check.h"
 #include "node/model/ledger/outbox.h"
@@ -255,7 +255,7 @@ Task<Status> RecoveryCheck::check() {
     if (!std::exchange(announced, true))
       note_(
           "deleted data is not erased while the lists of chunks of some files cannot be read: start or evict the "
-          "nodes that are down, or remove the files that 'vortex verify /' names, also from the trash and snapshots");
+          "nodes that are down, or accept the loss with 'vortex recover --all --yes-lose-data'");
     const Duration pause = std::max<Duration>(kPostponedPauseMin, kPostponedPauseFactor * (env_.now() - begun));
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
     if (!is_due()) co_return Code::stale;
@@ -281,8 +281,9 @@ Task<Status> RecoveryCheck::restore_partition(net::RestoreRecordsRequest request
 template <class Method>
 Task<Result<typename Method::Response>> RecoveryCheck::ask_until_done(typename Method::Request request,
                                                                       std::uint64_t digest) {
+  auto here = [this](typename Method::Request own) { return answer(std::move(own)); };
   for (unsigned failures = 1; metadata_.host().recovery().known().digest() == digest; ++failures) {
-    auto response = co_await ask_leader<Method>(request);
+    auto response = co_await call_leader<Method>(env_, membership_, metadata_, request, here, kRestoreWithin);
     if (response.ok()) co_return response;
     if (failures % kFailuresUntilLogged == 0)
       env_.log().warn("recovery", "the check after a recovery cannot continue", Field("partition", request.partition),
@@ -290,17 +291,6 @@ Task<Result<typename Method::Response>> RecoveryCheck::ask_until_done(typename M
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kCheckPeriod));
   }
   co_return Code::stale;
-}
-
-template <class Method>
-Task<Result<typename Method::Response>> RecoveryCheck::ask_leader(typename Method::Request request) {
-  // Any read finds the leader.
-  dht::TransactionId none{.home = request.partition};
-  CO_RETURN_IF_ERROR(co_await metadata_.partitions().state_of(none, env_.now() + kCheckTimeout));
-  const std::optional<net::PartitionLocation> location = metadata_.server().location_of(request.partition);
-  if (!location || !location->leader) co_return Code::not_leader;
-  if (location->leader == membership_.id()) co_return co_await answer(std::move(request));
-  co_return co_await call_member<Method>(env_, membership_, *location->leader, request, kRestoreWithin);
 }
 
 Task<Result<net::ListFileRecordsResponse>> RecoveryCheck::answer(net::ListFileRecordsRequest request) {

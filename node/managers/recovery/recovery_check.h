@@ -27,10 +27,7 @@ class RecoveryCheck {
   // The leader's part. `not_leader`.
   Task<Result<net::RestoreRecordsResponse>> answer(net::RestoreRecordsRequest request);
   Task<Result<net::ListFileRecordsResponse>> answer(net::ListFileRecordsRequest request);
-  // On any node.
-  Task<Result<net::ListLossesResponse>> answer(net::ListLossesRequest request) {
-    return losses().list(std::move(request));
-  }
+  Losses& losses();
 
  private:
   Task<void> run();
@@ -42,14 +39,11 @@ class RecoveryCheck {
   // Tries until it succeeds. `stale` if the recoveries have no longer this digest.
   template <class Method>
   Task<Result<typename Method::Response>> ask_until_done(typename Method::Request request, std::uint64_t digest);
-  template <class Method>
-  Task<Result<typename Method::Response>> ask_leader(typename Method::Request request);
 
   Task<void> restore_key(dht::Key key, bool orphans, net::RestoredRecords& counts, Status& status);
   Task<Status> restore_record(dht::Record record, bool orphans, net::RestoredRecords& counts);
   Task<Status> check_salvaged(net::RestoreRecordsRequest request, net::RestoredRecords& counts);
   FilePolicy default_policy() const;
-  Losses& losses();
 
   Env& env_;
   dht::Membership& membership_;

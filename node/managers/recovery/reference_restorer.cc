@@ -15,14 +15,17 @@ constexpr Duration kReferenceTimeout = seconds(10);
 constexpr int kKeepChunkTries = 10;
 
 // A manifest node that cannot be read is skipped. Its own record is restored, so that the next pass may find it. The
-// chunks below it are erased after the check, so it is `postponed` unless all members report that they have none of it.
+// chunks below it are erased after the check, so it is `postponed` unless all members report that they have none of it,
+// or it was given up.
 class ReadableNodes final : public chunker::NodeSource {
  public:
-  ReadableNodes(chunker::NodeSource& nodes, ShardFinder& finder, std::uint64_t& postponed)
-      : nodes_(nodes), finder_(finder), postponed_(postponed) {}
+  ReadableNodes(chunker::NodeSource& nodes, ChunkRecords& chunks, ShardFinder& finder, std::uint64_t& postponed)
+      : nodes_(nodes), chunks_(chunks), finder_(finder), postponed_(postponed) {}
   Task<Result<ByteVector>> load(ChunkId node) override {
     auto bytes = co_await nodes_.load(node);
     if (bytes.ok() || bytes.is(Code::cancelled) || bytes.is(Code::busy)) co_return bytes;
+    CO_ASSIGN_OR_RETURN(const auto record, co_await chunks_.get(node, kReferenceTimeout));
+    if (record && record->given_up) co_return Code::not_found;
     CO_ASSIGN_OR_RETURN(const ShardFinder::FoundRemains found, co_await finder_.find_remains(node));
     if (!found.values.empty() || !found.all_asked || !found.trouble.ok()) ++postponed_;
     co_return Code::not_found;
@@ -30,6 +33,7 @@ class ReadableNodes final : public chunker::NodeSource {
 
  private:
   chunker::NodeSource& nodes_;
+  ChunkRecords& chunks_;
   ShardFinder& finder_;
   std::uint64_t& postponed_;
 };
@@ -59,7 +63,8 @@ Task<void> ReferenceRestorer::release(dht::Key key) {
 }
 
 Task<Status> ReferenceRestorer::walk(const Inode& inode, ChunkVisitor visit, net::RestoredRecords& counts) {
-  ReadableNodes nodes(nodes_, shards_, counts.postponed);
+  ChunkRecords chunks(env_, records_);
+  ReadableNodes nodes(nodes_, chunks, shards_, counts.postponed);
   ManifestWalk walk(env_, nodes, std::move(visit));
   Status walked = co_await walk.run(*inode.manifest);
   // One invalid manifest must not keep the garbage collector suspended forever.

@@ -24,7 +24,7 @@ void count_copies(const dht::PackedRecord& record, const net::CheckRemovalReques
   if (!decoded.ok()) ++found.unreadable;
   if (!decoded.ok() || !*decoded) return;
   const std::optional<ChunkRecord>& chunk = *decoded;
-  if (chunk->unreferenced_since != 0 || (placement.in_tier(*chunk) && !chunk->on_nodes())) return;
+  if (chunk->unreferenced_since != 0 || chunk->given_up || (placement.in_tier(*chunk) && !chunk->on_nodes())) return;
   // Its last copy may be quarantined on a node that is being evicted, and may become readable again.
   if (!chunk->readable() && request.step == net::RemovalStep::last_check) ++found.unreadable;
   found.replicas = std::max(found.replicas, chunk->replicas);

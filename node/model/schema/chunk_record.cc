@@ -128,6 +128,7 @@ bool add_copy(ChunkRecord& record, const Receipt& receipt) {
   }
   if (holders.size() >= kHoldersMax) return false;
   holders.insert(position_of(holders, receipt.node, shard), Holder{receipt.node, receipt.copy, shard});
+  if (record.readable()) record.given_up = false;
   return true;
 }
 

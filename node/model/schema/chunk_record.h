@@ -63,6 +63,7 @@ struct ChunkRecord {
   FileTime stored_at = 0;     // when its bytes were last written to a file
   std::string storage_class;  // what the references ask for together, at its present age
   std::optional<TierObject> object;
+  bool given_up = false;  // an administrator has accepted that it cannot be read; ends if it can again
 
   std::int64_t age_s(FileTime now) const { return now > stored_at ? (now - stored_at) / 1'000'000'000 : 0; }
   bool object_is(ObjectState state) const { return object && object->state == state; }
@@ -89,7 +90,7 @@ struct ChunkRecord {
   // Whether the code and the stripe are possible. Decoded records are.
   bool consistent() const;
   VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops,
-                kExtensions, stored_at, storage_class, object)
+                kExtensions, stored_at, storage_class, object, given_up)
 };
 
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.

@@ -67,8 +67,9 @@ Task<Result<net::ReadRecordsResponse>> read_led_records(Env& env, dht::groups::H
     options.positions.front() = *position;
   }
   const dht::Key from{request.partition_key, std::move(request.name)};
-  const dht::RecordRange range =
-      dht::RecordRange::between(from, dht::first_key_of(section_of(RecordKind::pending_events)));
+  dht::Section end = section_of(RecordKind::pending_events);
+  if (request.one_section) end = std::min(end, static_cast<dht::Section>(dht::section_of(from.name) + 1));
+  const dht::RecordRange range = dht::RecordRange::between(from, dht::first_key_of(end));
   const auto cursor = std::make_unique<dht::RecordCursor>(state->records().view(), range, std::move(options));
   auto page = co_await read_page_of_records(env, *cursor);
   if (!page.is(Code::cancelled) && !led.state(request.partition)) co_return Code::not_leader;

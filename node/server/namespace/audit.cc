@@ -298,9 +298,10 @@ Task<Status> Audit::check_chunks() {
     if (walk.missing() > 0) report_.defect(which + " has missing manifest nodes");
     for (const ChunkId& chunk : chunks) {
       auto record = chunks_.find(chunk);
-      if (record == chunks_.end() || !record->second.held()) {
+      const bool given_up = record != chunks_.end() && record->second.given_up;
+      if (!given_up && (record == chunks_.end() || !record->second.held())) {
         report_.defect(which + ": its chunk " + chunk.short_hex() + " has no recorded holder");
-      } else if (!record->second.readable()) {
+      } else if (!given_up && !record->second.readable()) {
         report_.defect(which + ": its chunk " + chunk.short_hex() + " has too few recorded shards");
       }
       bool referred = false;

@@ -107,6 +107,8 @@ class ChunkRecords {
   Task<Result<bool>> begin_drops(ChunkId chunk, dht::Version version, std::vector<Holder> holders, Duration timeout);
   // Removes nodes that have left the cluster.
   Task<Status> forget_nodes(ChunkId chunk, std::vector<NodeId> nodes, Duration timeout);
+  // Notes that the loss of the chunk is accepted, unless it can be read. Erases nothing.
+  Task<Status> give_up(ChunkId chunk, Duration timeout);
   // Records orphaned copies as to be erased, in a new chunk record if there is none. Does nothing when the node is a
   // recorded holder, or when the record has changed since `known` was read.
   struct Versioned {

@@ -58,6 +58,7 @@ Task<Result<bool>> ChunkRecords::begin_drops(ChunkId chunk, dht::Version version
 Task<Status> ChunkRecords::put_object(ChunkId chunk, Versioned known, TierObject object, Duration timeout) {
   if (!known.record->on_nodes()) known.record->stored_size = object.stored_size;
   known.record->object = std::move(object);
+  if (known.record->readable()) known.record->given_up = false;
   CO_ASSIGN_OR_RETURN(const bool done,
                       co_await replace(chunk_key(chunk), known.version, encode_record(*known.record), timeout));
   co_return done ? Status() : Status(Code::stale);
@@ -66,6 +67,7 @@ Task<Status> ChunkRecords::put_object(ChunkId chunk, Versioned known, TierObject
 Task<Status> ChunkRecords::set_object_state(ChunkId chunk, TierObject object, ObjectState state, Duration timeout) {
   Change set = [nonce = object.nonce, state](std::optional<ChunkRecord>& record) -> Result<bool> {
     if (!record || !record->has_object() || record->object->nonce != nonce) return Code::stale;
+    if (state == ObjectState::verified) record->given_up = false;
     return std::exchange(record->object->state, state) != state;
   };
   return change(chunk, std::move(set), timeout);
@@ -79,6 +81,13 @@ Task<Status> ChunkRecords::forget_nodes(ChunkId chunk, std::vector<NodeId> nodes
     return changed;
   };
   co_return co_await change(chunk, std::move(forget), timeout);
+}
+
+Task<Status> ChunkRecords::give_up(ChunkId chunk, Duration timeout) {
+  Change mark = [](std::optional<ChunkRecord>& record) -> Result<bool> {
+    return record && !record->readable() && !std::exchange(record->given_up, true);
+  };
+  return change(chunk, std::move(mark), timeout);
 }
 
 Task<Status> ChunkRecords::drop_orphan(ChunkId chunk, Versioned known, Holder up_to, Duration timeout) {

@@ -218,6 +218,10 @@ class PartitionScanner {
 
   void count(const ReplicationAssessment& need) {
     ReplicationCounts& totals = slice_of(chunk_).counts;
+    if (need.lost && record_.given_up) {
+      ++totals.given_up;
+      return;
+    }
     const bool coded = record_.stripe && record_.holders.empty();
     ++totals.chunks;
     totals.bytes += record_.stored_size;
@@ -534,6 +538,7 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   chunks += other.chunks;
   condemned += other.condemned;
   lost += other.lost;
+  given_up += other.given_up;
   endangered += other.endangered;
   under += other.under;
   misplaced += other.misplaced;

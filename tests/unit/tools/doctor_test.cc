@@ -380,7 +380,7 @@ TEST_CASE("missing copies, paused repair and full disks are reported, and shown 
   state.repair.paused = true;
   state.nodes[1].disk_available = kCapacity / 100;
   auto findings = diagnose(state, {});
-  EXPECT(says(findings, Finding::Severity::critical, "1 chunk has no known copy", "--deep"));
+  EXPECT(says(findings, Finding::Severity::critical, "1 chunk has no known copy", "vortex recover"));
   EXPECT(says(findings, Finding::Severity::warning, "2 chunks have at most one available copy", ""));
   EXPECT(says(findings, Finding::Severity::warning, "7 chunks have fewer copies than the policy", "add nodes"));
   EXPECT(says(findings, Finding::Severity::warning, "repair is paused", "vortex repair resume"));
