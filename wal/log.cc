@@ -194,6 +194,11 @@ Task<void> Log::stop() {
 // --- replay ---
 
 namespace {
+class IgnoreRecords final : public ReplayHandler {
+ public:
+  Status record(const StoredRecord&) override { return Status(); }
+};
+
 class Pin {
  public:
   explicit Pin(Segments& segments) : segments_(segments) { segments_.pin(); }
@@ -205,6 +210,11 @@ class Pin {
   Segments& segments_;
 };
 }  // namespace
+
+Task<Status> Log::verify(Lsn from) {
+  IgnoreRecords ignore;
+  co_return co_await replay_filtered(std::nullopt, from, ignore);
+}
 
 Task<Status> Log::replay_filtered(std::optional<OwnerId> only, Lsn from, ReplayHandler& to) {
   Pin pin(segments_);
@@ -244,6 +254,7 @@ Task<Status> Log::replay_segment(SegmentReplay& what, ReplayHandler& to) {
   while (true) {
     CO_ASSIGN_OR_RETURN(ScanResult found, co_await scanner.next());
     if (found.kind == ScanResult::Kind::end || Lsn(what.segment, found.from) >= what.stop) break;
+    if (Lsn(what.segment, found.to) <= what.from) continue;
     bool known = known_damage(what.segment, found.from, found.to);
     if (found.kind == ScanResult::Kind::group) {
       read_group(found.header, found.bytes, body);

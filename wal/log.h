@@ -53,6 +53,8 @@ class Log {
   Task<Status> replay(ReplayHandler& to) { return replay_filtered(std::nullopt, Lsn(), to); }
   // Records of one owner, beginning at `from`.
   Task<Status> replay_owner(OwnerId owner, Lsn from, ReplayHandler& to) { return replay_filtered(owner, from, to); }
+  // Reads all groups from this position on from the disk. Returns `damaged` like replay().
+  Task<Status> verify(Lsn from);
 
   // Writes the batch atomically and returns when it is durable. Waits while the log has no space. The records must stay
   // unchanged until then. Batches of one owner keep the order of these calls.

@@ -10,6 +10,7 @@
 #include "dht/groups/checkpointer.h"
 #include "dht/groups/group_recovery.h"
 #include "dht/groups/leaderships.h"
+#include "dht/groups/log_scrub.h"
 #include "dht/groups/log_space.h"
 #include "dht/groups/member_changes.h"
 #include "dht/groups/old_disk_recovery.h"
@@ -107,6 +108,7 @@ class Host::Impl final : public GroupContext {
   BaseWriter bases{*this};
   Checkpointer checkpointer{*this, bases};
   LogSpace log_space{*this, replicas, damaged};
+  LogScrub log_scrub{*this, replicas};
   SnapshotReceiver snapshot_receiver{*this, transport, instances, bases};
   RemovalNotices removal_notices{*this, scheduler, transport, damaged};
   ReplicaRequests replica_requests{*this, scheduler, replicas, damaged};
@@ -157,6 +159,7 @@ void Host::Impl::start(GroupListener* to) {
   tasks_.spawn(run());
   tasks_.spawn(run_housekeeping());
   tasks_.spawn(keep_marks());
+  tasks_.spawn(log_scrub.run());
   for (const auto& [id, group] : replicas.all()) schedule(*group);
 }
 
@@ -473,6 +476,7 @@ void Host::avoid_leaderships(bool avoided) { impl_->leaderships.avoid(avoided); 
 bool Host::has_space(GroupId group) const { return impl_->leaderships.has_space(group); }
 std::uint64_t Host::checkpoint_needs() const { return impl_->checkpoint_needs; }
 const std::vector<wal::Damage>& Host::new_damage() const { return impl_->log->recovery().new_damage; }
+LogScrub& Host::log_scrub() { return impl_->log_scrub; }
 
 std::vector<raft::Replica> Host::lost_members(GroupId id) const {
   auto group = impl_->find(id);

@@ -73,6 +73,7 @@ struct GroupView {
 enum class WithMembers : std::uint8_t { no, yes };
 
 class GroupRecovery;
+class LogScrub;
 class OldDiskRecovery;
 class TermExchange;
 
@@ -157,6 +158,7 @@ class Host {
   std::uint64_t checkpoint_needs() const;
   // The damage that opening the log has found and that no earlier start has reported.
   const std::vector<wal::Damage>& new_damage() const;
+  LogScrub& log_scrub();
   // How many groups another node leads, if it has reported that recently.
   std::optional<std::size_t> leads_of(const NodeId& node) const;
   // While set, this node reports kLeadsIfNeeded.

@@ -250,8 +250,7 @@ void Managers::start() {
     if (torn.id && !chunks_.has(*torn.id)) damaged(torn);
   if (const std::size_t ranges = metadata_.host().new_damage().size(); ranges > 0)
     disk_reporter_.add_problem("the metadata log was damaged in " + std::to_string(ranges) +
-                               (ranges == 1 ? " place" : " places") +
-                               "; replicas that lost records are replaced by copies from other nodes");
+                               (ranges == 1 ? " place" : " places") + " when the node started");
   disk_reporter_.start();
   scanner_.start();
   session_watch_.start();

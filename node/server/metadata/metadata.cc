@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/random.h"
+#include "dht/groups/log_scrub.h"
 #include "dht/groups/old_disk_recovery.h"
 #include "dht/groups/term_exchange.h"
 #include "dht/ring/spread.h"
@@ -263,6 +264,7 @@ net::MetadataUsage Metadata::usage() const {
 
 void Metadata::scrub() {
   machines_.scrub();
+  host_->log_scrub().request();
   host_->rest().disturb(env_.now());
 }
 
@@ -271,6 +273,8 @@ net::ScrubWork Metadata::with_tables(net::ScrubWork chunks) const {
     if (const auto* machine = static_cast<const dht::PartitionMachine*>(host_->machine(group)))
       chunks.active = chunks.active || machine->scrubbing();
   chunks.damaged += std::max<std::uint64_t>(machines_.damaged_since_scrub(), usage().damaged);
+  chunks.active = chunks.active || host_->log_scrub().active();
+  chunks.damaged += host_->log_scrub().found_damage();
   return chunks;
 }
 
