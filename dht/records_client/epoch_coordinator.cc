@@ -81,6 +81,8 @@ void EpochCoordinator::share(Batch& batch, const EpochHold& existing, Key owner)
   write_hold(batch, EpochHold{existing.epoch, std::move(owner), existing.taken});
 }
 
+void EpochCoordinator::restore(Batch& batch, const EpochHold& hold) { write_hold(batch, hold); }
+
 void EpochCoordinator::release(Batch& batch, SnapshotEpoch epoch, const Key& owner) {
   batch.writes.push_back(Write{.key = hold_key(epoch, owner)});
 }

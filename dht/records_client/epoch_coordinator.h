@@ -50,6 +50,8 @@ class EpochCoordinator {
   static void confirm(Batch& batch, const EpochHold& hold);
   // Adds another hold of the same epoch. The batch is refused if `existing` has been released.
   static void share(Batch& batch, const EpochHold& existing, Key owner);
+  // Writes a hold again that a recovery may have lost.
+  static void restore(Batch& batch, const EpochHold& hold);
   static void release(Batch& batch, SnapshotEpoch epoch, const Key& owner);
   // To be called when a batch has released a hold: if it was the last one, removes what was kept for the epoch.
   // Partitions that cannot be reached do that later.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "dht/groups/group_recovery.h"
+
 namespace vnetfs::dht {
 
 namespace {
@@ -82,9 +84,12 @@ Task<void> EpochWatch::run() {
     const auto kept = kept_here();
     const bool pending = co_await leads_pending();
     if (kept.empty() && !pending) continue;
+    // A recovery may have lost holds, which its check restores.
+    const groups::Recoveries& recoveries = host_.recovery().known();
+    const std::uint64_t before = recoveries.digest();
     auto needed = co_await coordinator_.needed(kEpochsPeriod);
     if (needed.is(Code::cancelled)) co_return;
-    if (!needed.ok()) continue;
+    if (!needed.ok() || recoveries.unchecked() || recoveries.digest() != before) continue;
     for (const auto& [partition, epoch] : kept) {
       if (needed->contains(epoch) || !host_.leading(partition)) continue;
       Status forgotten = co_await propose(partition, CommandKind::forget, epoch);

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "dht/partition/limits.h"
+#include "dht/records_client/epoch_records.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/readable.h"
 #include "node/model/schema/snapshot.h"
@@ -122,25 +123,43 @@ Task<Status> FileCensus::run(std::uint64_t& repaired) {
       if (!done.ok() && !done.is(Code::stale)) co_return done;
     }
   }
-  co_return co_await release_lost_holds();
+  co_return Status();
 }
 
-Task<Status> FileCensus::release_lost_holds() {
+Task<Status> FileCensus::check_holds(std::uint64_t& repaired) {
   CO_ASSIGN_OR_RETURN(const std::vector<dht::EpochHold> holds,
                       co_await metadata_.epochs().holds(SIZE_MAX, kCensusTimeout));
-  for (const dht::EpochHold& hold : holds) {
-    CO_ASSIGN_OR_RETURN(const auto record, co_await metadata_.records().get(hold.owner, kCensusTimeout));
-    if (record) {
-      const auto snapshot = decode_record<SnapshotRecord>(record->value);
-      if (!snapshot.ok() || snapshot->epoch == hold.epoch) continue;
-    }
-    BatchPlan plan;
-    plan.require_version(hold.owner, record ? record->version : 0);
-    if (!record) losses_.note(plan, hold.owner.partition_key, {dht::Loss::Kind::record, hold.owner});
-    dht::Batch batch = plan.take();
-    dht::EpochCoordinator::release(batch, hold.epoch, hold.owner);
-    CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), kCensusTimeout));
+  for (const dht::EpochHold& hold : holds) CO_RETURN_IF_ERROR(co_await check_hold(hold, repaired));
+  co_return Status();
+}
+
+// The snapshot gets its name again if its directory exists, and can be read at the epoch.
+Task<Status> FileCensus::check_hold(dht::EpochHold hold, std::uint64_t& repaired) {
+  CO_ASSIGN_OR_RETURN(const auto record, co_await metadata_.records().get(hold.owner, kCensusTimeout));
+  if (record) {
+    const auto snapshot = decode_record<SnapshotRecord>(record->value);
+    if (!snapshot.ok() || snapshot->epoch == hold.epoch) co_return Status();
   }
+  const dht::Key directory = key_of(hold.owner.partition_key, RecordKind::header);
+  CO_ASSIGN_OR_RETURN(const auto header, co_await metadata_.records().get(directory, kCensusTimeout));
+  dht::EpochRecords then(env_, metadata_.partitions(), hold.epoch);
+  const auto earlier = co_await then.get(directory, kCensusTimeout);
+  if (!earlier.is(Code::expired)) CO_RETURN_IF_ERROR(earlier);
+  const bool restores = !record && header && earlier.ok();
+  BatchPlan plan;
+  plan.require_version(hold.owner, record ? record->version : 0);
+  if (restores) {
+    plan.require_exists(directory);
+    plan.write(hold.owner, encode_record(SnapshotRecord{.epoch = hold.epoch, .created = hold.taken}));
+  } else if (!record) {
+    losses_.note(plan, directory.partition_key, {dht::Loss::Kind::record, hold.owner});
+  }
+  dht::Batch batch = plan.take();
+  // Sharing requires that the hold still exists, so a snapshot that was just deleted does not return.
+  if (restores) dht::EpochCoordinator::share(batch, hold, hold.owner);
+  if (!restores) dht::EpochCoordinator::release(batch, hold.epoch, hold.owner);
+  CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(batch), kCensusTimeout));
+  repaired += restores;
   co_return Status();
 }
 

@@ -48,6 +48,8 @@ class FileCensus {
 
   // Goes through the files of the cluster. Adds the number of those that it has repaired, or must see again.
   Task<Status> run(std::uint64_t& repaired);
+  // The same for the holds of epochs. Lost directories should exist again by then.
+  Task<Status> check_holds(std::uint64_t& repaired);
 
  private:
   // Files are counted by the first bytes of their ids; their records decide.
@@ -65,7 +67,7 @@ class FileCensus {
   Task<Status> separate(FileRecord copy, const FileRecord& kept);
   Task<Status> raise_links(FileRecord file, const std::vector<FileRecord>& names);
   Task<Status> commit(dht::Batch batch, const char* what, Id file);
-  Task<Status> release_lost_holds();
+  Task<Status> check_hold(dht::EpochHold hold, std::uint64_t& repaired);
 
   Env& env_;
   Metadata& metadata_;

@@ -244,6 +244,7 @@ Task<Status> RecoveryCheck::check() {
     const ByteVector before = encode(counts);
     const std::uint64_t files_before = files;
     CO_RETURN_IF_ERROR(co_await census.run(files));
+    if (pass > 1) CO_RETURN_IF_ERROR(co_await census.check_holds(counts.names));
     // By then, lost directories that still have a name exist again.
     net::RestoreRecordsRequest request{.orphans = pass > 1};
     for (; request.partition < membership_.settings().partitions; ++request.partition)
@@ -357,6 +358,9 @@ Task<Status> RecoveryCheck::restore_record(dht::Record record, bool orphans, net
   } else if (name_in(record.key, RecordKind::snapshot)) {
     const auto snapshot = decode_record<SnapshotRecord>(record.value);
     if (!snapshot.ok()) co_return Status();
+    dht::Batch held{.conditions = {{.key = record.key, .version = record.version}}};
+    dht::EpochCoordinator::restore(held, {snapshot->epoch, record.key, snapshot->created});
+    CO_RETURN_IF_ERROR(co_await metadata_.records().commit(std::move(held), kCheckTimeout));
     SnapshotRestorer files(env_, metadata_, references_, membership_.settings().partitions, record.key.partition_key,
                            snapshot->epoch);
     co_return co_await files.run(counts);

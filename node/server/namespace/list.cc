@@ -19,6 +19,7 @@ struct PartPage {
   ByteVector covered_to;
   std::optional<DirectoryHeader> header;
   Status status;
+  bool may_lack_markers = false;  // a recovery cannot create them again in a snapshot
 };
 
 ByteVector behind(const std::string& after) {
@@ -75,7 +76,7 @@ Task<Status> read_part(dht::Records& records, PartPage& page, std::string after,
   }
   bool as_remembered = page.state.header != 0;
   if (moving) as_remembered = page.state.fork != 0;
-  if (!as_remembered) co_return Code::stale;
+  if (!as_remembered && !(page.may_lack_markers && page.state.fork == 0)) co_return Code::stale;
   page.covered_to = std::move(scanned.next);
   co_return take_entries(std::move(scanned.records), page.entries);
 }
@@ -124,7 +125,8 @@ Listing merge(std::vector<PartPage>& pages, std::size_t max) {
 Task<Result<Listing>> list_page(TreeTransaction& tx, Id directory, std::string after, std::size_t max,
                                 const ListOptions& how, bool& recalled) {
   std::vector<PartPage> pages;
-  for (PartState& state : tx.tree().parts().cached(directory)) pages.push_back({.state = state});
+  for (PartState& state : tx.tree().parts().cached(directory))
+    pages.push_back({.state = state, .may_lack_markers = tx.tree().options().is_snapshot});
   dht::ScanLimits limits;
   // The first page includes the markers. A later one reads no more than it needs, since what follows may be damaged.
   std::size_t share = after.empty() ? max + 5 : max;

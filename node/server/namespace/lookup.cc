@@ -48,7 +48,7 @@ Task<Result<Inode>> Tree::lookup(Id directory, std::string name, Duration timeou
     CO_ASSIGN_OR_RETURN(Slot slot, co_await tx.known_or_found(known, directory, name, file));
     if (!slot.exists()) co_return Code::not_found;
     auto inode = co_await tx.inode_of(std::move(slot));
-    if (inode.ok()) co_return inode;
+    if (inode.ok() || options_.is_snapshot) co_return inode;
     if (!inode.is(Code::stale) && !inode.is(Code::not_found)) co_return inode.error();
     CO_RETURN_IF_ERROR(co_await tx.back_off());
   }

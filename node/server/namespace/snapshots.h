@@ -22,10 +22,16 @@ namespace vnetfs::node {
 class SnapshotView {
  public:
   SnapshotView(Env& env, dht::PartitionClient& partitions, dht::SnapshotEpoch epoch, Namespace::Base directory)
-      : records_(env, partitions, epoch), tree_(env, records_), names_(tree_, std::move(directory)) {}
+      : records_(env, partitions, epoch), tree_(env, records_, tree_options()), names_(tree_, std::move(directory)) {}
   Namespace& names() { return names_; }
 
  private:
+  static TreeOptions tree_options() {
+    TreeOptions options;
+    options.is_snapshot = true;
+    return options;
+  }
+
   dht::EpochRecords records_;
   Tree tree_;
   Namespace names_;

@@ -41,6 +41,8 @@ struct TreeOptions {
   LeaseGuard* leases = nullptr;  // the same for write leases
   // For object locks. If not set, the clock of this node decides.
   std::function<Task<Result<ClusterTime>>()> cluster_time;
+  // The records never change. So one that is missing is no sign of a concurrent change: a recovery has lost it.
+  bool is_snapshot = false;
   TreeOptions() {}
 };
 

@@ -158,6 +158,7 @@ Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
   } else {
     loaded.key = key_of(slot.entry.id, RecordKind::header);
     CO_ASSIGN_OR_RETURN(auto own, co_await read_stored<Inode>(records_, loaded.key, left()));
+    if (!own.exists() && tree_.options().is_snapshot) co_return Error(Code::not_found, "a recovery has lost the file");
     if (!own.exists()) co_return Error(Code::stale, "the file was removed meanwhile");
     loaded.version = own.version;
     loaded.inode = std::move(own.value);
@@ -180,9 +181,15 @@ Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(id, begin_of(RecordKind::write_lease),
                                                              end_of(RecordKind::modified), dht::ScanLimits(), left()));
   const auto header = std::ranges::find(page.records, loaded.key, &dht::Record::key);
-  if (header == page.records.end()) co_return Error(Code::stale, "the directory was removed meanwhile");
-  loaded.version = header->version;
-  CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(header->value));
+  if (header != page.records.end()) {
+    loaded.version = header->version;
+    CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(header->value));
+  } else if (tree_.options().is_snapshot) {
+    // Its owner is lost, but its entries can still be read.
+    loaded.header = {.id = id, .attributes = {.mode = 0700}};
+  } else {
+    co_return Error(Code::stale, "the directory was removed meanwhile");
+  }
   loaded.root.partition_key = id;
   CO_RETURN_IF_ERROR(DirectoryParts::read_markers(page.records, loaded.root));
   if (loaded.root.header != 0 && Inheritance::of(loaded.header).empty()) {
