@@ -8,7 +8,8 @@
 namespace vnetfs::dht {
 
 namespace {
-constexpr std::size_t kContactsBytesMax = 4 * kMiB;
+// `members` has two copies, with so many zeros between them that they share no sector.
+constexpr std::size_t kContactsBytesMax = 8 * kMiB, kContactsApart = 4 * kKiB;
 // The format of `identity` stands for the whole data directory: it is raised when stored records change.
 constexpr FileFrame kIdentity = {"identity", 0x44495856, 10, FileFrame::Layout::to_end, kStateCopyBytes};  // "VXID"
 constexpr FileFrame kContacts = {"members", 0x424d5856, 3, FileFrame::Layout::to_end, 0};                  // "VXMB"
@@ -107,9 +108,11 @@ Task<Status> NodeStore::save(const NodeState& state) {
 
 Task<std::vector<Member>> NodeStore::load_contacts() {
   std::vector<Member> members;
-  auto file = co_await read_file(env_.disk(), path("members"), kContactsBytesMax);
+  auto file = co_await read_copies(env_.disk(), path("members"), kContactsBytesMax);
   if (!file.ok()) co_return members;
-  auto read = decode_contacts(*file, cipher_);
+  const std::size_t size = (file->size() - std::min(file->size(), kContactsApart)) / 2;
+  auto read = decode_contacts(ByteView(*file).first(size), cipher_);
+  if (!read.ok()) read = decode_contacts(ByteView(*file).last(size), cipher_);
   if (read.ok()) co_return std::move(*read);
   env_.log().warn("members", "cannot read the saved member list; it will be fetched from other members",
                   Field("error", read.error()));
@@ -117,7 +120,11 @@ Task<std::vector<Member>> NodeStore::load_contacts() {
 }
 
 Task<Status> NodeStore::save_contacts(const std::vector<Member>& members) {
-  co_return co_await replace_file(env_.disk(), path("members"), encode_contacts(members, cipher_));
+  const ByteVector copy = encode_contacts(members, cipher_);
+  ByteVector file = copy;
+  file.resize(copy.size() + kContactsApart);
+  file.insert(file.end(), copy.begin(), copy.end());
+  co_return co_await replace_file(env_.disk(), path("members"), std::move(file));
 }
 
 }  // namespace vnetfs::dht
