@@ -39,7 +39,9 @@ Task<void> SnapshotSender::offer(std::shared_ptr<Transfer> transfer) {
   net::OfferSnapshotRequest& request = transfer->offer;
   Status outcome = Code::busy;
   auto group = context_.find(transfer->group);
-  bool ready = group && group->raft().is_leader() && transfers_.size() < kSnapshotsOutMax;
+  // A transfer that has sent its last piece only waits to be confirmed.
+  const auto active = std::ranges::count_if(transfers_, [](const auto& each) { return !each.second->ended; });
+  bool ready = group && group->raft().is_leader() && std::cmp_less(active, kSnapshotsOutMax);
   auto target = transport_.target(transfer->to.node);
   if (ready && target.ok()) {
     const raft::Raft& raft = group->raft();
