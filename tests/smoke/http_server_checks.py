@@ -84,10 +84,16 @@ def paths_and_signatures(s3, limited):
         expect(found == [403], f"a signature is used again for {method} {target} {more}: {found}")
 
 
+def empty_body(s3):
+    request = f"PUT /empty-body HTTP/1.1\r\nHost: h\r\n{password(s3)}Content-Length: 0\r\nExpect: 100-continue\r\n\r\n"
+    expect(statuses(s3.address, request)[0] == 100, "an empty body is asked for like any other, which botocore relies on")
+
+
 def hostile_requests(cluster, s3):
     made = cluster.json("key", "create", "rw:/photos/mine")
     smuggling_and_floods(s3)
     oversized(s3)
+    empty_body(s3)
     paths_and_signatures(s3, S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"]))
 
 

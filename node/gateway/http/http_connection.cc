@@ -131,7 +131,15 @@ Task<Status> HttpConnection::receive() {
   body_left_ = request_.length.value_or(0);
   continued_ = !request_.expects_continue;
   keep_alive_ = keep_alive_ && request_.keep_alive;
+  // Without it, botocore takes the final response for an early one, and hangs in its next request on this connection.
+  if (!continued_ && body_ended()) co_return co_await send_continue();
   co_return Status();
+}
+
+Task<Status> HttpConnection::send_continue() {
+  continued_ = true;
+  const std::array<ByteView, 1> pieces = {as_bytes(kContinue)};
+  co_return co_await write_pieces(pieces);
 }
 
 void HttpConnection::add_response_headers(HttpFields headers) {
@@ -151,11 +159,7 @@ bool HttpConnection::body_ended() const {
 
 Task<Result<std::size_t>> HttpConnection::read_body(MutableBytes into) {
   if (into.empty() || body_ended()) co_return std::size_t(0);
-  if (!continued_) {
-    continued_ = true;
-    const std::array<ByteView, 1> pieces = {as_bytes(kContinue)};
-    CO_RETURN_IF_ERROR(co_await write_pieces(pieces));
-  }
+  if (!continued_) CO_RETURN_IF_ERROR(co_await send_continue());
   if (!request_.length) co_return co_await read_chunks(into);
   std::size_t count = static_cast<std::size_t>(std::min<std::uint64_t>(into.size(), body_left_));
   if (begin_ < end_) {

@@ -78,6 +78,7 @@ class HttpConnection {
   };
   Task<Result<std::size_t>> read_some(MutableBytes into, Pace& pace);
   Task<Status> write_pieces(std::span<const ByteView> pieces);
+  Task<Status> send_continue();
   Task<Status> write_part(ByteView bytes);
   // Reads more bytes behind the unparsed ones.
   Task<Status> fill(Pace& pace);
