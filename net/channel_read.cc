@@ -198,8 +198,9 @@ void Channel::refuse(const FrameHeader& header) {
   context_.metrics.refused_busy.add();
   if (!serves(header)) {
     Error unconfirmed(Code::too_few_nodes,
-                      "access keys cannot be checked, because a majority of the nodes that store them is missing, or "
-                      "this is a node's recovery.key, which serves only for diagnostics and recovery");
+                      "access keys cannot be checked, because a majority of the nodes that store them is missing or "
+                      "damaged (see 'vortex doctor'), or this is a node's recovery.key, which serves only for "
+                      "diagnostics and recovery");
     return answer(method, header.request_id, std::move(unconfirmed).with_retry_after(kUnconfirmedRetryMs));
   }
   answer(method, header.request_id, Error(Code::busy).with_retry_after(kBusyRetryMs));

@@ -27,7 +27,7 @@ constexpr Duration kLookupTimeout = seconds(10);
 
 // Files of the data directory.
 constexpr const char* kLock = "LOCK";
-constexpr const char* kProbe = "probe";         // also in a separate metadata directory
+constexpr const char* kProbe = "probe";         // in chunks/, and in a separate metadata directory
 constexpr const char* kMetaLock = "meta.lock";  // in the metadata directory, which may be a separate one
 
 // Adds the next step to an error from opening the metadata.
@@ -239,7 +239,7 @@ Quotas* Node::Parts::open_quotas() {
 
 void Node::Parts::open_checks() {
   std::list<DiskProbe> disks;
-  disks.emplace_back(device ? device->env() : env, path(kProbe));
+  disks.emplace_back(device ? device->env() : env, path("chunks/") + kProbe);
   if (meta_disk) disks.emplace_back(env, options.metadata_path() + "/" + kProbe);
   checks = std::make_unique<PeerChecks>(env, dispatcher, *membership, std::move(disks), status->problems_of("disks"));
 }

@@ -374,7 +374,10 @@ Task<Result<DiskSpace>> PosixDisk::space(std::string path) {
     struct statvfs status;
     if (::statvfs(path.c_str(), &status) != 0) return file_error(errno, "get the free space of", path);
     const std::uint64_t block = status.f_frsize;
-    return DiskSpace{.total = status.f_blocks * block, .available = status.f_bavail * block};
+    // Without inodes, free blocks are of no use. File systems that make inodes as needed report none at all.
+    constexpr std::uint64_t kInodesMin = 16;
+    const bool has_inodes = status.f_files == 0 || status.f_favail >= kInodesMin;
+    return DiskSpace{.total = status.f_blocks * block, .available = has_inodes ? status.f_bavail * block : 0};
   });
 }
 

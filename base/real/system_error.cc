@@ -14,7 +14,7 @@ Code code_of_errno(int number) {
   if (is({ENOTEMPTY})) return Code::not_empty;
   if (is({EISDIR})) return Code::is_directory;
   if (is({ENOTDIR})) return Code::not_directory;
-  if (is({EACCES, EPERM, EROFS})) return Code::permission_denied;
+  if (is({EACCES, EPERM})) return Code::permission_denied;
   if (is({ENAMETOOLONG, ELOOP})) return Code::invalid_path;
   if (is({EFBIG})) return Code::too_large;
   if (is({EINVAL})) return Code::invalid_argument;

@@ -21,6 +21,7 @@ struct ChunkCounts {
   std::uint64_t bytes_saved = 0;  // by coded chunks, against their number of copies
   std::vector<TierCounts> tiers;  // by name
   std::uint64_t given_up = 0;     // lost, but accepted by an administrator; in none of the other counts
+  std::uint64_t unavailable = 0;  // not lost, but the nodes that run do not suffice to read them
 
   std::uint64_t bytes_tiered() const {
     std::uint64_t sum = 0;
@@ -34,7 +35,7 @@ struct ChunkCounts {
     at->bytes += more.bytes;
   }
   VORTEX_FIELDS(chunks, condemned, lost, endangered, under, misplaced, bytes, coded, converting, uncodable, bytes_saved,
-                kExtensions, tiers, given_up)
+                kExtensions, tiers, given_up, unavailable)
 };
 
 struct WorkReport {

@@ -15,7 +15,8 @@ inline constexpr std::size_t kProblemsMax = 32;
 struct Problem {
   std::string text;  // the same at all nodes that have the problem
   std::string fix;
-  VORTEX_FIELDS(text, fix, kExtensions)
+  bool critical = false;  // operations fail; otherwise it is a warning
+  VORTEX_FIELDS(text, fix, kExtensions, critical)
 };
 
 // Replaces what its caller has reported before.

@@ -33,6 +33,7 @@ void add(net::ChunkCounts& sum, const net::ChunkCounts& one) {
   sum.condemned += one.condemned;
   sum.lost += one.lost;
   sum.given_up += one.given_up;
+  sum.unavailable += one.unavailable;
   sum.endangered += one.endangered;
   sum.under += one.under;
   sum.misplaced += one.misplaced;

@@ -71,7 +71,8 @@ class Doctor {
     check_old_disks();
     check_addresses();
     check_size();
-    for (const net::Problem& each : state_.problems) find(Severity::warning, printable(each.text), each.fix);
+    for (const net::Problem& each : state_.problems)
+      find(each.critical ? Severity::critical : Severity::warning, printable(each.text), each.fix);
     check_placement();
     check_tolerance();
     for (auto check : {diagnose_space, diagnose_progress, diagnose_metadata, diagnose_layout, compare_disks})
@@ -268,10 +269,13 @@ class Doctor {
           Severity::warning,
           "files are incomplete, since " + counted(counts.given_up, "lost chunk was", "lost chunks were") + " given up",
           "'vortex recover' names the files: replace or remove them");
-    if (counts.endangered > counts.lost)
+    if (counts.unavailable > 0)
+      find(Severity::critical, counted(counts.unavailable, "chunk", "chunks") + " cannot be read until a node returns",
+           "restart the nodes that are down; 'vortex verify /' names the files");
+    if (counts.endangered > counts.lost + counts.unavailable)
       find(Severity::warning,
-           counted(counts.endangered - counts.lost, "chunk has", "chunks have") + " at most one available copy" +
-               (counts.coded > 0 ? ", or too few shards to lose a machine" : ""),
+           counted(counts.endangered - counts.lost - counts.unavailable, "chunk has", "chunks have") +
+               " at most one available copy" + (counts.coded > 0 ? ", or too few shards to lose a machine" : ""),
            "restart the nodes that are down");
     if (state_.below_policy > 0)
       find(too_few_disks(),
@@ -418,6 +422,8 @@ class Doctor {
 
   std::string advice_without_leader() const {
     if (any_dead()) return "restart the dead nodes; if their disks are lost, see what can be rebuilt: vortex recover";
+    if (!state_.waiting.empty() && state_.nodes.size() < state_.nodes_total)
+      return "start the other nodes; if their disks are lost, see what can be rebuilt: vortex recover";
     const bool all_take_part = state_.nodes.size() == state_.nodes_total && state_.waiting.empty();
     if (all_take_part && state_.leaderless.without_majority > 0)
       return "too few of their replicas are intact to elect one; see what can be rebuilt: vortex recover";

@@ -19,7 +19,7 @@ using net::Member;
 constexpr double kNearlyFull = 0.9;
 // The same for its disk, which other files may fill.
 constexpr double kDiskNearlyFull = 0.97;
-constexpr const char* kMakeSpace = "remove files, add a node, or free space on this disk";
+constexpr const char* kMakeSpace = "remove files, add a node, or free space on this disk (see also 'df -i')";
 // With less space than this, or than a quarter of a small capacity, a node refuses chunks of the usual size.
 constexpr std::uint64_t kSpaceForChunks = 8 * kMiB;
 

@@ -46,6 +46,8 @@ struct ChunkSources::Race {
       return record_status.error();
     if (!tier_status.ok()) return tier_status.error();
     if (!record || reported.is(Code::busy)) return reported;
+    if (!record->readable() && !record->object && record->unreferenced_since == 0)
+      return Error(Code::damaged, "chunk " + wanted.range.chunk.short_hex() + " has no intact copy, or too few shards");
     if (record->holders.empty() && !shards_status.ok()) return shards_status.error();
     if (!reported.is(Code::not_found)) return reported;
     return Error(Code::unreachable, "no holder of chunk " + wanted.range.chunk.short_hex() + " can provide it now");

@@ -122,7 +122,11 @@ void Inventory::changed(const ChunkId& chunk) {
 }
 
 Task<void> Inventory::run() {
-  Status waited = co_await rest_until(env_.now() + options_.first);
+  // Only an inventory tells which copies a damaged part of the disk has held. An early one may find no leaders yet.
+  const bool damaged = !store_.open_report().damaged.empty() || !store_.open_report().torn.empty();
+  schedule();
+  const Instant first = damaged ? env_.now() + options_.first / 10 : scheduled_;
+  Status waited = co_await rest_until(first);
   while (waited.ok()) {
     const Instant begun = env_.now();
     if (scheduled_ <= begun) scheduled_ = Instant::max();

@@ -19,7 +19,7 @@ constexpr Duration kCheckSilence = milliseconds(900);
 constexpr Duration kVerdictRenewal = seconds(2);
 constexpr Duration kTimerLate = milliseconds(100), kTimerLateReported = seconds(3);
 // Without a verdict, a node reports its own disk when it has failed or hung for so long.
-constexpr Duration kOwnDiskReportedAfter = seconds(10);
+constexpr Duration kOwnErrorsReportedAfter = seconds(3), kOwnHangReportedAfter = seconds(10);
 constexpr std::size_t kFailingMax = 512;
 }  // namespace
 
@@ -61,11 +61,12 @@ net::CheckPeerResponse PeerChecks::own_condition() const {
 void PeerChecks::report_own_disks() {
   const net::CheckPeerResponse own = own_condition();
   if (!own.fault && microseconds(own.disk_us) < kCheckTimeout) disks_worked_ = env_.now();
+  const Duration reported_after = own.fault ? kOwnErrorsReportedAfter : kOwnHangReportedAfter;
   std::vector<net::Problem> problems;
-  if (env_.now() > disks_worked_ + kOwnDiskReportedAfter && !directory_.impairment(membership_.id())) {
+  if (env_.now() > disks_worked_ + reported_after && !directory_.impairment(membership_.id())) {
     const net::ImpairmentText text = describe(own.fault.value_or(net::Impairment::slow_disk));
     problems.push_back({"node " + directory_.name(membership_.id()) + " cannot store data: " + std::string(text.cause),
-                        std::string(text.fix)});
+                        std::string(text.fix), true});
   }
   report_(std::move(problems));
 }

@@ -226,6 +226,7 @@ class PartitionScanner {
     ++totals.chunks;
     totals.bytes += record_.stored_size;
     totals.lost += need.lost ? 1 : 0;
+    totals.unavailable += !need.lost && !need.in_tier && !need.spare.readable() ? 1 : 0;
     totals.endangered += need.endangered ? 1 : 0;
     totals.under += need.under() ? 1 : 0;
     totals.misplaced += need.misplaced ? 1 : 0;
@@ -539,6 +540,7 @@ void ReplicationCounts::add(const ReplicationCounts& other) {
   condemned += other.condemned;
   lost += other.lost;
   given_up += other.given_up;
+  unavailable += other.unavailable;
   endangered += other.endangered;
   under += other.under;
   misplaced += other.misplaced;
