@@ -248,6 +248,10 @@ Task<Status> run_verify(Env& env, const cli::Invocation& invocation, cli::Output
   const bool intact = found.damaged_objects.count == 0 && found.damaged_backups.empty();
   out.text(counted(found.backups, "backup", "backups") + ", " + counted(found.objects, "object", "objects") + ", " +
            human_size(found.bytes) + (intact ? ": no damage found\n" : "\n"));
+  out.put("files_left_out", found.left_out);
+  if (intact && found.left_out > 0)
+    co_return Error(Code::damaged, "the latest backup lacks " + counted(found.left_out, "file", "files") +
+                                       " that could not be read when it was made");
   if (intact) co_return Status();
   out.hint(!removes ? "use --remove-damaged, so that the next backup saves what the cluster still has of these objects"
                     : "the next backup saves what the cluster still has of the missing objects");

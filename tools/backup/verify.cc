@@ -69,6 +69,7 @@ class Verifier {
 
   Status check_backup(std::uint32_t number) {
     ASSIGN_OR_RETURN(const Summary summary, repository_.summary(number));
+    result_.left_out = summary.left_out;
     Status whole;
     auto check = [this, &whole](const ObjectKey& key) {
       const Id name = repository_.name_of(key);

@@ -14,6 +14,7 @@ struct Verified {
   Problems damaged_objects;
   Problems damaged_files;  // "NUMBER:PATH" of what cannot be restored
   std::vector<std::uint32_t> damaged_backups;
+  std::uint64_t left_out = 0;  // by the latest backup, when it was made
 };
 
 // Reads every object once, then checks that each backup has all that it needs. Damage is a part of the result. With
