@@ -61,6 +61,7 @@ class LastCopy {
   std::set<std::string> unreadable_;  // at the last attempt
   std::uint64_t names_ = 0, failed_reads_ = 0;
   std::size_t replicas_min_ = 1;
+  bool same_block_ = false;  // all copies are damaged in one block, but in different sectors
 };
 
 Task<Status> LastCopy::set_policy(node::ClientParts& client) {
@@ -220,8 +221,9 @@ std::size_t LastCopy::damage_large_values(std::size_t machine, std::size_t block
       if (block == 0) toggle({{machine, file.name, at + kIdAt}});
       if (block == 0 && !keeps_header) toggle({{machine, file.name, at + kIdAt + 1}});
       if (plan_.nodes == 1) continue;
-      const std::size_t offset =
-          at + *prefix + block * kChunkCheckBlock + dice_.between(kSectorBytes, kChunkCheckBlock - kSectorBytes);
+      const std::size_t within =
+          same_block_ ? (3 * machine - 2) * kSectorBytes : dice_.between(kSectorBytes, kChunkCheckBlock - kSectorBytes);
+      const std::size_t offset = at + *prefix + block * kChunkCheckBlock + within;
       CHECK((dice_.one_in(2) ? drive.flip_bit(file.name, offset, 0) : drive.lose_block(file.name, offset)).ok());
     }
   }
@@ -235,10 +237,12 @@ bool LastCopy::damage_all_copies() {
   world_.run_for(seconds(30));
   if (!client_.eventually(&LastCopy::check_healthy, FailureKind::liveness, "the large file lacks copies")) return false;
   const bool restarts = dice_.one_in(2);
+  // Nothing can be decrypted of a damaged block.
+  same_block_ = !plan_.encrypted && dice_.one_in(3);
   const std::size_t shift = dice_.below(plan_.nodes), stride = dice_.between(1, kLargeBlocks - 1);
   std::size_t damaged = 0;
   for (std::size_t number = 1; number <= plan_.nodes; ++number) {
-    const std::size_t block = (number + shift) % plan_.nodes * stride % kLargeBlocks;
+    const std::size_t block = same_block_ ? stride : (number + shift) % plan_.nodes * stride % kLargeBlocks;
     damaged += damage_large_values(number, block, restarts || plan_.encrypted);
     if (restarts && dice_.one_in(2)) restart(number);
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 
 #include "chunker/unpack.h"
 
@@ -50,14 +51,15 @@ bool has_layout(const Remains& shard, const chunker::StripeLayout& layout) {
   return may_have_size(shard, layout.shard_size(index)) && (!header.ok() || header->layout == layout);
 }
 
-// The range of the stored form lies in `block` of one data shard.
+// The range of the stored form lies in `block` of one data shard. The shard `doubted` is used only where it is intact.
 Result<Buffer> read_from_shards(const chunker::StripeLayout& layout, std::span<const Remains> found, std::size_t block,
-                                BlockState at_least, CombinedChunk::Range range) {
+                                BlockState at_least, CombinedChunk::Range range, const Remains* doubted) {
   std::array<Buffer, chunker::kShardsMax> by_index;
   chunker::ShardSet available = 0;
   for (const Remains& shard : found) {
+    const BlockState needed = &shard == doubted ? BlockState::intact : at_least;
     // The last data shard may end before this block.
-    if (!has_layout(shard, layout) || (block < shard.blocks.size() && shard.blocks[block] < at_least)) continue;
+    if (!has_layout(shard, layout) || (block < shard.blocks.size() && shard.blocks[block] < needed)) continue;
     by_index[static_cast<std::size_t>(shard_index(shard.form))] = shard.bytes;
     available |= chunker::ShardSet(1) << shard_index(shard.form);
   }
@@ -68,7 +70,8 @@ Result<Buffer> read_from_shards(const chunker::StripeLayout& layout, std::span<c
   return read.assemble(pieces);
 }
 
-CombinedChunk from_shards(const chunker::StripeLayout& layout, std::span<const Remains> found) {
+CombinedChunk from_shards(const chunker::StripeLayout& layout, std::span<const Remains> found,
+                          const Remains* doubted = nullptr) {
   const std::size_t per_shard = chunker::shard_data_size(layout.code, layout.stored_size);
   CombinedChunk chunk{.stored = Buffer::allocate(layout.stored_size)};
   for (std::size_t offset = 0; offset < layout.stored_size;) {
@@ -76,7 +79,7 @@ CombinedChunk from_shards(const chunker::StripeLayout& layout, std::span<const R
     const std::size_t columns_end = std::min(per_shard, (block + 1) * kChunkCheckBlock - chunker::kHeaderSize);
     const CombinedChunk::Range range{offset, std::min(layout.stored_size - offset, columns_end - column)};
     for (const BlockState state : {BlockState::intact, BlockState::unchecked, BlockState::damaged}) {
-      const Result<Buffer> bytes = read_from_shards(layout, found, block, state, range);
+      const Result<Buffer> bytes = read_from_shards(layout, found, block, state, range, doubted);
       if (!bytes.ok() && state != BlockState::damaged) continue;
       fill_range(chunk, range, bytes.ok() ? bytes->view() : ByteView(), state);
       break;
@@ -110,12 +113,74 @@ void keep_better(CombinedChunk& best, const ChunkId& id, CombinedChunk candidate
   best = std::move(candidate);
 }
 
+// A range of the stored form, and the different bytes that readings of the chunk have there.
+struct Dispute {
+  std::size_t offset = 0;
+  std::vector<ByteView> variants;
+};
+
+// The readings have equal sizes. Differences that are close to each other count as one.
+std::vector<Dispute> find_disputes(std::span<const Buffer> readings) {
+  constexpr std::size_t kStep = 256;
+  const std::size_t size = readings.front().size();
+  auto variants_of = [&](std::size_t from, std::size_t to) {
+    std::vector<ByteView> variants;
+    for (const Buffer& reading : readings) {
+      const ByteView bytes = reading.view().subspan(from, std::min(to, size) - from);
+      if (std::ranges::none_of(variants, [bytes](ByteView known) { return equal(known, bytes); }))
+        variants.push_back(bytes);
+    }
+    return variants;
+  };
+  std::vector<Dispute> disputes;
+  for (std::size_t at = 0; at < size; at += kStep) {
+    const std::size_t from = at;
+    while (at < size && variants_of(at, at + kStep).size() > 1) at += kStep;
+    if (at > from) disputes.push_back({from, variants_of(from, at)});
+  }
+  return disputes;
+}
+
+// If a block is damaged in all copies, no checksum tells which of their sectors are right. The id does.
+std::optional<Buffer> combine_sectors(const ChunkId& id, std::vector<Buffer> readings, chunker::StoredForm form) {
+  constexpr std::size_t kCombinationsMax = 256;
+  std::erase_if(readings, [form](const Buffer& reading) { return reading.size() != form.size; });
+  if (readings.size() < 2) return std::nullopt;
+  const std::vector<Dispute> disputes = find_disputes(readings);
+  std::size_t combinations = 1;
+  for (const Dispute& dispute : disputes)
+    if ((combinations *= dispute.variants.size()) > kCombinationsMax) return std::nullopt;
+  Buffer stored = Buffer::copy_of(readings.front());
+  for (std::size_t combination = 0; combination < combinations; ++combination) {
+    for (std::size_t rest = combination; const Dispute& dispute : disputes) {
+      std::ranges::copy(dispute.variants[rest % dispute.variants.size()], stored.writable().data() + dispute.offset);
+      rest /= dispute.variants.size();
+    }
+    if (chunker::check_stored(id, form, stored).ok()) return stored;
+  }
+  return std::nullopt;
+}
+
+// One reading prefers each copy, and one does without each shard.
+std::optional<Buffer> from_sectors(const ChunkId& id, std::span<const Remains> found, chunker::StoredForm form,
+                                   std::span<const chunker::StripeLayout> layouts) {
+  std::vector<Buffer> readings;
+  for (const Remains& value : found) {
+    if (!is_shard(value.form) && may_have_size(value, form.size))
+      readings.push_back(from_copies(value, form.size, found).stored);
+    for (const chunker::StripeLayout& layout : layouts)
+      if (has_layout(value, layout)) readings.push_back(from_shards(layout, found, &value).stored);
+  }
+  return combine_sectors(id, std::move(readings), form);
+}
+
 }  // namespace
 
 CombinedChunk combine_blocks(const ChunkId& chunk, std::span<const Remains> found) {
   CombinedChunk best;
   std::vector<chunker::StripeLayout> tried;
   std::vector<Buffer> shards;
+  std::optional<chunker::StoredForm> known;  // from an intact header
   for (const Remains& value : found) {
     if (value.bytes.size() <= chunker::kHeaderSize) continue;
     if (is_shard(value.form)) {
@@ -123,18 +188,21 @@ CombinedChunk combine_blocks(const ChunkId& chunk, std::span<const Remains> foun
       const auto header = chunker::decode_shard_header(value.bytes);
       if (!header.ok() || header->chunk != chunk || std::ranges::count(tried, header->layout) > 0) continue;
       tried.push_back(header->layout);
+      known = chunker::StoredForm{header->layout.stored_size, header->layout.compressed};
       keep_better(best, chunk, from_shards(header->layout, found), header->layout.compressed);
     } else {
       chunker::StoredForm form{static_cast<std::uint32_t>(value.bytes.size()), value.form == kFormCompressed};
       const auto header = chunker::decode_header(value.bytes);
-      if (header.ok() && may_have_size(value, header->stored_size())) form = header->form();
+      if (header.ok() && may_have_size(value, header->stored_size())) known = form = header->form();
       keep_better(best, chunk, from_copies(value, form.size, found), form.compressed);
     }
     if (best.complete()) return best;
   }
   // A shard may be wrong although its checksums match.
   const Result<Buffer> joined = chunker::join_shards(chunk, shards);
-  return joined.ok() ? CombinedChunk{.stored = *joined} : best;
+  if (joined.ok()) return {.stored = *joined};
+  const std::optional<Buffer> spliced = known ? from_sectors(chunk, found, *known, tried) : std::nullopt;
+  return spliced ? CombinedChunk{.stored = *spliced} : best;
 }
 
 }  // namespace vnetfs::node
