@@ -55,9 +55,16 @@ class Listener {
   virtual Address local() const = 0;
 };
 
+// What all processes have moved through the network interfaces of a machine, without loopback.
+struct MachineTraffic {
+  std::uint64_t bytes_received = 0, bytes_sent = 0;
+};
+
 class Network {
  public:
   virtual ~Network() = default;
+  // Zero if the system does not tell.
+  virtual MachineTraffic traffic() const { return {}; }
   // Returns when connected, refused or cancelled. Use a deadline to limit the time.
   virtual Task<Result<std::unique_ptr<Connection>>> connect(Address to) = 0;
   virtual Result<std::unique_ptr<Listener>> listen(const Address& at) = 0;

@@ -9,6 +9,8 @@
 #include <asio/ip/tcp.hpp>
 #include <asio/steady_timer.hpp>
 #include <cerrno>
+#include <fstream>
+#include <sstream>
 #include <utility>
 
 #include "base/network.h"
@@ -249,6 +251,22 @@ class TcpListener final : public Listener {
   Operation accepting_;
 };
 }  // namespace
+
+// Each line has the name of an interface, eight counts for receiving and eight for sending. Both begin with the bytes.
+MachineTraffic TcpNetwork::traffic() const {
+  MachineTraffic total;
+  std::ifstream interfaces("/proc/net/dev");
+  for (std::string line, name; std::getline(interfaces, line);) {
+    std::istringstream fields(line);
+    std::array<std::uint64_t, 9> counts{};
+    std::getline(fields >> std::ws, name, ':');
+    for (std::uint64_t& count : counts) fields >> count;
+    if (!fields || name == "lo") continue;
+    total.bytes_received += counts.front();
+    total.bytes_sent += counts.back();
+  }
+  return total;
+}
 
 Task<Result<std::unique_ptr<Connection>>> TcpNetwork::connect(Address to) {
   CO_ASSIGN_OR_RETURN(std::vector<Address> endpoints, co_await resolver_.resolve(to));

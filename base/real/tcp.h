@@ -20,6 +20,7 @@ class TcpNetwork final : public Network {
   Task<Result<std::unique_ptr<Connection>>> connect(Address to) override;
   // "*" or "" means all addresses of this machine. A name is resolved synchronously: use this at program start.
   Result<std::unique_ptr<Listener>> listen(const Address& at) override;
+  MachineTraffic traffic() const override;
 
  private:
   Task<Result<std::unique_ptr<Connection>>> connect_one(Address to, Address endpoint, bool last);

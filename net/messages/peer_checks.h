@@ -44,6 +44,13 @@ struct ImpairmentVerdict {
   VORTEX_FIELDS(member, boot_epoch, valid_ms, kExtensions)
 };
 
+// In one second.
+struct ResourceUse {
+  std::uint64_t running_ns = 0, waiting_ns = 0;      // of the node's event loop; it waits for a processor
+  std::uint64_t bytes_received = 0, bytes_sent = 0;  // by its machine
+  VORTEX_FIELDS(running_ns, waiting_ns, bytes_received, bytes_sent, kExtensions)
+};
+
 // The response returns the payload of the request.
 struct CheckPeerRequest : Empty {};
 struct CheckPeerResponse {
@@ -52,9 +59,8 @@ struct CheckPeerResponse {
   bool delayed = false;                      // its timers have recently been late
   std::vector<NodeId> failing;               // the members that fail its own checks
   std::optional<ImpairmentVerdict> verdict;  // on the caller
-  // For how much of a second its event loop has recently run, and has waited for a processor.
-  std::uint32_t running_ms = 0, waiting_ms = 0;
-  VORTEX_FIELDS(disk_us, fault, delayed, failing, verdict, running_ms, waiting_ms)
+  ResourceUse use;
+  VORTEX_FIELDS(disk_us, fault, delayed, failing, verdict, use)
 };
 
 // Verdicts do not use the connection of the checks, which may be stuck.

@@ -27,7 +27,7 @@ Instant SimClock::now() const { return process_.machine().clock().boot_time(proc
 WallTime SimClock::wall_now() const { return process_.machine().clock().wall_time(process_.world().now()); }
 
 // Code takes no virtual time.
-ProcessorTime SimClock::processor_time() const { return {Duration(1), process_.machine().faults().throttled}; }
+ProcessorTime SimClock::processor_time() const { return {.waiting = process_.machine().faults().throttled}; }
 
 TimerId SimClock::call_at(Instant at, UniqueFunction<void()> action) {
   if (free_.empty()) {

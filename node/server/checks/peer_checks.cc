@@ -12,8 +12,9 @@ namespace {
 // The mean pause between rounds: usually, and for some time after a member has failed a check.
 constexpr Duration kCheckPause = milliseconds(500), kCheckPauseInDoubt = milliseconds(100), kDoubtLasts = seconds(2);
 constexpr Duration kCheckTimeout = seconds(1), kEchoTimeout = milliseconds(200);
-// Fills a packet, also with jumbo frames.
-constexpr std::size_t kCheckBytes = 9000;
+// A check fills a packet. Now and then, and while a member fails, it fills a jumbo frame.
+constexpr std::size_t kCheckBytes = 1500, kJumboCheckBytes = 9000;
+constexpr unsigned kJumboRoundOneIn = 6;
 // A member that has sent nothing for so long may be dead.
 constexpr Duration kCheckSilence = milliseconds(900);
 constexpr Duration kVerdictRenewal = seconds(2);
@@ -29,7 +30,7 @@ PeerChecks::PeerChecks(Env& env, net::Dispatcher& dispatcher, dht::Membership& m
       membership_(membership),
       disks_(std::move(disks)),
       report_(std::move(report)),
-      payload_(Buffer::copy_of(ByteVector(kCheckBytes))) {
+      payload_(Buffer::copy_of(ByteVector(kJumboCheckBytes))) {
   dispatcher.on<net::CheckPeer>(&PeerChecks::serve, this);
   dispatcher.on<net::DeclareImpaired>([this](net::RequestContext&, net::ImpairmentVerdict& verdict) {
     verdicts_.accept(verdict);
@@ -46,9 +47,7 @@ Result<net::Reply<net::CheckPeer>> PeerChecks::serve(net::RequestContext& contex
 }
 
 net::CheckPeerResponse PeerChecks::own_condition() const {
-  net::CheckPeerResponse own{.delayed = env_.now() < delayed_until_};
-  own.running_ms = static_cast<std::uint32_t>(to_ms(processor_.per_second().running));
-  own.waiting_ms = static_cast<std::uint32_t>(to_ms(processor_.per_second().waiting));
+  net::CheckPeerResponse own{.delayed = env_.now() < delayed_until_, .use = resources_.latest()};
   for (const DiskProbe& disk : disks_) {
     own.disk_us = std::max(own.disk_us, static_cast<std::uint64_t>(disk.latency() / microseconds(1)));
     if (disk.status().ok()) continue;
@@ -74,7 +73,8 @@ void PeerChecks::report_own_disks() {
 Task<void> PeerChecks::run() {
   for (DiskProbe& disk : disks_) tasks_.spawn(disk.run());
   disks_worked_ = env_.now();
-  for (Instant doubt_until{};;) {
+  Instant doubt_until{};
+  for (unsigned number = 0;; ++number) {
     const Instant begun = env_.now();
     // Varies, so that checks do not keep step with a periodic fault.
     const Duration mean = begun < doubt_until ? kCheckPauseInDoubt : kCheckPause;
@@ -83,11 +83,13 @@ Task<void> PeerChecks::run() {
     if (!slept.ok()) break;
     if (env_.now() > begun + pause + kTimerLate) delayed_until_ = env_.now() + kTimerLateReported;
     verdicts_.expire();
-    if (!peers_.empty()) processor_.update();
+    if (!peers_.empty()) resources_.update();
     report_own_disks();
     update_duties();
+    const bool jumbo = number % kJumboRoundOneIn == 0 || begun < doubt_until || !failing_.empty();
+    const Buffer payload = jumbo ? payload_ : payload_.slice(0, kCheckBytes);
     TaskGroup checks(env_.loop());
-    for (auto& [id, peer] : peers_) checks.spawn(check(id, peer));
+    for (auto& [id, peer] : peers_) checks.spawn(check(id, peer, payload));
     co_await join_or_cancel(checks);
     if (checks.cancelled()) break;
     const Duration round = env_.now() - begun;
@@ -107,10 +109,10 @@ void PeerChecks::update_duties() {
   }
 }
 
-Task<void> PeerChecks::check(NodeId id, Peer& peer) {
+Task<void> PeerChecks::check(NodeId id, Peer& peer, Buffer payload) {
   net::Peers& peers = membership_.peers();
   const net::Target target(id, directory_.find(id)->address);
-  const net::CallOptions options(kCheckTimeout, payload_);
+  const net::CallOptions options(kCheckTimeout, std::move(payload));
   const Instant begun = env_.now();
   const bool connected = peers.connected(target);
   Result<net::Reply<net::CheckPeer>> reply = Code::unreachable;
@@ -135,8 +137,9 @@ Task<void> PeerChecks::check(NodeId id, Peer& peer) {
               .disk = microseconds(response.disk_us),
               .fault = response.fault,
               .delayed = response.delayed,
-              .running = milliseconds(response.running_ms),
-              .waiting = milliseconds(response.waiting_ms)};
+              .running = Duration(response.use.running_ns),
+              .waiting = Duration(response.use.waiting_ns),
+              .traffic = {response.use.bytes_received, response.use.bytes_sent}};
     peer.failing = std::move(response.failing);
     if (response.verdict) verdicts_.accept(*response.verdict);
   } else if (silent()) {

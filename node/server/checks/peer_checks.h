@@ -9,7 +9,7 @@
 #include "net/messages/problem.h"
 #include "node/server/checks/observers.h"
 #include "node/server/checks/peer_record.h"
-#include "node/server/checks/processor_use.h"
+#include "node/server/checks/resource_meter.h"
 #include "node/server/checks/verdicts.h"
 #include "node/server/disks/disk_probe.h"
 
@@ -36,7 +36,7 @@ class PeerChecks {
   net::CheckPeerResponse own_condition() const;
   void report_own_disks();
   void update_duties();
-  Task<void> check(NodeId id, Peer& peer);
+  Task<void> check(NodeId id, Peer& peer, Buffer payload);
   // Returns whether a member has failed that is not impaired yet.
   bool judge(Duration round);
   Task<void> declare(net::ImpairedMember member);
@@ -45,7 +45,7 @@ class PeerChecks {
   dht::Membership& membership_;
   dht::MemberDirectory& directory_ = membership_.directory();
   std::list<DiskProbe> disks_;
-  ProcessorUse processor_{env_.clock()};
+  ResourceMeter resources_{env_};
   const net::ReportProblems report_;
   Verdicts verdicts_{env_, directory_};
   CheckDuties duties_;

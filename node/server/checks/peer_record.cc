@@ -23,6 +23,9 @@ constexpr Duration kUsualDiskMax = milliseconds(50);
 // A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
 constexpr Duration kStarvedWaitingMin = milliseconds(200);
 constexpr int kStarvedTimesRunning = 5;
+// A link that carries at least so many bytes a second, and a multiple of the reference's, may just be full.
+constexpr std::uint64_t kBusyLinkBytesMin = 100'000, kBusyLinkTimesReference = 2;
+constexpr Duration kTrafficWindow = seconds(4);
 
 // Falls within seconds, and rises within minutes.
 void follow_usual(Duration& usual, Duration time) {
@@ -49,6 +52,24 @@ Duration PeerRecord::level(Duration CheckResult::*time) const {
   return std::max<Duration>(sum / std::ssize(checks_), checks_.back().result.*time);
 }
 
+MachineTraffic PeerRecord::traffic() const {
+  MachineTraffic sum;
+  std::uint64_t count = 0;
+  for (const Check& check : checks_) {
+    if (check.result.outcome != CheckOutcome::completed || check.at + kTrafficWindow < checks_.back().at) continue;
+    sum.bytes_received += check.result.traffic.bytes_received;
+    sum.bytes_sent += check.result.traffic.bytes_sent;
+    ++count;
+  }
+  return count == 0 ? sum : MachineTraffic{sum.bytes_received / count, sum.bytes_sent / count};
+}
+
+bool PeerRecord::has_busier_link(const PeerRecord& reference) const {
+  const MachineTraffic own = traffic(), other = reference.traffic();
+  return own.bytes_sent > std::max(kBusyLinkBytesMin, kBusyLinkTimesReference * other.bytes_sent) ||
+         own.bytes_received > std::max(kBusyLinkBytesMin, kBusyLinkTimesReference * other.bytes_received);
+}
+
 std::optional<net::Impairment> PeerRecord::judge(const CheckResult& result, const PeerRecord& reference) const {
   auto limit = [&reference](Duration least, Duration usual, Duration CheckResult::*time) {
     return std::max({least, kTimesUsual * usual, kTimesReference * reference.level(time)});
@@ -56,8 +77,8 @@ std::optional<net::Impairment> PeerRecord::judge(const CheckResult& result, cons
   if (result.outcome == CheckOutcome::no_connection) return net::Impairment::unreachable;
   if (result.fault && !reference.checks_.back().result.fault) return result.fault;
   const bool answered = result.outcome == CheckOutcome::completed;
-  if (result.response > limit(kSlowResponseMin, answered ? usual_response_ : Duration(0), &CheckResult::response))
-    return net::Impairment::network;
+  const Duration slow = limit(kSlowResponseMin, answered ? usual_response_ : Duration(0), &CheckResult::response);
+  if (result.response > slow && (result.delayed || !has_busier_link(reference))) return net::Impairment::network;
   const Duration starved = std::max(kStarvedWaitingMin, kStarvedTimesRunning * result.running);
   if (result.waiting > limit(starved, Duration(0), &CheckResult::waiting)) return net::Impairment::processor;
   // A busy process also takes longer to notice that its disk has finished.

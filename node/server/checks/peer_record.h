@@ -4,6 +4,7 @@
 #include <deque>
 #include <optional>
 
+#include "base/network.h"
 #include "base/time.h"
 #include "net/messages/peer_checks.h"
 
@@ -23,6 +24,7 @@ struct CheckResult {
   std::optional<net::Impairment> fault;
   bool delayed = false;
   Duration running{0}, waiting{0};
+  MachineTraffic traffic;
 };
 
 class PeerRecord {
@@ -44,6 +46,9 @@ class PeerRecord {
   };
   Duration level(Duration CheckResult::*time) const;
   std::optional<net::Impairment> judge(const CheckResult& result, const PeerRecord& reference) const;
+  // The mean of the last seconds.
+  MachineTraffic traffic() const;
+  bool has_busier_link(const PeerRecord& reference) const;
   void note_outage(Instant now);
 
   std::deque<Check> checks_;  // of the last seconds

@@ -1,0 +1,26 @@
+// Measures what the time of a response does not tell: whether the process is starved, and whether its link is busy.
+#pragma once
+
+#include "base/env.h"
+#include "net/messages/peer_checks.h"
+
+namespace vnetfs::node {
+
+class ResourceMeter {
+ public:
+  explicit ResourceMeter(Env& env) : env_(env) {}
+
+  // To be called regularly.
+  void update();
+  // Between the last two measurements; zero where one of them has failed.
+  const net::ResourceUse& latest() const { return latest_; }
+
+ private:
+  Env& env_;
+  Instant measured_at_{};
+  ProcessorTime processor_;
+  MachineTraffic traffic_;
+  net::ResourceUse latest_;
+};
+
+}  // namespace vnetfs::node
