@@ -1,9 +1,6 @@
 // The metadata of all nodes is damaged at once. Errors that pass, and damage at different places, cost nothing and need
 // no command. Damage in the last replica costs what it touched: after a recovery, each file is intact or was named.
-#include "net/messages/recovery.h"
-#include "net/messages/repair.h"
-#include "node/client/health/cluster_summary.h"
-#include "tests/scenarios/client_steps.h"
+#include "tests/scenarios/damage_steps.h"
 #include "tests/scenarios/killed_at_end.h"
 
 namespace vnetfs::sim {
@@ -22,14 +19,16 @@ class DamagedMetadata {
 
   Task<Status> change_some(node::ClientParts& client);
   Task<Status> read_all(node::ClientParts& client);
-  Task<Status> scrub(node::ClientParts& client);
+  Task<Status> scrub(node::ClientParts& client) { return scrub_everywhere(client); }
   Task<Status> check_intact(node::ClientParts& client);
-  Task<Status> recover(node::ClientParts& client);
+  Task<Status> recover(node::ClientParts& client) { return recover_all(client, run_, named_); }
 
   std::vector<std::string> files_of(std::size_t machine, std::string_view pattern);
   bool heals();
   bool passing_errors();
   bool damage_everywhere();
+  bool damage_running_logs();
+  bool restore_old_images();
   bool damage_last_replica();
   void damage_content(const std::string& path);
 
@@ -85,58 +84,20 @@ Task<Status> DamagedMetadata::read_all(node::ClientParts& client) {
   co_return Status();
 }
 
-Task<Status> DamagedMetadata::scrub(node::ClientParts& client) {
-  net::ControlManagersRequest request;
-  request.what = net::ManagerCommand::start_scrub;
-  request.everywhere = true;
-  CO_RETURN_IF_ERROR(co_await client.session.ask<net::ControlManagers>(request, kTimeout));
-  co_return co_await sleep_for(client.env, seconds(5));
-}
-
 Task<Status> DamagedMetadata::check_intact(node::ClientParts& client) {
   CO_RETURN_IF_ERROR(co_await scrub(client));
   for (const std::size_t number : plan_.contacts)
     if (world_.machine(number).env().metrics().gauge("vortex_raft_groups_damaged", "").value() > 0)
       co_return Error(Code::failed, "machine " + std::to_string(number) + " has a damaged replica");
   if (plan_.contacts.size() < plan_.nodes) co_return Status();
-  CO_ASSIGN_OR_RETURN(const auto summary, co_await node::read_cluster_summary(client.session, kTimeout));
-  co_return summary.healthy() ? Status() : Error(Code::failed, summary.problem());
-}
-
-Task<Status> DamagedMetadata::recover(node::ClientParts& client) {
-  const net::ReportRecoveryRequest first;
-  CO_ASSIGN_OR_RETURN(const auto report, co_await client.session.ask<net::ReportRecovery>(first, 3 * kTimeout));
-  net::RecoverPartitionsRequest request;
-  for (const net::PartitionForecast& forecast : report.partitions) {
-    run_.expect(!forecast.empty, FailureKind::safety, "a damaged partition would be rebuilt empty");
-    request.partitions.push_back({.partition = forecast.partition});
-  }
-  if (!request.partitions.empty()) {
-    CO_RETURN_IF_ERROR(co_await client.session.ask<net::RecoverPartitions>(request, 6 * kTimeout));
-    co_return Error(Code::busy, "partitions had to be rebuilt");
-  }
-  for (const net::Recovery& recovery : report.recoveries) {
-    if (recovery.stage != net::RecoveryStage::checked) co_return Error(Code::busy, "the check is not complete");
-    net::ListLossesRequest next{.partition = recovery.partition};
-    do {
-      CO_ASSIGN_OR_RETURN(const auto page, co_await client.session.ask<net::ListLosses>(next, kTimeout));
-      for (const net::RecoveryLoss& loss : page.losses) named_.insert(loss.path);
-      next.from = page.next;
-    } while (!next.from.empty());
-  }
-  co_return Status();
+  co_return co_await require_health(client);
 }
 
 std::vector<std::string> DamagedMetadata::files_of(std::size_t machine, std::string_view pattern) {
-  std::vector<std::string> directories{"data/meta/ck", "data/meta/wal"}, files;
-  for (std::size_t i = 0; i < directories.size(); ++i) {
-    const auto listed = world_.machine(machine).drive().files().list(directories[i]);
-    for (const DirectoryEntry& entry : *listed) {
-      const std::string path = directories[i] + "/" + entry.name;
-      if (entry.directory) directories.push_back(path);
-      if (!entry.directory && entry.size > 0 && path.find(pattern) != std::string::npos) files.push_back(path);
-    }
-  }
+  Drive& drive = world_.machine(machine).drive();
+  std::vector<std::string> files = files_below(drive, "data/meta/ck");
+  std::ranges::move(files_below(drive, "data/meta/wal"), std::back_inserter(files));
+  std::erase_if(files, [pattern](const std::string& path) { return path.find(pattern) == std::string::npos; });
   return files;
 }
 
@@ -169,6 +130,35 @@ bool DamagedMetadata::damage_everywhere() {
   }
   if (dice_.one_in(2)) cut_power_and_restart(world_, plan_);
   return client_.eventually(&Self::change_some, FailureKind::liveness, "changing files beside damage") && heals();
+}
+
+// A scrub finds it while the records are still in memory.
+bool DamagedMetadata::damage_running_logs() {
+  world_.run_for(seconds(2));
+  for (const std::size_t number : plan_.contacts) {
+    Drive& drive = world_.machine(number).drive();
+    for (const std::string& path : files_of(number, ".wal")) {
+      const std::size_t used = as_text(drive.peek(path).value()).find_last_not_of('\0') + 1;
+      for (int flip = 0; flip < 100 && used > 0; ++flip) CHECK(drive.flip_bit(path, dice_.below(used), 0).ok());
+    }
+  }
+  if (!client_.eventually(&Self::scrub, FailureKind::liveness, "scrubbing the logs")) return false;
+  cut_power_and_restart(world_, plan_);
+  return heals();
+}
+
+// The whole cluster goes back to one moment, and has exactly the files of that moment.
+bool DamagedMetadata::restore_old_images() {
+  std::map<std::size_t, Backup> images;
+  for (const std::size_t number : plan_.contacts) images[number] = world_.machine(number).drive().back_up();
+  const auto versions = versions_;
+  if (!heals()) return false;
+  for (const std::size_t number : plan_.contacts) world_.machine(number).power_cut();
+  for (const auto& [number, image] : images) world_.machine(number).drive().restore(image);
+  for (auto& [path, later] : versions_)
+    later = versions.contains(path) ? versions.at(path) : std::vector<ByteVector>(1);
+  cut_power_and_restart(world_, plan_);
+  return heals();
 }
 
 // Wherever the last content of this file is: in the log, a table or a value file.
@@ -215,6 +205,7 @@ void DamagedMetadata::run() {
     plan_.contacts.insert(number);
   }
   if (!heals() || !passing_errors() || !damage_everywhere()) return;
+  if (dice_.one_in(2) ? !damage_running_logs() : !restore_old_images()) return;
   // One of five machines lacks partitions, and encrypted contents cannot be found.
   if (plan_.nodes == 5 || plan_.encrypted || !damage_last_replica()) return;
   if (plan_.nodes == 1) heals();

@@ -1,6 +1,7 @@
 #include "tests/scenarios/deep_check.h"
 
 #include "net/messages/read_records.h"
+#include "net/messages/recovery.h"
 #include "node/client/transfer/chunk_reader.h"
 #include "node/model/schema/snapshot.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -97,6 +98,9 @@ Task<void> keep_changing_trees(Env& env, ClusterPlan plan, node::AccessKeyText k
 Task<Result<node::AuditReport>> audit_new_snapshot(FullClient& client, std::uint32_t partitions) {
   const std::string name = client.env.random().id().short_hex();
   CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(30)));
+  // It must not take a file that is being moved or stored for one that is lost.
+  const net::ReleaseLostFilesRequest release;
+  CO_RETURN_IF_ERROR(co_await client.session.ask<net::ReleaseLostFiles>(release, seconds(60)));
   CO_RETURN_IF_ERROR(co_await client.names.create_snapshot("/", name, seconds(30)));
   CO_ASSIGN_OR_RETURN(const auto present, co_await read_all_records(client, partitions));
   const auto found = std::ranges::find(present, node::snapshot_key(node::kRootDirectory, name), &dht::Record::key);

@@ -88,7 +88,7 @@ bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
 bool work_when_spread(Run& run, ZonedCluster& cluster, Phases& phases) {
   if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.restore_power() || !cluster.wait_until_spread())
     return false;
-  return enter_phase(run, phases, Phase::answered_steps, 20);
+  return enter_phase(run, phases, Phase::answered_steps, 20) && cluster.release_lost_files();
 }
 
 bool work_during_maintenance(Run& run, ZonedCluster& cluster, Phases& phases) {

@@ -1,5 +1,6 @@
 #include "tests/scenarios/features_cluster.h"
 
+#include "net/messages/recovery.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
 #include "tests/next/next_level.h"
@@ -64,6 +65,12 @@ Task<Status> ask_for_replicas(FullClient& admin, std::uint32_t replicas) {
   net::ChangeSettingsRequest request;
   request.metadata_replicas = replicas;
   CO_RETURN_IF_ERROR(co_await admin.session.ask<net::ChangeSettings>(request, kAdminRequestTimeout));
+  co_return Status();
+}
+
+Task<Status> ask_for_release(FullClient& admin) {
+  const net::ReleaseLostFilesRequest request;
+  CO_RETURN_IF_ERROR(co_await admin.session.ask<net::ReleaseLostFiles>(request, kScannedWithin));
   co_return Status();
 }
 
@@ -229,6 +236,8 @@ bool ZonedCluster::evict_node() {
 bool ZonedCluster::wait_until_spread() {
   return administer("the cluster would not survive the loss of a domain", check_spread);
 }
+
+bool ZonedCluster::release_lost_files() { return administer("releasing lost files", ask_for_release); }
 
 bool ZonedCluster::set_metadata_replicas(std::uint32_t replicas) {
   std::map<std::string, std::size_t> disks;

@@ -31,6 +31,8 @@ class ZonedCluster {
   bool evict_node();
   // Waits until no domain has the majority of the voters of a partition, or of the copies of a chunk.
   bool wait_until_spread();
+  // No file is lost, so all must keep their chunks.
+  bool release_lost_files();
   // Does nothing if one machine would have a majority of them.
   bool set_metadata_replicas(std::uint32_t replicas);
   // Restarts at most so many nodes with the next version, one after the other.

@@ -33,6 +33,7 @@ node::NodeOptions options_of(const ClusterPlan& plan, std::size_t number) {
   options.ledger_backlog = plan.ledger_backlog;
   options.capacity = plan.capacity;
   options.accept_old_data = plan.accept_old_data;
+  options.new_root_key = plan.new_root_key;
   options.rereplicate_after = plan.rereplicate_after;
   if (number <= plan.locations.size()) options.location = plan.locations[number - 1];
   return options;

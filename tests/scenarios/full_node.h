@@ -59,6 +59,7 @@ struct ClusterPlan {
   bool encrypted = false;
   std::uint16_t port = 7400;
   bool accept_old_data = false;
+  bool new_root_key = false;
   Duration trash{0};  // unlike real nodes, none by default
   std::uint64_t metadata_memory = node::NodeOptions().metadata_memory;
   std::size_t part_entries = node::NodeOptions().part_entries;

@@ -120,7 +120,7 @@ class HalfFailureRun {
         if (is_ready(world_, number)) expect(node_on(number).impairment().empty(), "a node that is needed is impaired");
     if (passing() && failure_.fault.action == "writes-hang") {
       const auto summary = summarize();
-      expect(summary.ok() && !summary->problems.empty(), "the disk is not reported");
+      expect(summary.ok() && !summary->problems.empty() && !summary->healthy(), "the disk is not reported");
     }
     finish();
   }
@@ -156,6 +156,7 @@ class HalfFailureRun {
   }
 
   bool start() {
+    if (run_.seed() % 7 == 3) plan_.raw_devices.insert(victim_);
     key_ = start_cluster(world_, plan_);
     for (std::size_t number = 1; number <= plan_.nodes; ++number)
       if (number != victim_) plan_.contacts.insert(number);

@@ -5,7 +5,7 @@
 #include "base/endian.h"
 #include "net/messages/repair.h"
 #include "node/client/health/cluster_summary.h"
-#include "tests/scenarios/client_steps.h"
+#include "tests/scenarios/damage_steps.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/scenario.h"
 #include "wal/value_store/format.h"
@@ -38,7 +38,7 @@ class LastCopy {
   Task<Status> remove_some(node::ClientParts& client);
   Task<Status> read_all(node::ClientParts& client);
   Task<Status> scrub(node::ClientParts& client);
-  Task<Status> check_healthy(node::ClientParts& client);
+  Task<Status> check_healthy(node::ClientParts& client) { return require_health(client); }
   Task<Status> remove_all(node::ClientParts& client);
 
   // Those of the chunk store whose names begin like this, and that are not empty. The names are paths.
@@ -138,11 +138,6 @@ Task<Status> LastCopy::scrub(node::ClientParts& client) {
   request.what = net::ManagerCommand::start_scrub;
   request.everywhere = true;
   co_return co_await node::without_response(client.session.ask<net::ControlManagers>(request, kTimeout));
-}
-
-Task<Status> LastCopy::check_healthy(node::ClientParts& client) {
-  CO_ASSIGN_OR_RETURN(const auto summary, co_await node::read_cluster_summary(client.session, kTimeout));
-  co_return summary.healthy() ? Status() : Error(Code::failed, summary.problem());
 }
 
 Task<Status> LastCopy::remove_all(node::ClientParts& client) {
