@@ -4,8 +4,8 @@
 usage: damage_test.py PROGRAMS [FIRST LAST]   (the folder with vortex and vortex-node)
 
 Each trial damages a copy of the same data directory. The server starts, and returns no wrong byte. Each file that is
-missing or outdated after `vortex recover` was named by it. Then the server is healthy, and makes a backup. In some
-trials it also frees the space of deleted files, and grows.
+missing or outdated after `vortex recover` was named by it. Then the server is healthy and consistent, makes a backup,
+frees the space of deleted files, and grows. A lost sector is zeroed, or cannot be read.
 
 Without numbers, the damage is in known records. With them, these trials choose any file and any place that is in use.
 """
@@ -13,6 +13,7 @@ Without numbers, the damage is in known records. With them, these trials choose 
 import collections
 import contextlib
 import json
+import os
 import pathlib
 import random
 import shutil
@@ -21,9 +22,12 @@ import tempfile
 
 from cluster import until
 from ports import reserve_ports
-from standalone_test import Server
+from standalone_test import PROGRAMS, Server
 
 SECTOR = 4096
+# Builds with a sanitizer lack it. Then the sector only has wrong bytes.
+BAD_SECTORS, BAD_MARK = pathlib.Path(PROGRAMS, "libbad_sector.so"), b"BAD SECTOR"
+KINDS = ("bit", "zeros", "unreadable")
 KEY_REFUSED = 6  # exit status
 # A sector touches at most three compressed blocks of a table.
 LOST_MAX = 120
@@ -36,7 +40,8 @@ def files_below(directory):
 
 
 class Image:
-    """Has files in tables, in value files, in chunks and in the log. Some were replaced or deleted."""
+    """Has files in tables, in value files, in chunks and in the log. Some were replaced or deleted, and some have
+    hard links. It also has a snapshot, a quota and a ledger."""
 
     def __init__(self, server, scratch):
         self.server, self.scratch, self.data = server, scratch, pathlib.Path(server.disks[0])
@@ -44,12 +49,21 @@ class Image:
         server.start()
         sizes = [30] * 6 + [700, 3000, 20_000]
         self.store({f"/t/{n % 4}/f{n:03}": sizes[n % 9] if n % 97 else 200_000 for n in range(600)} | {IN_VALUE_FILE: 2000})
+        for path, link in (("/t/1/f097", "/t/2/large-link"), ("/t/3/f103", "/t/0/small-link")):
+            server.vortex("ln", path, link)
+            self.files[link], self.history[link] = self.files[path], self.history[path]
+        server.vortex("quota", "set", "/t", "--files", "5000")
+        server.vortex("snapshot", "create", "/t", "old")
+        self.snapshot = dict(self.files)
         self.store({f"/t/{n % 4}/f{n:03}": 60_000 for n in range(0, 600, 11)})
         until("no checkpoint", lambda: self.find("meta/ck/*/values-*", self.files[IN_VALUE_FILE]) and self.find("meta/ck/*/state-*[0-9]", b""))
         self.store({DELETED: 500})
         for path in (DELETED, "/t/1/f001", "/t/2/f002"):
             server.vortex("rm", path)
             del self.files[path]
+        for directory, files in (("/t/0", "4000"), ("/t", "6000")):
+            server.vortex("quota", "set", directory, "--files", files)
+            server.vortex("ledger", "checkpoint")
         self.store({f"/t/{n % 5}/f{n:03}": 400 for n in range(20, 50)})
         server.stop()
         shutil.copytree(self.data, scratch / "image")
@@ -85,61 +99,87 @@ class Image:
         return path, dice.randrange(used)
 
 
-def damage(path, offset, whole_sector):
-    content = bytearray(path.read_bytes())
-    content[offset] ^= 1 << offset % 8
-    if whole_sector:
-        begin = offset - offset % SECTOR
-        content[begin:begin + SECTOR] = bytes(len(content[begin:begin + SECTOR]))
-    path.write_bytes(content)
+def damage(path, offset, kind):
+    begin = offset - offset % SECTOR
+    with open(path, "r+b") as file:
+        sector = bytearray(os.pread(file.fileno(), SECTOR, begin))
+        sector[offset - begin] ^= 1 << offset % 8
+        if kind != "bit":
+            sector = ((BAD_MARK if kind == "unreadable" else b"") + bytes(SECTOR))[:len(sector)]
+        os.pwrite(file.fileno(), sector, begin)
 
 
 def recover(server):
-    """Returns the paths that it names."""
-    own = ("--key", server.disks[0] + "/recovery.key", "--json", "recover")
-    if not json.loads(server.vortex(*own))["partitions"]:
-        return set()
-    result = json.loads(server.vortex(*own, "--all", "--yes-lose-data"))
+    """Returns what it says about each path. The empty path stands for whole partitions."""
+    own = ("--key", server.disks[0] + "/recovery.key", "--json")
+    result = json.loads(server.vortex(*own, "recover", "--all", "--yes-lose-data"))
     assert not any(each["empty"] for each in result["rebuilt"]), result
     until("the damaged files are not kept", lambda: not result["rebuilt"] or list(pathlib.Path(server.disks[0]).glob("meta/damaged/*/*")))
-    return {each["path"] for each in result.get("losses", []) if each["path"]}
+    named = collections.defaultdict(str)
+    for each in result.get("losses", []):
+        named[each["path"]] += each["what"] + "\n"
+    if result["chunks_given_up"]:
+        named[""] += "has given up chunks"
+    return dict(named)
 
 
-def follow_advice(server):
-    """Does what an administrator is told to. Returns the paths that were named as lost."""
-    server.launch()
-    until("the server does not start", lambda: "ready" in server.log() or server.process.poll() is not None)
-    assert server.process.poll() is None, server.log()
-    named = recover(server)
+def starts(server, **variables):
+    server.launch(**variables)
+    until("the server neither starts nor ends", lambda: "Access key" in server.log() or server.process.poll() is not None)
+    return server.process.poll() is None
+
+
+def follow_advice(image):
+    """Does what an administrator is told to. Returns what `recover` has said in the end."""
+    server = image.server
+    if not starts(server):
+        assert "--accept-old-data" in server.log() and starts(server, VORTEX_NODE_ACCEPT_OLD_DATA="true"), server.log()
+    recover(server)
     listed = server.attempt("ls", "/")
     if listed.returncode == KEY_REFUSED or "--new-root-key" in listed.stderr:
         server.stop()
         server.start(VORTEX_NODE_NEW_ROOT_KEY="true")
     server.vortex("scrub", "start")
     until("the scrub does not end", lambda: not json.loads(server.vortex("--json", "scrub", "status"))["nodes"][0]["active"])
-    named |= recover(server)
+    named = recover(server)
+    server.vortex("wait", "healthy")
     for path in json.loads(server.attempt("--json", "verify", "/").stdout)["damaged"]:
-        named.add(path)
+        # Of a file with hard links, it names one.
+        assert any(image.files.get(each) == image.files[path] for each in named), f"{path} was not named: {named}"
+        named[path] = "is damaged"
         server.vortex("rm", path)
     server.vortex("trash", "empty", "/")
-    server.vortex("wait", "healthy")
     return named
+
+
+def check_snapshot(image, named, target):
+    fetched = image.server.attempt("fetch", "-r", "/t/.snapshots/old", f"{target}/t")
+    assert fetched.returncode == 0 or (named and "timed out" not in fetched.stderr), fetched.stderr
+    found = files_below(pathlib.Path(target))
+    assert all(content == image.snapshot[path] for path, content in found.items()), "the snapshot has wrong bytes"
+    assert found == image.snapshot or named, "the snapshot has silently lost files"
+    image.server.attempt("snapshot", "delete", "/t", "old")
 
 
 def trial(image):
     """Returns the files that are not as they were, and the paths that were named."""
     server = image.server
-    named = follow_advice(server)
+    named = follow_advice(image)
+    with tempfile.TemporaryDirectory() as target:
+        check_snapshot(image, named, target)
     with tempfile.TemporaryDirectory() as target:
         server.vortex("fetch", "-r", "/t", target)
         found = {path: content for path, content in files_below(pathlib.Path(target)).items() if "lost+found" not in path}
-        server.vortex("backup", "create", "/t", target + "/backup")
+        server.vortex("backup", "create", "/", target + "/backup")
     changed = {path for path in image.files | found if found.get(path) != image.files.get(path)}
     for path in changed:
         assert path not in found or found[path] in image.history[path], f"{path} has wrong bytes"
         assert path in named or path.rsplit("/", 1)[0] in named, f"{path} was not named: {named}"
     assert len(changed) <= LOST_MAX, f"{len(changed)} files are lost"
-    return changed, named
+    assert "6000" in server.vortex("--json", "quota", "list") or "quotas" in named[""], "the quota is silently outdated"
+    checked = server.attempt("doctor", "--deep")
+    assert checked.returncode == 0, checked.stdout
+    return changed, set(named) - {""}
 
 
 def frees_space_and_grows(image, port):
@@ -149,9 +189,11 @@ def frees_space_and_grows(image, port):
         return sys.maxsize
 
     server = image.server
-    server.vortex("rm", "-r", "/t")
+    for name in server.vortex("ls", "/").split():
+        server.vortex("rm", "-r", "/" + name)
     server.vortex("trash", "empty", "/")
     until("the space does not return", lambda: used() < 1_000_000)
+    until("chunks stay in use", lambda: json.loads(server.vortex("--json", "status"))["chunks"] == 0)
     with contextlib.ExitStack() as cleanup:
         for other in (1, 2):
             Server(cleanup, port + other).launch(VORTEX_NODE_JOIN=json.loads(server.vortex("--json", "token", "create"))["token"])
@@ -159,11 +201,31 @@ def frees_space_and_grows(image, port):
             server.vortex("--json", "partitions"))["partitions"]] == [3] * 4)
 
 
+def gap_in_ledger(image):
+    """Later entries can be exported and proven, but the export does not pass for complete."""
+    server, export, copy = image.server, image.scratch / "export", image.scratch / "copy"
+    assert "of the ledger" in server.attempt("ledger", "show").stderr
+    server.vortex("ledger", "attest", IN_VALUE_FILE)
+    server.vortex("ledger", "export", export)
+    copy.write_bytes(image.files[IN_VALUE_FILE])
+    server.vortex("ledger", "prove", export, IN_VALUE_FILE, copy)
+    verified = server.attempt("ledger", "verify", export)
+    assert verified.returncode != 0 and "The later ones match" in verified.stderr, verified.stderr
+
+
 def known_places(image, port):
-    damage(*image.find("meta/wal/*.wal", image.history[DELETED][0]), whole_sector=False)
+    damage(*image.find("meta/wal/*.wal", image.history[DELETED][0]), "bit")
     assert trial(image)[0] == set()
     image.restore()
-    damage(*image.find("meta/ck/*/values-*", image.files[IN_VALUE_FILE]), whole_sector=False)
+    damage(*image.find("meta/wal/*.wal", b"\tquota set\t/t/0\t"), "bit")
+    for path in (image.data / "identity", image.data / "meta/starts"):
+        damage(path, 0, "unreadable")
+    log = image.find("meta/wal/*.wal", image.files["/t/4/f049"])[0]
+    damage(log, len(log.read_bytes().rstrip(b"\0")) - 1, "unreadable")
+    assert trial(image)[0] == set()
+    gap_in_ledger(image)
+    image.restore()
+    damage(*image.find("meta/ck/*/values-*", image.files[IN_VALUE_FILE]), "bit")
     assert trial(image) == ({IN_VALUE_FILE}, {IN_VALUE_FILE})
     frees_space_and_grows(image, port)
 
@@ -172,17 +234,17 @@ def random_places(image, port, first, last):
     for number in range(first, last + 1):
         image.restore()
         path, offset = image.any_place(random.Random(number))
-        print(f"{number}: {'sector' if number % 2 else 'bit'} at {offset} of {path.relative_to(image.data)}:", end=" ", flush=True)
-        damage(path, offset, whole_sector=number % 2 == 1)
-        print(len(trial(image)[0]), "files lost", flush=True)
-        if number % 25 == 0:
-            frees_space_and_grows(image, port)
+        print(f"{number}: {KINDS[number % 3]} at {offset} of {path.relative_to(image.data)}:", end=" ", flush=True)
+        damage(path, offset, KINDS[number % 3])
+        lost = len(trial(image)[0])
+        frees_space_and_grows(image, port)
+        print(lost, "files lost", flush=True)
 
 
 def main(numbers):
     with contextlib.ExitStack() as cleanup:
         port = reserve_ports()
-        server = Server(cleanup, port, **SETTINGS)
+        server = Server(cleanup, port, LD_PRELOAD=str(BAD_SECTORS) if BAD_SECTORS.exists() else "", **SETTINGS)
         try:
             image = Image(server, pathlib.Path(cleanup.enter_context(tempfile.TemporaryDirectory())))
             if numbers:

@@ -108,6 +108,13 @@ def one_server(programs):
 
         cluster.lose_chunk("/victim")
         observer.expect("critical", "no known copy")
+        assert [each["path"] for each in cluster.json("recover")["losses"]] == ["/victim"]
+        cluster.run("snapshot", "create", "/", "keeps")
+        cluster.run("recover", "--all", "--yes-lose-data")
+        observer.expect("healthy")
+        assert cluster.json("status")["chunks_given_up"] == 1 and b"files are incomplete" in cluster.run("doctor")
+        cluster.run("rm", "/victim")
+        until("the snapshot is not mentioned", lambda: b"only in snapshots" in cluster.run("recover"))
 
 
 def lost_metadata(programs):
