@@ -118,6 +118,7 @@ Task<void> Inventory::stop() { return tasks_.stop(); }
 void Inventory::changed(const ChunkId& chunk) {
   if (changed_.size() >= kChangedMax) return;
   changed_.insert(chunk);
+  ++changes_noted_;
   more_changed_.notify_all();
 }
 
@@ -148,10 +149,14 @@ Task<Status> Inventory::rest_until(Instant until) {
   co_return Status();
 }
 
+void Inventory::request() {
+  requested_ = true;
+  request_.notify_all();
+}
+
 Task<Status> Inventory::confirm_copies() {
   while (!confirmed_) {
-    requested_ = true;
-    request_.notify_all();
+    request();
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kConfirmationChecked));
   }
   co_return Status();
@@ -288,6 +293,7 @@ Task<void> Inventory::report_changed() {
     Status waited = co_await sleep_for(env_, kChangesCollectedFor);
     if (!waited.ok()) co_return;
     const std::set<ChunkId> changed = std::exchange(changed_, {});
+    const std::uint64_t noted = changes_noted_;
     for (const ChunkId& chunk : changed) {
       // An inventory of one chunk.
       std::set<dht::PartitionNumber> open;
@@ -304,6 +310,7 @@ Task<void> Inventory::report_changed() {
       changed_.insert(chunk);
       if (!open.empty()) (void)(co_await port_.find_leader(*open.begin())).ok();
     }
+    changes_tried_ = noted;
     if (!changed_.empty()) waited = co_await sleep_for(env_, kTryAgain);
     if (!waited.ok()) co_return;
   }

@@ -79,6 +79,10 @@ class Inventory {
   void changed(const ChunkId& chunk);
   // The records may have lost copies of this node: has an inventory begin as soon as after a start.
   void schedule() { scheduled_ = env_.now() + options_.first; }
+  // Has an inventory begin now.
+  void request();
+  // A requested inventory has not ended, or there was no attempt yet to report a change.
+  bool busy() const { return requested_ || changes_tried_ < changes_noted_; }
   // Runs one inventory now. Fails only with `cancelled`.
   Task<Status> pass();
   // Returns when an inventory since the node's start has found all recorded copies on the disk, and has inventories
@@ -117,6 +121,7 @@ class Inventory {
   std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
   std::set<ChunkId> changed_;
   Event more_changed_;
+  std::uint64_t changes_noted_ = 0, changes_tried_ = 0;
   std::uint64_t listed_ = 0;  // by the last inventory, if it was complete and found nothing missing
   bool degraded_ = false;     // this inventory has met a chunk that lacks copies or shards
   bool confirmed_ = false;

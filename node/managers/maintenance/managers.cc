@@ -417,6 +417,8 @@ std::string Managers::delay_reason(const std::string& waits, bool busy) const {
 net::MaintenanceReport Managers::report() const {
   net::MaintenanceReport report{
       .node = membership_.id(), .scrub = metadata_.with_tables(scrub_.state()), .ring = placement_.ring().digest()};
+  // What a scrub has found counts as lost only when the leaders know of it.
+  report.scrub.active = report.scrub.active || inventory_.busy();
   MaintenanceScanner::Progress seen = scanner_.progress();
   report.partitions_led = static_cast<std::uint32_t>(seen.led);
   report.partitions_seen = static_cast<std::uint32_t>(seen.current);
@@ -501,6 +503,7 @@ Task<Result<net::ControlManagersResponse>> Managers::control(net::ControlManager
     }
     scrub_.ask();
     metadata_.scrub();
+    inventory_.request();
     tiering_.scrub(request.erase_orphans ? TierScrub::Depth::erasing : TierScrub::Depth::full);
   } else if (request.what == net::ManagerCommand::reset_peaks) {
     under_peak_ = 0;
