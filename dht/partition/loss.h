@@ -15,6 +15,7 @@ struct Loss {
     record,      // the one with `key`
     siblings,    // those in `range` with the partition key of `key`
     outdated,    // the record with `key` may lack its last change, or its deletion
+    retained,    // a version of that record which a snapshot epoch has
   };
   Kind kind = Kind::blocks;
   Key key;
@@ -25,6 +26,6 @@ struct Loss {
   static ByteVector first_name(Version rebuilt_at, Kind kind);
   ByteVector name(Version rebuilt_at) const;
 };
-constexpr Loss::Kind max_enum_value(Loss::Kind) { return Loss::Kind::outdated; }
+constexpr Loss::Kind max_enum_value(Loss::Kind) { return Loss::Kind::retained; }
 
 }  // namespace vnetfs::dht

@@ -69,6 +69,8 @@ Task<Status> PartitionSalvage::run(const groups::ReplicaRemains& remains, groups
   for (const auto& lost : lost_values_) {
     CO_ASSIGN_OR_RETURN(const PackedRecordPtr later, co_await read_record(state_.records().view(), lost.first));
     if (!later) note({Loss::Kind::record, lost.first});
+    auto may_see = [&lost](const SnapshotEpochs::RetainedEpoch& epoch) { return epoch.position >= lost.second; };
+    if (std::ranges::any_of(state_.epochs().retained(), may_see)) note({Loss::Kind::retained, lost.first});
   }
   for (const Key& key : replay.doubtful()) note({Loss::Kind::outdated, key});
   for (const Hole& hole : holes_) CO_RETURN_IF_ERROR(co_await note_outdated(hole));

@@ -45,6 +45,8 @@ std::string loss_text(const dht::Loss& loss) {
       if (loss.range.newest == dht::kPresent) return "may lack a change of a name or file in it";
       return "may lack names" + bound_text(" after ", loss.range.from, loss.key.partition_key) +
              bound_text(" before ", loss.range.end, loss.key.partition_key);
+    case LossKind::retained:
+      return "may have lost a file in snapshots";
     case LossKind::outdated:
       break;
   }
@@ -130,6 +132,11 @@ Task<Result<net::ListLossesResponse>> Losses::list(net::ListLossesRequest reques
   net::ListLossesResponse response{.next = std::move(page.next)};
   for (const dht::Record& record : page.records) {
     CO_ASSIGN_OR_RETURN(const dht::Loss loss, decode<dht::Loss>(record.value));
+    if (loss.kind == LossKind::retained) {
+      CO_ASSIGN_OR_RETURN(const auto near, co_await locate(loss.key, ""));
+      response.losses.push_back({request.partition, "", loss_text(loss) + (near ? ", at or below " + near->path : "")});
+      continue;
+    }
     if (loss.kind < LossKind::record) response.losses.push_back({request.partition, "", loss_text(loss)});
     for (const SharedRecords& shared : shared_records(bins_[request.partition]))
       if (partition_of(shared.first.partition_key) == request.partition && shared.are_hit_by(loss))
