@@ -65,6 +65,18 @@ ReplicaTotals count_replicas(const Replicas& replicas) {
   return totals;
 }
 
+// A new log would name no replica, so all their files would be deleted as leftovers.
+Task<Status> require_log_for_replicas(Env& env, Instances& instances, std::string directory) {
+  const auto files = co_await env.disk().list(directory);
+  if (!files.is(Code::not_found)) CO_RETURN_IF_ERROR(files);
+  auto is_segment = [](const DirectoryEntry& file) { return wal::slot_number(file.name) && file.size > 0; };
+  if (files.ok() && std::ranges::any_of(*files, is_segment)) co_return Status();
+  CO_ASSIGN_OR_RETURN(const std::vector<Instances::Found> found, co_await instances.list());
+  if (found.empty()) co_return Status();
+  co_return Error(Code::damaged, "the log in " + directory +
+                                     " is missing, but the rest of the metadata is not. Put it back if you can");
+}
+
 }  // namespace
 
 // Composes the parts, and runs the loop in which the groups work.
@@ -143,6 +155,7 @@ Host::Impl::Impl(Env& e, HostOptions o, StateMachineFactory& m, const raft::Node
 
 Task<Status> Host::Impl::open() {
   CO_RETURN_IF_ERROR(co_await instances.open());
+  CO_RETURN_IF_ERROR(co_await require_log_for_replicas(env, instances, options.directory + "/wal"));
   CO_ASSIGN_OR_RETURN(log, co_await wal::Log::open(env, options.directory + "/wal", options.wal));
   CO_RETURN_IF_ERROR(co_await starts.begin(options.boot_epoch, log->recovery().end));
   CO_RETURN_IF_ERROR(co_await recoveries.load());

@@ -214,6 +214,11 @@ def gap_in_ledger(image):
 
 
 def known_places(image, port):
+    shutil.rmtree(image.data / "meta/wal")
+    for _ in range(2):
+        image.server.refuses("vortex salvage")
+    assert image.find("meta/ck/*/values-*", image.files[IN_VALUE_FILE]), "a missing log costs the tables"
+    image.restore()
     damage(*image.find("meta/wal/*.wal", image.history[DELETED][0]), "bit")
     assert trial(image)[0] == set()
     image.restore()
