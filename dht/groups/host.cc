@@ -77,6 +77,21 @@ Task<Status> require_log_for_replicas(Env& env, Instances& instances, std::strin
                                      " is missing, but the rest of the metadata is not. Put it back if you can");
 }
 
+// The log of a node without replicas may be a single block, and has nothing that the node needs.
+Task<Result<std::unique_ptr<wal::Log>>> open_log(Env& env, Instances& instances, const HostOptions& options) {
+  const std::string directory = options.directory + "/wal";
+  CO_RETURN_IF_ERROR(co_await require_log_for_replicas(env, instances, directory));
+  auto log = co_await wal::Log::open(env, directory, options.wal);
+  if (!log.is(Code::damaged)) co_return std::move(log);
+  CO_ASSIGN_OR_RETURN(const std::vector<Instances::Found> found, co_await instances.list());
+  if (!found.empty()) co_return std::move(log);
+  const std::string aside = directory + "-damaged-" + std::to_string(options.boot_epoch);
+  env.log().error("raft", "replacing the damaged log of this node, which has no replicas", Field("kept_in", aside),
+                  Field("why", log.error()));
+  CO_RETURN_IF_ERROR(co_await env.disk().rename(directory, aside));
+  co_return co_await wal::Log::open(env, directory, options.wal);
+}
+
 }  // namespace
 
 // Composes the parts, and runs the loop in which the groups work.
@@ -155,8 +170,7 @@ Host::Impl::Impl(Env& e, HostOptions o, StateMachineFactory& m, const raft::Node
 
 Task<Status> Host::Impl::open() {
   CO_RETURN_IF_ERROR(co_await instances.open());
-  CO_RETURN_IF_ERROR(co_await require_log_for_replicas(env, instances, options.directory + "/wal"));
-  CO_ASSIGN_OR_RETURN(log, co_await wal::Log::open(env, options.directory + "/wal", options.wal));
+  CO_ASSIGN_OR_RETURN(log, co_await open_log(env, instances, options));
   CO_RETURN_IF_ERROR(co_await starts.begin(options.boot_epoch, log->recovery().end));
   CO_RETURN_IF_ERROR(co_await recoveries.load());
   ReplicaLoader loader(*this, instances, replicas, damaged);
