@@ -7,6 +7,7 @@
 #include "net/basic_service.h"
 #include "node/join_setting.h"
 #include "node/managers/mirror/mirror_service.h"
+#include "node/managers/tenants/leftovers.h"
 #include "node/model/schema/departure.h"
 #include "node/model/schema/summary.h"
 #include "node/node_parts.h"
@@ -264,7 +265,8 @@ std::uint64_t Node::Parts::capacity() const {
 void Node::Parts::serve_accounts() {
   decisions = std::make_unique<dht::DecisionStore>(env, metadata->records(), recording_joins(env));
   membership->use(*registry, *decisions);
-  accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry);
+  accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry,
+                                             std::bind_front(check_no_leftovers, std::ref(files->tree())));
   accounts->serve(dispatcher);
   const SpaceGuard::Options space{capacity(), options.reclaim_grace,
                                   [this](std::string text) { managers->events().add("tenant", std::move(text)); }};

@@ -16,7 +16,7 @@ from cluster import Cluster, CommandFailed, until
 from mounts import expect, read, write
 from people import Holder, basic, can_mount
 
-USAGE, NOT_FOUND, NO_SPACE = 2, 3, 10
+USAGE, NOT_FOUND, CONFLICT, NO_SPACE = 2, 3, 4, 10
 ACME, RIVAL = "/tenants/acme", "/tenants/rival"
 SECRET = os.urandom(300_000) + bytes(300_000)
 
@@ -162,6 +162,26 @@ def ending(cluster, rival):
     cluster.check_deeply()
 
 
+def reused_name(cluster):
+    root, former = Holder(cluster, "rwa:/"), new_tenant(cluster, "shop")
+    former.run("store", "-", "/tenants/shop/plan", stdin=SECRET)
+    cluster.run("webhook", "set", "orders", "http://127.0.0.1:9/", "--tenant", "shop")
+    to = "--to", cluster.address(1), "--to-key", cluster.json("key", "create", "rwa:/")["key"]
+    cluster.run("mirror", "create", "offsite", "/tenants/shop", "/offsite", *to, "--points", "none")
+    cluster.run("snapshot", "create", "/tenants", "before")
+    root.refused("tenant", "create", "shop", because="the tenant shop exists", status=CONFLICT)
+    cluster.run("tenant", "remove", "shop")
+    cluster.run("rm", "-r", "/tenants/shop")
+    cluster.run("tenant", "create", "sho")
+    for advice in "webhook remove --force orders", "mirror remove offsite", "trash empty /tenants/shop":
+        root.refused("tenant", "create", "shop", because=advice, status=CONFLICT)
+        cluster.run(*advice.split())
+    successor = new_tenant(cluster, "shop")
+    successor.refused("trash", "restore", "/tenants/shop/plan", status=NOT_FOUND)
+    successor.refused("cat", "/tenants/.snapshots/before/shop/plan")
+    successor.refused("cat", "/tenants/shop/.snapshots/before/plan", status=NOT_FOUND)
+
+
 def scarce_space(programs):
     """Storing and removing stays within the quota, and would fill the disk until the trash of all is emptied."""
     with Cluster(programs, 1, flags=("--capacity", "512MiB", "--partitions", "4")) as cluster:
@@ -201,6 +221,7 @@ def main(programs):
         anonymous_requests(boss, rival)
         limits(cluster, boss)
         ending(cluster, rival)
+        reused_name(cluster)
     scarce_space(programs)
     print("tenants are separate, and keep to their limits")
 

@@ -154,7 +154,7 @@ Task<Status> tenant_change(net::AccountAction action, remote::Remote& at, const 
     if (!set.ok()) co_return at.failed(remote::Attempt::change, root, set.error());
   }
   if (action == net::AccountAction::create && !fresh)
-    out.warn(root + " exists, and the tenant gets its files; run 'vortex policy apply " + root +
+    out.warn(root + " exists, and the tenant gets its files and snapshots; run 'vortex policy apply " + root +
              "', so that new files in its directories share no chunks with others");
   co_return co_await tenant_show(at, invocation, out);
 }

@@ -110,7 +110,17 @@ Task<Status> AccessService::answer(Rights caller, net::RevokeKeyRequest request,
 }
 
 Task<Status> AccessService::answer(Rights caller, net::ChangeAccountRequest request, Instant deadline) {
-  AccessRegistry::Change apply = [&request](AccessChanges& changes) { return changes.change_account(request); };
+  Status name_is_free;
+  if (request.kind == net::AccountKind::tenant && request.action == net::AccountAction::create && caller.administer()) {
+    CO_RETURN_IF_ERROR(check_tenant_name(request.name));
+    name_is_free = co_await check_new_tenant_(request.name, deadline - env_.now());
+    if (!name_is_free.is(Code::precondition_failed)) CO_RETURN_IF_ERROR(name_is_free);
+  }
+  // If the tenant exists, the error must say so, and not advise to empty its trash.
+  AccessRegistry::Change apply = [&](AccessChanges& changes) -> Status {
+    RETURN_IF_ERROR(changes.change_account(request));
+    return name_is_free;
+  };
   co_return co_await change(std::move(caller), std::move(apply), deadline);
 }
 

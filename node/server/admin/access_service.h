@@ -10,11 +10,15 @@ namespace vnetfs::node {
 
 class AccessService {
  public:
+  // Fails if no new tenant may get this name.
+  using CheckNewTenant = std::function<Task<Status>(std::string name, Duration timeout)>;
   // The arguments must outlive it.
-  AccessService(Env& env, dht::Membership& membership, dht::Records& records, AccessRegistryAdapter& keys)
+  AccessService(Env& env, dht::Membership& membership, dht::Records& records, AccessRegistryAdapter& keys,
+                CheckNewTenant check_new_tenant)
       : env_(env),
         membership_(membership),
         registry_(keys.access()),
+        check_new_tenant_(std::move(check_new_tenant)),
         decisions_(env, records),
         connected_(membership.server(), keys),
         monitor_(env, keys.access(), keys.known_keys(), connected_) {}
@@ -39,6 +43,7 @@ class AccessService {
   Env& env_;
   dht::Membership& membership_;
   AccessRegistry& registry_;
+  const CheckNewTenant check_new_tenant_;
   dht::DecisionStore decisions_;
   ServerKeys connected_;
   KeyMonitor monitor_;
