@@ -221,9 +221,24 @@ def websites(cluster, acme, rival):
     set_policy(acme, "www", *public, status=403)
     ask(acme, 204, "DELETE", "/www", {"publicAccessBlock": ""})
     expect(ask(acme, 200, "GET", "/www", {"policyStatus": ""}).texts("IsPublic") == ["true"], "public again")
-    cluster.run("mv", "/tenants/acme/www", "/tenants/acme/former")
-    cluster.run("mv", "/tenants/acme/former/docs", "/tenants/acme/www")
+    cluster.run("mv", "/tenants/acme/www/docs", "/tenants/acme/docs")
+    cluster.run("rm", "-r", "/tenants/acme/www")
+    cluster.run("mv", "/tenants/acme/docs", "/tenants/acme/www")
     until("another directory with the name is private", lambda: rival.s3.ask("GET", "/acme:www/index.html").status == 403)
+
+
+def renames(cluster, acme):
+    root, bucket = Holder(cluster, "rwa:/"), "/tenants/acme/safe-1"
+    fill(acme, "safe-1", "in/x")
+    fill(acme, "safe")
+    set_policy(acme, "safe-1", statement("Deny", "user/eve", "GetObject", "safe-1/*"))
+    for holder, path in (acme, bucket), (root, bucket), (root, "/tenants/acme"), (root, "/tenants"):
+        holder.refused("mv", path, path + "-moved", because="would no longer apply")
+    expect(acme.dav("MOVE", bucket + "/", Destination=bucket + "-moved/") == 403, "moving the bucket through WebDAV")
+    acme.run("mv", bucket + "/in", bucket + "/within")
+    acme.run("mv", "/tenants/acme/safe", "/tenants/acme/neighbour")
+    ask(acme, 204, "DELETE", "/safe-1", {"policy": ""})
+    acme.run("mv", bucket, bucket + "-moved")
 
 
 def expensive_input(boss):
@@ -259,6 +274,7 @@ def main(programs):
         grants(cluster, boss)
         tenants(cluster, acme, rival, Holder(cluster, "rwa:/"))
         websites(cluster, acme, rival)
+        renames(cluster, acme)
     print("bucket policies, websites and the buckets of tenants work")
 
 

@@ -30,8 +30,7 @@ std::map<dht::Key, ByteVector> encoded_records(const AccessRecords& records) {
     all[AccessRecords::key_of_account(net::AccountKind::group, name)] = encode(group);
   for (const auto& [name, tenant] : records.tenants)
     all[AccessRecords::key_of_account(net::AccountKind::tenant, name)] = encode(tenant);
-  for (const auto& [path, bucket] : records.buckets)
-    all[AccessRecords::key_of_id(std::string(kBucketRecords) + path)] = encode(bucket);
+  for (const auto& [path, bucket] : records.buckets) all[AccessRecords::key_of_bucket(path)] = encode(bucket);
   return all;
 }
 
@@ -54,6 +53,8 @@ dht::Key AccessRecords::key_of_login(const std::string& name) { return key_of_id
 dht::Key AccessRecords::key_of_account(net::AccountKind kind, const std::string& name) {
   return key_of_id(std::string(name_of(kind)) + ":" + name);
 }
+
+dht::Key AccessRecords::key_of_bucket(const std::string& path) { return key_of_id(std::string(kBucketRecords) + path); }
 
 std::vector<dht::Write> writes_of_key(const KeyRecord& record) {
   const std::string id = AccessKeyText::id_of(record.secret);

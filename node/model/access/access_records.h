@@ -82,6 +82,7 @@ struct AccessRecords {
   // Its value is the id of the key with this login.
   static dht::Key key_of_login(const std::string& name);
   static dht::Key key_of_account(net::AccountKind kind, const std::string& name);
+  static dht::Key key_of_bucket(const std::string& path);
 
   // Ignores records of other kinds.
   Status add(const dht::Record& record);

@@ -10,6 +10,7 @@
 #include "node/model/schema/posix_acl.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/xattrs.h"
+#include "node/server/namespace/bucket_policy_check.h"
 #include "node/server/namespace/namespace.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
@@ -200,6 +201,8 @@ Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::str
   CO_RETURN_IF_ERROR(caller.check_exposure(from.path, at.path));
   CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, from, change.timeout));
   CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
+  CO_RETURN_IF_ERROR(co_await check_leaves_no_policy(names.tree(), from, change.timeout));
+  if (options.exchange) CO_RETURN_IF_ERROR(co_await check_leaves_no_policy(names.tree(), at, change.timeout));
   options.mover = caller.rights;
   options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
   // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
