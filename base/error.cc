@@ -20,6 +20,7 @@ constexpr bool numbered_in_order() {
   return true;
 }
 static_assert(numbered_in_order());
+static_assert(kTable.size() <= UINT8_MAX, "Error::number() has one byte for the code");
 }  // namespace
 
 Code code_from_number(std::uint16_t number) {
@@ -32,11 +33,21 @@ const CodeInfo& code_info(Code code) {
 
 Error::Error(Code code) : code_(code) {}
 Error::Error(Code code, std::string message) : code_(code), message_(std::move(message)) {}
+Error::Error(Code code, Reason reason, std::string message)
+    : code_(code), reason_(reason), message_(std::move(message)) {}
 Error::Error(const Error&) = default;
 Error::Error(Error&&) noexcept = default;
 Error& Error::operator=(const Error&) = default;
 Error& Error::operator=(Error&&) noexcept = default;
 Error::~Error() = default;
+
+std::uint16_t Error::number() const {
+  return static_cast<std::uint16_t>(static_cast<unsigned>(code_) | static_cast<unsigned>(reason_) << 8);
+}
+
+Error Error::from_number(std::uint16_t number, std::string message) {
+  return Error(code_from_number(number & 0xff), static_cast<Reason>(number >> 8), std::move(message));
+}
 
 std::string_view Error::message() const {
   if (message_.empty()) return code_info(code_).text;

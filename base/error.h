@@ -60,6 +60,30 @@ enum class Code : std::uint16_t {
 #undef X
 };
 
+// Tells apart errors with the same code, so that no program depends on the words of a message. Numbers are sent over
+// the network and never reused. A program that does not know a reason acts on the code alone.
+enum class Reason : std::uint8_t {
+  none = 0,
+  // With `no_space`:
+  quota_exceeded = 1,
+  tenant_overuse = 2,  // the trash and the recent stores of a tenant take too much of the scarce space
+  index_full = 3,      // the index of chunks has reached its memory limit
+  // With `permission_denied`:
+  object_lock = 4,
+  directory_lock = 5,  // a directory with object lock cannot be moved
+  mirror_target = 6,
+  customer_key = 7,   // the file is encrypted with SSE-C
+  bucket_policy = 8,  // a bucket would leave its policy behind
+  missing_right = 9,  // the access key lacks a right for a path
+  needs_read_all = 10,
+  other_tenant = 11,  // the user or group is not one of the caller's tenant
+  not_owner = 12,
+  // With other codes:
+  key_expired = 13,
+  read_only = 14,
+  copy_into_itself = 15,
+};
+
 struct CodeInfo {
   Code code;
   const char* name;
@@ -77,6 +101,7 @@ class [[nodiscard]] Error {
   // Constructors instead of aggregate initialisation: g++ 12 miscompiles aggregates in co_await statements.
   Error(Code code);  // NOLINT(google-explicit-constructor)
   Error(Code code, std::string message);
+  Error(Code code, Reason reason, std::string message);
   // Not inline: every coroutine would contain many copies of this rarely executed code.
   Error(const Error& other);
   Error(Error&& other) noexcept;
@@ -86,6 +111,11 @@ class [[nodiscard]] Error {
 
   Code code() const { return code_; }
   bool is(Code code) const { return code_ == code; }
+  Reason reason() const { return reason_; }
+  bool is(Reason reason) const { return reason_ == reason; }
+  // As sent over the network: the code in the low byte, and the reason in the high one. Never 0.
+  std::uint16_t number() const;
+  static Error from_number(std::uint16_t number, std::string message);
   // The message, or the default text of the code if there is none.
   std::string_view message() const;
   // "not_found: /a/b"
@@ -104,6 +134,7 @@ class [[nodiscard]] Error {
 
  private:
   Code code_;
+  Reason reason_ = Reason::none;
   std::uint32_t retry_after_ms_ = 0;
   std::string message_;
 };

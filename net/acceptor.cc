@@ -166,7 +166,9 @@ class Acceptor {
     admission.key.secret = unknown ? Secret::random(random_) : found->secret;
     bool good = is_proven(proof, admission.key.secret);
     if (unknown || !good) co_return Error(Code::unauthenticated, "wrong access key");
-    if (found->expired) co_return Error(Code::expired, "the access key has expired, or its user or tenant is disabled");
+    if (found->expired)
+      co_return Error(Code::expired, Reason::key_expired,
+                      "the access key has expired, or its user or tenant is disabled");
     admission.rights = found->rights;
     admission.unconfirmed = found->unconfirmed;
     co_return admission;

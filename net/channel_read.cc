@@ -244,7 +244,7 @@ Status Channel::handle_goodbye(const Frame& frame) {
   peer_executed_ = goodbye.last_request;
   can_send_goodbye_ = false;
   std::string text = "closed by the peer: " + goodbye.message;
-  close(Error(code_from_number(goodbye.code), std::move(text)));
+  close(Error::from_number(goodbye.code, std::move(text)));
   return Status();
 }
 

@@ -91,16 +91,14 @@ Result<FrameHeader> load_header(const std::uint8_t* in, std::uint8_t version) {
 std::uint64_t body_checksum(ByteView body) { return body.empty() ? 0 : xxh3(body); }
 
 ErrorBody::ErrorBody(const Error& error)
-    : code(static_cast<std::uint16_t>(error.code())),
-      retry_after_ms(error.retry_after_ms()),
-      message(cut(error.message())) {}
+    : code(error.number()), retry_after_ms(error.retry_after_ms()), message(cut(error.message())) {}
 
 Error ErrorBody::to_error() const { return reported_error(code, retry_after_ms, cut(message)); }
 
 Error reported_error(std::uint16_t code, std::uint32_t retry_after_ms, std::string text) {
-  Code reported = code_from_number(code);
-  if (reported == Code::cancelled || reported == Code::unreachable) reported = Code::closed;
-  return Error(reported, std::move(text)).with_retry_after(std::min(retry_after_ms, kRetryAfterMaxMs));
+  Error reported = Error::from_number(code, text);
+  if (reported.is(Code::cancelled) || reported.is(Code::unreachable)) reported = Error(Code::closed, std::move(text));
+  return std::move(reported).with_retry_after(std::min(retry_after_ms, kRetryAfterMaxMs));
 }
 
 }  // namespace vnetfs::net

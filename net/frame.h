@@ -74,7 +74,7 @@ inline constexpr std::size_t kReasonMax = 512;  // bytes of text in an error or 
 Error reported_error(std::uint16_t code, std::uint32_t retry_after_ms, std::string text);
 
 struct ErrorBody {
-  std::uint16_t code = 0;
+  std::uint16_t code = 0;  // Error::number()
   std::uint32_t retry_after_ms = 0;
   std::string message;
   VORTEX_FIELDS(code, retry_after_ms, message)
@@ -85,7 +85,7 @@ struct ErrorBody {
 };
 
 struct GoodbyeBody {
-  std::uint16_t code = 0;
+  std::uint16_t code = 0;  // Error::number()
   // The sender has not executed any request with a greater id, and will not.
   std::uint64_t last_request = 0;
   std::string message;

@@ -89,8 +89,7 @@ template Result<Welcome> parse_hello(ByteView);
 template Result<Refusal> parse_hello(ByteView);
 
 Refusal make_refusal(const Error& error) {
-  return {static_cast<std::uint16_t>(error.code()), error.retry_after_ms(),
-          std::string(error.message().substr(0, kRefusalTextMax))};
+  return {error.number(), error.retry_after_ms(), std::string(error.message().substr(0, kRefusalTextMax))};
 }
 
 Error to_error(const Refusal& refusal) {

@@ -102,7 +102,7 @@ struct Welcome {
 // Sent instead of an answer or a welcome; the last message.
 struct Refusal {
   static constexpr HelloKind kKind = HelloKind::refusal;
-  std::uint16_t code = 0;
+  std::uint16_t code = 0;  // Error::number()
   std::uint32_t retry_after_ms = 0;
   std::string message;
   VORTEX_FIELDS(code, retry_after_ms, message)

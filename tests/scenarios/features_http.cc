@@ -100,7 +100,9 @@ Task<Result<HttpActor::Response>> HttpActor::send(gateway::HttpRequest request, 
   const std::uint64_t length = gateway::parse_number(response.headers["content-length"]).value_or(0);
   if (request.method != "HEAD" && length > response.body.size()) co_return Code::closed;
   const std::uint64_t status = gateway::parse_number(text.substr(text.find(' ') + 1, 3)).value_or(500);
-  if (status >= 300) co_return Error(code_of_status(status), std::to_string(status) + " " + response.body);
+  const Reason reason =
+      response.body.find("quota exceeded") != std::string::npos ? Reason::quota_exceeded : Reason::none;
+  if (status >= 300) co_return Error(code_of_status(status), reason, std::to_string(status) + " " + response.body);
   last_version_ = response.headers["x-amz-version-id"];
   co_return response;
 }
@@ -111,7 +113,7 @@ Task<Result<Found>> HttpActor::read(std::string path) {
   const std::string &etag = response.headers["etag"], &hash = response.headers[kContentHashHeader];
   if (etag.find('-') == std::string::npos && etag != "\"" + to_hex(md5) + "\"")
     co_return violation(name() + " gets the ETag of another content for " + path);
-  if (!hash.empty() && hash != gateway::to_base64(md5))
+  if (!hash.empty() && hash != to_base64(md5))
     co_return violation(name() + " gets the metadata of another content for " + path);
   Found found;
   found.content = std::move(response.body);
@@ -120,7 +122,7 @@ Task<Result<Found>> HttpActor::read(std::string path) {
 
 gateway::HttpRequest HttpActor::request_to_store(std::string method, std::string target, const std::string& content) {
   gateway::HttpRequest request = request_for(std::move(method), std::move(target));
-  request.headers.push_back({kContentHashHeader, gateway::to_base64(md5_of(content))});
+  request.headers.push_back({kContentHashHeader, to_base64(md5_of(content))});
   return request;
 }
 
@@ -245,7 +247,7 @@ Task<Result<HttpActor::Response>> WebHdfsActor::call(std::string method, std::st
                                                      std::string body) {
   auto response = co_await send(request_for(method, "/webhdfs/v1" + path + "?data=true&op=" + operation), body);
   if (!response.ok() && response.error().message().find("QuotaExceededException") != std::string_view::npos)
-    co_return Error(Code::no_space, std::string(response.error().message()));
+    co_return Error(Code::no_space, Reason::quota_exceeded, std::string(response.error().message()));
   co_return response;
 }
 

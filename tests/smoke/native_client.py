@@ -119,7 +119,7 @@ class NativeClient:
             if kind == RESPONSE:
                 return request, Answer(OK, body, payload)
             if kind == ERROR:
-                return request, Answer(struct.unpack("<H", body[:2])[0], body[10:], b"")
+                return request, Answer(body[0], body[10:], b"")
             if kind == GOODBYE:
                 raise ConnectionError(f"the node has closed the connection: {body[14:]}")
             if kind == PING:

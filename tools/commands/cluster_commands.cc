@@ -253,7 +253,7 @@ Task<Status> check_health(Remote& from, bool& connected, Instant deadline) {
   connected = true;
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   if (state.totals_hidden)
-    co_return Error(Code::permission_denied,
+    co_return Error(Code::permission_denied, Reason::needs_read_all,
                     "only access keys that may read everything (r:/) are told whether chunks are missing");
   const node::Assessment health = node::assess(state);
   if (!health.healthy()) co_return Error(Code::timed_out, health.problem());
@@ -308,7 +308,7 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
   if (state.totals_hidden)
-    co_return Error(Code::permission_denied,
+    co_return Error(Code::permission_denied, Reason::needs_read_all,
                     "used and free space are only shown to access keys that may read everything (r:/)");
   CO_ASSIGN_OR_RETURN(const node::FilePolicy policy, co_await policy_for_df(from, invocation, state));
   const node::ClusterSpace::Usable left = state.space.left(policy);

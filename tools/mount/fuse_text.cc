@@ -63,8 +63,7 @@ int errno_of(const Error& error) {
   if (node::lacks_space(error)) return node::is_quota_exceeded(error) ? EDQUOT : ENOSPC;
   if (node::is_not_owner(error)) return EPERM;
   if (node::is_read_only(error)) return EROFS;
-  if (error.is(Code::expired) && error.message().find("the access key has expired") != std::string_view::npos)
-    return EACCES;
+  if (error.is(Reason::key_expired)) return EACCES;
   for (const auto& [code, number] : kErrorNumbers)
     if (error.is(code)) return number;
   return EIO;

@@ -40,15 +40,15 @@ std::string hint_for(Attempt attempt, const std::string& path, const Error& erro
       if (attempt != Attempt::store && attempt != Attempt::create) return "";
       return "'vortex mkdir -p " + printable(parent_of(path)) + "' creates it";
     case Code::permission_denied:
-      if (error.message().find("object lock") != std::string_view::npos)
+      if (error.is(Reason::object_lock) || error.is(Reason::directory_lock))
         return "'vortex help retention set' explains object lock";
-      if (error.message().find("target of a mirror") != std::string_view::npos) return "change it at the source";
-      return error.message().find("(SSE-C)") == std::string_view::npos ? kUseOtherKey : "";
+      if (error.is(Reason::mirror_target)) return "change it at the source";
+      return error.is(Reason::customer_key) || error.is(Reason::bucket_policy) ? "" : kUseOtherKey;
     case Code::no_space:
       if (node::is_quota_exceeded(error))
         return "remove files there, or have an administrator raise the quota; 'vortex quota get' shows the usage";
-      if (error.message().find("empty its trash") != std::string_view::npos) return "see 'vortex help trash empty'";
-      if (error.message().find("--metadata-memory") != std::string_view::npos)
+      if (error.is(Reason::tenant_overuse)) return "see 'vortex help trash empty'";
+      if (error.is(Reason::index_full))
         return "restart the nodes with a larger --metadata-memory, or add machines; 'vortex doctor' names them";
       return reads ? "" : "remove files or add a node; 'vortex df' shows the free space";
     case Code::unreachable:
@@ -80,7 +80,7 @@ Failure explain(Attempt attempt, const std::string& path, const Error& error, bo
   std::string text = printable(std::string(error.message()));
   if (!text.starts_with(kDenied))
     text = "cannot " + verb_of(attempt) + " " + shown(path) + ": " + reason(attempt, path, error);
-  return Failure{Error(error.code(), std::move(text)), hint_for(attempt, path, error, nodes_down)};
+  return Failure{Error(error.code(), error.reason(), std::move(text)), hint_for(attempt, path, error, nodes_down)};
 }
 
 Failure explain_connection(const Error& error, net::Transport transport) {
@@ -89,7 +89,7 @@ Failure explain_connection(const Error& error, net::Transport transport) {
   const std::size_t end = text.find(": ");
   const std::size_t again = end == std::string::npos ? end : text.find(text.substr(0, end + 2), end + 2);
   if (again != std::string::npos) text.erase(0, again);
-  Failure failure{Error(error.code(), "cannot connect to " + text), ""};
+  Failure failure{Error(error.code(), error.reason(), "cannot connect to " + text), ""};
   switch (error.code()) {
     case Code::unreachable:
     case Code::closed:
@@ -117,10 +117,9 @@ std::string administration_hint(const Error& error) {
   if (error.is(Code::timed_out)) return "use --timeout to wait longer";
   if (!error.is(Code::permission_denied)) return "";
   // A denial names the missing right if that is less than administration.
-  const std::string_view why = error.message();
-  if (why.find("(r:/)") != why.npos) return "an administrator can create such a key: vortex key create r:/";
-  if (why.find("permission denied: key ") != why.npos) return kUseOtherKey;
-  if (why.find("whose names begin with") != why.npos) return "write the name as TENANT/NAME";
+  if (error.is(Reason::needs_read_all)) return "an administrator can create such a key: vortex key create r:/";
+  if (error.is(Reason::missing_right)) return kUseOtherKey;
+  if (error.is(Reason::other_tenant)) return "write the name as TENANT/NAME";
   return "use an administration key, such as root.key of the first node";
 }
 

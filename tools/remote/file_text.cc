@@ -2,9 +2,7 @@
 
 namespace vnetfs::remote {
 
-Error about(const std::string& what, const Error& error) {
-  return Error(error.code(), what + ": " + std::string(error.message()));
-}
+Error about(const std::string& what, const Error& error) { return Error(error).with_context(what); }
 
 std::string below(const std::string& directory, const std::string& name) {
   return directory.ends_with('/') ? directory + name : directory + "/" + name;

@@ -62,7 +62,7 @@ Task<Status> wait_for_conversion(Remote& at, std::string path, AppliedPolicy& ap
   while (!applied.converted()) {
     CO_ASSIGN_OR_RETURN(const remote::ClusterState state, co_await remote::read_cluster_state(at));
     if (state.totals_hidden)
-      co_return Error(Code::permission_denied,
+      co_return Error(Code::permission_denied, Reason::needs_read_all,
                       "cannot wait for the conversion: only an access key that may read "
                       "everything (r:/) is told its progress");
     const Status obstacle = conversion_obstacle(applied, state);

@@ -49,7 +49,9 @@ class Space {
   // The same without asking the disk. Returns an empty claim unless there is certainly enough space.
   Claim try_claim(std::uint64_t bytes);
   // `no_space` if the index has no room for another value.
-  Status check_index() { return index_full() ? refuse("the index of chunks has reached --metadata-memory") : Status(); }
+  Status check_index() {
+    return index_full() ? refuse("the index of chunks has reached --metadata-memory", Reason::index_full) : Status();
+  }
   void wrote(std::uint64_t bytes) { written_ += bytes; }
   // Size of the current index checkpoint.
   void set_index_bytes(std::uint64_t bytes) { index_file_bytes_ = bytes; }
@@ -67,9 +69,9 @@ class Space {
 
  private:
   static constexpr std::uint64_t kRefreshBytes = 64 * kMiB;
-  Error refuse(const char* why) {
+  Error refuse(const char* why, Reason reason = Reason::none) {
     refused_ = true;
-    return Error(Code::no_space, why);
+    return Error(Code::no_space, reason, why);
   }
   bool index_full() const { return catalog_.index().size() >= options_.index_bytes_max / sizeof(ValueIndex::Entry); }
   std::uint64_t needed_by_others() const { return options_.needed_by_others ? options_.needed_by_others() : 0; }

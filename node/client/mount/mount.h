@@ -34,8 +34,10 @@ struct NewInode {
   std::vector<Xattr> xattrs;  // sorted by name
 };
 
-inline Error not_owner() { return Error(Code::permission_denied, "the file belongs to another user"); }
-inline bool is_not_owner(const Error& error) { return error.message() == not_owner().message(); }
+inline Error not_owner() {
+  return Error(Code::permission_denied, Reason::not_owner, "the file belongs to another user");
+}
+inline bool is_not_owner(const Error& error) { return error.is(Reason::not_owner); }
 
 class Mount {
  public:

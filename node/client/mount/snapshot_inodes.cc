@@ -20,8 +20,6 @@ void inherit_snapshot(const MountedInode& directory, MountedInode& inode) {
 
 Status check_writable(const MountedInode& inode) { return inode.snapshot ? snapshots_are_read_only() : Status(); }
 
-bool is_read_only(const Error& error) {
-  return error.is(Code::unsupported) && error.message() == snapshots_are_read_only().message();
-}
+bool is_read_only(const Error& error) { return error.is(Reason::read_only); }
 
 }  // namespace vnetfs::node

@@ -39,7 +39,9 @@ std::string child_path(const std::string& directory, const std::string& name) {
   return directory + (directory.ends_with('/') ? "" : "/") + name;
 }
 
-Error into_itself() { return Error(Code::invalid_argument, "it cannot be copied into itself"); }
+Error into_itself() {
+  return Error(Code::invalid_argument, Reason::copy_into_itself, "it cannot be copied into itself");
+}
 
 class TreeCopy {
  public:
@@ -227,6 +229,6 @@ Task<Result<std::uint64_t>> copy_tree(Env& env, RemoteNamespace& names, std::str
   co_return co_await copy.run(std::move(from), std::move(to), std::move(inode));
 }
 
-bool is_copy_into_itself(const Error& error) { return error.message() == into_itself().message(); }
+bool is_copy_into_itself(const Error& error) { return error.is(Reason::copy_into_itself); }
 
 }  // namespace vnetfs::node

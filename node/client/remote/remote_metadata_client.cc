@@ -117,7 +117,7 @@ Task<Result<std::vector<Result<Inode>>>> RemoteMetadataClient::apply_batch(std::
   std::vector<Result<Inode>> results;
   for (ChangeResult& result : response->results) {
     results.emplace_back(std::move(result.inode));
-    if (result.code != 0) results.back() = Error(code_from_number(result.code), std::move(result.message));
+    if (result.code != 0) results.back() = Error::from_number(result.code, std::move(result.message));
   }
   co_return results;
 }

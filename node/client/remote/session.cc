@@ -102,7 +102,7 @@ Task<void> Session::ask_for_members(Search& search, net::Target node, Duration t
   failures_[node.address] = env_.now();
   std::string said(reply.error().message()), tried = node.address.to_string();
   if (!said.starts_with(tried)) said = tried + ": " + said;
-  search.last = Error(reply.error().code(), std::move(said));
+  search.last = Error(reply.error().code(), reply.error().reason(), std::move(said));
   if (reply.is(Code::unauthenticated) || reply.is(Code::wrong_cluster)) search.refused = search.last;
 }
 

@@ -26,7 +26,7 @@ Error for_administrators() {
 Error not_managed_by(const Rights& caller, std::string_view account) {
   const std::string own(caller.tenant());
   if (own.empty() || !caller.administer(own) || tenant_of_account(account) == own) return for_administrators();
-  return Error(Code::permission_denied,
+  return Error(Code::permission_denied, Reason::other_tenant,
                "permission denied: this key manages only users and groups whose names begin with " + own + "/");
 }
 

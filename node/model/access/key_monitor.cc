@@ -16,7 +16,8 @@ void KeyMonitor::apply(const std::string& id, const Result<net::AccessKey>& key)
     known_.forget(id);
     connected_.close(id, Error(Code::unauthenticated, "the access key was revoked"));
   } else if (key.ok() && key->expired) {
-    connected_.close(id, Error(Code::expired, "the access key has expired, or its user or tenant is disabled"));
+    connected_.close(
+        id, Error(Code::expired, Reason::key_expired, "the access key has expired, or its user or tenant is disabled"));
   } else if (key.ok()) {
     connected_.confirm(id, key->rights);
   }

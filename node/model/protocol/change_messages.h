@@ -169,7 +169,7 @@ struct PolicyProgress {
 };
 
 struct ChangeResult {
-  std::uint16_t code = 0;  // of the error; 0: none
+  std::uint16_t code = 0;  // Error::number(); 0: no error
   std::string message;
   Inode inode;                     // not after renaming and removing
   std::optional<Inode> directory;  // read after the change; none if that has failed

@@ -42,7 +42,7 @@ inline bool needs_customer_key(const Inode& file) {
 // A program would take the ciphertext for the content, and a change would make all of it unreadable.
 inline Status check_plaintext(const Inode& file) {
   if (!needs_customer_key(file)) return {};
-  return Error(Code::permission_denied,
+  return Error(Code::permission_denied, Reason::customer_key,
                "the file is encrypted with the key of an S3 client (SSE-C); use S3 with that key");
 }
 

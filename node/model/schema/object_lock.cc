@@ -4,10 +4,6 @@
 
 namespace vnetfs::node {
 
-namespace {
-constexpr std::string_view kLockedText = "protected by an object lock: ";
-}  // namespace
-
 std::string_view to_string(RetentionMode mode) {
   if (mode == RetentionMode::none) return "none";
   return mode == RetentionMode::governance ? "governance" : "compliance";
@@ -29,11 +25,9 @@ Error file_is_locked(const std::string& what, const ObjectLock& lock) {
   const std::string why = lock.legal_hold ? " has a legal hold"
                                           : " is retained in " + std::string(to_string(lock.retention.mode)) +
                                                 " mode until " + time_text(lock.retention.until) + " UTC";
-  return Error(Code::permission_denied, std::string(kLockedText) + what + why);
+  return Error(Code::permission_denied, Reason::object_lock, "protected by an object lock: " + what + why);
 }
 
-bool is_file_locked(const Error& error) {
-  return error.is(Code::permission_denied) && error.message().starts_with(kLockedText);
-}
+bool is_file_locked(const Error& error) { return error.is(Reason::object_lock); }
 
 }  // namespace vnetfs::node

@@ -10,8 +10,6 @@ namespace vnetfs::node {
 namespace {
 
 constexpr RecordKind kQuotaKind{0x70}, kQuotasChangedKind{0x71};
-// Clients of all versions recognize the error by these words.
-constexpr std::string_view kQuotaExceeded = "quota exceeded: ";
 
 }  // namespace
 
@@ -42,11 +40,9 @@ dht::Key quotas_changed_key() { return key_of(kRootDirectory, kQuotasChangedKind
 Error quota_exceeded(const std::string& path, const TreeUsage& limit, bool bytes) {
   const std::string amount =
       bytes ? format_size(limit.bytes) : std::to_string(limit.files) + (limit.files == 1 ? " file" : " files");
-  return Error(Code::no_space, std::string(kQuotaExceeded) + path + " is limited to " + amount);
+  return Error(Code::no_space, Reason::quota_exceeded, "quota exceeded: " + path + " is limited to " + amount);
 }
 
-bool is_quota_exceeded(const Error& error) {
-  return error.is(Code::no_space) && error.message().find(kQuotaExceeded) != std::string_view::npos;
-}
+bool is_quota_exceeded(const Error& error) { return error.is(Reason::quota_exceeded); }
 
 }  // namespace vnetfs::node

@@ -45,7 +45,7 @@ std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t 
 }
 
 Error snapshots_are_read_only() {
-  return Error(Code::unsupported,
+  return Error(Code::unsupported, Reason::read_only,
                "snapshots are read-only; 'vortex snapshot create' and 'vortex snapshot delete' create and delete them");
 }
 

@@ -89,7 +89,7 @@ Task<Result<net::StatusReport>> StatusService::report(net::RequestContext contex
   const bool limited = !reads_everything(*context.peer);
   if (limited && (request.sections & (net::status::kTrash | net::status::kLastHour | net::status::kLastDay)))
     co_return Error(
-        Code::permission_denied,
+        Code::permission_denied, Reason::needs_read_all,
         "the history and the size of the trash are only shown to access keys that may read everything (r:/)");
   net::StatusReport report, others;
   TaskGroup asking(env_.loop());

@@ -19,7 +19,7 @@ Task<Status> check_leaves_no_policy(Tree& tree, const Resolved& moved, Duration 
     for (const dht::Record& record : page.records) CO_RETURN_IF_ERROR(found.add(record));
     for (const auto& [bucket, record] : found.buckets)
       if (is_at_or_below(bucket, path) && !record.policy.text.empty())
-        co_return Error(Code::permission_denied,
+        co_return Error(Code::permission_denied, Reason::bucket_policy,
                         "the bucket policy of " + bucket + " would no longer apply; delete the policy first");
     from = std::move(page.next);
   }

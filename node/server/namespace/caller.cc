@@ -36,8 +36,9 @@ Status Caller::check_exposure(const Path& from, const Path& to) const {
   const std::string_view uploads = uploads_directory_above(source);
   if (rights && !uploads.empty() && !rights->allow(Permission::read, uploads)) return denied("move or link", from);
   if (rights && !rights->reveal(from.to_string(), to.to_string())) return Status();
-  return Error(Code::permission_denied, "permission denied: key \"" + name + "\" cannot read " + from.to_string() +
-                                            ", and would be able to read it as " + to.to_string());
+  return Error(Code::permission_denied, Reason::missing_right,
+               "permission denied: key \"" + name + "\" cannot read " + from.to_string() +
+                   ", and would be able to read it as " + to.to_string());
 }
 
 Status Caller::check_replicas(std::uint32_t replicas) const {
@@ -53,12 +54,13 @@ Error Caller::denied(std::string_view action, const Path& path) const {
   std::string text = "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string();
   if (belongs_to_tenant() && tenant_of_path(path.to_string()).empty())
     text += "; the files of its tenant are in " + tenant_root(rights->identity().tenant);
-  return Error(Code::permission_denied, text);
+  return Error(Code::permission_denied, Reason::missing_right, text);
 }
 
 Error Caller::cannot_manage(std::string_view action, const Path& path) const {
-  return Error(Code::permission_denied, "permission denied: key \"" + name + "\" cannot " + std::string(action) +
-                                            "; that requires the right m (manage) for " + path.to_string());
+  return Error(Code::permission_denied, Reason::missing_right,
+               "permission denied: key \"" + name + "\" cannot " + std::string(action) +
+                   "; that requires the right m (manage) for " + path.to_string());
 }
 
 void Caller::own(Attributes& attributes) const {

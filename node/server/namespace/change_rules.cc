@@ -51,7 +51,7 @@ Status check_mirror_targets(const ChangeRules& rules, const JournalRecord& recor
 Status ChangeRules::check_writable(const std::string& path, bool below) const {
   for (const MirrorTarget& target : targets)
     if (is_within(target.path, path) || (below && is_within(path, target.path)))
-      return Error(Code::permission_denied,
+      return Error(Code::permission_denied, Reason::mirror_target,
                    "permission denied: the target of a mirror is read-only until 'vortex mirror promote'");
   return Status();
 }

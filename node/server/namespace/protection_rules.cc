@@ -113,9 +113,9 @@ Status check_rights(const NamespacePlan& plan, bool drafts) {
     if (!caller.may(Permission::write, target->path)) {
       if (!caller.may(Permission::create, target->path)) return caller.denied("write", target->path);
       if (!plan.is_for_creators() || !drafts)
-        return Error(Code::permission_denied, "permission denied: key \"" + caller.name +
-                                                  "\" can only create files, and cannot change " +
-                                                  target->path.to_string());
+        return Error(Code::permission_denied, Reason::missing_right,
+                     "permission denied: key \"" + caller.name + "\" can only create files, and cannot change " +
+                         target->path.to_string());
     }
   }
   return Status();

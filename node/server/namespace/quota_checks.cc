@@ -41,8 +41,9 @@ Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved&
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(entry->id, timeout));
   if (!limited) co_return Status();
-  co_return Error(Code::permission_denied, "permission denied: key \"" + caller.name + "\" cannot remove or move " +
-                                               at.path.to_string() + ", which has a quota");
+  co_return Error(Code::permission_denied, Reason::missing_right,
+                  "permission denied: key \"" + caller.name + "\" cannot remove or move " + at.path.to_string() +
+                      ", which has a quota");
 }
 
 }  // namespace vnetfs::node

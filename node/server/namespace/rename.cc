@@ -111,7 +111,7 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id di
                                  const ChangeTarget& target, const MoverRights& mover, bool to_locking) {
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(directory));
   if (loaded.header.locking || to_locking)
-    co_return Error(Code::permission_denied,
+    co_return Error(Code::permission_denied, Reason::directory_lock,
                     "permission denied: no directory can be moved into, out of or within a directory with object lock");
   auto among_versions = [](const ChangeTarget* each) { return is_among_versions(each->path); };
   if (std::ranges::any_of(plan.targets(), among_versions)) plan.manages("move versions of objects");

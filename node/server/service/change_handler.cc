@@ -216,7 +216,7 @@ Task<Status> ChangeBatch::execute(FileChange& change, ChangeResult& result, std:
   // A replaced file keeps its own, which might not fit the response.
   result.inode.attributes.xattrs.clear();
   if (done.ok() || done.is(Code::cancelled)) co_return done;
-  result.code = static_cast<std::uint16_t>(done.error().code());
+  result.code = done.error().number();
   result.message = done.error().message().substr(0, kMessageBytesMax);
   co_return Status();
 }

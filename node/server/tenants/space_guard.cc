@@ -81,7 +81,7 @@ Status SpaceGuard::admit(const std::string& tenant) {
     account->reported_until = env_.now() + kRefusalReportedEvery;
     options_.report(why);
   }
-  return Error(Code::no_space, why);
+  return Error(Code::no_space, Reason::tenant_overuse, why);
 }
 
 }  // namespace vnetfs::node

@@ -435,3 +435,11 @@ TEST_CASE("cancelled requests are not sent, responses are") {
   EXPECT_EQ(bytes.size(), 5 * (kFrameHeaderSize + 4) + 50);
   EXPECT(parse_all(bytes, 1000).ok());
 }
+
+TEST_CASE("an error keeps its reason on the network, and its code if the reason is unknown") {
+  ByteVector bytes = encode(ErrorBody(Error(Code::no_space, Reason::quota_exceeded, "x")));
+  EXPECT_EQ(to_hex(bytes), "1c01000000000100000078");
+  EXPECT(decode<ErrorBody>(bytes)->to_error().is(Reason::quota_exceeded));
+  bytes[1] = 0xff;
+  EXPECT(decode<ErrorBody>(bytes)->to_error().is(Code::no_space));
+}

@@ -52,10 +52,10 @@ TEST_CASE("hints depend on what was attempted, and on the state of the cluster")
 }
 
 TEST_CASE("root.key is recommended only if no lesser key would do") {
-  auto hint = [](const char* why) { return administration_hint(Error(Code::permission_denied, why)); };
-  EXPECT(hint("permission denied: an administration key is required").find("root.key") != std::string::npos);
-  EXPECT(hint("only shown to access keys that may read everything (r:/)").ends_with("vortex key create r:/"));
-  EXPECT(hint("create: permission denied: key \"app\" cannot write /a").starts_with("use an access key with this"));
+  auto hint = [](Reason why) { return administration_hint(Error(Code::permission_denied, why, "any words")); };
+  EXPECT(hint(Reason::none).find("root.key") != std::string::npos);
+  EXPECT(hint(Reason::needs_read_all).ends_with("vortex key create r:/"));
+  EXPECT(hint(Reason::missing_right).starts_with("use an access key with this"));
 }
 
 TEST_CASE("the suggested 'trash restore' has the path and the options, quoted for a shell") {
@@ -77,4 +77,9 @@ TEST_CASE("the root directory cannot be removed, however it is written") {
   for (const char* path : {"/", "//", "/.", "/./"})
     EXPECT_EQ(check_removable(path).error().message(), "refusing to remove /");
   EXPECT(check_removable("/a").ok());
+}
+
+TEST_CASE("the words in a path do not choose the hint") {
+  const Error denied(Code::permission_denied, Reason::missing_right, "cannot read /object lock");
+  EXPECT(explained(Attempt::read, "/object lock", denied).hint.starts_with("use an access key"));
 }
