@@ -7,12 +7,6 @@
 
 namespace vnetfs::node {
 
-namespace {
-
-constexpr RecordKind kQuotaKind{0x70}, kQuotasChangedKind{0x71};
-
-}  // namespace
-
 TreeUsage operator+(const TreeUsage& a, const TreeUsage& b) {
   return {a.bytes + std::min(b.bytes, kUnlimited - a.bytes), a.files + std::min(b.files, kUnlimited - a.files)};
 }
@@ -26,16 +20,16 @@ bool exceeds(const TreeUsage& used, const TreeUsage& added, const TreeUsage& lim
   return !added.empty() && (after.bytes > limit.bytes || (added.files > 0 && after.files > limit.files));
 }
 
-dht::Key quota_key(const Id& directory) { return key_of(kRootDirectory, kQuotaKind, directory.bytes); }
+dht::Key quota_key(const Id& directory) { return key_of(kRootDirectory, RecordKind::quota, directory.bytes); }
 
 std::optional<Id> directory_of_quota(const dht::Key& key) {
-  if (key.name.size() != 1 + Id::kSize || !name_in(key.name, kQuotaKind)) return std::nullopt;
+  if (key.name.size() != 1 + Id::kSize || !name_in(key.name, RecordKind::quota)) return std::nullopt;
   Id directory;
   std::copy_n(key.name.begin() + 1, Id::kSize, directory.bytes.begin());
   return directory;
 }
 
-dht::Key quotas_changed_key() { return key_of(kRootDirectory, kQuotasChangedKind); }
+dht::Key quotas_changed_key() { return key_of(kRootDirectory, RecordKind::quotas_changed); }
 
 Error quota_exceeded(const std::string& path, const TreeUsage& limit, bool bytes) {
   const std::string amount =

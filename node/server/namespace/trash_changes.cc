@@ -16,11 +16,7 @@ constexpr std::size_t kPurgedInBatch = 64, kPurgedBytesInBatch = 256 * kKiB;
 
 // The QuotaRecord of a directory in the trash is in the bin of its TrashRecord.
 dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& directory) {
-  constexpr std::uint8_t kTrashedQuotaKind = 0x63;
-  dht::Key key = quota_key(directory);
-  key.partition_key = tree.trash().bin_near(entry_partition_key);
-  key.name.front() = kTrashedQuotaKind;
-  return key;
+  return key_of(tree.trash().bin_near(entry_partition_key), RecordKind::trashed_quota, directory.bytes);
 }
 
 std::string_view last_name_of(const TrashRecord& record) {
