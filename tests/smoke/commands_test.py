@@ -298,8 +298,9 @@ def way_back(cluster):
 def versions(cluster):
     cluster.run("store", "-", "/versioned", stdin=b"one")
     version = cluster.json("stat", "/versioned")["version"]
-    fails(cluster, 4, "store", "--if-version", str(version + 1), cluster.file("letter"), "/versioned")
-    cluster.run("store", "--if-version", str(version), cluster.file("letter"), "/versioned")
+    expect(isinstance(version, str), "JavaScript and jq would round a number of this size")
+    fails(cluster, 4, "store", "--if-version", str(int(version) + 1), cluster.file("letter"), "/versioned")
+    cluster.run("store", "--if-version", version, cluster.file("letter"), "/versioned")
     expect(cluster.run("cat", "/versioned") == b"a letter", "only the expected version was replaced")
     fails(cluster, 2, "store", "--if-version", "18446744073709551616", cluster.file("letter"), "/versioned")
 

@@ -17,7 +17,9 @@ inline nlohmann::json change_json(const node::FeedChange& change) {
   if (change.present_path != change.path) fields["present_path"] = change.present_path;
   if (change.present_from != change.from) fields["present_from"] = change.present_from;
   if (change.file.type == node::FileType::regular && change.kind != node::ChangeKind::removed)
-    fields.update({{"size", change.file.size}, {"version", change.file.version}, {"etag", to_hex(change.file.etag)}});
+    fields.update({{"size", change.file.size},
+                   {"version", std::to_string(change.file.version)},
+                   {"etag", to_hex(change.file.etag)}});
   return fields;
 }
 

@@ -108,7 +108,7 @@ Task<Status> store(Remote& to, const cli::Invocation& invocation, cli::Output& o
   progress.end();
   Status complete = report_failures(done, "stored", out);
   CO_RETURN_IF_ERROR(stored);
-  if (done.last) out.put("version", done.last->version);
+  if (done.last) out.put("version", std::to_string(done.last->version));
   if (done.last) out.put("etag", to_hex(done.last->etag));
   report(done, out);
   co_return complete;

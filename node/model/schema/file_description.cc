@@ -40,7 +40,7 @@ nlohmann::json file_json(const std::string& path, const Inode& inode) {
   nlohmann::json json = {{"path", path},
                          {"type", type_text(inode.type)},
                          {"size", inode.size},
-                         {"version", inode.version},
+                         {"version", std::to_string(inode.version)},
                          {"etag", to_hex(inode.etag)},
                          {"mtime", static_cast<double>(inode.attributes.modified) / 1e9},
                          {"mode", mode.data()},
