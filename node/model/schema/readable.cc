@@ -11,7 +11,7 @@ namespace {
 
 template <class T>
 bool is_readable_as(ByteView value, bool fully) {
-  if (!fully) return !value.empty() && value.front() == T::kFormat;
+  if (!fully) return !value.empty() && reads_format<T>(value.front());
   if constexpr (std::is_same_v<T, Entry>) return decode_entry(value).ok();
   const Result<T> record = decode_record<T>(value);
   if constexpr (std::is_same_v<T, TrashRecord>) return record.ok() && decode_entry(record->entry).ok();

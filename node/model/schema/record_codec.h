@@ -1,5 +1,6 @@
 // Encoding of the file system's records. The first byte is T::kFormat, which is raised only for a change that
-// older programs cannot skip. New fields go behind kExtensions (base/fields.h).
+// older programs cannot skip. New fields go behind kExtensions (base/fields.h). A record whose format was raised names
+// its earlier layout with the alias T::Previous, which has a kFormat of its own and `T upgraded() const`.
 #pragma once
 
 #include <string>
@@ -17,10 +18,25 @@ ByteVector encode_record(const T& record) {
   return out;
 }
 
-// `damaged` when the bytes are not a valid T, `unsupported_version` when they have another format.
+// Whether decode_record<T>() reads this format.
+template <class T>
+constexpr bool reads_format(std::uint8_t format) {
+  if constexpr (requires { typename T::Previous; })
+    if (reads_format<typename T::Previous>(format)) return true;
+  return format == T::kFormat;
+}
+
+// `damaged` when the bytes are not a valid T, `unsupported_version` when their format is unknown.
 template <class T>
 Result<T> decode_record(ByteView bytes) {
   if (bytes.empty() || bytes.front() == 0) return Error(Code::damaged, "a record without a format");
+  if constexpr (requires { typename T::Previous; }) {
+    static_assert(T::Previous::kFormat < T::kFormat);
+    if (bytes.front() < T::kFormat) {
+      ASSIGN_OR_RETURN(const auto previous, decode_record<typename T::Previous>(bytes));
+      return previous.upgraded();
+    }
+  }
   if (bytes.front() != T::kFormat)
     return Error(Code::unsupported_version, "this program cannot read record format " + std::to_string(bytes.front()));
   T record{};

@@ -80,6 +80,12 @@ TrashRange trash_range(std::string_view path, bool below) {
   return range;
 }
 
+RetentionPolicy RetentionPolicy::Format1::upgraded() const {
+  RetentionPolicy policy{.trash_s = trash_s, .audit = audit};
+  for (const auto& [every_s, kept] : snapshots) policy.snapshots.push_back({every_s, kept});
+  return policy;
+}
+
 std::uint64_t RetentionPolicy::snapshots_kept() const {
   std::uint64_t sum = 0;
   for (const SnapshotRule& rule : snapshots) sum += rule.kept;

@@ -66,12 +66,23 @@ struct SnapshotRule {
   std::uint32_t every_s = 0;
   std::uint32_t kept = 0;  // number of snapshots
   bool operator==(const SnapshotRule&) const = default;
-  VORTEX_FIELDS(every_s, kept)
+  VORTEX_FIELDS(every_s, kept, kExtensions)
 };
 
 // How long a directory keeps earlier states. Removed with the directory.
 struct RetentionPolicy {
-  static constexpr std::uint8_t kFormat = 1;
+  // Backups contain this format, whose rules have no extensions.
+  struct Format1 {
+    static constexpr std::uint8_t kFormat = 1;
+    std::optional<std::uint32_t> trash_s;
+    std::vector<std::pair<std::uint32_t, std::uint32_t>> snapshots;
+    bool audit = false;
+    RetentionPolicy upgraded() const;
+    VORTEX_FIELDS(trash_s, snapshots, kExtensions, audit)
+  };
+  using Previous = Format1;
+
+  static constexpr std::uint8_t kFormat = 2;
   std::optional<std::uint32_t> trash_s;  // none: as in the directory above
   std::vector<SnapshotRule> snapshots;
   bool audit = false;  // all changes below it enter the ledger
