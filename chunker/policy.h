@@ -53,11 +53,10 @@ std::string to_string(const CodePolicy& code);
 struct Policy {
   CutPolicy cut;
   Compression compression = Compression::lz4;
-  std::uint8_t reserved = 0;  // part of the backup format
   CodePolicy code;
 
   bool operator==(const Policy&) const = default;
-  VORTEX_FIELDS(cut, compression, reserved, code)
+  VORTEX_FIELDS(cut, compression, code, kExtensions)
 };
 
 Status validate(const CutPolicy& cut);

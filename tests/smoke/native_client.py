@@ -16,7 +16,7 @@ REQUEST, RESPONSE, ERROR, CANCEL, PING, PONG, GOODBYE = range(1, 8)
 # From base/error.h.
 OK, PERMISSION_DENIED, EXPIRED, NOT_FOUND = 0, 16, 17, 18
 TIMED_OUT, BUSY, NOT_LEADER = 3, 4, 32
-POLICY_BYTES = 36
+POLICY_BYTES = 37
 
 XXH3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
 XXH3.argtypes, XXH3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64

@@ -65,7 +65,8 @@ Result<Object> unpacked(ByteView body) {
 
 // Backups stay readable, so their inodes have a layout of their own.
 struct SavedPolicy : node::FilePolicy {
-  VORTEX_FIELDS(chunks, replicas, replicas_min, inline_max)
+  std::uint8_t reserved = 0;
+  VORTEX_FIELDS(chunks.cut, chunks.compression, reserved, chunks.code, replicas, replicas_min, inline_max)
 };
 struct SavedInode : node::Inode {
   static constexpr std::uint8_t kFormat = 3;
@@ -73,7 +74,7 @@ struct SavedInode : node::Inode {
   node::ClassPolicy classes;
   VORTEX_FIELDS(id, type, version, links, attributes.mode, attributes.uid, attributes.gid, attributes.accessed,
                 attributes.modified, attributes.changed, attributes.born, attributes.xattrs, size, etag, target,
-                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking, classes)
+                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking, classes.transitions)
 };
 
 bool valid_extent(const Extent& extent) {

@@ -13,7 +13,7 @@
 
 namespace vnetfs::node {
 
-inline constexpr std::uint8_t kAccessRecordFormat = 1;
+inline constexpr std::uint8_t kAccessRecordFormat = 2;
 
 struct KeyRecord {
   std::uint8_t format = kAccessRecordFormat;

@@ -16,7 +16,7 @@ struct AuthoredText {
 };
 
 struct BucketRecord {
-  static constexpr std::uint8_t kFormat = 1;
+  static constexpr std::uint8_t kFormat = 2;
   std::uint8_t format = kFormat;
   Id directory;  // another directory at the same path is not public
   AuthoredText policy, acl;

@@ -33,7 +33,7 @@ struct AccessRule {
   std::uint8_t permissions = 0;
   bool grants(Permission permission) const;
   bool operator==(const AccessRule&) const = default;
-  VORTEX_FIELDS(prefix, permissions)
+  VORTEX_FIELDS(prefix, permissions, kExtensions)
 };
 
 // What the records of an access key and of its user say, besides the rights that follow from them.

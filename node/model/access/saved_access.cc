@@ -6,6 +6,45 @@
 
 namespace vnetfs::node {
 
+namespace {
+
+// Backups contain records of format 1, whose rules have no extensions.
+struct RuleOfFormat1 : AccessRule {
+  VORTEX_FIELDS(prefix, permissions)
+};
+struct AccountOfFormat1 : AccountRecord {
+  std::vector<RuleOfFormat1> saved_rules;
+  VORTEX_FIELDS(format, id, saved_rules, created_ns, groups, home, disabled, kExtensions, requests_per_s, bytes_per_s,
+                provider)
+};
+struct TextOfFormat1 {
+  std::string text, user, key;
+  std::vector<RuleOfFormat1> rules;
+  AuthoredText upgraded() const { return {text, user, key, {rules.begin(), rules.end()}}; }
+  VORTEX_FIELDS(text, user, key, rules, kExtensions)
+};
+struct BucketOfFormat1 : BucketRecord {
+  TextOfFormat1 saved_policy, saved_acl;
+  VORTEX_FIELDS(format, directory, saved_policy, saved_acl, block, public_key, kExtensions, policy_cost)
+};
+
+Result<ByteVector> in_present_format(net::SavedAccess saved) {
+  if (saved.value.empty() || saved.value.front() != 1) return std::move(saved.value);
+  saved.value.front() = kAccessRecordFormat;
+  if (saved.name == "counter") return std::move(saved.value);
+  if (saved.name.starts_with("bucket:")) {
+    ASSIGN_OR_RETURN(auto bucket, decode_access_record<BucketOfFormat1>(saved.value));
+    bucket.policy = bucket.saved_policy.upgraded();
+    bucket.acl = bucket.saved_acl.upgraded();
+    return encode<BucketRecord>(bucket);
+  }
+  ASSIGN_OR_RETURN(auto account, decode_access_record<AccountOfFormat1>(saved.value));
+  account.rules.assign(account.saved_rules.begin(), account.saved_rules.end());
+  return encode<AccountRecord>(account);
+}
+
+}  // namespace
+
 AccessRecords portable_access(AccessRecords records, std::string_view tree) {
   records.keys.clear();
   if (tree != "/") records.ids_from = kFirstAccountId;
@@ -40,8 +79,10 @@ std::vector<net::SavedAccess> encode_saved_access(const AccessRecords& records) 
 
 Result<AccessRecords> decode_saved_access(const std::vector<net::SavedAccess>& saved) {
   AccessRecords records;
-  for (const net::SavedAccess& each : saved)
-    RETURN_IF_ERROR(records.add({.key = AccessRecords::key_of_id(each.name), .value = each.value}));
+  for (const net::SavedAccess& each : saved) {
+    ASSIGN_OR_RETURN(ByteVector value, in_present_format(each));
+    RETURN_IF_ERROR(records.add({.key = AccessRecords::key_of_id(each.name), .value = std::move(value)}));
+  }
   if (!records.keys.empty()) return Error(Code::damaged, "a backup cannot contain access keys");
   return records;
 }

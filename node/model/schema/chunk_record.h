@@ -45,7 +45,7 @@ struct Stripe {
   // The number of different shards.
   int distinct() const;
   bool operator==(const Stripe&) const = default;
-  VORTEX_FIELDS(layout, shards)
+  VORTEX_FIELDS(layout, shards, kExtensions)
 };
 
 struct ChunkRecord {

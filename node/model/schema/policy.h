@@ -23,7 +23,7 @@ struct Protection {
   chunker::CodePolicy code;
   ClassPolicy classes;
   bool operator==(const Protection&) const = default;
-  VORTEX_FIELDS(replicas, code, classes)
+  VORTEX_FIELDS(replicas, code, classes, kExtensions)
 };
 // For a chunk that is shared: the most copies, and a code only if both have one. Then the highest m wins, and among
 // equals the lowest k, so the order of references does not matter. The result has no classes.

@@ -37,7 +37,7 @@ struct ClassPolicy {
   std::string after_text() const;
 
   bool operator==(const ClassPolicy&) const = default;
-  VORTEX_FIELDS(transitions)
+  VORTEX_FIELDS(transitions, kExtensions)
 };
 
 Status validate(const ClassPolicy& policy);

@@ -24,7 +24,7 @@ struct TierObject {
   ObjectState state = ObjectState::unverified;
 
   bool operator==(const TierObject&) const = default;
-  VORTEX_FIELDS(tier, nonce, stored_size, compressed, state)
+  VORTEX_FIELDS(tier, nonce, stored_size, compressed, state, kExtensions)
 };
 
 }  // namespace vnetfs::node

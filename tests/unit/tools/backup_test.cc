@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/real/os_random.h"
+#include "node/model/access/saved_access.h"
 #include "tests/unit/base/real_world.h"
 #include "tests/unit/test.h"
 #include "tools/backup/entry_reader.h"
@@ -118,6 +119,22 @@ TEST_CASE("a schedule of snapshots in the previous format is converted") {
   EXPECT_EQ(node::format_snapshot_rules(policy.snapshots), "1h:24");
   bytes.pop_back();
   EXPECT(node::decode_record<node::RetentionPolicy>(bytes).is(Code::damaged));
+}
+
+TEST_CASE("accounts and bucket policies in the previous format are converted") {
+  const std::string rules = "01000000020000002f6103", empty = "00000000";
+  const std::string user = "0110270000" + rules + "0000000000000000" + empty + "020000002f680000";
+  const std::string policy = "020000007b7d" + empty + empty + rules + "00", acl = empty + empty + empty + empty + "00";
+  const std::string bucket = "01" + Id().hex() + policy + acl + "00" + empty + "00";
+  const auto read = node::decode_saved_access({{"bucket:/a", golden_bytes(bucket)},
+                                               {"counter", golden_bytes("011127000000")},
+                                               {"user:ada", golden_bytes(user)}});
+  REQUIRE(read.ok());
+  EXPECT_EQ(read->ids_from, 10001);
+  EXPECT_EQ(read->users.at("ada").home, "/h");
+  EXPECT_EQ(node::to_string(read->users.at("ada").rules.at(0)), "rw:/a");
+  EXPECT_EQ(read->buckets.at("/a").policy.text, "{}");
+  EXPECT(read->buckets.at("/a").policy.rules == read->users.at("ada").rules);
 }
 
 TEST_CASE("accounts and the ledger follow the fields of a summary") {
