@@ -29,7 +29,7 @@ if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   set_source_files_properties(base/xxh3_avx2.cc PROPERTIES COMPILE_OPTIONS "-mavx2;-O3;-fno-sanitize=all"
                               SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 endif()
-vortex_module(net PUBLIC vortex_base PRIVATE OpenSSL::SSL)
+vortex_module(net PUBLIC vortex_base PRIVATE OpenSSL::SSL UNITS "net messages" "http s3")
 vortex_module(wal PUBLIC vortex_base)
 vortex_module(chunker PUBLIC vortex_base PRIVATE PkgConfig::LZ4 PkgConfig::XXHASH OpenSSL::Crypto)
 # Without optimization, or with a check of every vector, erasure coding would dominate the time of tests.
@@ -38,7 +38,7 @@ set_source_files_properties(chunker/galois.cc PROPERTIES COMPILE_OPTIONS "-O2;-f
 vortex_module(dht PUBLIC vortex_net vortex_wal PRIVATE PkgConfig::LZ4)
 vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE OpenSSL::SSL nlohmann_json::nlohmann_json
               EXCEPT gateway
-              UNITS "api mount remote transfer" "namespace quotas references metadata scan" "tiering tiers" "http s3_client"
+              UNITS "api mount remote transfer" "namespace quotas references metadata scan" "tiering tiers"
                     "service sessions leases throttle access protocol schema"
                     "node admin disks inventory maintenance recovery removal replication tenants trash")
 foreach(module wal dht node)

@@ -10,6 +10,7 @@
 #include "base/task_group.h"
 #include "net/secure_handshaker.h"
 #include "node/gateway/http/node_pages.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/node.h"
 
 namespace vnetfs::node {
@@ -19,7 +20,6 @@ struct OwnNode;
 namespace vnetfs::gateway {
 
 class HttpServer;
-class TlsCertificate;
 
 struct GatewayOptions {
   Address listen;

@@ -1,8 +1,8 @@
 #include "node/gateway/http_service.h"
 
 #include "base/prometheus.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/webdav/webdav.h"
-#include "node/http/signature.h"
 #include "node/server/admin/limited_reports.h"
 
 namespace vnetfs::gateway {

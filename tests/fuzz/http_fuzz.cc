@@ -5,13 +5,12 @@
 #include "base/check.h"
 #include "node/gateway/http/aws_chunks.h"
 #include "node/gateway/http/http_parser.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/signature_v2.h"
 #include "node/gateway/webdav/if_header.h"
-#include "node/http/signature.h"
-#include "node/http/uri.h"
 
 using namespace vnetfs;
 using namespace vnetfs::gateway;

@@ -4,8 +4,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/check.h"
-#include "node/http/uri.h"
-#include "node/http/url.h"
+#include "net/http/uri.h"
+#include "net/http/url.h"
 #include "tools/console/id_token.h"
 #include "tools/console/session_token.h"
 
@@ -14,7 +14,7 @@ using namespace vnetfs::console;
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::string_view token = as_text(ByteView(data, size));
-  const std::string_view line = gateway::take_until(token, '\n');
+  const std::string_view line = http::take_until(token, '\n');
   const nlohmann::json object = parse_object(line);
   const ExpectedClaims expected{"https://id", "vortex", "n", 1000};
   // Only the claims of the seeds were ever signed.

@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "base/check.h"
-#include "node/http/response.h"
-#include "node/s3_client/listing.h"
+#include "net/http/response.h"
+#include "net/s3/listing.h"
 #include "tools/import/canned_acl.h"
 
 namespace {

@@ -1,9 +1,9 @@
 // The input as the query of a WebHDFS request, and as a delegation token in both its forms.
 #include "base/base64.h"
 #include "base/check.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/webhdfs/delegation_token.h"
 #include "node/gateway/webhdfs/parameters.h"
-#include "node/http/uri.h"
 
 using namespace vnetfs;
 using namespace vnetfs::gateway::webhdfs;
@@ -12,8 +12,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const ByteView input(data, size);
   for (const std::string& text : {std::string(as_text(input)), to_base64(input)})
     if (const auto token = DelegationToken::parse(text)) CHECK(DelegationToken::parse(token->to_text()) == token);
-  gateway::HttpFields query;
-  if (!gateway::parse_query(as_text(input), query).ok()) return 0;
+  http::HttpFields query;
+  if (!http::parse_query(as_text(input), query).ok()) return 0;
   const auto parameters = Parameters::parse(query);
   if (!parameters.ok()) return 0;
   CHECK(parameters->permission.value_or(0) <= 01777 && parameters->modified_ns.value_or(0) >= 0);

@@ -27,7 +27,7 @@ Task<void> EventReceiver::serve(gateway::HttpConnection& connection) {
     if (!got.ok() || env_.random().chance(0.05)) co_return connection.close();
     have += *got;
   }
-  const gateway::HttpResponse response(env_.random().chance(0.1) ? 500 : 200);
+  const http::HttpResponse response(env_.random().chance(0.1) ? 500 : 200);
   // The simulated network may damage what is not encrypted.
   nlohmann::json message = nlohmann::json::parse(as_text(body), nullptr, false);
   if (!message.is_object()) co_return connection.close();

@@ -1,9 +1,9 @@
 #include "tests/scenarios/features_http.h"
 
-#include "node/http/dates.h"
-#include "node/http/digest.h"
-#include "node/http/signature.h"
-#include "node/http/uri.h"
+#include "net/http/dates.h"
+#include "net/http/digest.h"
+#include "net/http/signature.h"
+#include "net/http/uri.h"
 #include "node/model/access/access_key.h"
 
 namespace vnetfs::sim::features {
@@ -16,7 +16,7 @@ constexpr unsigned kAbortTries = 10;
 const std::string kContentHashHeader = "x-amz-meta-md5chksum";
 
 ByteVector md5_of(const std::string& content) {
-  const auto digest = gateway::make_md5();
+  const auto digest = http::make_md5();
   digest->update(as_bytes(content));
   return digest->finish();
 }
@@ -59,11 +59,11 @@ HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operati
   caller_.spares_other_names = caller_.makes_versions = true;
 }
 
-gateway::HttpRequest HttpActor::request_for(std::string method, std::string target) {
-  gateway::HttpRequest request;
+http::HttpRequest HttpActor::request_for(std::string method, std::string target) {
+  http::HttpRequest request;
   request.method = std::move(method);
   request.target = std::move(target);
-  CHECK(gateway::parse_target(request).ok());
+  CHECK(http::parse_target(request).ok());
   request.headers.push_back({"host", "gateway"});
   return request;
 }
@@ -82,24 +82,24 @@ Task<Result<std::string>> HttpActor::exchange(std::string request) {
   }
 }
 
-Task<Result<HttpActor::Response>> HttpActor::send(gateway::HttpRequest request, std::string body) {
+Task<Result<HttpActor::Response>> HttpActor::send(http::HttpRequest request, std::string body) {
   authorize(request);
   std::string text = request.method + " " + request.target + " HTTP/1.1\r\nconnection: close\r\n";
-  for (const gateway::HttpField& field : request.headers) text += field.name + ": " + field.value + "\r\n";
+  for (const http::HttpField& field : request.headers) text += field.name + ": " + field.value + "\r\n";
   text += "content-length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
   CO_ASSIGN_OR_RETURN(text, co_await exchange(text));
   const std::size_t end = text.find("\r\n\r\n");
   if (end == std::string::npos) co_return Code::closed;
   Response response;
   response.body = text.substr(end + 4);
-  for (std::string_view line : gateway::split_at(std::string_view(text).substr(0, end + 1), '\n')) {
+  for (std::string_view line : http::split_at(std::string_view(text).substr(0, end + 1), '\n')) {
     const std::size_t colon = line.find(": ");
     if (colon == std::string_view::npos) continue;
-    response.headers[gateway::lower_case(line.substr(0, colon))] = line.substr(colon + 2, line.size() - colon - 3);
+    response.headers[http::lower_case(line.substr(0, colon))] = line.substr(colon + 2, line.size() - colon - 3);
   }
-  const std::uint64_t length = gateway::parse_number(response.headers["content-length"]).value_or(0);
+  const std::uint64_t length = http::parse_number(response.headers["content-length"]).value_or(0);
   if (request.method != "HEAD" && length > response.body.size()) co_return Code::closed;
-  const std::uint64_t status = gateway::parse_number(text.substr(text.find(' ') + 1, 3)).value_or(500);
+  const std::uint64_t status = http::parse_number(text.substr(text.find(' ') + 1, 3)).value_or(500);
   const Reason reason =
       response.body.find("quota exceeded") != std::string::npos ? Reason::quota_exceeded : Reason::none;
   if (status >= 300) co_return Error(code_of_status(status), reason, std::to_string(status) + " " + response.body);
@@ -120,14 +120,14 @@ Task<Result<Found>> HttpActor::read(std::string path) {
   co_return found;
 }
 
-gateway::HttpRequest HttpActor::request_to_store(std::string method, std::string target, const std::string& content) {
-  gateway::HttpRequest request = request_for(std::move(method), std::move(target));
+http::HttpRequest HttpActor::request_to_store(std::string method, std::string target, const std::string& content) {
+  http::HttpRequest request = request_for(std::move(method), std::move(target));
   request.headers.push_back({kContentHashHeader, to_base64(md5_of(content))});
   return request;
 }
 
 Task<Status> HttpActor::store(std::string path, std::string content) {
-  gateway::HttpRequest request = request_to_store("PUT", std::move(path), content);
+  http::HttpRequest request = request_to_store("PUT", std::move(path), content);
   return without_value(send(std::move(request), std::move(content)));
 }
 
@@ -143,29 +143,29 @@ S3Actor::S3Actor(std::string interface, std::set<Operation> operations, Env& env
                  const node::AccessKeyText& text)
     : HttpActor(std::move(interface), key, std::move(operations), env, std::move(gateway)), text_(text) {}
 
-void S3Actor::authorize(gateway::HttpRequest& request) const {
-  gateway::Signature signature;
-  std::string time = gateway::iso_date(env_.clock().wall_now().time_since_epoch().count());
+void S3Actor::authorize(http::HttpRequest& request) const {
+  http::Signature signature;
+  std::string time = http::iso_date(env_.clock().wall_now().time_since_epoch().count());
   std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
   signature.time = time.substr(0, time.find('.')) + "Z";
   signature.scope = time.substr(0, time.find('T')) + "/us-east-1/s3/aws4_request";
   signature.payload = "UNSIGNED-PAYLOAD";
   request.headers.push_back({"x-amz-date", signature.time});
   request.headers.push_back({"x-amz-content-sha256", signature.payload});
-  std::ranges::sort(request.headers, {}, &gateway::HttpField::name);
+  std::ranges::sort(request.headers, {}, &http::HttpField::name);
   std::string names;
-  for (const gateway::HttpField& field : request.headers) {
+  for (const http::HttpField& field : request.headers) {
     signature.headers.push_back(field.name);
     names += (names.empty() ? "" : ";") + field.name;
   }
-  const Id key = gateway::signing_key(node::s3_secret_of(text_.secret), signature.scope);
+  const Id key = http::signing_key(node::s3_secret_of(text_.secret), signature.scope);
   const std::string value = "AWS4-HMAC-SHA256 Credential=" + text_.id() + "/" + signature.scope +
-                            ", SignedHeaders=" + names + ", Signature=" + gateway::sign(request, signature, key);
+                            ", SignedHeaders=" + names + ", Signature=" + http::sign(request, signature, key);
   request.headers.push_back({"authorization", value});
 }
 
 Task<Status> S3Actor::copy(std::string from, std::string to) {
-  gateway::HttpRequest request = request_for("PUT", std::move(to));
+  http::HttpRequest request = request_for("PUT", std::move(to));
   request.headers.push_back({"x-amz-copy-source", std::move(from)});
   return without_value(send(std::move(request), std::string()));
 }
@@ -224,12 +224,12 @@ WebDavActor::WebDavActor(Env& env, Address gateway, Key key, const node::AccessK
   caller_.copies_to_new_file = true;
 }
 
-void WebDavActor::authorize(gateway::HttpRequest& request) const {
+void WebDavActor::authorize(http::HttpRequest& request) const {
   request.headers.push_back({"authorization", "Bearer " + text_.to_text()});
 }
 
 Task<Status> WebDavActor::transfer(std::string method, std::string from, std::string to) {
-  gateway::HttpRequest request = request_for(std::move(method), std::move(from));
+  http::HttpRequest request = request_for(std::move(method), std::move(from));
   request.headers.push_back({"destination", std::move(to)});
   return without_value(send(std::move(request), std::string()));
 }
@@ -239,7 +239,7 @@ WebHdfsActor::WebHdfsActor(Env& env, Address gateway, Key key, const node::Acces
                 std::move(gateway)),
       text_(text) {}
 
-void WebHdfsActor::authorize(gateway::HttpRequest& request) const {
+void WebHdfsActor::authorize(http::HttpRequest& request) const {
   request.headers.push_back({"authorization", "Bearer " + text_.to_text()});
 }
 

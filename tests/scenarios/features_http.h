@@ -52,13 +52,13 @@ class HttpActor : public Actor {
     std::string body;
   };
   HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway);
-  virtual void authorize(gateway::HttpRequest& request) const = 0;
-  static gateway::HttpRequest request_for(std::string method, std::string target);
+  virtual void authorize(http::HttpRequest& request) const = 0;
+  static http::HttpRequest request_for(std::string method, std::string target);
   // A status from 300 on is an error.
-  Task<Result<Response>> send(gateway::HttpRequest request, std::string body);
+  Task<Result<Response>> send(http::HttpRequest request, std::string body);
 
   // With the metadata that rclone sends for this content.
-  static gateway::HttpRequest request_to_store(std::string method, std::string target, const std::string& content);
+  static http::HttpRequest request_to_store(std::string method, std::string target, const std::string& content);
 
   Env& env_;
   std::string last_version_;
@@ -81,7 +81,7 @@ class S3Actor : public HttpActor {
           const node::AccessKeyText& text);
 
  private:
-  void authorize(gateway::HttpRequest& request) const override;
+  void authorize(http::HttpRequest& request) const override;
   const node::AccessKeyText text_;
 };
 
@@ -102,7 +102,7 @@ class PublicActor final : public HttpActor {
   Task<Result<Found>> read(std::string path) override;
 
  private:
-  void authorize(gateway::HttpRequest&) const override {}
+  void authorize(http::HttpRequest&) const override {}
 };
 
 class WebDavActor final : public HttpActor {
@@ -112,7 +112,7 @@ class WebDavActor final : public HttpActor {
   Task<Status> rename(std::string from, std::string to) override { return transfer("MOVE", from, to); }
 
  private:
-  void authorize(gateway::HttpRequest& request) const override;
+  void authorize(http::HttpRequest& request) const override;
   Task<Status> transfer(std::string method, std::string from, std::string to);
   const node::AccessKeyText text_;
 };
@@ -127,7 +127,7 @@ class WebHdfsActor final : public HttpActor {
   Task<Status> remove(std::string path) override;
 
  private:
-  void authorize(gateway::HttpRequest& request) const override;
+  void authorize(http::HttpRequest& request) const override;
   Task<Result<Response>> call(std::string method, std::string path, std::string operation, std::string body);
   const node::AccessKeyText text_;
 };

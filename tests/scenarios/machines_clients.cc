@@ -4,9 +4,9 @@
 
 #include "net/messages/read_records.h"
 #include "net/messages/repair.h"
-#include "node/model/access/access_registry.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
+#include "node/server/access/access_registry.h"
 #include "tests/scenarios/machines_shards.h"
 #include "tools/remote/cluster_state.h"
 

@@ -9,7 +9,7 @@
 
 #include "dht/cluster/membership.h"
 #include "net/dispatcher.h"
-#include "node/model/access/access_registry_adapter.h"
+#include "node/server/access/access_registry_adapter.h"
 #include "tests/sim/scenario.h"
 #include "tests/support/local_records.h"
 

@@ -13,7 +13,7 @@ class S3Client final : public features::S3Actor {
       : S3Actor(env, std::move(gateway), features::Key::admin, key) {}
   // Returns the body of the response. `target`: behind the name of the bucket.
   Task<Result<std::string>> ask(std::string method, std::string target, std::string body) {
-    gateway::HttpRequest request = request_for(std::move(method), "/bucket" + target);
+    http::HttpRequest request = request_for(std::move(method), "/bucket" + target);
     CO_ASSIGN_OR_RETURN(Response response, co_await send(std::move(request), std::move(body)));
     co_return std::move(response.body);
   }

@@ -11,7 +11,7 @@
 #include "net/messages/read_records.h"
 #include "net/messages/recovery.h"
 #include "node/client/remote/remote_trash.h"
-#include "node/model/access/access_registry.h"
+#include "node/server/access/access_registry.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/fabric.h"

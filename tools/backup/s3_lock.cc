@@ -9,7 +9,7 @@
 
 #include "base/deadline.h"
 #include "base/hash.h"
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 #include "tools/cli/s3_options.h"
 
 namespace vnetfs::backup {
@@ -28,9 +28,9 @@ std::string process_space() {
 }
 
 bool owner_has_ended(std::string_view key) {
-  const std::vector<std::string_view> parts = gateway::split_at(key, '-');
+  const std::vector<std::string_view> parts = http::split_at(key, '-');
   if (parts.size() != 4 || parts[1].empty() || parts[1] != process_space()) return false;
-  const std::uint64_t process = gateway::parse_number(parts[2]).value_or(0);
+  const std::uint64_t process = http::parse_number(parts[2]).value_or(0);
   return process > 0 && process <= INT32_MAX && ::kill(static_cast<pid_t>(process), 0) != 0 && errno == ESRCH;
 }
 

@@ -1,7 +1,7 @@
 // The lock of a command on backups in an S3 store (docs/formats/backup.md).
 #pragma once
 
-#include "node/s3_client/bucket.h"
+#include "net/s3/bucket.h"
 #include "tools/backup/storage.h"
 
 namespace vnetfs::backup {

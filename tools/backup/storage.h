@@ -9,7 +9,7 @@
 #include "base/id.h"
 #include "base/result.h"
 #include "base/time.h"
-#include "node/s3_client/location.h"
+#include "net/s3/location.h"
 
 namespace vnetfs::backup {
 

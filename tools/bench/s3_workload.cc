@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "base/codec.h"
-#include "node/s3_client/listing.h"
+#include "net/s3/listing.h"
 
 namespace vnetfs::s3_client {
 
@@ -68,7 +68,7 @@ class S3Run {
   Load::Operation bound(Operation what) {
     return [this, what](std::uint64_t index, std::size_t client) { return (this->*what)(clients_[client], index); };
   }
-  Request for_bucket(std::string method, gateway::HttpFields query) const {
+  Request for_bucket(std::string method, http::HttpFields query) const {
     return {{}, std::move(method), "/" + options_.bucket, std::move(query)};
   }
   Request for_object(std::string method, std::uint64_t object) const {
@@ -209,7 +209,7 @@ Task<Status> S3Run::list(Client& client, std::uint64_t) {
   std::size_t seen = 0;
   Request request = for_bucket("GET", {{"list-type", "2"}, {"prefix", prefix_}});
   if (delimits_) request.query.push_back({"delimiter", "/"});
-  const gateway::HttpFields first_query = request.query;
+  const http::HttpFields first_query = request.query;
   for (bool more = true; more;) {
     CO_ASSIGN_OR_RETURN(const Response page, co_await client.send(request));
     std::vector<std::string_view> entries = xml_elements(page.text, "Key");
@@ -222,7 +222,7 @@ Task<Status> S3Run::list(Client& client, std::uint64_t) {
                                               " (are there other objects with this prefix?)");
       ++seen;
     }
-    const gateway::HttpField token{"continuation-token", xml_text(page.text, "NextContinuationToken")};
+    const http::HttpField token{"continuation-token", xml_text(page.text, "NextContinuationToken")};
     more = xml_text(page.text, "IsTruncated") == "true" && !token.value.empty() && token != request.query.back();
     request.query = first_query;
     request.query.push_back(token);

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/s3_client/client.h"
+#include "net/s3/client.h"
 #include "tools/remote/load.h"
 
 namespace vnetfs::s3_client {

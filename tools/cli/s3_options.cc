@@ -3,7 +3,7 @@
 #include <fstream>
 
 #include "base/limits.h"
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 #include "tools/cli/connection.h"
 
 namespace vnetfs::cli {
@@ -35,7 +35,7 @@ Result<s3_client::Credentials> s3_credentials() {
 
 Result<s3_client::Location> s3_location(const Invocation& invocation, std::string_view url) {
   std::string_view rest = is_s3_url(url) ? url.substr(5) : "";
-  s3_client::Location location{.bucket = std::string(gateway::take_until(rest, '/'))};
+  s3_client::Location location{.bucket = std::string(http::take_until(rest, '/'))};
   if (location.bucket.empty() || location.bucket.find_first_of(":@") != std::string::npos)
     return Error(Code::invalid_argument, "invalid address of a bucket: expected s3://BUCKET or s3://BUCKET/PREFIX");
   location.prefix = std::string(rest) + (rest.empty() || rest.ends_with('/') ? "" : "/");

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/s3_client/location.h"
+#include "net/s3/location.h"
 #include "tools/cli/command.h"
 
 namespace vnetfs::cli {

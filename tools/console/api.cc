@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/units.h"
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 
 namespace vnetfs::console {
 
@@ -34,7 +34,7 @@ Code code_of_status(unsigned status) {
 
 }  // namespace
 
-Result<Duration> requested_life(const gateway::HttpRequest& request, const char* fallback) {
+Result<Duration> requested_life(const http::HttpRequest& request, const char* fallback) {
   const std::string* text = request.parameter("expires");
   ASSIGN_OR_RETURN(const Duration life, parse_duration(text ? *text : std::string(fallback)));
   if (life < seconds(1) || life > kLifeMax)
@@ -42,11 +42,11 @@ Result<Duration> requested_life(const gateway::HttpRequest& request, const char*
   return life;
 }
 
-std::string query_text(const gateway::HttpFields& fields) {
+std::string query_text(const http::HttpFields& fields) {
   std::string text;
   for (const auto& [name, value] : fields)
-    text += (text.empty() ? "" : "&") + gateway::uri_encode(name, gateway::Slashes::encode) + "=" +
-            gateway::uri_encode(value, gateway::Slashes::encode);
+    text += (text.empty() ? "" : "&") + http::uri_encode(name, http::Slashes::encode) + "=" +
+            http::uri_encode(value, http::Slashes::encode);
   return text;
 }
 
@@ -99,7 +99,7 @@ gateway::Reply with_json_error(gateway::Reply reply) {
   if (!reply.error) return reply;
   const unsigned status = reply.head.status;
   gateway::Reply json = json_reply(error_text(Error(code_of_status(status), reply.message)), status);
-  for (gateway::HttpField& field : reply.head.headers) json.head.headers.push_back(std::move(field));
+  for (http::HttpField& field : reply.head.headers) json.head.headers.push_back(std::move(field));
   return json;
 }
 

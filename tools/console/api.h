@@ -21,17 +21,17 @@ struct ApiRequest {
   std::string parameter(std::string_view name) const { return head.parameter_text(name); }
 
   gateway::HttpConnection& http;
-  const gateway::HttpRequest& head;
+  const http::HttpRequest& head;
   const Viewer& viewer;
   node::ClientParts& client;  // with the rights of the viewer's key
   gateway::VersionedTree& tree;
 };
 
 // The parameter `expires`, such as "12h", from one second to a week.
-Result<Duration> requested_life(const gateway::HttpRequest& request, const char* fallback);
+Result<Duration> requested_life(const http::HttpRequest& request, const char* fallback);
 
 // "a=1&b=2", encoded.
-std::string query_text(const gateway::HttpFields& fields);
+std::string query_text(const http::HttpFields& fields);
 
 // One line. Bytes of names that are not UTF-8 are replaced.
 std::string json_text(const nlohmann::json& value);

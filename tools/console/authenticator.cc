@@ -1,7 +1,7 @@
 #include "tools/console/authenticator.h"
 
-#include "node/http/digest.h"
-#include "node/http/uri.h"
+#include "net/http/digest.h"
+#include "net/http/uri.h"
 #include "node/model/access/access_records.h"
 #include "tools/console/cookie.h"
 
@@ -29,7 +29,7 @@ std::uint64_t wall_ms(WallTime time) { return static_cast<std::uint64_t>(time.ti
 }  // namespace
 
 // SameSite cookies are not enough: other ports and subdomains of the host count as the same site.
-Status check_from_console(const gateway::HttpRequest& request) {
+Status check_from_console(const http::HttpRequest& request) {
   const std::string_view site = request.header("sec-fetch-site");
   const bool own_site = site.empty() || site == "same-origin" || site == "none";
   const bool reads = request.method == "GET" || request.method == "HEAD";
@@ -40,7 +40,7 @@ Status check_from_console(const gateway::HttpRequest& request) {
 Authenticator::Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie)
     : env_(env), keys_(keys), cookie_(std::move(cookie)), confirming_(env.loop(), 1) {}
 
-Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& request, std::string peer) {
+Task<Result<Viewer>> Authenticator::authenticate(const http::HttpRequest& request, std::string peer) {
   const std::string_view credentials = request.header("authorization");
   if (credentials.starts_with(kLoginScheme))
     co_return co_await check_login(credentials.substr(kLoginScheme.size()), std::move(peer));
@@ -67,9 +67,9 @@ Task<Result<Viewer>> Authenticator::authenticate(const gateway::HttpRequest& req
 
 // A derived S3 secret is no password: it must not give more than access to files.
 Task<Result<Viewer>> Authenticator::check_login(std::string_view credentials, std::string peer) {
-  const ByteVector decoded = gateway::from_base64(credentials).value_or(ByteVector());
+  const ByteVector decoded = from_base64(credentials).value_or(ByteVector());
   std::string_view password = as_text(decoded);
-  const std::string name(gateway::take_until(password, ':'));
+  const std::string name(http::take_until(password, ':'));
   CO_ASSIGN_OR_RETURN(const net::AccessKey key, co_await keys_.log_in(name, std::string(password), peer,
                                                                       gateway::KeyClients::DerivedSecrets::refuse));
   // The password may just have been changed.

@@ -7,15 +7,15 @@
 #include <string_view>
 
 #include "base/env.h"
+#include "net/http/http_message.h"
 #include "node/gateway/http/key_clients.h"
-#include "node/http/http_message.h"
 #include "node/model/access/rights.h"
 #include "tools/console/session_token.h"
 
 namespace vnetfs::console {
 
 // `permission_denied` if another web page may have made the request.
-Status check_from_console(const gateway::HttpRequest& request);
+Status check_from_console(const http::HttpRequest& request);
 
 struct Viewer {
   std::string key_id;
@@ -36,7 +36,7 @@ class Authenticator {
   // By the access key as Bearer credentials, or else by the cookie of a session. Secrets for S3 are not accepted: they
   // must not lead to administration. Fails with `unauthenticated`, with `permission_denied` if another web page may
   // have made the request, and with other errors if keys cannot be looked up at the moment. `peer`: the client's host.
-  Task<Result<Viewer>> authenticate(const gateway::HttpRequest& request, std::string peer);
+  Task<Result<Viewer>> authenticate(const http::HttpRequest& request, std::string peer);
   // While the records of keys cannot be read, a sign-out may be unknown here. This waits for them.
   Task<Result<Viewer>> make_certain(Viewer viewer, Duration timeout);
   // For long responses: `unauthenticated` if the session has ended, or the key may see other reports by now.

@@ -4,7 +4,7 @@
 #include <sstream>
 
 #include "base/deadline.h"
-#include "node/http/digest.h"
+#include "net/http/digest.h"
 #include "tools/cli/output.h"
 #include "tools/commands/mirror_commands.h"
 #include "tools/commands/quota_commands.h"
@@ -126,10 +126,10 @@ Task<Status> run_command(const ApiCommand& command, remote::Remote& remote, cons
 
 }  // namespace
 
-Result<cli::Invocation> invocation_of(const ApiCommand& command, const gateway::HttpFields& query) {
+Result<cli::Invocation> invocation_of(const ApiCommand& command, const http::HttpFields& query) {
   const cli::Command& declared = command.command;
   cli::Invocation invocation;
-  for (const gateway::HttpField& field : query) {
+  for (const http::HttpField& field : query) {
     if (field.name == "arg") {
       invocation.arguments.push_back(field.value);
       continue;
@@ -171,7 +171,7 @@ Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& requ
   if (!invocation.ok()) co_return error_reply(invocation.error());
   // Not in the query, which proxies log.
   if (const std::string_view password = request.head.header("x-vortex-password"); !password.empty())
-    invocation->set(kPasswordValue, std::string(as_text(gateway::from_base64(password).value_or(ByteVector()))));
+    invocation->set(kPasswordValue, std::string(as_text(from_base64(password).value_or(ByteVector()))));
   auto permit = co_await running_.acquire(request.client, 1);
   if (!permit.ok()) co_return error_reply(permit.error());
   std::ostringstream text;

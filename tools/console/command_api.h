@@ -34,6 +34,6 @@ class CommandApi {
 };
 
 // Checks the parameters of a request against the declaration of the command.
-Result<cli::Invocation> invocation_of(const ApiCommand& command, const gateway::HttpFields& query);
+Result<cli::Invocation> invocation_of(const ApiCommand& command, const http::HttpFields& query);
 
 }  // namespace vnetfs::console

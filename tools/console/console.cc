@@ -17,8 +17,8 @@ namespace vnetfs::console {
 namespace {
 
 using gateway::HttpConnection;
-using gateway::HttpRequest;
 using gateway::Reply;
+using http::HttpRequest;
 
 constexpr std::string_view kApi = "api/", kDescription = "openapi.json";
 // Stored files have the same origin. So the page must never take text for markup, which trusted types enforce.
@@ -51,7 +51,7 @@ Reply asset_reply(const HttpRequest& request, std::string_view name) {
   reply.head.add("Content-Type", asset_type(asset->name));
   reply.head.add("ETag", "\"" + etag + "\"");
   reply.head.add("Cache-Control", "no-cache");
-  reply.head.add(gateway::kContentPolicy, kPagePolicy);
+  reply.head.add(http::kContentPolicy, kPagePolicy);
   reply.head.add("Referrer-Policy", "same-origin");
   reply.body = asset->content;
   return reply;
@@ -85,7 +85,7 @@ class Console final : public gateway::NodePages {
         reports_(env, keys, authenticator_) {}
 
   Task<void> serve(HttpConnection& http, std::string page) override {
-    gateway::HttpFields always = {{"Cross-Origin-Resource-Policy", "same-origin"}};
+    http::HttpFields always = {{"Cross-Origin-Resource-Policy", "same-origin"}};
     http.add_response_headers(std::move(always));
     Reply reply;
     if (page.starts_with(kApi)) {

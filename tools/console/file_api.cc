@@ -4,13 +4,13 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "net/http/dates.h"
+#include "net/http/signature.h"
+#include "net/http/uri.h"
 #include "node/client/remote/change_feed.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/http/dates.h"
-#include "node/http/signature.h"
-#include "node/http/uri.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/tenant_names.h"
 #include "node/model/schema/file_description.h"
@@ -40,7 +40,7 @@ constexpr std::pair<std::string_view, std::string_view> kShownTypes[] = {
 
 // Empty if browsers must not show the file.
 std::string_view shown_type(const std::string& path) {
-  const std::string lower = gateway::lower_case(path);
+  const std::string lower = http::lower_case(path);
   for (const auto& [ending, type] : kShownTypes)
     if (lower.ends_with(ending)) return type;
   return std::string_view();
@@ -69,9 +69,9 @@ Result<std::string> s3_path_of(const Viewer& viewer, const std::string& text) {
 }
 
 // The path and query of a presigned URL.
-std::string presign(const ApiRequest& request, gateway::HttpRequest s3, std::int64_t now_ns, Duration life) {
-  gateway::Signature signature;
-  signature.time = gateway::basic_date(now_ns);
+std::string presign(const ApiRequest& request, http::HttpRequest s3, std::int64_t now_ns, Duration life) {
+  http::Signature signature;
+  signature.time = http::basic_date(now_ns);
   signature.scope = signature.time.substr(0, signature.time.find('T')) + "/us-east-1/s3/aws4_request";
   signature.headers = {"host"};
   signature.payload = "UNSIGNED-PAYLOAD";
@@ -81,9 +81,9 @@ std::string presign(const ApiRequest& request, gateway::HttpRequest s3, std::int
                                    {"X-Amz-Date", signature.time},
                                    {"X-Amz-Expires", std::to_string(life / seconds(1))},
                                    {"X-Amz-SignedHeaders", "host"}});
-  const Id key = gateway::signing_key(node::s3_secret_of(request.viewer.key), signature.scope);
-  return gateway::uri_encode(s3.path, gateway::Slashes::keep) + "?" + query_text(s3.query) +
-         "&X-Amz-Signature=" + gateway::sign(s3, signature, key);
+  const Id key = http::signing_key(node::s3_secret_of(request.viewer.key), signature.scope);
+  return http::uri_encode(s3.path, http::Slashes::keep) + "?" + query_text(s3.query) +
+         "&X-Amz-Signature=" + http::sign(s3, signature, key);
 }
 
 }  // namespace
@@ -115,7 +115,7 @@ Task<Reply> list_changes(ApiRequest& request) {
 }
 
 Task<Reply> search_files(ApiRequest& request) {
-  const std::string top = request.parameter("path"), wanted = gateway::lower_case(request.parameter("name"));
+  const std::string top = request.parameter("path"), wanted = http::lower_case(request.parameter("name"));
   const Instant deadline = request.client.env.now() + kSearchTime;
   nlohmann::json found = nlohmann::json::array();
   std::deque<std::string> waiting(1, top);
@@ -137,7 +137,7 @@ Task<Reply> search_files(ApiRequest& request) {
     searched += page->size();
     for (const auto& entry : *page) {
       const std::string path = remote::below(directory, entry.name);
-      if (gateway::lower_case(entry.name).find(wanted) != std::string::npos)
+      if (http::lower_case(entry.name).find(wanted) != std::string::npos)
         found.push_back(node::file_json(path, entry.inode));
       if (entry.inode.type != node::FileType::directory) continue;
       if (waiting.size() < kDirectoriesWaitingMax) {
@@ -156,13 +156,13 @@ Task<Reply> send_content(ApiRequest& request, gateway::TransferLimits& limits) {
   if (!file.ok()) co_return file_error(request, Attempt::read, path, file.error());
   if (file->inode.type != node::FileType::regular) co_return error_reply(not_a_file(path));
   const std::string_view type = request.head.parameter("download") ? std::string_view() : shown_type(path);
-  const std::string name = gateway::uri_encode(remote::last_name(path), gateway::Slashes::encode);
-  gateway::HttpResponse response;
+  const std::string name = http::uri_encode(remote::last_name(path), http::Slashes::encode);
+  http::HttpResponse response;
   response.add("Content-Type", type.empty() ? "application/octet-stream" : std::string(type));
   response.add("Content-Disposition", (type.empty() ? "attachment" : "inline") + ("; filename*=UTF-8''" + name));
   // Browsers do not show PDF in a sandbox. Their viewers keep documents away from the origin.
   const std::string sandbox = type == kPdf ? "" : "sandbox; ";
-  response.add(gateway::kContentPolicy,
+  response.add(http::kContentPolicy,
                sandbox + "default-src 'none'; media-src 'self'; style-src 'unsafe-inline'; frame-ancestors 'self'");
   response.add("ETag", "\"" + gateway::etag_of(file->inode) + "\"");
   response.add("Accept-Ranges", "bytes");
@@ -186,7 +186,7 @@ Task<Reply> share_file(ApiRequest& request) {
   if (!object.ok() || object->rfind('/') == 0)
     co_return error_reply(Error(Code::invalid_argument, "cannot share " + path + ": it is in no bucket of S3"));
   const std::int64_t now_ns = request.client.env.clock().wall_now().time_since_epoch().count();
-  const gateway::HttpRequest get{.method = "GET", .path = *object};
+  const http::HttpRequest get{.method = "GET", .path = *object};
   const nlohmann::json shared = {{"link", presign(request, get, now_ns, *life)},
                                  {"expires", node::time_text(now_ns + life->count())}};
   co_return json_reply(json_text(shared));
@@ -195,9 +195,9 @@ Task<Reply> share_file(ApiRequest& request) {
 Reply presign_request(ApiRequest& request) {
   const auto path = s3_path_of(request.viewer, request.parameter("path"));
   if (!path.ok()) return error_reply(path.error());
-  gateway::HttpRequest s3{.method = request.parameter("method"), .path = *path};
-  auto extends_life = [](const gateway::HttpField& field) { return field.name.starts_with("X-Amz-"); };
-  if (!gateway::parse_query(request.parameter("query"), s3.query).ok() || std::ranges::any_of(s3.query, extends_life))
+  http::HttpRequest s3{.method = request.parameter("method"), .path = *path};
+  auto extends_life = [](const http::HttpField& field) { return field.name.starts_with("X-Amz-"); };
+  if (!http::parse_query(request.parameter("query"), s3.query).ok() || std::ranges::any_of(s3.query, extends_life))
     return error_reply(Error(Code::invalid_argument, "invalid value for query"));
   const std::int64_t now_ns = request.client.env.clock().wall_now().time_since_epoch().count();
   return json_reply(json_text({{"link", presign(request, std::move(s3), now_ns, kPresignedLife)}}));

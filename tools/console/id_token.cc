@@ -10,8 +10,8 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
-#include "node/http/digest.h"
-#include "node/http/uri.h"
+#include "net/http/digest.h"
+#include "net/http/uri.h"
 
 namespace vnetfs::console {
 
@@ -30,7 +30,7 @@ ByteVector from_base64url(std::string_view text) {
   std::string standard(text);
   for (char& c : standard) c = c == '-' ? '+' : c == '_' ? '/' : c;
   standard.append((4 - text.size() % 4) % 4, '=');
-  return gateway::from_base64(standard).value_or(ByteVector());
+  return from_base64(standard).value_or(ByteVector());
 }
 
 Owned<BIGNUM> big_number(ByteView bytes) {
@@ -96,7 +96,7 @@ bool is_signed_by(const nlohmann::json& key, const nlohmann::json& header, ByteV
 }  // namespace
 
 std::string to_base64url(ByteView bytes) {
-  std::string text = gateway::to_base64(bytes);
+  std::string text = to_base64(bytes);
   std::erase(text, '=');
   for (char& c : text) c = c == '+' ? '-' : c == '/' ? '_' : c;
   return text;
@@ -113,7 +113,7 @@ nlohmann::json parse_object(std::string_view text) {
 const nlohmann::json& member_of(const nlohmann::json& object, std::string_view name) {
   static const nlohmann::json kMissing;
   if (const auto found = object.find(std::string(name)); found != object.end()) return *found;
-  const auto outer = object.find(std::string(gateway::take_until(name, '.')));
+  const auto outer = object.find(std::string(http::take_until(name, '.')));
   return outer == object.end() ? kMissing : member_of(*outer, name);
 }
 
@@ -151,7 +151,7 @@ Status check_claims(const nlohmann::json& claims, const ExpectedClaims& expected
 
 Result<nlohmann::json> verify_id_token(std::string_view token, const nlohmann::json& keys,
                                        const ExpectedClaims& expected) {
-  const std::vector<std::string_view> parts = gateway::split_at(token, '.');
+  const std::vector<std::string_view> parts = http::split_at(token, '.');
   if (parts.size() != 3) return bad_token("is missing, malformed or encrypted");
   const nlohmann::json header = parse_object(as_text(from_base64url(parts[0])));
   const std::string algorithm = text_in(header, "alg");

@@ -182,7 +182,7 @@ Task<Reply> LiveReports::stream(gateway::HttpConnection& http, const Viewer& vie
   if (!gateway::fits_share(kStreamsMax, streams_.size(), streams_.count(viewer.key_id), 1, administrator))
     co_return error_reply(Error(Code::busy, "too many consoles are open at this node; try again"));
   const auto place = streams_.insert(viewer.key_id);
-  gateway::HttpResponse response;
+  http::HttpResponse response;
   response.add("Content-Type", "text/event-stream");
   response.add("Cache-Control", "no-store");
   // Otherwise nginx collects the events.

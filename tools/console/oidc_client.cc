@@ -3,10 +3,10 @@
 #include <nlohmann/json.hpp>
 
 #include "base/hash.h"
+#include "net/http/digest.h"
+#include "net/http/uri.h"
+#include "net/http/url.h"
 #include "node/gateway/http/transfer_limits.h"
-#include "node/http/digest.h"
-#include "node/http/uri.h"
-#include "node/http/url.h"
 #include "tools/console/api.h"
 #include "tools/console/id_token.h"
 
@@ -19,10 +19,10 @@ constexpr Duration kDiscoveryInterval = seconds(2);
 constexpr std::size_t kSignInsAtOnce = 32;
 constexpr Duration kProbeInterval = seconds(60), kSuspectInterval = seconds(5);
 
-std::string form_value(std::string_view text) { return gateway::uri_encode(text, gateway::Slashes::encode); }
+std::string form_value(std::string_view text) { return http::uri_encode(text, http::Slashes::encode); }
 
 // The provider accepts only those that are registered.
-std::string redirect_uri(const gateway::HttpRequest& request) { return std::string(request.header("origin")) + "/_/"; }
+std::string redirect_uri(const http::HttpRequest& request) { return std::string(request.header("origin")) + "/_/"; }
 
 }  // namespace
 
@@ -68,7 +68,7 @@ Task<Status> OidcClient::probe() {
   CO_RETURN_IF_ERROR(co_await fetch_json(env_, options_.trusted, for_keys));
   // The provider checks the client before it refuses the code. It may log that, so this is not done regularly.
   if (!suspect_) co_return Status();
-  gateway::HttpRequest invented;
+  http::HttpRequest invented;
   invented.query.push_back({"code", "vortex-probe"});
   const WebRequest for_tokens = token_request(provider, invented, new_attempt());
   const auto tokens = co_await fetch_json(env_, options_.trusted, for_tokens);
@@ -91,33 +91,32 @@ Task<void> OidcClient::watch(Address node, net::ReportProblems report) {
   }
 }
 
-Task<Result<std::string>> OidcClient::authorization_url(const gateway::HttpRequest& request, std::string attempt) {
+Task<Result<std::string>> OidcClient::authorization_url(const http::HttpRequest& request, std::string attempt) {
   CO_ASSIGN_OR_RETURN(const nlohmann::json provider, co_await discover());
   std::string url = text_in(provider, "authorization_endpoint");
   url += url.find('?') == std::string::npos ? '?' : '&';
-  const gateway::HttpFields query = {
-      {"response_type", "code"},
-      {"client_id", options_.client_id},
-      {"redirect_uri", redirect_uri(request)},
-      {"scope", std::string(gateway::trimmed("openid " + options_.scopes))},
-      {"state", derive("state", attempt)},
-      {"nonce", derive("nonce", attempt)},
-      {"code_challenge", to_base64url(sha256(as_bytes(derive("verifier", attempt))).bytes)},
-      {"code_challenge_method", "S256"}};
+  const http::HttpFields query = {{"response_type", "code"},
+                                  {"client_id", options_.client_id},
+                                  {"redirect_uri", redirect_uri(request)},
+                                  {"scope", std::string(http::trimmed("openid " + options_.scopes))},
+                                  {"state", derive("state", attempt)},
+                                  {"nonce", derive("nonce", attempt)},
+                                  {"code_challenge", to_base64url(sha256(as_bytes(derive("verifier", attempt))).bytes)},
+                                  {"code_challenge_method", "S256"}};
   co_return url + query_text(query);
 }
 
-WebRequest OidcClient::token_request(const nlohmann::json& provider, const gateway::HttpRequest& request,
+WebRequest OidcClient::token_request(const nlohmann::json& provider, const http::HttpRequest& request,
                                      const std::string& attempt) const {
-  gateway::HttpFields form = {{"grant_type", "authorization_code"},
-                              {"code", request.parameter_text("code")},
-                              {"redirect_uri", redirect_uri(request)},
-                              {"code_verifier", derive("verifier", attempt)}};
+  http::HttpFields form = {{"grant_type", "authorization_code"},
+                           {"code", request.parameter_text("code")},
+                           {"redirect_uri", redirect_uri(request)},
+                           {"code_verifier", derive("verifier", attempt)}};
   const std::vector<std::string> methods = texts_in(provider, "token_endpoint_auth_methods_supported");
   const std::string& secret = options_.client_secret;
   std::string authorization;
   if (!secret.empty() && (methods.empty() || std::ranges::count(methods, "client_secret_basic") > 0)) {
-    authorization = "Basic " + gateway::to_base64(as_bytes(form_value(options_.client_id) + ":" + form_value(secret)));
+    authorization = "Basic " + to_base64(as_bytes(form_value(options_.client_id) + ":" + form_value(secret)));
   } else {
     form.push_back({"client_id", options_.client_id});
     if (!secret.empty()) form.push_back({"client_secret", secret});
@@ -125,7 +124,7 @@ WebRequest OidcClient::token_request(const nlohmann::json& provider, const gatew
   return {text_in(provider, "token_endpoint"), authorization, query_text(form)};
 }
 
-Task<Result<nlohmann::json>> OidcClient::read_claims(const gateway::HttpRequest& request, std::string attempt) {
+Task<Result<nlohmann::json>> OidcClient::read_claims(const http::HttpRequest& request, std::string attempt) {
   CO_ASSIGN_OR_RETURN(const nlohmann::json provider, co_await discover());
   const WebRequest for_tokens = token_request(provider, request, attempt), for_keys{text_in(provider, "jwks_uri")};
   CO_ASSIGN_OR_RETURN(const nlohmann::json tokens, co_await fetch_json(env_, options_.trusted, for_tokens));
@@ -145,11 +144,10 @@ Task<Result<nlohmann::json>> OidcClient::read_claims(const gateway::HttpRequest&
   co_return more;
 }
 
-Task<Result<node::ProviderUser>> OidcClient::finish(const gateway::HttpRequest& request, std::string attempt,
+Task<Result<node::ProviderUser>> OidcClient::finish(const http::HttpRequest& request, std::string attempt,
                                                     std::string peer) {
   const Duration now = env_.clock().wall_now().time_since_epoch();
-  const Duration begun(
-      static_cast<std::int64_t>(gateway::parse_number(attempt.substr(0, attempt.find('.'))).value_or(0)));
+  const Duration begun(static_cast<std::int64_t>(http::parse_number(attempt.substr(0, attempt.find('.'))).value_or(0)));
   if (begun < now - kAttemptLife || begun > now + seconds(kClockSkewSeconds) ||
       !equal_constant_time(as_bytes(request.parameter_text("state")), as_bytes(derive("state", attempt))))
     co_return Error(Code::unauthenticated, "this sign-in took too long, or was not begun in this browser; try again");

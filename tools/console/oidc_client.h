@@ -6,8 +6,8 @@
 #include <set>
 #include <string>
 
+#include "net/http/http_message.h"
 #include "net/messages/problem.h"
-#include "node/http/http_message.h"
 #include "node/model/access/sign_in.h"
 #include "tools/console/oidc_options.h"
 #include "tools/console/shared_report.h"
@@ -24,9 +24,9 @@ class OidcClient {
   // The secret of a new attempt.
   std::string new_attempt();
   // Where to send the browser. The provider sends it back to the console at the origin of the request.
-  Task<Result<std::string>> authorization_url(const gateway::HttpRequest& request, std::string attempt);
+  Task<Result<std::string>> authorization_url(const http::HttpRequest& request, std::string attempt);
   // `request` has the parameters with which the browser came back. `peer`: the client's host.
-  Task<Result<node::ProviderUser>> finish(const gateway::HttpRequest& request, std::string attempt, std::string peer);
+  Task<Result<node::ProviderUser>> finish(const http::HttpRequest& request, std::string attempt, std::string peer);
   // Reports whether this `node` can use the provider, if there is one. Runs until it is cancelled.
   Task<void> watch(Address node, net::ReportProblems report);
 
@@ -35,9 +35,9 @@ class OidcClient {
   std::string derive(const char* purpose, const std::string& attempt) const;
   Task<Result<nlohmann::json>> discover();
   Task<Result<std::string>> read_discovery();
-  WebRequest token_request(const nlohmann::json& provider, const gateway::HttpRequest& request,
+  WebRequest token_request(const nlohmann::json& provider, const http::HttpRequest& request,
                            const std::string& attempt) const;
-  Task<Result<nlohmann::json>> read_claims(const gateway::HttpRequest& request, std::string attempt);
+  Task<Result<nlohmann::json>> read_claims(const http::HttpRequest& request, std::string attempt);
 
   Env& env_;
   const OidcOptions options_;

@@ -1,7 +1,7 @@
 #include "tools/console/oidc_options.h"
 
-#include "node/http/https_stream.h"
-#include "node/http/url.h"
+#include "net/http/https_stream.h"
+#include "net/http/url.h"
 #include "node/model/schema/path.h"
 #include "tools/cli/text.h"
 
@@ -45,7 +45,7 @@ Status OidcOptions::validate() const {
 
 Status OidcOptions::load_files() {
   if (issuer.empty()) return Status();
-  ASSIGN_OR_RETURN(trusted, gateway::TlsCertificate::trust(ca_file));
+  ASSIGN_OR_RETURN(trusted, http::TlsCertificate::trust(ca_file));
   if (client_secret_file.empty()) return Status();
   const auto secret = cli::read_secret_file(client_secret_file);
   if (!secret.ok()) return bad_oidc_setting("oidc-secret-file", secret.error().message());

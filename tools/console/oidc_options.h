@@ -6,7 +6,7 @@
 
 #include "base/settings.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 class TlsCertificate;
 }
 
@@ -19,7 +19,7 @@ struct OidcOptions {
   Duration session_life = std::chrono::hours(12), key_life = std::chrono::hours(30 * 24);
   // From the files.
   std::string client_secret;
-  std::shared_ptr<const gateway::TlsCertificate> trusted;
+  std::shared_ptr<const http::TlsCertificate> trusted;
 
   void declare(Settings& settings);
   // Both fail with `bad_config`.

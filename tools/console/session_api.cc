@@ -10,8 +10,8 @@ namespace vnetfs::console {
 
 namespace {
 
-using gateway::HttpRequest;
 using gateway::Reply;
+using http::HttpRequest;
 
 // Any key can sign out, which must not crowd out other changes of keys and users.
 constexpr Duration kSignOutInterval = milliseconds(500);

@@ -1,7 +1,7 @@
 #include "tools/console/session_token.h"
 
 #include "base/hash.h"
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 
 namespace vnetfs::console {
 
@@ -12,9 +12,9 @@ std::string SessionToken::sign(const net::Secret& secret) const {
 }
 
 std::optional<SessionToken> SessionToken::parse(std::string_view text) {
-  SessionToken token{.key = std::string(gateway::take_until(text, '.'))};
+  SessionToken token{.key = std::string(http::take_until(text, '.'))};
   for (std::uint64_t* field : {&token.id, &token.sign_outs, &token.expires_ms}) {
-    const auto number = gateway::parse_number(gateway::take_until(text, '.'));
+    const auto number = http::parse_number(http::take_until(text, '.'));
     if (!number) return std::nullopt;
     *field = *number;
   }

@@ -3,7 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/deadline.h"
-#include "node/http/client.h"
+#include "net/http/client.h"
 #include "tools/console/id_token.h"
 
 namespace vnetfs::console {

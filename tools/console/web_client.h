@@ -5,11 +5,11 @@
 #include <string>
 
 #include "base/env.h"
-#include "node/http/https_stream.h"
+#include "net/http/https_stream.h"
 
 namespace vnetfs::console {
 
-using TrustedCertificates = std::shared_ptr<const gateway::TlsCertificate>;
+using TrustedCertificates = std::shared_ptr<const http::TlsCertificate>;
 
 struct WebRequest {
   std::string url;

@@ -40,7 +40,7 @@ Connections::Connections(Env& env, const ServerOptions& options)
 
 Status Connections::load_certificate() {
   if (options_.certificate.empty()) return Status();
-  ASSIGN_OR_RETURN(certificate_, gateway::TlsCertificate::load(options_.certificate, options_.key));
+  ASSIGN_OR_RETURN(certificate_, http::TlsCertificate::load(options_.certificate, options_.key));
   SSL_CTX_set_alpn_select_cb(certificate_->context(), select_http2, nullptr);
   return Status();
 }
@@ -62,7 +62,7 @@ Task<void> Connections::accept(int listener, std::function<void(int)> serve) {
 }
 
 Task<void> Connections::relay(std::unique_ptr<Connection> client, std::function<void(int)> serve) {
-  if (certificate_) client = std::make_unique<gateway::HttpsStream>(env_.loop(), *certificate_, std::move(client));
+  if (certificate_) client = std::make_unique<http::HttpsStream>(env_.loop(), *certificate_, std::move(client));
   const auto own = std::make_shared<Relay>(env_, std::move(client), anonymous_streams_);
   by_host_.emplace(own->host(), own);
   Relay::Serve name_and_serve = [&](int socket, const std::string& name) {

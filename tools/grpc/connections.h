@@ -5,7 +5,7 @@
 #include <map>
 #include <memory>
 
-#include "node/http/https_stream.h"
+#include "net/http/https_stream.h"
 #include "tools/grpc/link.h"
 #include "tools/grpc/relay.h"
 
@@ -34,7 +34,7 @@ class Connections {
 
   Env& env_;
   const ServerOptions options_;
-  std::shared_ptr<const gateway::TlsCertificate> certificate_;  // may be null
+  std::shared_ptr<const http::TlsCertificate> certificate_;  // may be null
   CallLimit anonymous_streams_, authenticated_streams_;
   std::multimap<std::string, std::weak_ptr<Relay>> by_host_;  // the open ones; their tasks and calls own them
   std::map<std::string, std::weak_ptr<Relay>> by_peer_;

@@ -1,7 +1,7 @@
 // Reads an access control list of another store.
 #pragma once
 
-#include "node/s3_client/listing.h"
+#include "net/s3/listing.h"
 
 namespace vnetfs::importer {
 

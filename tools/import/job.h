@@ -4,10 +4,10 @@
 #include <map>
 #include <set>
 
+#include "net/s3/bucket.h"
 #include "node/client/remote/client_parts.h"
 #include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/objects/version_label.h"
-#include "node/s3_client/bucket.h"
 #include "tools/backup/problems.h"
 #include "tools/remote/progress.h"
 

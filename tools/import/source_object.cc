@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "net/http/uri.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_parts.h"
 #include "node/gateway/s3/lock_settings.h"
 #include "node/gateway/s3/s3_encryption.h"
-#include "node/http/uri.h"
 #include "tools/import/canned_acl.h"
 
 namespace vnetfs::importer {
@@ -52,7 +52,7 @@ Task<Status> SourceObject::read_tags() {
   s3_client::Request request = request_for("GET");
   request.query.push_back({"tagging", ""});
   CO_ASSIGN_OR_RETURN(const http::Response response, co_await job_.source.client().send(request));
-  CO_ASSIGN_OR_RETURN(const gateway::HttpFields tags, gateway::read_tag_set(response.text));
+  CO_ASSIGN_OR_RETURN(const http::HttpFields tags, gateway::read_tag_set(response.text));
   if (!tags.empty())
     gateway::set_attribute(metadata_, gateway::text_attribute(gateway::kTagsAttribute, gateway::tags_text(tags)));
   co_return Status();
@@ -73,7 +73,7 @@ Task<Status> SourceObject::read_acl() {
   co_return Status();
 }
 
-void SourceObject::note_storage(const gateway::HttpRequest& head) {
+void SourceObject::note_storage(const http::HttpRequest& head) {
   const std::string_view name = head.header(gateway::kStorageClassHeader);
   if (!name.empty() && name != gateway::kStandardClass && !job_.classes.contains(node::class_of_s3(name)))
     differences_.push_back("the storage class is only a label, since the cluster has no such disk class or tier");
@@ -89,14 +89,14 @@ Task<Status> SourceObject::find_part(std::size_t index) {
   s3_client::Request request = request_for("HEAD");
   request.query.push_back({"partNumber", std::to_string(index + 1)});
   CO_ASSIGN_OR_RETURN(const http::Response response, co_await job_.source.client().send(request));
-  if (gateway::parse_number(response.header("x-amz-mp-parts-count")) != parts_.size()) co_return Code::unsupported;
+  if (http::parse_number(response.header("x-amz-mp-parts-count")) != parts_.size()) co_return Code::unsupported;
   parts_[index].size = std::min(response.length.value_or(0), listed_.size);
   co_return Status();
 }
 
 // The ETag of an upload in parts is the MD5 of their MD5s, so it takes their sizes to verify it.
 Task<Status> SourceObject::find_parts() {
-  const std::uint64_t count = gateway::parse_number(listed_.etag.substr(kMd5Digits + 1)).value_or(0);
+  const std::uint64_t count = http::parse_number(listed_.etag.substr(kMd5Digits + 1)).value_or(0);
   parts_.resize(count <= gateway::kPartsMax ? count : 0);
   BoundedTasks requests(job_.cluster.env.loop(), kPartsFoundAtOnce);
   for (std::size_t i = 0; i < parts_.size() && requests.ok(); ++i) co_await requests.start(find_part(i));
@@ -112,9 +112,9 @@ Task<Status> SourceObject::open(std::string method) {
   const bool has_md5 = method == "GET" && begins_with_md5(listed_.etag), in_parts = listed_.etag.size() > kMd5Digits;
   if (has_md5 && in_parts) CO_RETURN_IF_ERROR(co_await find_parts());
   CO_RETURN_IF_ERROR(co_await send(std::move(method)));
-  const gateway::HttpRequest head{.headers = exchange_->response().headers};
+  const http::HttpRequest head{.headers = exchange_->response().headers};
   CO_ASSIGN_OR_RETURN(metadata_, gateway::metadata_in(head));
-  if (head.header("x-amz-tagging").empty() && gateway::parse_number(head.header("x-amz-tagging-count")) > 0u)
+  if (head.header("x-amz-tagging").empty() && http::parse_number(head.header("x-amz-tagging-count")) > 0u)
     CO_RETURN_IF_ERROR(co_await read_tags());
   if (job_.with_acls) CO_RETURN_IF_ERROR(co_await read_acl());
   note_storage(head);
@@ -122,8 +122,8 @@ Task<Status> SourceObject::open(std::string method) {
   if (lock_.legal_hold == false) lock_.legal_hold.reset();
   // An object that is older than the default retention must not get it here.
   if (job_.source_locks && !lock_.retention) lock_.retention.emplace();
-  for (const gateway::HttpField& field : head.headers)
-    if (gateway::is_checksum(field.name)) checksum_ = {field.name.substr(field.name.rfind('-') + 1), field.value};
+  for (const http::HttpField& field : head.headers)
+    if (http::is_checksum(field.name)) checksum_ = {field.name.substr(field.name.rfind('-') + 1), field.value};
   const std::string_view encryption = head.header("x-amz-server-side-encryption");
   const bool is_digest = encryption.empty() || (encryption == "AES256" && !(in_parts && job_.source_is_minio));
   if (has_md5 && in_parts != parts_.empty() && is_digest && !job_.options.ignores_etags) begin_part();
@@ -133,7 +133,7 @@ Task<Status> SourceObject::open(std::string method) {
 gateway::ContentLabels SourceObject::labels() const { return {listed_.etag, checksum_, gateway::parts_text(parts_)}; }
 
 void SourceObject::begin_part() {
-  md5_ = digests_.emplace(job_.cluster.env).add(gateway::make_md5());
+  md5_ = digests_.emplace(job_.cluster.env).add(http::make_md5());
   part_end_ += parts_.empty() ? listed_.size : parts_[parts_begun_++].size;
 }
 
@@ -146,7 +146,7 @@ Task<Status> SourceObject::end_part() {
     co_return Status();
   }
   if (!parts_.empty()) {
-    const auto of_parts = gateway::make_md5();
+    const auto of_parts = http::make_md5();
     of_parts->update(part_digests_);
     digest = of_parts->finish();
   }

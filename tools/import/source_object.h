@@ -30,7 +30,7 @@ class SourceObject final : public node::ByteSource {
   Task<Status> send(std::string method);
   Task<Status> read_tags();
   Task<Status> read_acl();
-  void note_storage(const gateway::HttpRequest& head);
+  void note_storage(const http::HttpRequest& head);
   Task<Status> find_parts();
   Task<Status> find_part(std::size_t index);
   Task<Status> receive();
@@ -49,7 +49,7 @@ class SourceObject final : public node::ByteSource {
   std::vector<gateway::PartChecksum> parts_;  // empty if it was stored in one piece, or they are unknown
 
   std::optional<gateway::PooledDigests> digests_;  // of the present part
-  gateway::Digest* md5_ = nullptr;                 // among them; null after the last part
+  http::Digest* md5_ = nullptr;                    // among them; null after the last part
   ByteVector part_digests_;
   std::size_t parts_begun_ = 0;
   std::uint64_t part_end_ = 0;

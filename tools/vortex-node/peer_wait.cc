@@ -14,7 +14,7 @@ namespace {
 Task<void> answer_while_waiting(gateway::HttpConnection& http) {
   const std::string& path = http.request().path;
   const bool liveness = path == "/_/health" || path == "/minio/health/live";
-  gateway::HttpResponse response;
+  http::HttpResponse response;
   response.status = liveness ? 200 : 503;
   response.add("Content-Type", "text/plain");
   std::string body = liveness ? "ok\n" : "this node waits for its peers; its log names them\n";
@@ -54,7 +54,7 @@ void PeerWait::report(const std::string& reason) {
 Status PeerWait::listen() {
   if (settings_.http.host.empty()) return Status();
   if (!settings_.http_certificate.empty()) {
-    ASSIGN_OR_RETURN(auto certificate, gateway::TlsCertificate::load(settings_.http_certificate, settings_.http_key));
+    ASSIGN_OR_RETURN(auto certificate, http::TlsCertificate::load(settings_.http_certificate, settings_.http_key));
     server_.use_certificate(std::move(certificate));
   }
   ASSIGN_OR_RETURN(auto listener, TcpNetwork(env_.loop(), env_.clock(), shared_).listen(settings_.http));

@@ -1,7 +1,6 @@
 #include "node/gateway/http/authentication.h"
 
-#include "node/http/digest.h"
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/model/access/access_key.h"
 
 namespace vnetfs::gateway {

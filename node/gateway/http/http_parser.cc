@@ -7,7 +7,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <string>
 
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace {
 

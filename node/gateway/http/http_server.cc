@@ -10,9 +10,7 @@
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 #include "base/time.h"
-#include "node/http/dates.h"
-#include "node/http/http_message.h"
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

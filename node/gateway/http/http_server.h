@@ -11,7 +11,7 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "node/gateway/http/http_connection.h"
-#include "node/http/https_stream.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

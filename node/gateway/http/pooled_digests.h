@@ -6,7 +6,7 @@
 
 #include "base/env.h"
 #include "base/limits.h"
-#include "node/http/digest.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

@@ -10,8 +10,8 @@
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/stream.h"
 #include "node/gateway/http/http_connection.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/http/dates.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_parts.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

@@ -1,6 +1,6 @@
 #include "node/gateway/objects/object_checksum.h"
 
-#include "node/http/digest.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

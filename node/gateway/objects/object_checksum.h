@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "node/http/http_message.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

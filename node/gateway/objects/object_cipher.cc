@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "node/http/digest.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

@@ -5,9 +5,7 @@
 #include <set>
 #include <utility>
 
-#include "node/http/dates.h"
-#include "node/http/digest.h"
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/model/access/s3_actions.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"

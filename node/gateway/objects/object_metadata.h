@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/encrypted_layout.h"
 #include "node/gateway/objects/object_checksum.h"
-#include "node/http/http_message.h"
 #include "node/model/schema/inode.h"
 
 namespace vnetfs::gateway {

@@ -1,7 +1,7 @@
 #include "node/gateway/objects/object_parts.h"
 
 #include "base/limits.h"
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

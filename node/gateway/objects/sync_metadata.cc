@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "node/client/transfer/file_reader.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/http/digest.h"
 
 namespace vnetfs::gateway {
 

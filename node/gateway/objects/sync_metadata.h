@@ -6,8 +6,8 @@
 
 #include "base/lru_cache.h"
 #include "node/client/remote/client_parts.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/transfer_limits.h"
-#include "node/http/http_message.h"
 
 namespace vnetfs::gateway {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <bit>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
-#include "node/http/uri.h"
 #include "node/model/access/tenant_names.h"
 
 namespace vnetfs::gateway {

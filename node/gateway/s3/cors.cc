@@ -4,8 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

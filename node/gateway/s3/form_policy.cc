@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "node/http/dates.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

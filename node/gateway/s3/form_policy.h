@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "node/http/http_message.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "node/client/remote/directory_cursor.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -12,7 +13,6 @@
 #include "node/gateway/s3/authorization.h"
 #include "node/gateway/s3/lifecycle_rules.h"
 #include "node/gateway/s3/storage_classes.h"
-#include "node/http/uri.h"
 #include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/path.h"

@@ -3,11 +3,10 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/version_label.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -7,7 +7,7 @@
 
 #include "base/time.h"
 #include "net/messages/secret.h"
-#include "node/http/http_message.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/object_names.h"
 

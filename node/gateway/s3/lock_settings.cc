@@ -2,8 +2,8 @@
 
 #include <charconv>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
-#include "node/http/dates.h"
 
 namespace vnetfs::gateway {
 

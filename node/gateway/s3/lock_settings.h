@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/http/http_message.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/model/protocol/change.h"
 
 namespace vnetfs::gateway {

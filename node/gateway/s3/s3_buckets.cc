@@ -5,6 +5,7 @@
 #include <set>
 
 #include "node/client/remote/directory_cursor.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/key_walk.h"
@@ -16,8 +17,6 @@
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/virtual_host.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 #include "node/model/access/bucket_paths.h"
 #include "node/model/access/rights.h"
 

@@ -4,14 +4,13 @@
 
 #include "base/bounded_tasks.h"
 #include "base/yield.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_operations.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -2,9 +2,8 @@
 
 #include <algorithm>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/http/digest.h"
-#include "node/http/uri.h"
 #include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {

@@ -1,6 +1,7 @@
 // Finding and fetching objects.
 #include <algorithm>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/download.h"
@@ -9,8 +10,6 @@
 #include "node/gateway/s3/lock_settings.h"
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::gateway {

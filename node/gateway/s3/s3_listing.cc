@@ -1,13 +1,12 @@
 // Listing objects and versions.
 #include <algorithm>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/key_walk.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_versions.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 #include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {

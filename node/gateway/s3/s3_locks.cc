@@ -1,9 +1,9 @@
 #include "node/gateway/s3/s3_locks.h"
 
 #include "node/client/remote/locking_tree.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/lock_settings.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

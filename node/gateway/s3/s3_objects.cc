@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/implied_directories.h"
@@ -11,8 +12,6 @@
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/slow_response.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_origin.h"
 

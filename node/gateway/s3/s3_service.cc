@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
@@ -11,7 +12,6 @@
 #include "node/gateway/s3/storage_classes.h"
 #include "node/gateway/s3/upload_form.h"
 #include "node/gateway/s3/website.h"
-#include "node/http/signature.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/rights.h"
 #include "node/model/access/tenant_names.h"

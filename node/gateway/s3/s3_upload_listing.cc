@@ -4,13 +4,12 @@
 #include <set>
 
 #include "node/client/remote/directory_cursor.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {

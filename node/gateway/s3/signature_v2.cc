@@ -4,9 +4,7 @@
 #include <map>
 
 #include "base/hash.h"
-#include "node/http/dates.h"
-#include "node/http/digest.h"
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -10,8 +11,6 @@
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/http/signature.h"
-#include "node/http/uri.h"
 #include "node/model/schema/object_origin.h"
 
 namespace vnetfs::gateway {

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "node/http/http_message.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/virtual_host.h"
 #include "node/gateway/s3/website_rules.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

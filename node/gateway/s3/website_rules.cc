@@ -3,8 +3,8 @@
 #include <pugixml.hpp>
 #include <span>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway {
 

@@ -5,11 +5,11 @@
 
 #include "base/hash.h"
 #include "node/client/remote/directory_cursor.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_path.h"
-#include "node/http/uri.h"
 #include "node/model/access/rights.h"
 
 namespace vnetfs::gateway {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 

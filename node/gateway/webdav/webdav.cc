@@ -9,6 +9,7 @@
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/bucket_directories.h"
@@ -18,8 +19,6 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/gateway/webdav/dav_locks.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 

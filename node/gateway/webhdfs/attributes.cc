@@ -2,9 +2,8 @@
 #include <nlohmann/json.hpp>
 
 #include "net/messages/access.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/webhdfs/operations.h"
-#include "node/http/digest.h"
-#include "node/http/uri.h"
 
 namespace vnetfs::gateway::webhdfs {
 

@@ -2,12 +2,12 @@
 #include <nlohmann/json.hpp>
 
 #include "base/hash.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_writer.h"
 #include "node/gateway/webhdfs/operations.h"
-#include "node/http/uri.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/content_attributes.h"
 

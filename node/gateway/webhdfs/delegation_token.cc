@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bit>
 
-#include "node/http/digest.h"
+#include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway::webhdfs {
 

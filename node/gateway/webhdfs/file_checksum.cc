@@ -4,8 +4,8 @@
 #include <nlohmann/json.hpp>
 
 #include "node/client/transfer/fetcher.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/webhdfs/operations.h"
-#include "node/http/digest.h"
 
 namespace vnetfs::gateway::webhdfs {
 

@@ -1,9 +1,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/hash.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/webhdfs/operations.h"
-#include "node/http/dates.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/snapshot.h"
 

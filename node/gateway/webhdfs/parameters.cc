@@ -2,8 +2,7 @@
 
 #include <charconv>
 
-#include "node/http/digest.h"
-#include "node/http/uri.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::gateway::webhdfs {

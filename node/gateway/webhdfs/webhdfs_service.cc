@@ -5,9 +5,9 @@
 
 #include "base/hash.h"
 #include "base/units.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/webhdfs/delegation_token.h"
 #include "node/gateway/webhdfs/operations.h"
-#include "node/http/uri.h"
 #include "node/model/access/access_key.h"
 #include "node/model/schema/quota.h"
 

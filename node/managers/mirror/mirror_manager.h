@@ -1,7 +1,7 @@
 // Runs the mirrors of the cluster while this node leads the first partition, and reports on them.
 #pragma once
 
-#include "node/model/access/access_registry_adapter.h"
+#include "node/server/access/access_registry_adapter.h"
 #include "node/server/admin/status_service.h"
 #include "node/server/metadata/metadata.h"
 #include "node/server/namespace/tree.h"

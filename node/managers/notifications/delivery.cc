@@ -57,7 +57,7 @@ Task<Status> Delivery::read_settings() {
     CO_ASSIGN_OR_RETURN(http::Url url, http::Url::parse(webhook->url));
     http::ClientOptions options;
     if (!webhook->authorities.empty()) {
-      CO_ASSIGN_OR_RETURN(options.trusted, gateway::TlsCertificate::trust_pem(webhook->authorities));
+      CO_ASSIGN_OR_RETURN(options.trusted, http::TlsCertificate::trust_pem(webhook->authorities));
     }
     client_.emplace(env_, std::move(url), std::move(options));
   }

@@ -4,8 +4,8 @@
 
 #include "base/metrics.h"
 #include "base/task_group.h"
+#include "net/http/client.h"
 #include "net/messages/problem.h"
-#include "node/http/client.h"
 #include "node/managers/notifications/notification_table.h"
 #include "node/model/notifications/event_reader.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/backoff.h"
 #include "base/hash.h"
-#include "node/http/https_stream.h"
-#include "node/http/url.h"
+#include "net/http/https_stream.h"
+#include "net/http/url.h"
 #include "node/model/access/tenant_names.h"
 #include "node/model/notifications/object_event.h"
 
@@ -26,7 +26,7 @@ Status check_webhook(const net::Webhook& webhook) {
   if (auto url = http::Url::parse(webhook.url); !url.ok()) return std::move(url).error().with_context("invalid URL");
   if (std::ranges::any_of(webhook.token, [](unsigned char c) { return c < ' ' || c > '~'; }))
     return Error(Code::invalid_argument, "the token must be one line of ASCII");
-  if (!webhook.authorities.empty()) RETURN_IF_ERROR(gateway::TlsCertificate::trust_pem(webhook.authorities));
+  if (!webhook.authorities.empty()) RETURN_IF_ERROR(http::TlsCertificate::trust_pem(webhook.authorities));
   return Status();
 }
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "node/managers/recovery/surveyor.h"
-#include "node/model/access/access_registry_adapter.h"
+#include "node/server/access/access_registry_adapter.h"
 
 namespace vnetfs::node {
 

@@ -7,8 +7,8 @@
 #include "dht/partition/key_space.h"
 #include "dht/raft/configuration.h"
 #include "dht/records_client/epoch_coordinator.h"
-#include "node/model/access/access_registry.h"
 #include "node/model/schema/inode.h"
+#include "node/server/access/access_registry.h"
 
 namespace vnetfs::node {
 

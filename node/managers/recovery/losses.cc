@@ -4,13 +4,13 @@
 #include "dht/partition/key_space.h"
 #include "dht/tables/filter.h"
 #include "dht/tables/record_view.h"
-#include "node/model/access/access_registry.h"
 #include "node/model/ledger/outbox.h"
 #include "node/model/schema/journal_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/trash.h"
+#include "node/server/access/access_registry.h"
 
 namespace vnetfs::node {
 

@@ -2,12 +2,12 @@
 
 #include "base/bounded_tasks.h"
 #include "dht/groups/group_recovery.h"
+#include "net/s3/location.h"
 #include "net/typed_handlers.h"
 #include "node/managers/recovery/call_member.h"
 #include "node/model/access/access_events.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/ledger/outbox.h"
-#include "node/s3_client/location.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/scan/partition_scan.h"
 

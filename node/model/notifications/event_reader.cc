@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/object_names.h"
@@ -29,7 +29,7 @@ std::optional<KeyPlace> key_place_of(const std::string& bucket, std::string_view
   path.remove_prefix(bucket.size() + 1);
   KeyPlace place;
   for (;; place.directories += place.rest + "/") {
-    place.rest = gateway::take_until(path, '/');
+    place.rest = http::take_until(path, '/');
     if (place.rest == kUploadsDirectory) return std::nullopt;
     if (place.rest == kEscapedDirectory || place.rest == kVersionsDirectory) break;
     if (path.empty()) return place;
@@ -37,7 +37,7 @@ std::optional<KeyPlace> key_place_of(const std::string& bucket, std::string_view
   place.noncurrent = place.rest == kVersionsDirectory;
   if (place.noncurrent) path = path.substr(0, path.rfind('/'));
   std::string escaped;
-  for (const std::string_view segment : gateway::split_at(path, '/'))
+  for (const std::string_view segment : http::split_at(path, '/'))
     if (!segment.empty()) escaped += segment.substr(1, kSegmentBytes);
   place.rest = unescape_key(escaped).value_or("");
   return escaped_path(place.rest) == path ? std::optional(place) : std::nullopt;
@@ -52,7 +52,7 @@ std::string version_id_in(const std::string& label) {
 
 std::string_view creation_event(const FeedChange& change) {
   std::string_view origin = change.file.object_etag;
-  const std::string_view etag = gateway::take_until(origin, ' ');
+  const std::string_view etag = http::take_until(origin, ' ');
   if (change.moved || !change.from.empty()) return kObjectPut;
   if (origin == kCopyOrigin) return kObjectCopied;
   if (origin == kPostOrigin) return kObjectPosted;

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "node/http/dates.h"
-#include "node/http/uri.h"
+#include "net/http/dates.h"
+#include "net/http/uri.h"
 
 namespace vnetfs::node {
 
@@ -45,13 +45,13 @@ std::string event_message(const std::string& bucket, const net::NotificationRule
   record = {{"eventVersion", "2.1"},
             {"eventSource", "aws:s3"},
             {"awsRegion", "us-east-1"},
-            {"eventTime", gateway::iso_date(event.time)},
+            {"eventTime", http::iso_date(event.time)},
             {"eventName", event.name}};
   record["userIdentity"]["principalId"] = "";
   record["s3"] = {{"s3SchemaVersion", "1.0"}, {"configurationId", rule.id}};
   record["s3"]["bucket"] = {{"name", name}, {"arn", "arn:aws:s3:::" + name}};
   nlohmann::json& object = record["s3"]["object"];
-  object = {{"key", form == EventKey::plain ? event.key : gateway::uri_encode(event.key, gateway::Slashes::keep)},
+  object = {{"key", form == EventKey::plain ? event.key : http::uri_encode(event.key, http::Slashes::keep)},
             {"sequencer", sequencer_of(event)}};
   if (!event.etag.empty()) object.update({{"eTag", event.etag}, {"size", event.size}});
   if (!event.version.empty()) object["versionId"] = event.version;
@@ -59,7 +59,7 @@ std::string event_message(const std::string& bucket, const net::NotificationRule
 }
 
 std::string webhook_in(std::string_view arn) {
-  const std::vector<std::string_view> parts = gateway::split_at(arn, ':');
+  const std::vector<std::string_view> parts = http::split_at(arn, ':');
   return std::string(parts.size() == 6 && parts[0] == "arn" && parts[5] == "webhook" ? parts[4] : "");
 }
 

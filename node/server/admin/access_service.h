@@ -4,7 +4,7 @@
 #include "dht/cluster/decision_store.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/access.h"
-#include "node/model/access/server_keys.h"
+#include "node/server/access/server_keys.h"
 
 namespace vnetfs::node {
 

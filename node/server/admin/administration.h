@@ -4,8 +4,8 @@
 #include "dht/cluster/decision_store.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/admin.h"
-#include "node/model/access/access_registry.h"
 #include "node/model/ledger/ledger_event.h"
+#include "node/server/access/access_registry.h"
 #include "node/server/metadata/metadata.h"
 
 namespace vnetfs::node {

@@ -8,7 +8,7 @@
 #include "base/env.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/problem.h"
-#include "node/model/access/access_registry_adapter.h"
+#include "node/server/access/access_registry_adapter.h"
 
 namespace vnetfs::node {
 

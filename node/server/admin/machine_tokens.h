@@ -2,7 +2,7 @@
 #pragma once
 
 #include "dht/cluster/membership.h"
-#include "node/model/access/access_registry.h"
+#include "node/server/access/access_registry.h"
 
 namespace vnetfs::node {
 

@@ -2,7 +2,7 @@
 
 #include "base/backoff.h"
 #include "dht/cluster/decision_store.h"
-#include "node/model/access/access_registry.h"
+#include "node/server/access/access_registry.h"
 #include "node/server/scan/led_records.h"
 #include "node/server/tiers/tier_list.h"
 

@@ -1,7 +1,7 @@
 #include "node/server/sessions/session_registry.h"
 
-#include "node/model/access/access_registry.h"
 #include "node/model/schema/batch_plan.h"
+#include "node/server/access/access_registry.h"
 
 namespace vnetfs::node {
 

@@ -7,7 +7,7 @@
 #include "base/semaphore.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/tenants.h"
-#include "node/model/access/access_registry.h"
+#include "node/server/access/access_registry.h"
 
 namespace vnetfs::node {
 

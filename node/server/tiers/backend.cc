@@ -1,7 +1,7 @@
 #include "node/server/tiers/backend.h"
 
 #include "base/semaphore.h"
-#include "node/s3_client/bucket.h"
+#include "net/s3/bucket.h"
 
 namespace vnetfs::node {
 

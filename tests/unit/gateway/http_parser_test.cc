@@ -1,8 +1,8 @@
 #include "node/gateway/http/http_parser.h"
 
 #include "node/gateway/http/byte_ranges.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
-#include "node/http/uri.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;

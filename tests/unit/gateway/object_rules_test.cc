@@ -1,8 +1,8 @@
 // What objects and buckets allow, and what is derived from their parts.
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_checksum.h"
 #include "node/gateway/s3/virtual_host.h"
 #include "node/gateway/webdav/if_header.h"
-#include "node/http/digest.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;

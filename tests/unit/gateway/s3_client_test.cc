@@ -1,5 +1,5 @@
 #include "base/task_group.h"
-#include "node/s3_client/bucket.h"
+#include "net/s3/bucket.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"

@@ -1,10 +1,7 @@
 // The examples of https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html and its neighbours.
 #include "node/gateway/http/aws_chunks.h"
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
-#include "node/http/dates.h"
-#include "node/http/digest.h"
-#include "node/http/signature.h"
-#include "node/http/uri.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;

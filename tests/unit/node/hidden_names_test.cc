@@ -2,9 +2,9 @@
 #include <set>
 
 #include "base/hash.h"
-#include "node/model/access/access_registry.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/schema/batch_plan.h"
+#include "node/server/access/access_registry.h"
 #include "tests/unit/node/tree_rig.h"
 
 using namespace vnetfs;

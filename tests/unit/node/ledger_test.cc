@@ -2,9 +2,9 @@
 
 #include "node/managers/ledger/ledger_backlog.h"
 #include "node/managers/ledger/ledger_round.h"
-#include "node/model/access/access_registry.h"
 #include "node/model/ledger/outbox.h"
 #include "node/model/ledger/signed_checkpoint.h"
+#include "node/server/access/access_registry.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/world.h"
 #include "tests/support/local_records.h"

@@ -2,7 +2,7 @@
 #include "net/messages/access.h"
 #include "node/client/remote/copy_tree.h"
 #include "node/client/remote/store_with_retries.h"
-#include "node/model/access/key_monitor.h"
+#include "node/server/access/key_monitor.h"
 #include "tests/unit/node/mount_rig.h"
 
 namespace vnetfs::node {

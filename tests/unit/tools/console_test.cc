@@ -23,11 +23,10 @@ Task<void> revoke_elsewhere(Env& env) {
   auto find = [&failure](std::string) { return key_unless(&failure); };
   gateway::KeyClients keys(env, find, node::SessionOptions());
   console::Authenticator authenticator(env, keys, "c");
-  gateway::HttpRequest request;
+  http::HttpRequest request;
   request.method = "GET";
   const auto key = co_await key_unless(&failure);
-  request.headers.push_back(
-      gateway::HttpField{"cookie", "c=stale; c=" + authenticator.open_session(*key, seconds(140))});
+  request.headers.push_back(http::HttpField{"cookie", "c=stale; c=" + authenticator.open_session(*key, seconds(140))});
   // A cluster that cannot look up keys does not end sessions. At the last step, this one has expired.
   const std::vector<std::pair<std::optional<Code>, std::optional<Code>>> steps = {
       {std::nullopt, std::nullopt},

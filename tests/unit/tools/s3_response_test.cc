@@ -1,8 +1,8 @@
 #include <algorithm>
 #include <string>
 
-#include "node/http/response.h"
-#include "node/s3_client/listing.h"
+#include "net/http/response.h"
+#include "net/s3/listing.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;

@@ -5,9 +5,9 @@
 #include <string_view>
 
 #include "base/backoff.h"
-#include "node/http/client.h"
-#include "node/http/signature.h"
-#include "node/s3_client/location.h"
+#include "net/http/client.h"
+#include "net/http/signature.h"
+#include "net/s3/location.h"
 
 namespace vnetfs::s3_client {
 
@@ -19,8 +19,8 @@ Result<http::Url> parse_endpoint(std::string_view url);
 struct Request : http::Payload {
   std::string method;
   std::string path;  // "/bucket/key", not encoded
-  gateway::HttpFields query;
-  gateway::HttpFields headers;  // names in lower case
+  http::HttpFields query;
+  http::HttpFields headers;  // names in lower case
 };
 
 struct ClientOptions : http::ClientOptions {
@@ -49,7 +49,7 @@ class Client {
   const Credentials credentials_;
   const Duration retry_for_;
   http::Client http_;
-  gateway::Signature signature_;  // its time is `signed_s_`, and `key_` belongs to its scope
+  http::Signature signature_;  // its time is `signed_s_`, and `key_` belongs to its scope
   std::int64_t signed_s_ = 0;
   Id key_;
   Instant paused_until_;

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 struct HttpField {
   std::string name, value;
@@ -52,4 +52,4 @@ std::string_view reason_phrase(unsigned status);
 // As names of fields are compared: only ASCII letters are changed.
 std::string lower_case(std::string_view text);
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

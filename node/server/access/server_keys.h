@@ -5,8 +5,8 @@
 #include <string>
 
 #include "net/server.h"
-#include "node/model/access/access_registry_adapter.h"
-#include "node/model/access/key_monitor.h"
+#include "node/server/access/access_registry_adapter.h"
+#include "node/server/access/key_monitor.h"
 
 namespace vnetfs::node {
 

@@ -10,7 +10,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/result.h"
-#include "node/http/http_message.h"
+#include "net/http/http_message.h"
 
 namespace vnetfs::http {
 
@@ -19,7 +19,7 @@ inline constexpr std::size_t kResponseLinesMax = 64 * kKiB;
 
 struct Response {
   unsigned status = 0;
-  gateway::HttpFields headers;          // names in lower case
+  HttpFields headers;                   // names in lower case
   std::optional<std::uint64_t> length;  // the value of Content-Length
   bool keep_alive = true;
   std::string text;  // the body, if the client has kept it

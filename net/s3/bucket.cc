@@ -1,8 +1,8 @@
-#include "node/s3_client/bucket.h"
+#include "net/s3/bucket.h"
 
 #include <algorithm>
 
-#include "node/http/digest.h"
+#include "net/http/digest.h"
 
 namespace vnetfs::s3_client {
 
@@ -17,12 +17,12 @@ Result<std::unique_ptr<Bucket>> Bucket::open(Env& env, const Location& location,
   if (location.bucket.empty() || location.bucket.find('/') != std::string::npos)
     return Error(Code::invalid_argument, "invalid name of a bucket: '" + location.bucket + "'");
   if (!location.authorities.empty()) {
-    ASSIGN_OR_RETURN(options.trusted, gateway::TlsCertificate::trust_pem(location.authorities));
+    ASSIGN_OR_RETURN(options.trusted, http::TlsCertificate::trust_pem(location.authorities));
   }
   return std::unique_ptr<Bucket>(new Bucket(env, location, std::move(endpoint), std::move(options)));
 }
 
-Request Bucket::for_bucket(std::string method, gateway::HttpFields query) const {
+Request Bucket::for_bucket(std::string method, http::HttpFields query) const {
   return {{}, std::move(method), "/" + name_, std::move(query)};
 }
 
@@ -32,7 +32,7 @@ Request Bucket::for_object(std::string method, const std::string& key) const {
 
 Task<Status> Bucket::put(std::string key, ByteView bytes) {
   auto md5 = [bytes] {
-    const auto digest = gateway::make_md5();
+    const auto digest = http::make_md5();
     digest->update(bytes);
     return to_base64(digest->finish());
   };

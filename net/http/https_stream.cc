@@ -1,4 +1,4 @@
-#include "node/http/https_stream.h"
+#include "net/http/https_stream.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -8,7 +8,7 @@
 
 #include "base/limits.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 namespace {
 
@@ -168,4 +168,4 @@ void HttpsStream::close() {
   inner_->close();
 }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

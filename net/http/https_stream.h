@@ -11,7 +11,7 @@ struct bio_st;
 struct ssl_ctx_st;
 struct ssl_st;
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 class TlsCertificate {
  public:
@@ -54,4 +54,4 @@ class HttpsStream final : public Connection {
   Semaphore sender_;  // one task
 };
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

@@ -10,7 +10,7 @@
 #include "base/base64.h"
 #include "base/bytes.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 class Digest {
  public:
@@ -32,7 +32,4 @@ ByteVector join_crcs(std::string_view header, ByteView first, ByteView second, s
 // For forms with signatures of version 2.
 ByteVector hmac_sha1(ByteView key, ByteView message);
 
-using vnetfs::from_base64;
-using vnetfs::to_base64;
-
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

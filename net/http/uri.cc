@@ -1,4 +1,4 @@
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 
 #include <algorithm>
 #include <charconv>
@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 namespace {
 
@@ -116,4 +116,4 @@ Status parse_target(HttpRequest& request) {
   return parse_query(target, request.query);
 }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

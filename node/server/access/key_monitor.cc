@@ -1,4 +1,4 @@
-#include "node/model/access/key_monitor.h"
+#include "node/server/access/key_monitor.h"
 
 #include <algorithm>
 

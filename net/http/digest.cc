@@ -1,4 +1,4 @@
-#include "node/http/digest.h"
+#include "net/http/digest.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 namespace {
 
@@ -144,4 +144,4 @@ ByteVector hmac_sha1(ByteView key, ByteView message) {
   return digest;
 }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

@@ -10,8 +10,8 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/messages/problem.h"
-#include "node/model/access/access_registry.h"
-#include "node/model/access/known_keys.h"
+#include "node/server/access/access_registry.h"
+#include "node/server/access/known_keys.h"
 
 namespace vnetfs::node {
 

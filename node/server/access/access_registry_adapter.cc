@@ -1,4 +1,4 @@
-#include "node/model/access/access_registry_adapter.h"
+#include "node/server/access/access_registry_adapter.h"
 #include "node/model/access/bucket_policies.h"
 
 #include <algorithm>

@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "node/s3_client/client.h"
-#include "node/s3_client/listing.h"
+#include "net/s3/client.h"
+#include "net/s3/listing.h"
 
 namespace vnetfs::s3_client {
 
@@ -30,7 +30,7 @@ class Bucket {
 
   // For other requests.
   Client& client() { return client_; }
-  Request for_bucket(std::string method, gateway::HttpFields query) const;
+  Request for_bucket(std::string method, http::HttpFields query) const;
   Request for_object(std::string method, const std::string& key) const;
 
  private:

@@ -1,14 +1,14 @@
-#include "node/http/signature.h"
+#include "net/http/signature.h"
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "base/hash.h"
-#include "node/http/dates.h"
-#include "node/http/uri.h"
+#include "net/http/dates.h"
+#include "net/http/uri.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 namespace {
 
@@ -199,4 +199,4 @@ Status verify(const HttpRequest& request, const Signature& signature, const Id& 
   return Error(Code::unauthenticated, "the signature does not match: check the secret key and the method of signing");
 }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

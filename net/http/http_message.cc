@@ -1,9 +1,9 @@
-#include "node/http/http_message.h"
+#include "net/http/http_message.h"
 
 #include <algorithm>
 #include <utility>
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 std::string_view HttpRequest::header(std::string_view name) const {
   auto found = std::ranges::find(headers, name, &HttpField::name);
@@ -67,4 +67,4 @@ std::string_view reason_phrase(unsigned status) {
   return found == std::end(kPhrases) ? "Other" : found->second;
 }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

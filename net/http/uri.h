@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/http/http_message.h"
+#include "net/http/http_message.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 enum class Slashes { encode, keep };
 
@@ -34,4 +34,4 @@ std::string_view take_until(std::string_view& text, char separator);
 // Without spaces and tabs at both ends.
 std::string_view trimmed(std::string_view text);
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

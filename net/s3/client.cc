@@ -1,10 +1,10 @@
-#include "node/s3_client/client.h"
+#include "net/s3/client.h"
 
 #include <algorithm>
 
-#include "node/http/dates.h"
-#include "node/http/uri.h"
-#include "node/s3_client/listing.h"
+#include "net/http/dates.h"
+#include "net/http/uri.h"
+#include "net/s3/listing.h"
 
 namespace vnetfs::s3_client {
 
@@ -33,7 +33,7 @@ Error refusal_of(const Response& response) {
       text += ": " + part.substr(0, kServerMessageMax);
   std::replace_if(
       text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
-  const std::uint64_t wait_s = gateway::parse_number(response.header("retry-after")).value_or(0);
+  const std::uint64_t wait_s = http::parse_number(response.header("retry-after")).value_or(0);
   return Error(code_of_refusal(response.status, xml_text(response.text, "Code")), text)
       .with_retry_after(static_cast<std::uint32_t>(1000 * std::min(wait_s, kRetryAfterSecondsMax)));
 }
@@ -54,20 +54,19 @@ Client::Client(Env& env, http::Url endpoint, Credentials credentials, ClientOpti
       signature_{.payload = "UNSIGNED-PAYLOAD"} {}
 
 http::Request Client::signed_request(const Request& request) {
-  http::Request sent{request, request.method, gateway::uri_encode(request.path, gateway::Slashes::keep),
-                     request.headers};
-  for (const gateway::HttpField& field : request.query)
+  http::Request sent{request, request.method, http::uri_encode(request.path, http::Slashes::keep), request.headers};
+  for (const http::HttpField& field : request.query)
     sent.target += (&field == &request.query.front() ? "?" : "&") + field.name + "=" +
-                   gateway::uri_encode(field.value, gateway::Slashes::encode);
+                   http::uri_encode(field.value, http::Slashes::encode);
   if (credentials_.key.empty()) return sent;
 
   const Duration now = env_.clock().wall_now().time_since_epoch();
   if (std::exchange(signed_s_, now / seconds(1)) != now / seconds(1)) {
-    signature_.time = gateway::basic_date(now.count());
+    signature_.time = http::basic_date(now.count());
     const std::string scope = signature_.time.substr(0, 8) + "/" + credentials_.region + "/s3/aws4_request";
-    if (std::exchange(signature_.scope, scope) != scope) key_ = gateway::signing_key(credentials_.secret, scope);
+    if (std::exchange(signature_.scope, scope) != scope) key_ = http::signing_key(credentials_.secret, scope);
   }
-  gateway::HttpRequest parts{
+  http::HttpRequest parts{
       .method = request.method, .headers = std::move(sent.headers), .path = request.path, .query = request.query};
   parts.headers.push_back({"x-amz-content-sha256", signature_.payload});
   parts.headers.push_back({"x-amz-date", signature_.time});
@@ -75,12 +74,12 @@ http::Request Client::signed_request(const Request& request) {
     parts.headers.push_back({"x-amz-security-token", credentials_.session_token});
   parts.headers.push_back({"host", http_.server().authority});
   signature_.headers.clear();
-  for (const gateway::HttpField& field : parts.headers) signature_.headers.push_back(field.name);
+  for (const http::HttpField& field : parts.headers) signature_.headers.push_back(field.name);
   std::sort(signature_.headers.begin(), signature_.headers.end());
   std::string proof = "AWS4-HMAC-SHA256 Credential=" + credentials_.key + "/" + signature_.scope + ", SignedHeaders=";
   for (const std::string& name : signature_.headers) proof.append(name).push_back(';');
   proof.back() = ',';
-  proof += " Signature=" + gateway::sign(parts, signature_, key_);
+  proof += " Signature=" + http::sign(parts, signature_, key_);
   sent.headers = std::move(parts.headers);
   sent.headers.back() = {"authorization", std::move(proof)};
   return sent;

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "dht/cluster/credential_store.h"
-#include "node/model/access/access_registry.h"
-#include "node/model/access/known_keys.h"
+#include "node/server/access/access_registry.h"
+#include "node/server/access/known_keys.h"
 
 namespace vnetfs::node {
 

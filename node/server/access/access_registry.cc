@@ -1,4 +1,4 @@
-#include "node/model/access/access_registry.h"
+#include "node/server/access/access_registry.h"
 
 #include <algorithm>
 #include <set>

@@ -10,9 +10,9 @@
 
 #include "base/id.h"
 #include "base/result.h"
-#include "node/http/http_message.h"
+#include "net/http/http_message.h"
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 // What a request says about its signature.
 struct Signature {
@@ -42,4 +42,4 @@ std::string sign(const HttpRequest& request, const Signature& signature, const I
 // signed is not, and `unauthenticated` if the signature is wrong.
 Status verify(const HttpRequest& request, const Signature& signature, const Id& key, std::int64_t now_s);
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

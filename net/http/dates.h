@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 // Nanoseconds and seconds since 1970.
 std::string http_date(std::int64_t ns);   // Tue, 22 Dec 2026 08:45:00 GMT
@@ -17,4 +17,4 @@ std::optional<std::int64_t> parse_http_date(std::string_view text);
 std::optional<std::int64_t> parse_iso_date(std::string_view text);    // with or without a fraction of a second
 std::optional<std::int64_t> parse_basic_date(std::string_view text);  // 20261222T084500Z
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

@@ -1,10 +1,10 @@
-#include "node/http/response.h"
+#include "net/http/response.h"
 
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
-#include "node/http/uri.h"
+#include "net/http/uri.h"
 
 namespace vnetfs::http {
 
@@ -15,7 +15,7 @@ Error bad_response(const std::string& what) { return Error(Code::bad_message, "m
 }  // namespace
 
 std::string_view Response::header(std::string_view name) const {
-  for (const gateway::HttpField& field : headers)
+  for (const HttpField& field : headers)
     if (field.name == name) return field.value;
   return {};
 }
@@ -64,8 +64,8 @@ Status ResponseParser::read_line(std::string_view line) {
 }
 
 Status ResponseParser::read_status(std::string_view line) {
-  const std::string_view version = gateway::take_until(line, ' ');
-  const auto status = gateway::parse_number(gateway::take_until(line, ' '));
+  const std::string_view version = take_until(line, ' ');
+  const auto status = parse_number(take_until(line, ' '));
   if ((version != "HTTP/1.1" && version != "HTTP/1.0") || !status || *status < 100 || *status > 599)
     return bad_response("it does not begin with a status line");
   response_ = Response{.status = static_cast<unsigned>(*status), .keep_alive = version == "HTTP/1.1"};
@@ -76,16 +76,16 @@ Status ResponseParser::read_status(std::string_view line) {
 
 Status ResponseParser::read_header(std::string_view line) {
   if (line.find(':') == std::string_view::npos) return bad_response("a header has no colon");
-  std::string name = gateway::lower_case(gateway::take_until(line, ':'));
-  const std::string_view value = gateway::trimmed(line);
+  std::string name = lower_case(take_until(line, ':'));
+  const std::string_view value = trimmed(line);
   if (name == "content-length") {
-    const auto length = gateway::parse_number(value);
+    const auto length = parse_number(value);
     if (!length || response_.length.value_or(*length) != *length) return bad_response("the length is invalid");
     response_.length = length;
   } else if (name == "transfer-encoding") {
-    if (gateway::lower_case(value) != "chunked") return bad_response("the transfer encoding is unknown");
+    if (lower_case(value) != "chunked") return bad_response("the transfer encoding is unknown");
     chunked_ = true;
-  } else if (name == "connection" && gateway::lower_case(value).find("close") != std::string::npos) {
+  } else if (name == "connection" && lower_case(value).find("close") != std::string::npos) {
     response_.keep_alive = false;
   }
   response_.headers.push_back({std::move(name), std::string(value)});
@@ -103,7 +103,7 @@ ResponseParser::State ResponseParser::state_after_headers() {
 }
 
 Status ResponseParser::read_chunk_size(std::string_view line) {
-  const std::string_view digits = gateway::trimmed(gateway::take_until(line, ';'));
+  const std::string_view digits = trimmed(take_until(line, ';'));
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), left_, 16);
   if (error != std::errc() || end != digits.data() + digits.size()) return bad_response("a chunk has no valid size");
   state_ = left_ == 0 ? State::trailers : State::chunk;

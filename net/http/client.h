@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "base/env.h"
-#include "node/http/https_stream.h"
-#include "node/http/response.h"
-#include "node/http/url.h"
+#include "net/http/https_stream.h"
+#include "net/http/response.h"
+#include "net/http/url.h"
 
 namespace vnetfs::http {
 
@@ -27,14 +27,14 @@ struct Payload {
 
 struct Request : Payload {
   std::string method;
-  std::string target;           // encoded
-  gateway::HttpFields headers;  // without Host and Content-Length
+  std::string target;  // encoded
+  HttpFields headers;  // without Host and Content-Length
 };
 
 struct ClientOptions {
   // A request fails with `timed_out` if the server neither takes nor sends data for so long.
   Duration timeout = seconds(30);
-  std::shared_ptr<const gateway::TlsCertificate> trusted;  // null: the authorities of the system
+  std::shared_ptr<const TlsCertificate> trusted;  // null: the authorities of the system
 };
 
 class Client;

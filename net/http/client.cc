@@ -1,4 +1,4 @@
-#include "node/http/client.h"
+#include "net/http/client.h"
 
 #include <algorithm>
 #include <array>
@@ -18,7 +18,7 @@ constexpr Duration kIdleTimeMax = seconds(20);
 Result<std::string> request_header(const Url& server, const Request& request) {
   std::string text = request.method + " " + request.target + " HTTP/1.1\r\nhost: " + server.authority +
                      "\r\nuser-agent: VortexNetFS\r\n";
-  for (const gateway::HttpField& field : request.headers) {
+  for (const HttpField& field : request.headers) {
     if (field.value.find('\r') != std::string::npos || field.value.find('\n') != std::string::npos)
       return Error(Code::invalid_argument, "the header " + field.name + " contains a line break");
     text.append(field.name).append(": ").append(field.value) += "\r\n";
@@ -158,9 +158,9 @@ Task<Result<std::unique_ptr<ClientConnection>>> Client::connect() {
   CO_ASSIGN_OR_RETURN(std::unique_ptr<Connection> stream, co_await env_.network().connect(server_.server));
   if (server_.encrypted) {
     if (!options_.trusted) {
-      CO_ASSIGN_OR_RETURN(options_.trusted, gateway::TlsCertificate::trust(""));
+      CO_ASSIGN_OR_RETURN(options_.trusted, TlsCertificate::trust(""));
     }
-    auto encrypted = std::make_unique<gateway::HttpsStream>(env_.loop(), *options_.trusted, std::move(stream));
+    auto encrypted = std::make_unique<HttpsStream>(env_.loop(), *options_.trusted, std::move(stream));
     CO_RETURN_IF_ERROR(co_await encrypted->connect(server_.server.host));
     stream = std::move(encrypted);
   }

@@ -1,10 +1,10 @@
-#include "node/http/dates.h"
+#include "net/http/dates.h"
 
 #include <array>
 #include <cstdio>
 #include <ctime>
 
-namespace vnetfs::gateway {
+namespace vnetfs::http {
 
 namespace {
 
@@ -50,4 +50,4 @@ std::optional<std::int64_t> parse_iso_date(std::string_view text) {
 
 std::optional<std::int64_t> parse_basic_date(std::string_view text) { return parsed(text, "%Y%m%dT%H%M%SZ"); }
 
-}  // namespace vnetfs::gateway
+}  // namespace vnetfs::http

@@ -1,11 +1,11 @@
-#include "node/s3_client/listing.h"
+#include "net/s3/listing.h"
 
 #include <algorithm>
 #include <charconv>
 #include <map>
 
-#include "node/http/dates.h"
-#include "node/http/uri.h"
+#include "net/http/dates.h"
+#include "net/http/uri.h"
 
 namespace vnetfs::s3_client {
 
@@ -29,24 +29,24 @@ char referenced_character(std::string_view name) {
 }
 
 Result<std::string> listed_key(std::string text, bool encoded) {
-  const std::optional<std::string> key = encoded ? gateway::decode_parameter(text) : text;
+  const std::optional<std::string> key = encoded ? http::decode_parameter(text) : text;
   if (!key) return bad_listing("a key is not encoded correctly");
   return *key;
 }
 
 Result<std::int64_t> listed_time(std::string_view text) {
   constexpr std::int64_t kNanoseconds = 1'000'000'000;
-  const auto whole = gateway::parse_iso_date(text);
+  const auto whole = http::parse_iso_date(text);
   if (!whole || *whole >= INT64_MAX / kNanoseconds) return bad_listing("an object has no valid time");
-  gateway::take_until(text, '.');
-  std::string fraction(gateway::take_until(text, 'Z'));
+  http::take_until(text, '.');
+  std::string fraction(http::take_until(text, 'Z'));
   fraction.resize(9, '0');
   return std::max<std::int64_t>(*whole, 0) * kNanoseconds +
-         static_cast<std::int64_t>(gateway::parse_number(fraction).value_or(0));
+         static_cast<std::int64_t>(http::parse_number(fraction).value_or(0));
 }
 
 Result<ListedObject> listed_object(std::string_view xml, bool encoded, bool delete_marker) {
-  const auto size = gateway::parse_number(xml_text(xml, "Size"));
+  const auto size = http::parse_number(xml_text(xml, "Size"));
   if (!size && !delete_marker) return bad_listing("an object has no valid size");
   ListedObject object{.size = size.value_or(0),
                       .etag = xml_text(xml, "ETag"),
@@ -101,7 +101,7 @@ std::vector<std::string_view> xml_elements(std::string_view xml, std::string_vie
 std::string xml_unescaped(std::string_view text) {
   std::string plain;
   while (text.find('&') != std::string_view::npos) {
-    plain.append(gateway::take_until(text, '&')).push_back('&');
+    plain.append(http::take_until(text, '&')).push_back('&');
     const std::size_t end = text.substr(0, kXmlReferenceMax).find(';');
     if (end == std::string_view::npos) continue;
     if (const char character = referenced_character(text.substr(0, end))) {
