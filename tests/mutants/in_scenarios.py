@@ -17,7 +17,7 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "removal": [("eviction-after-restore", 2), ("evictions", 20), ("administrators", 4)],
              "access": [("chunk-access", 1)], "cipher": [("wal", 10)], "bootstrap": [("bootstrap", 20)],
              "recovery": [("recovery", 10)], "names": [("names", 20)], "edits": [("shared-files", 4)],
-             "levels": [("upgrade", 6)], "mirror": [("mirror", 10)], "audit": [("deep-check", 2)],
+             "levels": [("upgrade", 6)], "mirror": [("mirror", 10)], "consistency": [("deep-check", 2)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],
              "machines": [("machines", 4)], "coding": [("coding", 4)], "tiers": [("tiers", 2)],

@@ -95,7 +95,7 @@ Task<void> keep_changing_trees(Env& env, ClusterPlan plan, node::AccessKeyText k
   co_await client.session.stop();
 }
 
-Task<Result<node::AuditReport>> audit_new_snapshot(FullClient& client, std::uint32_t partitions) {
+Task<Result<node::ConsistencyReport>> check_new_snapshot(FullClient& client, std::uint32_t partitions) {
   const std::string name = client.env.random().id().short_hex();
   CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(30)));
   // It must not take a file that is being moved or stored for one that is lost.
@@ -108,15 +108,15 @@ Task<Result<node::AuditReport>> audit_new_snapshot(FullClient& client, std::uint
   CO_ASSIGN_OR_RETURN(const auto snapshot, node::decode_record<node::SnapshotRecord>(found->value));
   LedByNodes records(client, partitions, snapshot.epoch);
   node::ChunkReader nodes(client.env, client.files, client.holders);
-  node::Audit check(client.env, nodes, node::Audit::Cleanups::running);
+  node::ConsistencyCheck check(client.env, nodes, node::ConsistencyCheck::Cleanups::running);
   auto report = co_await check.run(records);
   CO_RETURN_IF_ERROR(co_await client.names.delete_snapshot("/", name, seconds(30)));
   co_return std::move(report);
 }
 
-Task<Result<node::AuditReport>> deep_check_of_snapshot(Env& env, ClusterPlan plan, node::AccessKeyText key) {
+Task<Result<node::ConsistencyReport>> deep_check_of_snapshot(Env& env, ClusterPlan plan, node::AccessKeyText key) {
   FullClient client(env, plan, key);
-  auto report = co_await audit_new_snapshot(client, plan.partitions);
+  auto report = co_await check_new_snapshot(client, plan.partitions);
   co_await client.session.stop();
   co_return std::move(report);
 }
@@ -150,14 +150,14 @@ const Registration deep_check_registration("deep-check", "the records of a snaps
 
 }  // namespace
 
-Task<Result<node::AuditReport>> deep_check(Env& env, ClusterPlan plan, node::AccessKeyText key) {
+Task<Result<node::ConsistencyReport>> deep_check(Env& env, ClusterPlan plan, node::AccessKeyText key) {
   FullClient client(env, plan, key);
-  Result<node::AuditReport> report = Code::unreachable;
+  Result<node::ConsistencyReport> report = Code::unreachable;
   Status connected = co_await client.session.connect(seconds(30));
   if (connected.ok()) {
     LedByNodes records(client, plan.partitions);
     node::ChunkReader nodes(env, client.files, client.holders);
-    node::Audit check(env, nodes);
+    node::ConsistencyCheck check(env, nodes);
     report = co_await check.run(records);
   }
   co_await client.session.stop();

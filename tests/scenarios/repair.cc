@@ -5,7 +5,7 @@
 
 #include "base/hash.h"
 #include "node/client/remote/remote_namespace.h"
-#include "node/server/namespace/audit.h"
+#include "node/server/namespace/consistency_check.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/repair_node.h"
 #include "tests/sim/scenario.h"

@@ -167,7 +167,7 @@ Task<Status> clear_dump(TrashClient& client, World* world, Dump* dump) {
       if (!found.ok()) co_return found.error();
     }
   }
-  CO_ASSIGN_OR_RETURN(node::AuditReport report, co_await deep_check(client.env, dump->plan, dump->key));
+  CO_ASSIGN_OR_RETURN(node::ConsistencyReport report, co_await deep_check(client.env, dump->plan, dump->key));
   if (!report.sound()) world->violation(FailureKind::safety, "the deep check reports: " + report.findings.front());
   for (const char* place : {"/short", "/long"}) {
     auto removed = co_await client.names.remove_tree(place, seconds(30));

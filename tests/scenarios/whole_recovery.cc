@@ -367,7 +367,7 @@ Task<Status> evict_failed(FullClient& at, State& state) {
 
 // Any other defect could make the garbage collector erase needed chunks.
 Task<Status> check_metadata(FullClient& at, State& state) {
-  CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await deep_check(at.env, state.plan, state.key));
+  CO_ASSIGN_OR_RETURN(const node::ConsistencyReport report, co_await deep_check(at.env, state.plan, state.key));
   for (const std::string& finding : report.findings) {
     // The partitions forget the epoch of the snapshot one after the other.
     if (finding.ends_with("is not marked for deletion")) co_return Error(Code::busy, finding);

@@ -7,7 +7,7 @@
 #include "net/messages/read_records.h"
 #include "node/client/transfer/chunk_reader.h"
 #include "node/model/schema/snapshot.h"
-#include "node/server/namespace/audit.h"
+#include "node/server/namespace/consistency_check.h"
 #include "tools/cli/output.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/remote.h"
@@ -89,14 +89,14 @@ class ClusterRecords final : public node::RecordSource {
   std::map<std::uint32_t, NodeId> leaders_;
 };
 
-Task<Result<node::AuditReport>> audit_at(Remote& from, dht::SnapshotEpoch epoch) {
+Task<Result<node::ConsistencyReport>> check_at(Remote& from, dht::SnapshotEpoch epoch) {
   ClusterRecords records(from, epoch);
   node::ChunkReader nodes(from.env, from.files, from.holders);
-  node::Audit audit(from.env, nodes, node::Audit::Cleanups::running);
-  co_return co_await audit.run(records);
+  node::ConsistencyCheck checker(from.env, nodes, node::ConsistencyCheck::Cleanups::running);
+  co_return co_await checker.run(records);
 }
 
-Task<Result<node::AuditReport>> audit_in(Remote& from, remote::TemporarySnapshot& snapshot) {
+Task<Result<node::ConsistencyReport>> check_in(Remote& from, remote::TemporarySnapshot& snapshot) {
   CO_RETURN_IF_ERROR(co_await snapshot.create());
   const dht::Key key = node::snapshot_key(node::kRootDirectory, snapshot.name());
   ClusterRecords present(from, 0);
@@ -104,7 +104,7 @@ Task<Result<node::AuditReport>> audit_in(Remote& from, remote::TemporarySnapshot
   CO_ASSIGN_OR_RETURN(const std::vector<dht::Record> found, co_await present.more());
   if (found.empty() || found.front().key != key) co_return Error(Code::stale, "the snapshot was deleted");
   CO_ASSIGN_OR_RETURN(const auto record, node::decode_record<node::SnapshotRecord>(found.front().value));
-  CO_ASSIGN_OR_RETURN(node::AuditReport report, co_await audit_at(from, record.epoch));
+  CO_ASSIGN_OR_RETURN(node::ConsistencyReport report, co_await check_at(from, record.epoch));
   // Manifests are read after the records, and may have been erased if the snapshot has expired meanwhile.
   if (!report.sound()) CO_RETURN_IF_ERROR(co_await from.names.stat(snapshot.path(), true, from.timeout));
   co_return report;
@@ -112,15 +112,15 @@ Task<Result<node::AuditReport>> audit_in(Remote& from, remote::TemporarySnapshot
 
 // Partitions are read one after the other, so a concurrent change can look like a defect. A snapshot shows them all at
 // one moment. It pauses writers and needs space, so it is only taken to confirm defects.
-Task<Result<node::AuditReport>> find_confirmed_defects(Remote& from, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(node::AuditReport first, co_await audit_at(from, 0));
+Task<Result<node::ConsistencyReport>> find_confirmed_defects(Remote& from, cli::Output& out) {
+  CO_ASSIGN_OR_RETURN(node::ConsistencyReport first, co_await check_at(from, 0));
   if (first.sound()) co_return first;
   remote::TemporarySnapshot snapshot(from, "/", "vortex doctor");
-  auto exact = co_await audit_in(from, snapshot);
+  auto exact = co_await check_in(from, snapshot);
   co_await snapshot.stop();
   if (exact.ok() || exact.is(Code::cancelled)) co_return std::move(exact);
   // A full or damaged cluster may be unable to take one.
-  CO_ASSIGN_OR_RETURN(node::AuditReport second, co_await audit_at(from, 0));
+  CO_ASSIGN_OR_RETURN(node::ConsistencyReport second, co_await check_at(from, 0));
   if (second.sound() || second.findings == first.findings) co_return second;
   for (const std::string& finding : second.findings) out.text("unconfirmed: " + remote::printable(finding) + "\n");
   out.hint("repeat the check while nothing is written");
@@ -130,7 +130,7 @@ Task<Result<node::AuditReport>> find_confirmed_defects(Remote& from, cli::Output
 
 // Prints inconsistencies, and fails with `damaged` if there are any. Requires an administration key.
 Task<Status> check_deep(Remote& from, const cli::Invocation&, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(const node::AuditReport report, co_await find_confirmed_defects(from, out));
+  CO_ASSIGN_OR_RETURN(const node::ConsistencyReport report, co_await find_confirmed_defects(from, out));
   for (const std::string& finding : report.findings) out.text("defect: " + remote::printable(finding) + "\n");
   out.text(std::to_string(report.directories) + " directories, " + std::to_string(report.entries) + " entries, " +
            std::to_string(report.files) + " files, " + std::to_string(report.chunks) + " chunks, " +

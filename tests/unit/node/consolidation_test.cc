@@ -82,12 +82,12 @@ TEST_CASE("writes that a member stores take a single place among the uploads of 
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
-  const AuditReport report = rig.audit();
+  const ConsistencyReport report = rig.deep_check();
   EXPECT((report.defects == 0 && report.pending_cleanups == 0));
   REQUIRE(rig.unlink("/f").ok());
   rig.run_background_jobs();
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a file with many chunks can be changed any number of times by short requests") {
@@ -129,13 +129,13 @@ TEST_CASE("a file with many chunks can be changed any number of times by short r
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
-  AuditReport report = rig.audit();
+  ConsistencyReport report = rig.deep_check();
   EXPECT_EQ(report.defects, 0);
   EXPECT_EQ(report.pending_cleanups, 0);
   REQUIRE(rig.unlink("/f").ok());
   rig.run_background_jobs();
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 }  // namespace vnetfs::node

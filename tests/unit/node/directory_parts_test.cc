@@ -71,9 +71,9 @@ struct TwoNodes {
     return rig.run([&](Env&) { return names.put(rig.root, at, NewContent::of(as_bytes(text)), Attributes(), change); });
   }
   std::string findings() {
-    Audit audit(rig.machine.env(), none);
+    ConsistencyCheck checker(rig.machine.env(), none);
     AllRecords all(rig.partitions);
-    auto report = rig.run([&](Env&) { return audit.run(all); });
+    auto report = rig.run([&](Env&) { return checker.run(all); });
     REQUIRE(report.ok());
     std::string text;
     for (const std::string& finding : report->findings) text += finding + "\n";

@@ -50,9 +50,9 @@ struct DamagedTree : TreeRig {
       if (pass > 1 && encode(counts) == before) break;
     }
     NoNodes none;
-    Audit audit(machine.env(), none);
+    ConsistencyCheck checker(machine.env(), none);
     AllRecords all(partitions);
-    const AuditReport report = run([&](Env&) { return audit.run(all); }).value();
+    const ConsistencyReport report = run([&](Env&) { return checker.run(all); }).value();
     for (const std::string& finding : report.findings) EXPECT_EQ(finding, "");
   }
   static std::string found(const Id& directory) { return "lost+found-" + directory.hex().substr(0, 16); }

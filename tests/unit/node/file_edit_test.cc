@@ -148,7 +148,7 @@ TEST_CASE("concurrent writers of different ranges all succeed") {
   EXPECT(*rig.fetch("/f") == model);
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
-  AuditReport report = rig.audit();
+  ConsistencyReport report = rig.deep_check();
   EXPECT_EQ(report.pending_cleanups, 0);
   EXPECT_EQ(report.chunks, rig.chunks_of("/f").size());
 }
@@ -183,7 +183,7 @@ TEST_CASE("appends of several clients are all kept, each exactly once, even if t
     }
     EXPECT_EQ(text.size(), size);
     rig.collect_garbage();
-    EXPECT_EQ(rig.audit().pending_cleanups, 0);
+    EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
   }
 }
 
@@ -301,11 +301,11 @@ TEST_CASE("resizing, punching holes and writing ranges give the same content as 
     rig.run_background_jobs();
     rig.collect_garbage();
     EXPECT(*rig.fetch("/f") == model);
-    EXPECT_EQ(rig.audit().pending_cleanups, 0);
+    EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
     REQUIRE(rig.unlink("/f").ok());
     rig.run_background_jobs();
     rig.collect_garbage();
-    EXPECT_EQ(rig.audit().chunks, 0);
+    EXPECT_EQ(rig.deep_check().chunks, 0);
   }
 }
 
@@ -429,11 +429,11 @@ TEST_CASE("small changes cost no chunk, and those that arrive together are commi
   REQUIRE(rig.write("/h", 5, as_bytes("linked")).ok());
   EXPECT(as_text(*rig.fetch("/d/g", 5, 6)) == "linked");
   EXPECT(*rig.fetch("/copy") == model);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
   for (const char* path : {"/copy", "/d/g", "/h"}) REQUIRE(rig.unlink(path).ok());
   rig.run_background_jobs();
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("after many small overwrites a file still has few extents and takes at most twice its size") {
@@ -462,5 +462,5 @@ TEST_CASE("after many small overwrites a file still has few extents and takes at
   auto totals = chunker::sum_records(inode->manifest->level, inode->manifest->records);
   REQUIRE(totals.ok());
   EXPECT_LE(totals->extents, kSize / kMiB * 150);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }

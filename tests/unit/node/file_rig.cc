@@ -334,10 +334,10 @@ ReplicationCounts FileRig::look(Duration later, bool collect, PartitionScanOptio
   return sum;
 }
 
-AuditReport FileRig::audit() {
-  Audit audit(machine.env(), reader);
+ConsistencyReport FileRig::deep_check() {
+  ConsistencyCheck checker(machine.env(), reader);
   AllRecords all(partitions);
-  auto report = run([&](Env&) { return audit.run(all); });
+  auto report = run([&](Env&) { return checker.run(all); });
   REQUIRE(report.ok());
   for (const std::string& finding : report->findings) INFO(finding);
   std::string text;

@@ -10,7 +10,7 @@
 #include "node/client/transfer/storer.h"
 #include "node/managers/maintenance/garbage_collector.h"
 #include "node/server/disks/chunk_store.h"
-#include "node/server/namespace/audit.h"
+#include "node/server/namespace/consistency_check.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/service/file_service.h"
 #include "node/server/service/local_metadata_client.h"
@@ -162,7 +162,7 @@ struct FileRig {
   ReplicationCounts look(Duration later, bool collect, PartitionScanOptions scan_options);
   // Waits for the work that the service does after a commit.
   void run_background_jobs() { world.run_for(seconds(5)); }
-  AuditReport audit();
+  ConsistencyReport deep_check();
   std::set<ChunkId> chunks_of(const std::string& path);
   ChunkRecord record(const ChunkId& chunk);
 

@@ -48,7 +48,7 @@ TEST_CASE("a small file is copied in chunks when its metadata do not have enough
   EXPECT(!copied->small());
   EXPECT_EQ(as_text(*rig.fetch("/g")), "small");
   rig.run_background_jobs();
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("files of all sizes are fetched completely and in ranges") {
@@ -73,7 +73,7 @@ TEST_CASE("files of all sizes are fetched completely and in ranges") {
     }
   }
   rig.run_background_jobs();
-  EXPECT_EQ(rig.audit().pending_cleanups, 0);
+  EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
 }
 
 TEST_CASE("compressed files and files with content-defined chunks keep their content") {
@@ -148,7 +148,7 @@ TEST_CASE("files are joined without sending their chunks again") {
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/whole") == expected);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
   EXPECT(join().is(Code::not_found));
   REQUIRE(rig.store("/part0", first).ok());
   EXPECT(join().is(Code::stale));
@@ -156,7 +156,7 @@ TEST_CASE("files are joined without sending their chunks again") {
   REQUIRE(rig.unlink("/part0").ok());
   rig.run_background_jobs();
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a file above the maximum size is refused and leaves nothing behind") {
@@ -168,7 +168,7 @@ TEST_CASE("a file above the maximum size is refused and leaves nothing behind") 
   EXPECT(*rig.fetch("/small") == to_vector(as_bytes(std::string_view("small"))));
   rig.run_background_jobs();
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a small file becomes a chunk if its policy requires more copies than its directory entry has") {
@@ -196,7 +196,7 @@ TEST_CASE("an existing chunk is not sent again") {
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/b") == content);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("the space of removed, replaced and failed files is released") {
@@ -213,7 +213,7 @@ TEST_CASE("the space of removed, replaced and failed files is released") {
   rig.run_background_jobs();
   rig.collect_garbage();
   for (const ChunkId& chunk : fresh) EXPECT_EQ(rig.holders.copies_of(chunk), 0);
-  AuditReport report = rig.audit();
+  ConsistencyReport report = rig.deep_check();
   EXPECT_EQ(report.chunks, 0);
   EXPECT_EQ(report.references, 0);
   EXPECT_EQ(report.pending_cleanups, 0);
@@ -238,11 +238,11 @@ TEST_CASE("writing into a file changes only the affected part and releases unuse
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == model);
-  EXPECT_EQ(rig.audit().pending_cleanups, 0);
+  EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
   REQUIRE(rig.unlink("/f").ok());
   rig.run_background_jobs();
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a small file grows into chunks, and a copy transfers no data") {
@@ -260,7 +260,7 @@ TEST_CASE("a small file grows into chunks, and a copy transfers no data") {
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.fetch("/g")->size(), 50'008);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("small chunks are sent without asking, and existing ones are still recognized") {
@@ -331,7 +331,7 @@ TEST_CASE("a store fails with a clear error if there are too few nodes, and leav
   EXPECT(rig.store("/f", random_bytes(10'000, 1)).is(Code::too_few_nodes));
   EXPECT(rig.fetch("/f").is(Code::not_found));
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a store survives a temporary lack of reachable owners") {

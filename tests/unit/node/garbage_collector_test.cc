@@ -39,7 +39,7 @@ TEST_CASE("the space of a deleted file is released after the grace period, not b
   rig.look(std::chrono::minutes(70), true);
   EXPECT_EQ(copies(rig), 0);
   EXPECT_EQ(rig.look(Duration(0), false).condemned, 0);
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("an upload without activity is aborted, an active one is not") {
@@ -76,7 +76,7 @@ TEST_CASE("an upload without activity is aborted, an active one is not") {
   EXPECT_EQ(copies(rig), 3);
   rig.look(std::chrono::hours(3), true);
   EXPECT_EQ(copies(rig), 0);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("an absent holder delays no other, and erases its copy when it returns") {
@@ -98,7 +98,7 @@ TEST_CASE("an absent holder delays no other, and erases its copy when it returns
   EXPECT(rig.record(chunk).drops.empty());
   EXPECT_EQ(rig.holders.copies_of(chunk), 3);
   EXPECT(*rig.fetch("/g") == random_bytes(4000, 1));
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("a holder that is lost for good is not waited for") {
@@ -110,7 +110,7 @@ TEST_CASE("a holder that is lost for good is not waited for") {
   rig.run_background_jobs();
   rig.placement.other_health[gone] = HolderState::gone;
   rig.look(std::chrono::hours(2), true);
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("bytes that are stored again while their record is being removed are adopted by the new upload") {
@@ -287,9 +287,9 @@ TEST_CASE("the traces of an erased orphaned copy are removed after the grace per
   };
   REQUIRE(rig.world.run(rig.machine, drop, &rig, chunk).ok());
   rig.look(seconds(1), true);
-  EXPECT_EQ(rig.audit().chunks, 1);
+  EXPECT_EQ(rig.deep_check().chunks, 1);
   rig.look(std::chrono::hours(2), true);
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("where space is scarce, chunks are erased sooner, but late receipts are rejected for as long as usual") {
@@ -329,7 +329,7 @@ TEST_CASE("where space is scarce, chunks are erased sooner, but late receipts ar
   };
   EXPECT(rig.world.run(rig.machine, record, &rig, stored).is(Code::too_few_nodes));
   rig.look(std::chrono::minutes(70), true, scan_options);
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("the grace period shrinks steadily from a fifth of free space on") {

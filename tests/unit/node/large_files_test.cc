@@ -187,7 +187,7 @@ TEST_CASE("a slow change of one file delays changes of no other file") {
     REQUIRE(rig.world.run(rig.machine, HeldMember::stop, &member).ok());
   }
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("the chunks of a removed file are released while others take long") {
@@ -211,7 +211,7 @@ TEST_CASE("the chunks of a removed file are released while others take long") {
   // The garbage collector completes the rest.
   EXPECT_EQ(releases_in(rig), kSlow);
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("collecting very large files does not delay the collection of others, and continues") {
@@ -248,7 +248,7 @@ TEST_CASE("collecting very large files does not delay the collection of others, 
   EXPECT_EQ(releases_in(rig), 0);
   REQUIRE(rig.world.run(rig.machine, stop_collector, &collector).ok());
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("changes of files share a limited memory, of which each access key leaves half to the others") {
@@ -287,7 +287,7 @@ TEST_CASE("a change of a file uses no memory while it waits for others") {
     REQUIRE(rig.world.run(rig.machine, HeldMember::stop, &member).ok());
   }
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("a change with more chunks than fit the memory is refused and leaves nothing behind") {
@@ -315,6 +315,6 @@ TEST_CASE("a change with more chunks than fit the memory is refused and leaves n
     REQUIRE(rig.world.run(rig.machine, stop, &service).ok());
   }
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().defects, 0);
-  EXPECT_EQ(rig.audit().chunks, rig.chunks_of("/f").size());
+  EXPECT_EQ(rig.deep_check().defects, 0);
+  EXPECT_EQ(rig.deep_check().chunks, rig.chunks_of("/f").size());
 }

@@ -498,9 +498,9 @@ TEST_CASE("after any concurrent changes every entry exists once and all counts a
       EXPECT_EQ(times, 1);
     }
     NoNodes none;
-    Audit audit(rig.machine.env(), none);
+    ConsistencyCheck checker(rig.machine.env(), none);
     AllRecords all(rig.partitions);
-    auto report = rig.run([&](Env&) { return audit.run(all); });
+    auto report = rig.run([&](Env&) { return checker.run(all); });
     REQUIRE(report.ok());
     std::string text;
     for (const std::string& finding : report->findings) text += finding + "\n";

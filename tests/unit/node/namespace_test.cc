@@ -195,9 +195,9 @@ TEST_CASE("two names exchange their files, of any types") {
   EXPECT(exchange("/f/e/y", "/f").is(Code::invalid_argument));
   EXPECT(exchange("/f", "/f").ok());
   NoNodes none;
-  Audit audit(rig.machine.env(), none);
+  ConsistencyCheck checker(rig.machine.env(), none);
   AllRecords all(rig.partitions);
-  auto report = rig.run([&](Env&) { return audit.run(all); });
+  auto report = rig.run([&](Env&) { return checker.run(all); });
   REQUIRE(report.ok());
   EXPECT_EQ(report->findings.size(), 0);
 }

@@ -84,7 +84,7 @@ TEST_CASE("a removed file can be read, changed and examined by its handle until 
     REQUIRE(changed.ok());
     EXPECT_EQ(rig.stat(handle)->attributes.mode, 0600);
     rig.collect_garbage();
-    EXPECT_EQ(rig.audit().files, 2);
+    EXPECT_EQ(rig.deep_check().files, 2);
     REQUIRE(rig.release(inode->id, session).ok());
     EXPECT(rig.stat(handle).is(Code::not_found));
     EXPECT(rig.put(handle, "gone").is(Code::not_found));
@@ -165,7 +165,7 @@ TEST_CASE("the garbage collector removes what a client had open that is gone, an
   rig.look(Duration(0), true);
   EXPECT(rig.stat(handles[0]).ok());
   rig.end_session(gone);
-  EXPECT_EQ(rig.audit().pending_cleanups, 2);
+  EXPECT_EQ(rig.deep_check().pending_cleanups, 2);
   rig.look(Duration(0), true);
   EXPECT(rig.stat(handles[0]).is(Code::not_found));
   EXPECT(*rig.fetch(handles[1]) == random_bytes(9'000, 1));
@@ -183,9 +183,9 @@ TEST_CASE("the deep check finds a removed file that no client has open") {
   BatchPlan plan;
   plan.erase(key_of(file, RecordKind::open_file));
   REQUIRE(rig.partitions.commit(plan.take()).done);
-  Audit audit(rig.machine.env(), rig.reader);
+  ConsistencyCheck checker(rig.machine.env(), rig.reader);
   AllRecords all(rig.partitions);
-  auto report = rig.run([&](Env&) { return audit.run(all); });
+  auto report = rig.run([&](Env&) { return checker.run(all); });
   REQUIRE(report.ok());
   REQUIRE_EQ(report->findings.size(), 1);
   EXPECT_NE(report->findings[0].find("no client has it open"), std::string::npos);
@@ -206,7 +206,7 @@ TEST_CASE("concurrent removals, uses and releases of an open file leave nothing 
     rig.records.set_options(trouble);
     REQUIRE(rig.world.run(rig.machine, use_together, &rig, file, seed).ok());
     rig.records.set_options(dht::LocalRecordsOptions());
-    (void)rig.audit();
+    (void)rig.deep_check();
     for (const std::string path : {"/a", "/b", "/other"}) {
       Status removed = rig.unlink(path);
       EXPECT((removed.ok() || removed.is(Code::not_found)));

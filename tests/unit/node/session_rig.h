@@ -66,7 +66,7 @@ struct SessionRig : FileRig {
   void expect_empty() {
     run_background_jobs();
     collect_garbage();
-    AuditReport report = audit();
+    ConsistencyReport report = deep_check();
     EXPECT_EQ(report.files, 0);
     EXPECT_EQ(report.chunks, 0);
     EXPECT_EQ(report.pending_cleanups, 0);

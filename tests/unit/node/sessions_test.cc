@@ -463,9 +463,9 @@ TEST_CASE("the garbage collector releases the locks of clients that are gone") {
   REQUIRE(rig.lock(handle, gone, false)->granted());
   REQUIRE(rig.lock(handle, stays, false)->granted());
   rig.end_session(gone);
-  EXPECT_EQ(rig.audit().pending_cleanups, 1);
+  EXPECT_EQ(rig.deep_check().pending_cleanups, 1);
   rig.look(Duration(0), true);
-  EXPECT_EQ(rig.audit().pending_cleanups, 0);
+  EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
   EXPECT(rig.lock(handle, SessionRig::id_of(3))->blocked_by->session == stays);
   rig.end_session(stays);
   REQUIRE(rig.unlink("/f").ok());

@@ -91,7 +91,7 @@ TEST_CASE("a snapshot stays readable after everything was changed and removed, a
   EXPECT_EQ(as_text(*rig.fetch("/d/.snapshots/one/small")), "small");
   EXPECT(*rig.fetch("/d/.snapshots/one/medium") == patched);
   EXPECT(*rig.fetch("/d/.snapshots/one/below/large") == large);
-  EXPECT_EQ(rig.audit().snapshots, 1);
+  EXPECT_EQ(rig.deep_check().snapshots, 1);
 
   // Files are restored by reference.
   const std::size_t copies = rig.copies();
@@ -106,7 +106,7 @@ TEST_CASE("a snapshot stays readable after everything was changed and removed, a
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT_EQ(rig.copies(), 0);
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a directory with snapshots cannot be removed, and snapshots cannot be changed") {

@@ -118,7 +118,7 @@ TEST_CASE("a shared chunk gets the strongest code when all its files ask for one
   EXPECT(!rig.record(chunk).code.coded());
   const auto after = rig.run([&](Env&) { return rig.names.stat(rig.root, "/a", FollowSymlinks::no, seconds(1)); });
   EXPECT_EQ(encode_record(*after), encode_record(*before));
-  EXPECT(rig.audit().sound());
+  EXPECT(rig.deep_check().sound());
 }
 
 TEST_CASE("a limited key is not told how far the conversion of a chunk is") {

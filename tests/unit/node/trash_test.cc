@@ -39,11 +39,11 @@ struct TrashRig : TreeRig {
   std::size_t purge(const std::vector<dht::Record>& all) {
     return *run([&](Env&) { return tree.purge(ChangeTarget::of_member(kRootDirectory), all, seconds(5)); });
   }
-  AuditReport audit() {
+  ConsistencyReport deep_check() {
     AllRecords all(partitions);
     NoNodes nodes;
-    Audit check(machine.env(), nodes);
-    AuditReport report = *run([&](Env&) { return check.run(all); });
+    ConsistencyCheck check(machine.env(), nodes);
+    ConsistencyReport report = *run([&](Env&) { return check.run(all); });
     for (const std::string& finding : report.findings) EXPECT_EQ(finding, "");
     return report;
   }
@@ -81,7 +81,7 @@ TEST_CASE("a removal and its record in the trash are one commit") {
   const std::uint64_t before = rig.partitions.commits();
   REQUIRE(rig.unlink("/d/a").ok());
   EXPECT_EQ(rig.partitions.commits(), before + 1);
-  EXPECT_EQ(rig.audit().trash, 1);
+  EXPECT_EQ(rig.deep_check().trash, 1);
   const dht::Record record = rig.only("/d");
   REQUIRE(rig.put("/taken", "other").ok());
   EXPECT(rig.restore(record, "taken").is(Code::exists));
@@ -89,7 +89,7 @@ TEST_CASE("a removal and its record in the trash are one commit") {
   EXPECT(rig.restore(record, "c").is(Code::expired));
   EXPECT_EQ(rig.purge({record}), 0);
   EXPECT_EQ(*rig.read("/b"), "one");
-  EXPECT_EQ(rig.audit().trash, 0);
+  EXPECT_EQ(rig.deep_check().trash, 0);
 }
 
 TEST_CASE("a file follows the trash policy of the place to which another member has just moved its directory") {
@@ -143,7 +143,7 @@ TEST_CASE("what is purged from the trash cannot be restored, and leaves nothing"
   EXPECT_EQ(rig.purge(rig.trashed("/")), 2);
   EXPECT(rig.restore(record, "a").is(Code::expired));
   EXPECT_EQ(rig.list("/"), "");
-  EXPECT_EQ(rig.audit().trash, 0);
+  EXPECT_EQ(rig.deep_check().trash, 0);
 }
 
 TEST_CASE("a file stays while one of its names is in the trash") {
@@ -153,14 +153,14 @@ TEST_CASE("a file stays while one of its names is in the trash") {
   REQUIRE((rig.unlink("/a").ok() && rig.unlink("/b").ok()));
   EXPECT_EQ(rig.stat("/c")->links, 1);
   REQUIRE(rig.rename("/other", "/c").ok());
-  EXPECT_EQ(rig.audit().trash, 2);
+  EXPECT_EQ(rig.deep_check().trash, 2);
   EXPECT_EQ(rig.purge({rig.only("/a")}), 1);
   EXPECT_EQ(rig.restore(rig.only("/b"), "b")->links, 1);
   EXPECT_EQ(*rig.read("/b"), "one");
   REQUIRE(rig.unlink("/b").ok());
   EXPECT_EQ(rig.purge(rig.trashed("/")), 1);
   EXPECT(!rig.has_inode(file));
-  rig.audit();
+  rig.deep_check();
 }
 
 TEST_CASE("restoring, purging and closing a file in the trash at the same time keep it exactly if it has a name") {
@@ -175,7 +175,7 @@ TEST_CASE("restoring, purging and closing a file in the trash at the same time k
     slow.delay_max = milliseconds(3);
     rig.records.set_options(slow);
     REQUIRE(rig.world.run(rig.machine, race_all_for_file, &rig, rig.trashed("/"), file).ok());
-    EXPECT_EQ(rig.audit().trash, 0);
+    EXPECT_EQ(rig.deep_check().trash, 0);
     EXPECT_EQ(rig.has_inode(file), !rig.list("/").empty());
     outcomes.insert(rig.has_inode(file));
   }
@@ -201,7 +201,7 @@ TEST_CASE("the deep check reports a file in the trash whose content is missing")
   REQUIRE(rig.partitions.commit(plan.take()).done);
   AllRecords all(rig.partitions);
   NoNodes nodes;
-  Audit check(rig.machine.env(), nodes);
+  ConsistencyCheck check(rig.machine.env(), nodes);
   EXPECT_EQ(rig.run([&](Env&) { return check.run(all); })->defects, 1);
 }
 

@@ -68,11 +68,11 @@ TEST_CASE("a store that is slower than the garbage collector fails, leaves nothi
   CAPTURE(late.ok());
   EXPECT(late.is(Code::expired));
   EXPECT(rig.fetch("/f").is(Code::not_found));
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
   REQUIRE(rig.store("/f", content).ok());
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == content);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("a receipt authenticated with a newer secret is accepted as soon as this node knows that secret") {
@@ -130,7 +130,7 @@ TEST_CASE("garbage collection at any moment between upload and commit: either it
     } else {
       EXPECT(rig.fetch("/f").is(Code::not_found));
     }
-    EXPECT_EQ(rig.audit().pending_cleanups, 0);
+    EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
   }
 }
 
@@ -150,7 +150,7 @@ TEST_CASE("a rename between commit and confirmation loses no reference") {
   REQUIRE(rig.rename("/f", "/d/g").ok());
   rig.collect_garbage();
   EXPECT(*rig.fetch("/d/g") == content);
-  AuditReport report = rig.audit();
+  ConsistencyReport report = rig.deep_check();
   EXPECT_EQ(report.pending_cleanups, 0);
   EXPECT_EQ(report.chunks, rig.chunks_of("/d/g").size());
 }
@@ -213,7 +213,7 @@ TEST_CASE("an upload that stays unconfirmed for days keeps its chunks, even if a
   auto read = rig.fetch("/f");
   REQUIRE(read.ok());
   EXPECT(*read == content);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("a file can only be committed with chunks that were stored with it, unless its writer may read everything") {
@@ -263,7 +263,7 @@ TEST_CASE("the space of a file that is removed between commit and confirmation i
   REQUIRE(commit(rig, begun).ok());
   REQUIRE(rig.unlink("/f").ok());
   rig.collect_garbage();
-  EXPECT_EQ(rig.audit().chunks, 0);
+  EXPECT_EQ(rig.deep_check().chunks, 0);
 }
 
 TEST_CASE("a copy is not considered durable if its holder restarted between staging and sync") {
@@ -311,7 +311,7 @@ TEST_CASE("a delayed erasure does not affect a newer copy of the same bytes") {
   rig.collect_garbage();
   EXPECT_EQ(rig.holders.copies_of(chunk), 3);
   EXPECT(*rig.fetch("/g") == content);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
 }
 
 TEST_CASE("a receipt for a copy that may be erased is refused") {
@@ -348,7 +348,7 @@ TEST_CASE("two stores of the same bytes and one removal leave the other file com
   rig.run_background_jobs();
   rig.collect_garbage();
   EXPECT(*rig.fetch("/f") == content);
-  EXPECT_EQ(rig.audit().pending_cleanups, 0);
+  EXPECT_EQ(rig.deep_check().pending_cleanups, 0);
 }
 
 TEST_CASE("copies that were never compared with the id are not shared with another access key") {

@@ -185,7 +185,7 @@ void look_at_what_is_left(UploadStress& stress) {
     used.merge(rig.chunks_of(path));
   }
   for (const ChunkId& chunk : used) EXPECT_GE(rig.holders.copies_of(chunk), 2);
-  AuditReport report = rig.audit();
+  ConsistencyReport report = rig.deep_check();
   EXPECT_EQ(report.defects, 0);
   EXPECT_EQ(report.pending_cleanups, 0);
   EXPECT_EQ(report.chunks, used.size());

@@ -55,12 +55,12 @@ struct LoggedRig : FileRig {
     world.run_for(seconds(10));
     collect_garbage();
     EXPECT(*fetch("/f") == model);
-    EXPECT_EQ(audit().defects, 0);
-    EXPECT_EQ(audit().chunks, chunks_of("/f").size());
+    EXPECT_EQ(deep_check().defects, 0);
+    EXPECT_EQ(deep_check().chunks, chunks_of("/f").size());
     REQUIRE(unlink("/f").ok());
     run_background_jobs();
     collect_garbage();
-    EXPECT_EQ(audit().chunks, 0);
+    EXPECT_EQ(deep_check().chunks, 0);
   }
 
   ByteVector model;
@@ -164,7 +164,7 @@ TEST_CASE("scattered overwrites go to a write log, which is compacted without a 
   EXPECT(!rig.log().blocks.empty());
   EXPECT_EQ(before.inode.uploads.size(), 2);
   EXPECT(*rig.fetch("/f") == rig.model);
-  EXPECT_EQ(rig.audit().defects, 0);
+  EXPECT_EQ(rig.deep_check().defects, 0);
   rig.world.run_for(seconds(10));
   const Inode after = rig.opened().inode;
   EXPECT(rig.log().empty());

@@ -26,7 +26,7 @@ class RecordSource {
   virtual Task<Result<std::vector<dht::Record>>> more() = 0;
 };
 
-struct AuditReport {
+struct ConsistencyReport {
   static constexpr std::size_t kFindingsKept = 1000;
   std::uint64_t directories = 0, parts = 0, entries = 0, files = 0, linked_files = 0, chunks = 0, references = 0;
   // Unfinished work, which is not a defect: uploads that are open or not confirmed, releases, and their references;
@@ -42,14 +42,14 @@ struct AuditReport {
   bool sound() const { return defects == 0; }
 };
 
-class Audit {
+class ConsistencyCheck {
  public:
   // A chunk is marked for deletion some time after its last reference or snapshot has gone.
   enum class Cleanups { finished, running };
-  Audit(Env& env, chunker::NodeSource& nodes, Cleanups cleanups = Cleanups::finished)
+  ConsistencyCheck(Env& env, chunker::NodeSource& nodes, Cleanups cleanups = Cleanups::finished)
       : env_(env), nodes_(nodes), cleanups_(cleanups) {}
 
-  Task<Result<AuditReport>> run(RecordSource& source);
+  Task<Result<ConsistencyReport>> run(RecordSource& source);
 
  private:
   struct PlacedPart {
@@ -86,7 +86,7 @@ class Audit {
   Env& env_;
   chunker::NodeSource& nodes_;
   const Cleanups cleanups_;
-  AuditReport report_;
+  ConsistencyReport report_;
   std::map<Id, DirectoryHeader> directories_;
   std::map<Id, PlacedPart> parts_;  // by partition key
   std::vector<Named> entries_;

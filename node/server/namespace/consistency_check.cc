@@ -1,4 +1,4 @@
-#include "node/server/namespace/audit.h"
+#include "node/server/namespace/consistency_check.h"
 
 #include <algorithm>
 
@@ -10,13 +10,13 @@
 
 namespace vnetfs::node {
 
-void AuditReport::defect(std::string text) {
+void ConsistencyReport::defect(std::string text) {
   ++defects;
   if (findings.size() < kFindingsKept) findings.push_back(std::move(text));
 }
 
 template <class T>
-bool Audit::read(const dht::Record& record, T& out) {
+bool ConsistencyCheck::read(const dht::Record& record, T& out) {
   auto decoded = decode_record<T>(record.value);
   if (!decoded.ok()) {
     report_.defect("a record of " + record.key.partition_key.short_hex() +
@@ -59,7 +59,7 @@ std::string quoted_name(const std::string& name) { return "\"" + name + "\""; }
 }  // namespace
 
 // A header record is a directory header or an inode. Both contain their own id.
-void Audit::take(const dht::Record& record) {
+void ConsistencyCheck::take(const dht::Record& record) {
   const Id& partition_key = record.key.partition_key;
   if (name_in(record.key, RecordKind::header)) {
     auto header = decode_record<DirectoryHeader>(record.value);
@@ -125,7 +125,7 @@ void Audit::take(const dht::Record& record) {
   }
 }
 
-void Audit::check_parts() {
+void ConsistencyCheck::check_parts() {
   for (const auto& [partition_key, part] : parts_) {
     ++report_.parts;
     std::string which = "a part of directory " + part.directory.short_hex();
@@ -143,7 +143,7 @@ void Audit::check_parts() {
         report_.defect("a half of a split part of directory " + part.directory.short_hex() + " is missing");
 }
 
-void Audit::check_entries() {
+void ConsistencyCheck::check_entries() {
   std::set<std::pair<Id, std::string>> seen;
   for (Named& named : entries_) {
     ++report_.entries;
@@ -190,7 +190,7 @@ void Audit::check_entries() {
       report_.defect("file " + link.partition_key.short_hex() + " lists a name that it does not have");
 }
 
-void Audit::check_directories() {
+void ConsistencyCheck::check_directories() {
   for (const auto& [id, header] : directories_) {
     ++report_.directories;
     std::string which = "directory " + id.short_hex();
@@ -214,7 +214,7 @@ void Audit::check_directories() {
       report_.defect("directory " + id.short_hex() + " still has snapshots, but does not exist");
 }
 
-void Audit::check_files() {
+void ConsistencyCheck::check_files() {
   for (const auto& [id, file] : files_) {
     const bool only_in_trash = file.names == 0 && file.trashed;
     if (!only_in_trash) ++report_.files;
@@ -243,7 +243,7 @@ void Audit::check_files() {
     report_.defect("the content of file " + key.second.short_hex() + " still exists, but the file does not");
 }
 
-void Audit::take_trash(const dht::Record& record) {
+void ConsistencyCheck::take_trash(const dht::Record& record) {
   if (name_in(record.key, RecordKind::trashed_names)) {
     auto names = decode_record<TrashedNames>(record.value);
     if (!names.ok()) return report_.defect("a count of names in the trash cannot be read");
@@ -265,7 +265,7 @@ void Audit::take_trash(const dht::Record& record) {
 }
 
 // Adds the files in the trash to those whose contents and references are checked.
-void Audit::check_trash() {
+void ConsistencyCheck::check_trash() {
   std::map<Id, std::uint64_t> counted;
   for (Named& named : trash_) {
     ++(named.name.starts_with('/') ? report_.trash : report_.pending_cleanups);
@@ -286,7 +286,7 @@ void Audit::check_trash() {
   if (counted != trashed_names_) report_.defect("the recorded numbers of names in the trash differ from the trash");
 }
 
-Task<Status> Audit::check_chunks() {
+Task<Status> ConsistencyCheck::check_chunks() {
   for (const auto& [id, file] : files_) {
     if (!file.inode.manifest) continue;
     std::set<ChunkId> chunks;
@@ -315,7 +315,7 @@ Task<Status> Audit::check_chunks() {
   co_return Status();
 }
 
-void Audit::check_references() {
+void ConsistencyCheck::check_references() {
   std::set<ChunkId> referred;
   for (const auto& [key, reference] : references_) {
     ++report_.references;
@@ -341,7 +341,7 @@ void Audit::check_references() {
   report_.pending_cleanups += uploads_.size();
 }
 
-void Audit::check_sessions() {
+void ConsistencyCheck::check_sessions() {
   auto ended = [this](const Id& session) { return !sessions_.contains(session); };
   for (const auto& [id, sessions] : open_files_) {
     if (!files_.contains(id)) report_.defect("clients have the file " + id.short_hex() + " open, which does not exist");
@@ -364,7 +364,7 @@ void Audit::check_sessions() {
   if (held != lock_holds_) report_.defect("the recorded holds differ from the locks and write leases");
 }
 
-Task<Result<AuditReport>> Audit::run(RecordSource& source) {
+Task<Result<ConsistencyReport>> ConsistencyCheck::run(RecordSource& source) {
   while (true) {
     CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await source.more());
     if (records.empty()) break;

@@ -35,8 +35,8 @@ template <class Rig>
 void expect_finding(Rig& rig, const dht::Key& key, const ByteVector& value, const std::string& wanted) {
   DamagedRecords records(rig.partitions, key, value);
   NoNodes nodes;
-  Audit audit(rig.machine.env(), nodes);
-  const AuditReport report = *rig.run([&](Env&) { return audit.run(records); });
+  ConsistencyCheck checker(rig.machine.env(), nodes);
+  const ConsistencyReport report = *rig.run([&](Env&) { return checker.run(records); });
   std::string findings;
   for (const std::string& finding : report.findings) findings += finding + "\n";
   CAPTURE(wanted);
