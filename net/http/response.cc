@@ -1,10 +1,9 @@
 #include "net/http/response.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
-#include "net/http/uri.h"
+#include "net/http/beast.h"
 
 namespace vnetfs::http {
 
@@ -20,94 +19,94 @@ std::string_view Response::header(std::string_view name) const {
   return {};
 }
 
-Result<ByteView> ResponseParser::parse(ByteView& bytes) {
-  auto take = [&bytes](std::uint64_t size) {
-    const ByteView front = bytes.first(std::min<std::uint64_t>(size, bytes.size()));
-    bytes = bytes.subspan(front.size());
-    return front;
-  };
-  if (state_ == State::body_until_close) return take(bytes.size());
-  if (state_ == State::body || state_ == State::chunk) {
-    const ByteView data = take(left_);
-    left_ -= data.size();
-    line_bytes_ = 0;
-    if (left_ == 0) state_ = state_ == State::body ? State::ended : State::chunk_end;
-    return data;
+class ResponseParser::Parser final : public boost::beast::http::basic_parser<false> {
+ public:
+  explicit Parser(bool answers_head) {
+    header_limit(kResponseLinesMax);
+    body_limit(UINT64_MAX);
+    skip(answers_head);
   }
-  const std::string_view piece = as_text(take(std::min(as_text(bytes).find('\n'), bytes.size()) + 1));
+  bool expects_data() const { return is_header_done() && (!chunked() || chunk_left_ > 0); }
+  // Returns the number of bytes that it has consumed.
+  Result<std::size_t> consume(ByteView bytes) {
+    try {
+      Failure failure;
+      const std::size_t used = put(boost::asio::const_buffer(bytes.data(), bytes.size()), failure);
+      if (failure && failure != boost::beast::http::error::need_more) return bad_response(failure.message());
+      return used;
+    } catch (const FailedAssertion&) {
+      return bad_response("it cannot be parsed");
+    }
+  }
+  Response response;
+
+ private:
+  using Failure = boost::beast::error_code;
+  using Text = boost::beast::string_view;
+
+  void on_request_impl(boost::beast::http::verb, Text, Text, int, Failure&) override {}
+  void on_response_impl(int status, Text, int, Failure& failure) override {
+    if (status < 100 || status > 599) failure = boost::beast::http::error::bad_status;
+    response.status = static_cast<unsigned>(status);
+  }
+  void on_field_impl(boost::beast::http::field field, Text name, Text value, Failure& failure) override {
+    if (is_header_done()) return;  // a trailer
+    if (field == boost::beast::http::field::transfer_encoding && !boost::beast::iequals(value, "chunked"))
+      failure = boost::beast::http::error::bad_transfer_encoding;
+    response.headers.push_back({lower_case(std::string(name)), std::string(value)});
+  }
+  void on_header_impl(Failure&) override {
+    if (const auto length = content_length()) response.length = *length;
+    response.keep_alive = keep_alive();
+  }
+  void on_body_init_impl(const boost::optional<std::uint64_t>&, Failure&) override {}
+  std::size_t on_body_impl(Text data, Failure&) override { return data.size(); }
+  void on_chunk_header_impl(std::uint64_t size, Text, Failure&) override { chunk_left_ = size; }
+  std::size_t on_chunk_body_impl(std::uint64_t left, Text data, Failure&) override {
+    chunk_left_ = left - data.size();
+    return data.size();
+  }
+  void on_finish_impl(Failure&) override {}
+
+  std::uint64_t chunk_left_ = 0;  // bytes
+};
+
+ResponseParser::ResponseParser(bool answers_head) : parser_(std::make_unique<Parser>(answers_head)) {}
+ResponseParser::ResponseParser(ResponseParser&&) noexcept = default;
+ResponseParser::~ResponseParser() = default;
+
+bool ResponseParser::has_header() const { return parser_->is_header_done(); }
+bool ResponseParser::ended() const { return parser_->is_done(); }
+Response& ResponseParser::response() { return parser_->response; }
+
+// Beast keeps no input. All but data is collected line by line, so that data is never copied.
+Result<ByteView> ResponseParser::parse(ByteView& bytes) {
+  auto take = [&bytes](std::size_t size) { return std::exchange(bytes, bytes.subspan(size)).first(size); };
+  if (parser_->expects_data()) {
+    ASSIGN_OR_RETURN(const std::size_t used, parser_->consume(bytes));
+    line_bytes_ = 0;
+    return take(used);
+  }
+  const ByteView piece = take(std::min(as_text(bytes).find('\n'), bytes.size() - 1) + 1);
   line_bytes_ += piece.size();
   if (line_bytes_ > kResponseLinesMax) return bad_response("the header is too long");
-  line_.append(piece);
-  if (!line_.ends_with('\n')) return ByteView();
-  RETURN_IF_ERROR(read_line(std::string_view(line_).substr(0, line_.size() - (line_.ends_with("\r\n") ? 2 : 1))));
-  line_.clear();
+  if (lines_.append(as_text(piece)).ends_with('\n')) RETURN_IF_ERROR(parse_lines());
   return ByteView();
 }
 
+Status ResponseParser::parse_lines() {
+  // Simple receivers of webhooks omit the carriage return, or the space behind the status. Beast requires both.
+  lines_.resize(lines_.size() - (lines_.ends_with("\r\n") ? 2 : 1));
+  lines_ += parser_->got_some() ? "\r\n" : " \r\n";
+  ASSIGN_OR_RETURN(const std::size_t used, parser_->consume(as_bytes(lines_)));
+  lines_.erase(0, used);
+  if (ended() && response().status < 200) parser_ = std::make_unique<Parser>(parser_->skip());
+  return Status();
+}
+
 void ResponseParser::close() {
-  if (state_ == State::body_until_close) state_ = State::ended;
-}
-
-Status ResponseParser::read_line(std::string_view line) {
-  if (state_ == State::status) return read_status(line);
-  if (state_ == State::chunk_size) return read_chunk_size(line);
-  if (state_ == State::headers) {
-    if (!line.empty()) return read_header(line);
-    state_ = state_after_headers();
-  } else if (state_ == State::chunk_end) {
-    if (!line.empty()) return bad_response("a chunk is longer than its size");
-    state_ = State::chunk_size;
-  } else if (line.empty()) {
-    state_ = State::ended;
-  }
-  return Status();
-}
-
-Status ResponseParser::read_status(std::string_view line) {
-  const std::string_view version = take_until(line, ' ');
-  const auto status = parse_number(take_until(line, ' '));
-  if ((version != "HTTP/1.1" && version != "HTTP/1.0") || !status || *status < 100 || *status > 599)
-    return bad_response("it does not begin with a status line");
-  response_ = Response{.status = static_cast<unsigned>(*status), .keep_alive = version == "HTTP/1.1"};
-  chunked_ = false;
-  state_ = State::headers;
-  return Status();
-}
-
-Status ResponseParser::read_header(std::string_view line) {
-  if (line.find(':') == std::string_view::npos) return bad_response("a header has no colon");
-  std::string name = lower_case(take_until(line, ':'));
-  const std::string_view value = trimmed(line);
-  if (name == "content-length") {
-    const auto length = parse_number(value);
-    if (!length || response_.length.value_or(*length) != *length) return bad_response("the length is invalid");
-    response_.length = length;
-  } else if (name == "transfer-encoding") {
-    if (lower_case(value) != "chunked") return bad_response("the transfer encoding is unknown");
-    chunked_ = true;
-  } else if (name == "connection" && lower_case(value).find("close") != std::string::npos) {
-    response_.keep_alive = false;
-  }
-  response_.headers.push_back({std::move(name), std::string(value)});
-  return Status();
-}
-
-ResponseParser::State ResponseParser::state_after_headers() {
-  if (response_.status < 200) return State::status;
-  if (answers_head_ || response_.status == 204 || response_.status == 304) return State::ended;
-  if (chunked_) return State::chunk_size;
-  left_ = response_.length.value_or(0);
-  if (response_.length) return left_ == 0 ? State::ended : State::body;
-  response_.keep_alive = false;
-  return State::body_until_close;
-}
-
-Status ResponseParser::read_chunk_size(std::string_view line) {
-  const std::string_view digits = trimmed(take_until(line, ';'));
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), left_, 16);
-  if (error != std::errc() || end != digits.data() + digits.size()) return bad_response("a chunk has no valid size");
-  state_ = left_ == 0 ? State::trailers : State::chunk;
-  return Status();
+  boost::beast::error_code ignored;
+  if (parser_->need_eof()) parser_->put_eof(ignored);
 }
 
 }  // namespace vnetfs::http

@@ -1,7 +1,8 @@
-// Parses the responses of an HTTP/1.1 server.
+// Parses the responses of an HTTP/1.1 server, with the parser of Boost.Beast.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,31 +33,25 @@ struct Response {
 class ResponseParser {
  public:
   // A response to HEAD has no body.
-  explicit ResponseParser(bool answers_head) : answers_head_(answers_head) {}
+  explicit ResponseParser(bool answers_head);
+  ResponseParser(ResponseParser&&) noexcept;
+  ~ResponseParser();
 
   // Removes at least one byte from the front of `bytes`, and returns those of them that are data of the body. Fails
   // with `bad_message`. Do not call it without bytes, after a failure, or when ended().
   Result<ByteView> parse(ByteView& bytes);
   // The server has closed the connection. That ends a body without a length.
   void close();
-  bool has_header() const { return state_ != State::status && state_ != State::headers; }
-  bool ended() const { return state_ == State::ended; }
-  Response& response() { return response_; }
+  bool has_header() const;
+  bool ended() const;
+  Response& response();
 
  private:
-  enum class State { status, headers, body, body_until_close, chunk_size, chunk, chunk_end, trailers, ended };
-  Status read_line(std::string_view line);
-  Status read_status(std::string_view line);
-  Status read_header(std::string_view line);
-  Status read_chunk_size(std::string_view line);
-  State state_after_headers();
+  class Parser;
+  Status parse_lines();
 
-  const bool answers_head_;
-  State state_ = State::status;
-  Response response_;
-  bool chunked_ = false;
-  std::uint64_t left_ = 0;      // of the body or the chunk
-  std::string line_;            // what has arrived of the current line
+  std::unique_ptr<Parser> parser_;
+  std::string lines_;           // received, but not yet consumed by the parser
   std::size_t line_bytes_ = 0;  // since the last data
 };
 

@@ -1,23 +1,10 @@
-// A failed assertion of Boost calls assertion_failed() below. No other file uses Boost.
-#define BOOST_ENABLE_ASSERT_HANDLER
-
 #include "node/gateway/http/http_parser.h"
 
 #include <algorithm>
-#include <boost/beast/http/basic_parser.hpp>
 #include <string>
 
+#include "net/http/beast.h"
 #include "node/gateway/http/shared_names.h"
-
-namespace {
-
-struct FailedAssertion {};
-
-}  // namespace
-
-// A mistake of the parser must cost a client its request, and not the node its life.
-void boost::assertion_failed(const char*, const char*, const char*, long) { throw FailedAssertion(); }
-void boost::assertion_failed_msg(const char*, const char*, const char*, const char*, long) { throw FailedAssertion(); }
 
 namespace vnetfs::gateway {
 
@@ -85,7 +72,7 @@ Result<HttpParser::Step> HttpParser::parse(ByteView bytes) {
   BeastError error;
   try {
     step.used = parser_->put(boost::asio::const_buffer(bytes.data(), bytes.size()), error);
-  } catch (const FailedAssertion&) {
+  } catch (const http::FailedAssertion&) {
     return bad_request("it cannot be parsed");
   }
   step.data = parser_->data;

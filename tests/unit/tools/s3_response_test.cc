@@ -31,6 +31,7 @@ TEST_CASE("the body of an S3 response ends with its length, its last chunk or th
       {"HTTP/1.1 200 OK\r\nETag: x\r\nConnection: Close\r\nContent-Length: 11\r\n\r\nhello\nworld", false},
       {"HTTP/1.0 200 OK\r\nETag: x\r\nContent-Length: 11\r\n\r\nhello\nworld", false},
       {"HTTP/1.1 200\r\nETag: x\r\n\r\nhello\nworld", false},
+      {"HTTP/1.1 200 OK\nETag: x\n\nhello\nworld", false},
       {"HTTP/1.1 100 Continue\r\nETag: y\r\n\r\nHTTP/1.1 200 OK\r\nETag: x\r\nTransfer-Encoding: chunked\r\n\r\n"
        "1;a=b\r\nh\r\nA\r\nello\nworld\r\n0\r\nTrailer: z\r\n\r\nNEXT",
        true}};
@@ -57,9 +58,9 @@ TEST_CASE("malformed and incomplete S3 responses are refused") {
   const std::string ok = "HTTP/1.1 200 OK\r\n", chunked = ok + "Transfer-Encoding: chunked\r\n\r\n";
   for (const std::string& text :
        {std::string("SSH-2.0-OpenSSH\r\n"), std::string("HTTP/1.1 4294967496 OK\r\n"), ok + "no colon\r\n",
-        ok + "Content-Length: -1\r\n", ok + "Content-Length: 1\r\nContent-Length: 2\r\n",
-        ok + "Transfer-Encoding: gzip\r\n", ok + std::string(http::kResponseLinesMax, 'a'), chunked + "\r\n",
-        chunked + "1x\r\n", chunked + "10000000000000000\r\n", chunked + "1\r\nab\r\n"})
+        ok + "Content-Length: -1\r\n\r\n", ok + "Content-Length: 1\r\nContent-Length: 2\r\n\r\n",
+        ok + "Transfer-Encoding: gzip\r\n\r\n", ok + std::string(http::kResponseLinesMax, 'a'), chunked + "\r\n",
+        chunked + "1x\r\n", chunked + "10000000000000000\r\n", chunked + "1\r\nab\r\n0\r\n\r\n"})
     EXPECT(s3_response_of(text).is(Code::bad_message));
   for (const std::string& text : {ok, ok + "Content-Length: 2\r\n\r\na", chunked + "1\r\na\r\n", chunked + "0\r\n"})
     EXPECT(s3_response_of(text).is(Code::closed));
