@@ -68,6 +68,7 @@ void LedgerHead::append(const std::vector<std::string>& entries, BatchPlan& plan
     segment = LedgerSegment{tree};
     bytes = 0;
   }
+  CHECK_MSG(segment.entries.empty(), "every entry of the tree must be in a stored segment");
 }
 
 Task<Result<net::ReadLedgerResponse>> read_entries(dht::Records& records, LedgerHead head, net::ReadLedgerRequest range,

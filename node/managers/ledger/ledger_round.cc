@@ -31,6 +31,7 @@ Task<Status> LedgerRound::run(std::vector<Id>& outboxes) {
   std::ranges::stable_sort(pending_, {}, &Pending::order);
   while (!pending_.empty() || !head_.exists()) {
     Portion portion = next_portion();
+    CHECK_MSG(!portion.taken.empty() || !head_.exists(), "a round must make progress");
     CO_RETURN_IF_ERROR(co_await append(std::move(portion)));
   }
   co_return tolerated_;
@@ -84,6 +85,7 @@ LedgerRound::Portion LedgerRound::next_portion() {
 }
 
 Task<Status> LedgerRound::append(Portion portion) {
+  CHECK_MSG(portion.of_tenants.size() < kPortionLedgers, "the heads of all ledgers must fit one batch");
   BatchPlan plan;
   plan.require_version(LedgerHead::key(""), head_.version);
   if (!head_.exists()) head_.value = LedgerHead::create(env_.random());

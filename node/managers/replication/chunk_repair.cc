@@ -1,6 +1,7 @@
 #include "node/managers/replication/chunk_repair.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/join_or_cancel.h"
 #include "node/model/protocol/kill_points.h"
@@ -141,6 +142,8 @@ Task<Status> ChunkRepair::add(RepairTarget target) {
 }
 
 Task<Status> ChunkRepair::encode() {
+  CHECK_MSG(!record().stripe && !need_.good.empty(), "only a chunk with copies and without shards is encoded");
+  CHECK_MSG(std::cmp_equal(need_.encode.size(), record().code.shards()), "each shard needs a target");
   const Holder encoder = *holder_of(record(), rotated(need_.good, context_.next_source++).front());
   net::EncodeChunkRequest request{.chunk = chunk_, .code = record().code, .targets = need_.encode};
   request.urgent = context_.encodes_urgently || need_.endangered;
@@ -249,6 +252,7 @@ Task<Status> ChunkRepair::take_tier_step() {
     outcome_.moved += uploaded_->stored_size;
     co_return Status();
   }
+  CHECK_MSG(record().has_object(), "only an object can replace copies, or be replaced by them");
   TierObject object = *record().object;
   if (need_.tier_step == TierStep::drop_copies) {
     if (uploaded_ != object) {
@@ -288,6 +292,7 @@ Task<Result<bool>> ChunkRepair::verify_kept() {
 }
 
 Task<Result<bool>> ChunkRepair::drop_surplus() {
+  CHECK_MSG(!need_.adds(), "nothing is dropped while copies or shards are missing");
   CO_ASSIGN_OR_RETURN(const bool verified, co_await verify_kept());
   if (!verified) co_return false;
   if (record().stripe) kill_point(context_.env, kill_points::kConversionDropping);

@@ -61,6 +61,7 @@ Task<Result<TierObject>> TierObjects::upload(ChunkId chunk) {
 }
 
 Task<Status> TierObjects::put_and_record(ChunkId chunk, TierObject object, Buffer stored) {
+  CHECK_MSG(object.state == ObjectState::unverified, "an object must not count before it was read back");
   // Either the removal of the tier finds the object in the record, or this finds the removal.
   CO_RETURN_IF_ERROR(co_await registry_.refresh());
   CO_ASSIGN_OR_RETURN(const auto store, co_await registry_.store(object.tier));

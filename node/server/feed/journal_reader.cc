@@ -44,6 +44,7 @@ Task<Status> JournalReader::explain_missing(const Source& source) {
 }
 
 Task<Status> JournalReader::fetch(Source& source) {
+  CHECK_MSG(source.fetched.empty(), "records that were fetched already would be returned twice");
   dht::JournalPosition at = positions_[source.partition];
   if (at.offset >= source.end.offset) co_return cursor_expired();
   source.page_bytes = std::clamp(2 * source.page_bytes, kJournalPageMin, kJournalPageMax);
@@ -61,6 +62,7 @@ Task<Status> JournalReader::fetch(Source& source) {
 }
 
 Task<Status> JournalReader::open(JournalPositions from, JournalPositions to) {
+  CHECK_MSG(from.size() == bins_.size() && to.size() == bins_.size(), "each journal needs a position");
   positions_ = std::move(from);
   for (std::size_t partition = 0; partition < bins_.size(); ++partition)
     if (positions_[partition] != to[partition]) sources_.push_back({.partition = partition, .end = to[partition]});
@@ -75,6 +77,7 @@ Task<Status> JournalReader::open(JournalPositions from, JournalPositions to) {
 Task<Result<JournalRecord>> JournalReader::next() {
   const auto source =
       std::ranges::min_element(sources_, {}, [](const Source& each) { return each.fetched.front().record.time; });
+  CHECK_MSG(source != sources_.end() && !source->fetched.empty(), "the reader has ended or failed");
   Fetched first = std::move(source->fetched.front());
   source->fetched.pop_front();
   positions_[source->partition] = first.after;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/check.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -51,6 +53,7 @@ void QuotaAccount::begin_count() {
 }
 
 void QuotaAccount::end_count(const CountedUsage& counted, Instant now) {
+  CHECK_MSG(count_number_ < counts_begun_, "a count that ends twice would subtract its changes twice");
   if (counted.unreadable > unreadable_) hidden_ = last_ + being_counted_ - counted.usage;
   if (counted.unreadable == 0) hidden_ = TreeUsage();
   unreadable_ = counted.unreadable;

@@ -212,6 +212,7 @@ Task<void> Quotas::count(std::shared_ptr<Account> account) {
     if (counted.ok()) account->state.end_count(*counted, env_.now());
     if (!counted.ok()) (void)(co_await sleep_for(env_, kPauseAfterFailure)).ok();
   }
+  CHECK_MSG(account->counting, "only one count of a directory runs at a time");
   account->counting = false;
   account->counted.notify_all();
 }

@@ -59,6 +59,7 @@ KeyLimit::Entry KeyLimit::next_of(KeyTag key) {
   Entry& last = keys_.at(key).compared;
   auto next = counts_.upper_bound(last);
   if (next == counts_.end() || std::get<KeyTag>(next->first) != key) next = counts_.lower_bound(Entry(key, Id(), Id()));
+  CHECK_MSG(next != counts_.end() && std::get<KeyTag>(next->first) == key, "a key with a total has entries");
   return last = next->first;
 }
 

@@ -137,6 +137,8 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
       if (listed) (void)vnetfs::node::withdraw(locks, wanted.session, ticket);
       wanted.hold = env_.random().id();
       take(locks, wanted);
+      CHECK_MSG(!locks.held.empty() && locks.held.back().session == wanted.session,
+                "a client must get the hold of its own lock");
       answer.hold = locks.held.back().hold;
       if (locks.held.size() > FileLocks::kLocksMax) co_return too_many();
       CO_ASSIGN_OR_RETURN(bool done, co_await replace(file, std::move(known), std::move(locks), deadline, attempt));
