@@ -30,7 +30,7 @@ class Clock {
 
   // For what must not expire early: the wall time that has been reached even if this clock is wrong.
   virtual WallTime wall_at_least() const { return wall_now(); }
-  // Of the loop thread. Zero if the system does not tell.
+  // The processor time of the loop thread. Zero if the system does not tell.
   virtual ProcessorTime processor_time() const { return {}; }
 };
 

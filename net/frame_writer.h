@@ -24,7 +24,7 @@ class FrameWriter {
                                   Buffer payload);
   // Sends an error instead if the response exceeds a limit.
   void send_response(const MethodInfo& method, std::uint64_t id, Encodable response, Buffer payload);
-  // Of all responses so far, including those that are still queued.
+  // The size of all responses so far, including those that are still queued.
   std::uint64_t bytes_sent() const { return bytes_sent_; }
   void send_error(const MethodInfo& method, std::uint64_t id, const Error& error);
   // A frame without a body.

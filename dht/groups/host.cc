@@ -26,7 +26,7 @@ namespace vnetfs::dht::groups {
 namespace {
 // Space in a batch besides one command: headers and a hard state.
 constexpr std::size_t kBatchSpare = 4 * kKiB;
-// Of the largest state.
+// How many rewrites of the largest state may run at once.
 constexpr std::size_t kRewritesAtOnce = 2;
 constexpr Duration kHousekeepingPeriod = milliseconds(500);
 // While writes wait for space in the log.

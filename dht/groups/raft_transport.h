@@ -31,7 +31,7 @@ class RaftTransport {
   // dropped.
   void post(raft::Message message);
   void flush();
-  // Of the appends that wait to be sent to this node.
+  // The size of the appends that wait to be sent to this node.
   std::size_t queued_bytes(const NodeId& node) const;
   Task<void> stop() { return tasks_.stop(); }
 

@@ -119,7 +119,7 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
   // In use, and the budget.
   std::size_t memory() const { return totals_.memory + store_.cache.bytes(); }
   std::size_t memory_max() const { return options_.memory; }
-  // Of the files of all replicas, and of what is about to be written to them.
+  // The size of the files of all replicas, and of what is about to be written to them.
   std::uint64_t stored_bytes() const { return totals_.disk_bytes + totals_.buffer_bytes; }
 
  private:

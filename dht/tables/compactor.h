@@ -48,7 +48,7 @@ class Compactor {
   Task<Result<Flushed>> flush(Flush begun);
   // The next start will load this result of a flush.
   void checkpointed(Flushed flushed);
-  // Of files that only the last checkpoint needs; at least 1 if a merge has ended since.
+  // The size of files that only the last checkpoint needs; at least 1 if a merge has ended since.
   std::uint64_t obsolete_bytes() const { return obsolete_bytes_; }
 
   // To be called periodically. All replicas have the changes up to `horizon`. `eager`: see worth_merging_all().
@@ -63,7 +63,7 @@ class Compactor {
   void end_repair(const MergePlan& plan, const Result<Merged>& repaired);
 
   const TableUsage& usage() const { return usage_; }
-  // Of versions that can be read only at earlier positions, as the last merge of all tables has found.
+  // The size of versions that can be read only at earlier positions, as the last merge of all tables has found.
   std::uint64_t retained_bytes() const;
 
  private:

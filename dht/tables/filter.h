@@ -8,7 +8,7 @@
 
 namespace vnetfs::dht {
 
-// Of the keys with these hashes. About one in a hundred other keys passes it.
+// Builds a filter of the keys with these hashes. About one in a hundred other keys passes it.
 ByteVector make_filter(std::span<const std::uint64_t> hashes);
 bool may_contain(ByteView filter, std::uint64_t hash);
 

@@ -79,9 +79,9 @@ struct RecordVersion {
   ValueKind kind = ValueKind::value;
   ByteView value;
 
-  // Of the value, wherever it is stored.
+  // The size of the value, wherever it is stored.
   std::size_t value_size() const;
-  // Of key and value, wherever that is stored.
+  // The size of key and value, wherever that is stored.
   std::size_t bytes() const { return key.size() + value_size(); }
   ValueLocation location() const;
 };

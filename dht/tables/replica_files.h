@@ -84,7 +84,7 @@ class ReplicaFiles {
   Task<void> remove_unused();
   bool has_unused() const;
 
-  // Of all files.
+  // The size of all files.
   std::uint64_t bytes() const;
   const std::optional<Error>& damage() const { return *damage_; }
   // All that is in use was just read without an error.

@@ -61,7 +61,7 @@ struct DiskFailure {
   VORTEX_FIELDS(node, why)
 };
 
-// Of all metadata replicas on a node.
+// The resource usage of all metadata replicas on a node.
 struct MetadataUsage {
   std::uint64_t bytes = 0;                   // of their tables, with small files
   std::uint64_t memory = 0, memory_max = 0;  // buffers and cache, and their budget

@@ -15,7 +15,7 @@ Error to_public(const vnetfs::Error& error);
 Version version_of(const node::Inode& inode);
 FileInfo info_of(const node::Inode& inode);
 
-// Of a file that is created now.
+// The attributes of a file that is created now.
 node::Attributes new_attributes(Env& env, std::uint32_t mode, std::uint32_t uid = 0, std::uint32_t gid = 0);
 node::StoreOptions store_options(node::ClientParts& parts, const StoreOptions& options);
 node::FetchOptions fetch_options(node::ClientParts& parts, const FetchOptions& range);

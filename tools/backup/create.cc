@@ -22,7 +22,7 @@ namespace vnetfs::backup {
 namespace {
 
 constexpr std::size_t kSavedAtOnce = 64;
-// Of unchanged entries that wait for a file before them.
+// Limits the size of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
 
 // The quotas and retention policies, which a listing does not contain, as they are now.

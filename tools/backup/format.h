@@ -126,7 +126,8 @@ struct SavedAdministration {
   std::vector<net::SavedAccess> access;
   std::vector<Id> ledger;  // the hashes of the chunks with its entries
   std::string checkpoint;  // empty if it has no ledger
-  // Of the change feed: the tree has all changes before it. May be empty. It holds for the access key with this id.
+  // A cursor of the change feed: the tree has all changes before it. May be empty. It holds for the access key with
+  // this id.
   std::string cursor, reader;
   std::vector<net::BucketNotifications> notifications;
   bool follows_rollback = false;  // the cluster has lost changes that the previous backup has

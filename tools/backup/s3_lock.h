@@ -9,7 +9,7 @@ namespace vnetfs::backup {
 class S3Lock {
  public:
   static constexpr const char* kPrefix = "locks/";
-  // Of the timeout of a request, and of the time for its retries.
+  // The upper limit of the timeout of a request, and of the time for its retries.
   static constexpr Duration kRequestTimeMax = seconds(60);
 
   // The arguments must outlive it.

@@ -55,7 +55,7 @@ class Storage {
   virtual Status remove(const std::string& file) = 0;
   virtual Status sync() { return Status(); }
 
-  // Of the file of an object; `not_found` if there is none.
+  // The size of the file of an object; `not_found` if there is none.
   virtual Result<std::uint64_t> size_of(const Id& name) = 0;
   // Writes an object. It has its name after publish() at the latest, and not before it is durable.
   virtual Status stage(const Id& name, ByteView bytes) = 0;

@@ -83,7 +83,8 @@ json leaderless_json(const ClusterState::Leaderless& known) {
           {"age_s", known.age_s}};
 }
 
-// Of `status`. They are left out for access keys that are not told, so that no script takes them for 0.
+// The totals in the JSON of `status`. They are left out for access keys that are not told, so that no script takes them
+// for 0.
 constexpr std::array kTotals = {"chunks",
                                 "chunks_underreplicated",
                                 "chunks_below_policy",

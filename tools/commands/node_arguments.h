@@ -8,7 +8,7 @@
 
 namespace vnetfs {
 
-// Of a dead and a running node with one name, as after a disk was replaced.
+// Chooses between a dead and a running node with one name, as after a disk was replaced.
 enum class Prefer { running, dead };
 
 // The nodes of a machine or a disk, or the node with this name or address, or whose id starts with `name`.

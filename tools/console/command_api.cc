@@ -21,7 +21,7 @@ using Effect = ApiCommand::Effect;
 constexpr std::size_t kCommandsAtOnce = 32;
 // Then a command is stopped as by Ctrl-C. Removing a large directory takes long.
 constexpr Duration kCommandTime = seconds(30), kFileCommandTime = std::chrono::minutes(10);
-// Of `where`: the result is collected in the memory of the node.
+// Limits the output of `where`: the result is collected in the memory of the node.
 constexpr const char* kChunksShown = "1000";
 // So are the items of the trash.
 constexpr std::size_t kTrashListedMax = 1000, kTrashRestoredMax = 20'000;

@@ -20,7 +20,7 @@ class LiveReports {
   Task<gateway::Reply> overview(const Viewer& viewer);
   // The health of the cluster in Prometheus' text format.
   Task<gateway::Reply> metrics(const Viewer& viewer);
-  // Of the last day, or else of the last hour.
+  // The history of the last day, or else of the last hour.
   Task<gateway::Reply> history(const Viewer& viewer, bool day);
   // Sends the events `overview` and `events` whenever these change, and `failure` if they cannot be read. Ends with
   // the viewer's session.

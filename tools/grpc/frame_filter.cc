@@ -10,7 +10,7 @@ namespace {
 // RFC 9113, section 6.
 constexpr std::uint8_t kDataFrame = 0, kHeadersFrame = 1, kResetFrame = 3, kContinuationFrame = 9;
 constexpr std::uint8_t kEndStreamFlag = 1, kPaddedFlag = 8;
-// Of the headers of a call, and of any frame without data.
+// The maximum size of the headers of a call, and of any frame without data.
 constexpr std::size_t kControlBytesMax = 16 << 10;
 
 std::uint32_t big_endian(ByteView bytes) {

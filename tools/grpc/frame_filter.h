@@ -8,7 +8,7 @@
 
 namespace vnetfs::rpc {
 
-// Of a message from a client: 1 MiB of data, and 64 KiB for its other fields.
+// The maximum size of a message from a client: 1 MiB of data, and 64 KiB for its other fields.
 inline constexpr std::uint32_t kMessageBytesMax = 17 << 16;
 
 // The bytes of each direction may be divided anywhere.

@@ -25,7 +25,7 @@ struct ServerOptions {
   VORTEX_FIELDS(node, cluster, plain, certificate, key, servers)
 };
 
-// Of the calls that have ended since the last question.
+// Counts the gRPC calls that have ended since the previous Question was sent to the node.
 struct CallCounts {
   std::string method, result;
   std::uint64_t calls = 0, received = 0, sent = 0;

@@ -15,7 +15,7 @@ namespace vnetfs::rpc {
 
 namespace pb = ::vortex::v1;
 
-// Of the data in one message.
+// The maximum size of the data in one message.
 inline constexpr std::size_t kMessageDataMax = 1 * kMiB;
 
 // A call that has proven an access key.

@@ -9,7 +9,7 @@
 
 namespace vnetfs::rpc {
 
-// Of the character at the front of the bytes; 0 if they do not begin with a valid one.
+// The length of the character at the front of the bytes; 0 if they do not begin with a valid one.
 inline std::size_t utf8_length(ByteView bytes) {
   const unsigned first = bytes[0];
   if (first < 0x80) return 1;

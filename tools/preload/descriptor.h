@@ -63,7 +63,7 @@ class Descriptor {
   bool is_opener_;
   std::uint64_t written_end_;  // of the writes since the kernel was last told the size
 
-  // Of the last grant.
+  // The terms of the last grant.
   std::int64_t until_;  // 0: there is none
   std::uint32_t writes_, bytes_, weight_;
   std::uint64_t kernel_size_;  // the kernel knows that the file is at least this large

@@ -16,10 +16,10 @@ struct Failure {
   std::string hint;  // may be empty
 };
 
-// Of a request about files. `path` is the path it concerned, or "SOURCE to TARGET". `nodes_down`: some members do not
-// respond.
+// Explains the failure of a request about files. `path` is the path it concerned, or "SOURCE to TARGET". `nodes_down`:
+// some members do not respond.
 Failure explain(Attempt attempt, const std::string& path, const Error& error, bool nodes_down);
-// Of an attempt to connect. The message of `error` starts with the address.
+// Explains the failure of an attempt to connect. The message of `error` starts with the address.
 Failure explain_connection(const Error& error, net::Transport transport);
 // The next step after an error of a request about the cluster itself.
 std::string administration_hint(const Error& error);

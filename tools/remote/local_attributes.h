@@ -18,7 +18,7 @@ node::Attributes attributes_of(const struct stat& about);
 // privileges on the machine that gets them. Symbolic links are followed.
 Result<std::vector<node::Xattr>> xattrs_of(const std::string& path);
 bool is_transferred(const node::Xattr& xattr);
-// Of a file that is created now by this user, for example from standard input.
+// The attributes of a file that is created now by this user, for example from standard input.
 node::Attributes new_attributes(Env& env, std::uint32_t mode);
 std::optional<node::FileType> type_of(const struct stat& about);
 // The bits of a local mode for this type.

@@ -41,7 +41,7 @@ struct StoreParameters {
   std::optional<std::uint64_t> offset;  // write into the existing file from this offset; kAtEnd: append
   static constexpr std::uint64_t kAtEnd = UINT64_MAX;
 
-  // Of trees only: remove what is not in the source. With `preview`, nothing is changed, and it is called for each
+  // For trees only: remove what is not in the source. With `preview`, nothing is changed, and it is called for each
   // change ("store" or "remove") instead.
   bool remove_others = false;
   std::function<void(const std::string& action, const std::string& path)> preview;

@@ -24,7 +24,7 @@ namespace {
 namespace fs = std::filesystem;
 using remote::printable;
 
-// Of files that are not whole, and of damage, in JSON. The report has all.
+// Limits the lists of files that are not whole, and of damage, in JSON. The report has all.
 constexpr std::size_t kListedInJsonMax = 1000;
 
 // Returns its absolute path.

@@ -8,7 +8,7 @@
 #pragma GCC visibility push(default)
 namespace vortex {
 
-// Of all that is below a directory: the sum of the sizes of the files, and the number of names of all types.
+// The usage of all that is below a directory: the sum of the sizes of the files, and the number of names of all types.
 struct QuotaUsage {
   std::uint64_t bytes = 0, files = 0;
 };

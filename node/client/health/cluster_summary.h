@@ -67,9 +67,10 @@ struct ClusterSummary : net::StatusReport {
   // Missing copies, for whatever reason.
   std::uint64_t under_replicated() const { return counts.under + below_policy; }
   FilePolicy default_policy() const { return {.replicas = static_cast<std::uint8_t>(members.settings.replicas)}; }
-  // Of the nodes that respond. Machines on loopback addresses are made up for a trial, and count as separate hosts.
+  // The devices that responding nodes share. Machines on loopback addresses are made up for a trial, and count as
+  // separate hosts.
   std::vector<SharedDevice> shared_devices() const;
-  // Of all data. A lower bound if devices are shared.
+  // The failures that all data survives. A lower bound if devices are shared.
   net::FailureTolerance tolerates() const;
   bool ledger_is_stalled() const { return ledger.stalled_s >= kLedgerStalledAfterS; }
   // Both as in the Assessment of this state.

@@ -24,7 +24,7 @@ class ClusterView {
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
   // For messages.
   virtual std::string name(const NodeId& node) { return node.short_hex(); }
-  // Of a client with an access key.
+  // The chunk tokens of a client with an access key; null for a member.
   virtual TokenCache* tokens() { return nullptr; }
   // The member to ask before a transfer, if the bandwidth of this client is limited.
   virtual const net::Target* pacer() { return nullptr; }

@@ -26,7 +26,7 @@ class ClusterSpace {
   };
 
   ClusterSpace() = default;
-  // Of the nodes that are in the ring and have reported.
+  // Adds up the space of the nodes that are in the ring and have reported.
   ClusterSpace(const dht::Ring& ring, std::span<const net::NodeReport> reports);
 
   Usable capacity(const FilePolicy& policy) const { return usable(policy, &DiskBytes::capacity); }

@@ -11,7 +11,7 @@
 
 namespace vnetfs::gateway {
 
-// Of everything before the content of the file.
+// The maximum size of everything before the content of the file.
 inline constexpr std::size_t kFormFieldsMax = 32 * kKiB;
 
 // The boundary in this value of Content-Type; nothing if it is not that of a form.

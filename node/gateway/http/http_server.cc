@@ -51,7 +51,7 @@ bool close_one(const std::vector<HttpConnection*>& connections) {
 
 // As nginx reports a request whose client has gone.
 constexpr unsigned kNoResponse = 499;
-// Of each text that the client chooses.
+// The logged length of each text that the client chooses.
 constexpr std::size_t kLoggedTextMax = 4096;
 constexpr std::array<std::string_view, 17> kLoggedParameters = {
     "delimiter",   "encoding-type", "key-marker",    "list-type", "marker",      "max-keys",

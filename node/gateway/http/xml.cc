@@ -13,7 +13,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// Of one request. What is larger does not fit into the attributes of a file.
+// Limits the properties in one request. What is larger does not fit into the attributes of a file.
 constexpr std::size_t kPropertiesMax = 100, kPropertyBytesMax = 32 * kKiB;
 constexpr unsigned kGroupDepthMax = 4;
 

@@ -20,8 +20,8 @@ inline constexpr std::string_view kDavPrefix = "user.dav.";
 struct DavLock {
   std::string token;
   std::string path;  // the real path by which the lock was acquired or found
-  // Of the real path where it was acquired: a copy or a renamed file is not locked. Only this is stored, since others
-  // may read the file by another name, and must not learn this one.
+  // The hash of the real path where it was acquired: a copy or a renamed file is not locked. Only this is stored, since
+  // others may read the file by another name, and must not learn this one.
   std::string path_hash;
   bool exclusive = true;
   bool infinite = false;       // includes everything below a directory

@@ -87,7 +87,7 @@ class MaintenanceScanner {
   OnNeeds on_needs_;
   OnScan on_scan_;
   std::map<dht::PartitionNumber, Watched> watched_;
-  // Of all replicas on this node, so that the ages of records are known when it becomes the leader.
+  // The histories of all replicas on this node, so that the ages of records are known when it becomes the leader.
   std::map<dht::PartitionNumber, VersionHistory> histories_;
   Instant aged_{};
   std::map<dht::PartitionNumber, Garbage> garbage_;  // findings that the garbage collector has not processed yet

@@ -19,8 +19,8 @@ constexpr std::size_t kLostUploadsMax = 65'536, kLostPathBytesMax = kFrameBodyMa
 constexpr std::size_t kUploadsInUseMax = 16 * 1024 * 1024;
 constexpr std::size_t kReleasedAtOnce = 256, kFilesRestoredAtOnce = 32;
 constexpr int kFileRestoreTries = 8;
-// Of the root directory, before the id of the cluster, so that no user chooses it. If the node fails meanwhile, the
-// next request deletes it.
+// Begins the name of a snapshot of the root directory. It precedes the id of the cluster, so that no user chooses it.
+// If the node fails meanwhile, the next request deletes it.
 constexpr const char* kReleaseSnapshot = "recover-";
 
 // Empty unless the record contains an inode. An unreadable record might list any upload.

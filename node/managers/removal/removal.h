@@ -49,7 +49,7 @@ class NodeRemoval {
   Nodes members_of(const dht::ClusterDecisions& all) const;
   bool responds(const dht::Member& node) const;
   net::CheckRemovalRequest request_about(Nodes nodes, const dht::ClusterDecisions& all) const;
-  // Of the other nodes that store data and respond.
+  // The resources of the other nodes that store data and respond.
   Resources remaining(const Nodes& without, const dht::ClusterDecisions& all) const;
 
   Task<Status> may_change(Nodes nodes, dht::StateChange wanted, const dht::ClusterDecisions& all, bool force,

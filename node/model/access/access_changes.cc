@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 namespace {
 
-// Of all rules of a key, a user or a group, so that many of them fit a response.
+// Limits the size of all rules of a key, a user or a group, so that many of them fit a response.
 constexpr std::size_t kRulesBytesMax = 32 * kKiB;
 
 Error wrong_access(std::string why) { return Error(Code::invalid_argument, std::move(why)); }

@@ -16,7 +16,7 @@ inline constexpr std::size_t kTenantRecordsMax = 1024, kTenantBytesMax = 512 * k
 // Below these, single requests would time out.
 inline constexpr std::uint64_t kTenantRequestsMin = 10, kTenantBandwidthMin = 1 * kMiB, kTenantRateMax = 1024 * kGiB;
 
-// Of a user or a group: "ada", or "acme/ada".
+// Checks the name of a user or a group: "ada", or "acme/ada".
 Status check_account_name(std::string_view name);
 Status check_tenant_name(std::string_view name);
 

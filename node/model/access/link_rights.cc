@@ -12,7 +12,8 @@ namespace {
 
 // Rules that do not fit are left out, which only restricts the link further.
 constexpr std::size_t kLinkRightsBytesMax = 2 * kPathMax;
-// Of one resolution. Targets such as "a/../a/.." could make it collect gigabytes of rules otherwise.
+// Limits the restrictions of one resolution. Targets such as "a/../a/.." could make it collect gigabytes of rules
+// otherwise.
 constexpr std::size_t kRestrictionsMax = 128;
 
 // The right to create is left out: a key that may write could be made to replace a file through the link.

@@ -6,8 +6,8 @@
 namespace vnetfs::node {
 
 inline constexpr std::size_t kBucketPolicyBytesMax = 20 * 1024;
-// Of all patterns together, behind their first *, with the longest values of their variables. Matching takes this many
-// steps for each byte of a key.
+// Limits the length of all patterns together, behind their first *, with the longest values of their variables.
+// Matching takes this many steps for each byte of a key.
 inline constexpr std::size_t kBytesBehindWildcardsMax = 1024;
 
 // `bucket`: its path. Fails with `invalid_argument`.

@@ -53,7 +53,7 @@ struct ObjectAtPath {
       return;
     }
   }
-  // Of the keys below the path.
+  // The common prefix of the keys below the path.
   std::string prefix() const { return key.empty() || hidden ? key : key + "/"; }
 };
 

@@ -47,7 +47,7 @@ struct KeyIdentity {
   SignOuts sign_outs;
   std::vector<AccessRule> rules;  // of the key itself. A user's key without any has all rights of the user
   std::int64_t expires_ns = 0;    // wall time; 0: never
-  // Of the tenant. A rate of 0 is no limit.
+  // The creation time and the limits of the tenant. A rate of 0 is no limit.
   std::int64_t tenant_created_ns = 0;
   std::uint64_t requests_per_s = 0, bytes_per_s = 0;
 
@@ -81,7 +81,8 @@ class Rights final : public net::AccessRights {
   const PolicyLimits* policy_limits() const { return limits_.get(); }
   // Without bucket policies.
   const Rights& own() const;
-  // Of the key itself, if these are the rights of the gateway. They decide about paths that the request did not name.
+  // The rights of the key itself, if these are the rights of the gateway. They decide about paths that the request did
+  // not name.
   const Rights& direct() const;
   // True when the path may be traversed because something below it is accessible.
   bool allow_traversal(std::string_view path) const;

@@ -29,7 +29,7 @@ struct OwnNode {
   NodeId id;  // zero in other programs, which have none of the functions
   // The caller has computed the id from the bytes; it is not verified again.
   std::function<Task<Result<net::EncodedChunk>>(net::EncodeChunkRequest, Buffer, Duration timeout)> encode;
-  // Of a gateway. `unreachable` if the request must be sent over a connection.
+  // Lets a gateway read from its own node. `unreachable` if the request must be sent over a connection.
   std::function<Task<Result<net::Reply<net::ReadChunk>>>(net::ReadChunkRequest, Duration timeout)> read;
 };
 

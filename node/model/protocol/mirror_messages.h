@@ -9,7 +9,7 @@
 
 namespace vnetfs::node {
 
-// Of the mirrors that a cluster sends, and of those that it receives.
+// Limits the number of the mirrors that a cluster sends, and of those that it receives.
 inline constexpr std::size_t kMirrorsMax = 16;
 inline constexpr std::size_t kMirrorAddressesMax = 16;
 inline constexpr std::uint32_t kMirrorPointsMax = 100, kMirrorPointEveryMinS = 10;

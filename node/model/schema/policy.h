@@ -37,7 +37,7 @@ struct FilePolicy {
   std::uint64_t salt = 0;  // for the ids of new chunks; a secret of each tenant. Setting 0 keeps the present one
   ClassPolicy classes;
 
-  // Of chunks that are not coded, or not yet: they survive as many failures as the code.
+  // The number of copies of chunks that are not coded, or not yet: they survive as many failures as the code.
   std::uint8_t copies() const { return std::max(replicas, static_cast<std::uint8_t>(chunks.code.parity + 1)); }
   Protection protection() const { return {copies(), chunks.code, classes}; }
 

@@ -24,7 +24,7 @@ struct TrashRecord {
   std::string path;
   ByteVector entry;
   Id partition_key;  // of the entry; the content record of an inode that it contains stays there
-  // Of a directory: its header, and parts of its RetentionPolicy.
+  // Only for a directory: its header, and parts of its RetentionPolicy.
   ByteVector header;
   std::optional<std::uint32_t> trash_s;
   bool audit = false;

@@ -19,9 +19,10 @@ class DiskProbe {
   // Until it is cancelled.
   Task<void> run();
 
-  // Of the slowest kind of call, including one that still waits. A single slow call in the past does not count.
+  // The latency of the slowest kind of call, including one that still waits. A single slow call in the past does not
+  // count.
   Duration latency() const;
-  // Of the latest probe. A full disk is no error.
+  // The result of the latest probe. A full disk is no error.
   const Status& status() const { return status_; }
 
  private:

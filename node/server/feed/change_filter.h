@@ -9,7 +9,7 @@
 
 namespace vnetfs::node {
 
-// Of one file: its names in the tree, and the directories that are read to find them.
+// Limits for one file: its names in the tree, and the directories that are read to find them.
 inline constexpr std::uint32_t kNamesFoundMax = 1000, kLinkDirectoriesMax = 4096;
 // What one record of the journal adds to a response, at most.
 inline constexpr std::size_t kChangesBytesMax = 256 * kKiB;

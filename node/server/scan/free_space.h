@@ -46,7 +46,7 @@ class FreeSpace {
     auto known = nodes_.find(node);
     return known == nodes_.end() || clock_.now() >= known->second.until ? kScarcePermille : known->second.permille;
   }
-  // Of the node with the least free space.
+  // The value of the node with the least free space.
   std::uint32_t least() const {
     std::uint32_t least = kScarcePermille;
     for (const auto& [node, announced] : nodes_) least = std::min(least, permille(node));

@@ -22,7 +22,7 @@ constexpr Duration kStageShardTimeout = seconds(20);
 // Asking a busy target again costs less than giving up the whole stripe.
 constexpr Duration kBusyTargetAwaited = seconds(1), kBusyTargetPause = milliseconds(50);
 
-// Of a stored form and all its shards.
+// The size of a stored form and all its shards.
 std::size_t encoding_bytes(const net::EncodeChunkRequest& request, std::size_t stored_size) {
   return stored_size + stored_size * request.targets.size() / request.code.data;
 }

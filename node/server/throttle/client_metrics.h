@@ -16,7 +16,7 @@ struct ClientMetrics {
   Histogram& requests;
 };
 
-// Of the chunks that a node has fetched for repair and rebalancing.
+// Counts the bytes of the chunks that a node has fetched for repair and rebalancing.
 inline Counter& copied_bytes(Metrics& m) {
   return m.counter("vortex_background_copied_bytes_total", "Bytes fetched from other nodes to repair and rebalance");
 }

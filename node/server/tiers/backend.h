@@ -29,7 +29,7 @@ class Backend {
   virtual Task<Result<ObjectNames>> list(std::string prefix, std::string token) = 0;
 };
 
-// Of a program that embeds a node. Returns null for a URL that it does not know.
+// Creates the backends of a program that embeds a node. Returns null for a URL that it does not know.
 using BackendPlugins = std::function<std::unique_ptr<Backend>(Env&, const std::string& url)>;
 
 // The arguments are those of net::AddTierRequest. Does not contact the store.

@@ -25,7 +25,7 @@ class TierRegistry {
   Task<Status> put(dht::Records& records, dht::Version version, Tier tier);
 
   const TierList& list() const { return list_; }
-  // Of the tiers that are not removed.
+  // The stores of the tiers that are not removed.
   const std::map<std::string, Store>& stores() const { return stores_; }
   // Refreshes the list if it has no such tier, and then fails with `io_error`.
   Task<Result<Store>> store(std::string name);

@@ -43,7 +43,7 @@ class TierStore {
     std::vector<std::pair<ChunkId, TierObject>> objects;
     std::string next;
   };
-  // Of one chunk, or of all. What others have put into the store is left out.
+  // Lists the objects of one chunk, or of all. What others have put into the store is left out.
   Task<Result<Page>> list(std::optional<ChunkId> chunk, std::string token);
 
  private:
