@@ -83,6 +83,12 @@ void PartitionMachine::report_pause() {
     machines_.on_pause_(state_.number(), epoch);
 }
 
+void PartitionMachine::report_changes(groups::Index index) {
+  SectionSet sections;
+  for (Section section = 0; section < kSections; ++section) sections[section] = state_.changed(section) >= index;
+  if (sections.any() && machines_.on_change_) machines_.on_change_(state_.number(), sections);
+}
+
 Result<ByteVector> PartitionMachine::apply(groups::Index index, ByteView command) {
   ASSIGN_OR_RETURN(Command decoded, machines_.options_.decoder(command));
   Prior prior;
@@ -97,6 +103,7 @@ Result<ByteVector> PartitionMachine::apply(groups::Index index, ByteView command
   const Outcome outcome = state_.apply(index, std::move(decoded), prior);
   account();
   report_pause();
+  report_changes(index);
   return encode(outcome);
 }
 

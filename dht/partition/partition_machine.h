@@ -76,6 +76,7 @@ class PartitionMachine final : public groups::StateMachine {
   void account();
   void account_files();
   void report_pause();
+  void report_changes(groups::Index index);
 
   PartitionMachineFactory& machines_;
   Partition state_;
@@ -110,6 +111,9 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
   // Called when changes of a partition's records are paused for an epoch, on every replica.
   using OnPause = std::function<void(PartitionNumber, SnapshotEpoch)>;
   void on_pause(OnPause observer) { on_pause_ = std::move(observer); }
+  // Called when a command has changed records in these sections, on every replica.
+  using OnChange = std::function<void(PartitionNumber, SectionSet)>;
+  void on_change(OnChange observer) { on_change_ = std::move(observer); }
   // Has all replicas verify their files soon.
   void scrub() {
     ++store_.scrubs_asked;
@@ -131,6 +135,7 @@ class PartitionMachineFactory final : public groups::StateMachineFactory {
   TableStore store_;
   MachineTotals totals_;
   OnPause on_pause_;
+  OnChange on_change_;
   Gauge& memory_gauge_;
   Gauge& tables_gauge_;
   Gauge& retained_gauge_;

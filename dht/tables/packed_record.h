@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <bitset>
 #include <compare>
 #include <cstddef>
 #include <cstdint>
@@ -16,6 +17,7 @@ namespace vnetfs::dht {
 // So all records of one kind can be read without the others, and those of a partition key are in the order of names.
 using Section = std::uint8_t;
 inline constexpr Section kSections = 16;
+using SectionSet = std::bitset<kSections>;
 constexpr Section section_of(std::uint8_t first_byte) { return first_byte >> 4; }
 inline Section section_of(ByteView name) { return name.empty() ? 0 : section_of(name.front()); }
 

@@ -11,6 +11,7 @@
 #include "dht/groups/term_exchange.h"
 #include "dht/ring/spread.h"
 #include "node/model/schema/keys.h"
+#include "node/server/jobs/job_scheduler.h"
 
 namespace vnetfs::node {
 
@@ -317,6 +318,11 @@ dht::DecisionDuty Metadata::duty() const {
   return dht::DecisionDuty::distribute_and_rekey;
 }
 
+void Metadata::wake_jobs_of(JobScheduler& jobs) {
+  jobs_ = &jobs;
+  machines_.on_change(std::bind_front(&JobScheduler::records_changed, &jobs));
+}
+
 void Metadata::leadership(dht::groups::GroupId group, bool, dht::raft::Term) { changed(group); }
 
 void Metadata::changed(dht::groups::GroupId group) {
@@ -324,6 +330,7 @@ void Metadata::changed(dht::groups::GroupId group) {
   if (note_members(group)) tell_partners();
   auto view = host_->view(group);
   if (announcer_ && view && view->role == dht::raft::Role::leader) announcer_->changed(group);
+  if (jobs_) jobs_->leadership_changed(group, host_->leading(group).has_value());
 }
 
 std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> Metadata::audience(
@@ -345,6 +352,7 @@ std::vector<std::pair<net::Target, std::vector<dht::PartitionNumber>>> Metadata:
 }
 
 void Metadata::left(dht::groups::GroupId group) {
+  if (jobs_) jobs_->leadership_changed(group, false);
   // In the ring topology, this node may never learn a later location. Its redirects must not name it as a member.
   if (const net::PartitionLocation* known = table_.find(group)) {
     net::PartitionLocation location = *known;

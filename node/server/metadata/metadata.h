@@ -30,6 +30,8 @@
 
 namespace vnetfs::node {
 
+class JobScheduler;
+
 class Metadata final : private dht::groups::GroupListener, private dht::LogHistory {
  public:
   // Opens the data on disk and registers message handlers. The arguments must outlive it.
@@ -48,6 +50,8 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
   // Called when the replicas on this disk are replaced, because others have seen a later state of it; or when it is
   // used although it is old. Passes a description.
   std::function<void(std::string)> on_old_disk;
+  // Tells the scheduler, which must outlive this object, of changed records and leaderships. Call it before start().
+  void wake_jobs_of(JobScheduler& jobs);
   // Stops in two steps. retire() ends this node's own use of records and transfers its leaderships. stop() ends the
   // groups; call it when the membership has stopped, so that no more requests arrive.
   Task<void> retire(Duration timeout);
@@ -111,6 +115,7 @@ class Metadata final : private dht::groups::GroupListener, private dht::LogHisto
 
   Env& env_;
   dht::Membership& membership_;
+  JobScheduler* jobs_ = nullptr;
   dht::PartitionMachineFactory machines_;
   std::unique_ptr<dht::groups::Host> host_;
   Partners partners_;
