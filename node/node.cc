@@ -199,6 +199,7 @@ Task<Status> Node::Parts::open_metadata() {
       co_await Metadata::open(storage_env, dispatcher, *membership, meta, disk, tables, options.accept_old_data);
   if (!opened.ok()) co_return with_way_to_start(opened.error(), options);
   metadata = std::move(*opened);
+  metadata->wake_jobs_of(jobs);
   disk.needed = [this] { return metadata->host().checkpoint_needs(); };
   if (options.formats.extend) extension.spawn(options.formats.extend(env, dispatcher, *membership, *metadata));
   co_return Status();
@@ -281,6 +282,9 @@ void Node::Parts::serve_status() {
                                             options.version);
   reporter->serve(dispatcher, *status);
   managers->report_to(*status);
+  status->provide(net::status::kJobs, [this](auto& report) { report.jobs = jobs.reports(membership->id()); });
+  status->provide(net::status::kMaintenance,
+                  [this](auto& report) { std::ranges::copy(jobs.problems(), std::back_inserter(report.problems)); });
   status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });
   HistoryService::Sources sources{[this] { return reporter->report(); },
                                   [this] { return managers->scanner().counts().under; }};
@@ -310,16 +314,14 @@ Task<void> Node::Parts::stop() {
   if (device_disk) co_await device_disk->stop();
   if (meta_disk) co_await meta_disk->stop();
   if (membership) membership->when_taking_part(nullptr);
+  co_await jobs.stop();
   co_await providing.stop();
   if (accounts) co_await accounts->monitor().stop();
   if (tenants) co_await tenants->stop();
   co_await extension.stop();
   if (history) co_await history->stop();
-  if (notifier) co_await notifier->stop();
   if (mount_reports) co_await mount_reports->stop();
   if (client_leases) client_leases->stop();
-  if (ledger) co_await ledger->stop();
-  if (retention) co_await retention->stop();
   if (recovery) co_await recovery->retire();
   if (managers) co_await managers->stop();
   if (files) co_await files->stop();
@@ -382,6 +384,7 @@ Task<Status> Node::sign_out(std::string key, std::uint64_t session) {
   return parts_->registry->access().sign_out(std::move(key), session, kLookupTimeout);
 }
 net::ReportProblems Node::problems_of(const std::string& source) { return parts_->status->problems_of(source); }
+void Node::report_job(const net::JobReport& report) { parts_->jobs.add_report(report); }
 bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {
   return parts_->files->service().names().stat(Caller::root(), std::move(path), FollowSymlinks::no, kLookupTimeout);

@@ -14,6 +14,7 @@
 namespace vnetfs::net {
 struct EncodeChunkRequest;
 struct EncodedChunk;
+struct JobReport;
 struct ReadChunk;
 struct ReadChunkRequest;
 template <class Method>
@@ -72,6 +73,8 @@ class Node {
   Task<Status> sign_out(std::string key, std::uint64_t session);
   // For problems that `status` and `doctor` shall show. Those of the first `source` by name come first.
   net::ReportProblems problems_of(const std::string& source);
+  // Shows a job that runs on another thread among those of the node.
+  void report_job(const net::JobReport& report);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.

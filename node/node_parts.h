@@ -20,6 +20,7 @@
 #include "node/server/disks/storage_env.h"
 #include "node/server/feed/feed_service.h"
 #include "node/server/feed/journal_trimmer.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/leases/client_leases.h"
 #include "node/server/leases/write_lease_service.h"
 #include "node/server/metadata/metadata.h"
@@ -44,6 +45,8 @@ struct Node::Parts {
   Task<Status> create_root_key();
   Task<Status> provide_recovery_key();
   void maintain_machine_keys();
+  // Call it when the node takes part in its cluster.
+  void start_jobs();
   std::uint64_t capacity() const;
   Task<Status> open_directory();
   Task<Status> open_device();
@@ -80,6 +83,7 @@ struct Node::Parts {
   std::unique_ptr<DiskMonitor> data_disk, device_disk;
   std::unique_ptr<DiskMonitor> meta_disk;  // only with a metadata directory elsewhere, which may be on another disk
   net::Dispatcher dispatcher;
+  JobScheduler jobs{env, env.metrics()};
   std::unique_ptr<dht::Membership> membership;
   std::unique_ptr<dht::Bootstrap> bootstrap;  // only with a secret for peers
   std::unique_ptr<ChunkStore> chunks;

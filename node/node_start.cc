@@ -59,7 +59,7 @@ Task<Status> Node::Parts::begin() {
     CO_RETURN_IF_ERROR(co_await membership->join(std::move(join_token), kJoinTimeout));
     metadata->start();
   }
-  membership->when_taking_part([this] { recovery->start(); });
+  membership->when_taking_part([this] { recovery->start(jobs); });
   // Also completes the creation of a cluster that was interrupted by a crash.
   CO_ASSIGN_OR_RETURN(founding, co_await is_there(kFounding));
   if (founding) CO_RETURN_IF_ERROR(co_await found());
@@ -68,12 +68,7 @@ Task<Status> Node::Parts::begin() {
       managers->events().add("clock", "the clock of the machine " + options.location.machine + " is " + error);
     }));
     providing.spawn(checks->run());
-    managers->start();
-    notifier->start(membership->settings().partitions);
-    retention->start();
-    providing.spawn(journals->run());
-    providing.spawn(mirrors->run());
-    ledger->start();
+    start_jobs();
   });
   if (bootstrap) bootstrap->admit_peers();
   maintain_machine_keys();
@@ -89,6 +84,15 @@ Task<Status> Node::Parts::begin() {
     co_return std::move(created).error().with_context("cannot create a new root key (are the other nodes running?)");
   env.log().info("node", "created a new access key with all rights", Field("file", credential_path(kRootKey)));
   co_return Status();
+}
+
+void Node::Parts::start_jobs() {
+  managers->start(jobs);
+  notifier->start(jobs, membership->settings().partitions);
+  retention->start(jobs);
+  journals->start(jobs);
+  mirrors->start(jobs);
+  ledger->start(jobs);
 }
 
 // Creates a cluster with this node as its only member. Its partitions exist before the membership is recorded, so that
@@ -147,12 +151,12 @@ Task<Status> Node::Parts::create_root_key() {
 
 void Node::Parts::maintain_machine_keys() {
   auto in_charge = [this] { return metadata->duty() != dht::DecisionDuty::none; };
-  providing.spawn(
+  jobs.start(
       revoke_keys_of_former_members(env, *membership, registry->access(), in_charge, status->problems_of("keys")));
   if (!options.keeps_root_key() || options.new_root_key) return;
   const MachineKeyFile file{[this] { return read_credential(kRootKey); },
                             [this](std::string text) { return write_credential(kRootKey, std::move(text)); }};
-  providing.spawn(keep_machine_key(env, *membership, *registry, options.location.machine, file));
+  jobs.start(keep_machine_key(env, *membership, *registry, options.location.machine, file));
 }
 
 // An administrator of this machine can use `vortex recover` through this node, even if all access keys are lost.

@@ -1,6 +1,7 @@
 // The status of nodes, for administrators and for each other.
 #pragma once
 
+#include "net/messages/job_report.h"
 #include "net/messages/levels.h"
 #include "net/messages/manager_reports.h"
 #include "net/messages/message_row.h"
@@ -132,7 +133,7 @@ inline constexpr std::uint32_t kNodes = 1, kPartitions = 2, kOldDisks = 4, kDisk
 inline constexpr std::uint32_t kReplication = 64;
 inline constexpr std::uint32_t kMetrics = 128;
 // Only for access keys that may read everything.
-inline constexpr std::uint32_t kTrash = 256, kLastHour = 512, kLastDay = 1024;
+inline constexpr std::uint32_t kTrash = 256, kLastHour = 512, kLastDay = 1024, kJobs = 2048;
 }  // namespace status
 
 struct ReportStatusRequest {
@@ -159,8 +160,9 @@ struct StatusReport {
   LedgerReport ledger;                // kMaintenance
   std::vector<Problem> problems;      // kMaintenance
   std::vector<MirrorReport> mirrors;  // kMaintenance
+  std::vector<JobReport> jobs;
   VORTEX_FIELDS(nodes, partitions_total, partitions, damaged, waiting, disks, maintenance, events, replication, metrics,
-                trash, history, ledger, problems, mirrors)
+                trash, history, ledger, problems, mirrors, jobs)
 };
 
 // Sent to all members, every few seconds while less than a fifth is free, and before the sender ends because of its

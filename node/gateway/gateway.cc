@@ -127,9 +127,11 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
     return ask_node<std::vector<std::string>>([=, this] { return list_for_lifecycle(node_, now, path, after); });
   };
   LifecycleManager lifecycle(env, env_.metrics(), keys, buckets, list_names, options_.lifecycle_day);
+  node::JobScheduler jobs(env, env_.metrics());
+  jobs.on_report = [this](const net::JobReport& job) { post_to_node([this, job] { node_.report_job(job); }); };
+  lifecycle.start(jobs, problems_of("lifecycle"));
   TaskGroup background(env.loop());
   background.spawn(follow_clock());
-  background.spawn(lifecycle.run(problems_of("lifecycle")));
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   service.keep_retry_cache(
@@ -152,6 +154,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   stop_ = nullptr;
   server_ = nullptr;
   service.stop_pages();
+  co_await jobs.stop();
   co_await background.stop();
   co_await server.stop();
   co_await keys.stop();

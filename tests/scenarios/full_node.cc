@@ -76,6 +76,7 @@ Task<void> FullNode::run() {
   }
   node_ = std::move(*started);
   if (!stopping_) co_await ending_.wait();
+  CHECK(env_.metrics().total("vortex_job_missed_wakeups_total") == 0);
   co_await node_->stop();
   node_.reset();
 }

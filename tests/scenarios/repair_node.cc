@@ -154,7 +154,8 @@ node::InventoryOptions inventory_options(std::size_t size) {
 }  // namespace
 
 RepairNode::Managers::Managers(Env& env, RepairNode& node)
-    : holders(*node.holders_.all),
+    : jobs(env, env.metrics()),
+      holders(*node.holders_.all),
       copier(env, *node.store_, *node.chunk_service_, holders),
       calls(node.self(), copier, node.end_.peers, node.end_, holders, node.sealer_),
       repair(env, node.chunk_records_, node.places_, calls),
@@ -172,11 +173,12 @@ RepairNode::Managers::Managers(Env& env, RepairNode& node)
 }
 
 void RepairNode::Managers::start() {
-  maintenance.start();
+  maintenance.start(jobs);
   repair.start();
-  inventory.start();
+  inventory.start(jobs);
 }
 Task<void> RepairNode::Managers::stop() {
+  co_await jobs.stop();
   co_await inventory.stop();
   co_await repair.stop();
   co_await maintenance.stop();

@@ -118,6 +118,7 @@ class RepairNode final : private RosterView, public StorageNode {
     Managers(Env& env, RepairNode& node);
     void start();
     Task<void> stop();
+    node::JobScheduler jobs;
     node::MemberHolders& holders;
     node::Copier copier;
     node::RepairClient calls;

@@ -344,6 +344,7 @@ Task<Status> LifecycleManager::visit_all(std::string directory) {
       // Another gateway was first, or the rules have changed.
       if (visited.ok() || visited.is(Code::precondition_failed)) continue;
       failures_.add();
+      failure_ = Error(visited.error()).with_context(path);
       if ((visited.is(Code::unauthenticated) || visited.is(Code::permission_denied)) &&
           problems_.size() < net::kProblemsMax)
         problems_.push_back(
@@ -355,17 +356,24 @@ Task<Status> LifecycleManager::visit_all(std::string directory) {
   }
 }
 
-Task<void> LifecycleManager::run(net::ReportProblems report) {
+// Gateways that were started together do not look at the same time.
+Duration LifecycleManager::random_pause() {
+  const auto spread = static_cast<std::uint64_t>((2 * period_ / kLooksInPeriod).count());
+  return Duration(static_cast<std::int64_t>(env_.random().next() % spread));
+}
+
+void LifecycleManager::start(node::JobScheduler& jobs, net::ReportProblems report) {
   if (day_ != kDay) env_.log().warn("http", "lifecycle rules expire objects early", Field("day", day_));
-  Status status;
-  while (!status.is(Code::cancelled)) {
-    // Gateways that were started together do not look at the same time.
-    const auto spread = static_cast<std::uint64_t>((2 * period_ / kLooksInPeriod).count());
-    status = co_await sleep_for(env_, Duration(static_cast<std::int64_t>(env_.random().next() % spread)));
-    if (status.ok()) status = co_await visit_all("/");
-    if (status.ok()) report(problems_);
-    problems_.clear();
-  }
+  jobs.start(
+      {.name = "lifecycle", .run_once = [this, report] { return run_once(report); }, .first_after = random_pause()});
+}
+
+Task<node::JobRun> LifecycleManager::run_once(net::ReportProblems report) {
+  problems_.clear();
+  failure_ = Status();
+  CO_RETURN_IF_ERROR(co_await visit_all("/"));
+  report(problems_);
+  co_return node::JobRun(env_.now() + random_pause(), failure_);
 }
 
 }  // namespace vnetfs::gateway

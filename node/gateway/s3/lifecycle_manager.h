@@ -9,6 +9,7 @@
 #include "net/messages/problem.h"
 #include "node/gateway/http/key_clients.h"
 #include "node/gateway/s3/bucket_cache.h"
+#include "node/server/jobs/job_scheduler.h"
 
 namespace vnetfs::gateway {
 
@@ -18,11 +19,13 @@ class LifecycleManager {
   using ListNames = std::function<Task<Result<std::vector<std::string>>>(std::string directory, std::string after)>;
   // The arguments must outlive it. `day`: the length of one, which is shorter in tests.
   LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys, BucketCache& buckets, ListNames list, Duration day);
-  // Until it is cancelled. Reports the buckets whose rules have lost their key or its rights.
-  Task<void> run(net::ReportProblems report);
+  // Reports the buckets whose rules have lost their key or its rights.
+  void start(node::JobScheduler& jobs, net::ReportProblems report);
 
  private:
   struct Visit;
+  Task<node::JobRun> run_once(net::ReportProblems report);
+  Duration random_pause();
   // `directory` ends with a slash.
   Task<Status> visit_all(std::string directory);
   Task<Status> visit(std::string bucket);
@@ -38,6 +41,7 @@ class LifecycleManager {
   const Duration day_, period_;
   Counter& failures_;
   std::vector<net::Problem> problems_;  // of the present round
+  Status failure_;                      // of a bucket in the present round
 };
 
 }  // namespace vnetfs::gateway

@@ -101,16 +101,15 @@ Task<Result<net::CompareInventoryResponse>> compare_inventory(Env& env, const Le
 }
 
 Inventory::Inventory(Env& env, ChunkStore& store, InventoryPort& port, InventoryOptions options)
-    : env_(env),
-      store_(store),
-      port_(port),
-      options_(options),
-      more_changed_(env.loop()),
-      request_(env.loop()),
-      tasks_(env.loop()) {}
+    : env_(env), store_(store), port_(port), options_(options), more_changed_(env.loop()), tasks_(env.loop()) {}
 
-void Inventory::start() {
-  tasks_.spawn(run());
+void Inventory::start(JobScheduler& jobs) {
+  // Only an inventory tells which copies a damaged part of the disk has held. An early one may find no leaders yet.
+  const bool damaged = !store_.open_report().damaged.empty() || !store_.open_report().torn.empty();
+  const Duration first = damaged ? options_.first / 10 : options_.first;
+  schedule();
+  job_ = jobs.start({.name = "inventory", .run_once = [this] { return run_once(); }, .first_after = first});
+  if (requested_) job_.wake();
   tasks_.spawn(report_changed());
 }
 Task<void> Inventory::stop() { return tasks_.stop(); }
@@ -122,36 +121,28 @@ void Inventory::changed(const ChunkId& chunk) {
   more_changed_.notify_all();
 }
 
-Task<void> Inventory::run() {
-  // Only an inventory tells which copies a damaged part of the disk has held. An early one may find no leaders yet.
-  const bool damaged = !store_.open_report().damaged.empty() || !store_.open_report().torn.empty();
-  schedule();
-  const Instant first = damaged ? env_.now() + options_.first / 10 : scheduled_;
-  Status waited = co_await rest_until(first);
-  while (waited.ok()) {
-    const Instant begun = env_.now();
-    if (scheduled_ <= begun) scheduled_ = Instant::max();
-    (void)(co_await pass()).ok();
-    const Instant ended = env_.now();
-    requested_ = false;
-    auto next = [&] {
-      const Duration rest = std::max<Duration>(period() / 2, ended - begun);
-      return std::min(scheduled_, std::max<Instant>(begun + period(), ended + rest));
-    };
-    while (waited.ok() && env_.now() < next() && !requested_)
-      waited = co_await rest_until(std::min<Instant>(next(), env_.now() + kPeriodChecked));
-  }
+Instant Inventory::next_pass() const {
+  const Duration rest = std::max<Duration>(period() / 2, ended_ - begun_);
+  return std::min(scheduled_, std::max<Instant>(begun_ + period(), ended_ + rest));
 }
 
-Task<Status> Inventory::rest_until(Instant until) {
-  if (!requested_) (void)(co_await with_deadline<void>(env_, until, request_.notified())).ok();
-  if (tasks_.cancelled()) co_return Code::cancelled;
-  co_return Status();
+Task<JobRun> Inventory::run_once() {
+  auto next_check = [this] { return std::min<Instant>(next_pass(), env_.now() + kPeriodChecked); };
+  if (stats_.passes > 0 && !requested_ && env_.now() < next_pass()) co_return JobRun::skipped(next_check());
+  begun_ = env_.now();
+  if (scheduled_ <= begun_) scheduled_ = Instant::max();
+  failure_ = Status();
+  CO_RETURN_IF_ERROR(co_await pass());
+  ended_ = env_.now();
+  requested_ = false;
+  if (failure_.ok() && !uncompared_.empty())
+    failure_ = Error(Code::unreachable, "the leaders of some partitions have not compared their records");
+  co_return JobRun(next_check(), failure_);
 }
 
 void Inventory::request() {
   requested_ = true;
-  request_.notify_all();
+  job_.wake();
 }
 
 Task<Status> Inventory::confirm_copies() {
@@ -214,10 +205,10 @@ Task<Status> Inventory::pass() {
 Task<Status> Inventory::report_range(Id from, Id to, std::vector<ChunkId> held) {
   std::set<dht::PartitionNumber> open;
   for (dht::PartitionNumber partition = 0; partition < port_.partitions(); ++partition) open.insert(partition);
-  (void)(co_await report_partitions(from, to, held, open)).ok();
+  keep_job_error(failure_, co_await report_partitions(from, to, held, open));
   // For the remaining partitions the leader was unknown or has changed.
-  for (dht::PartitionNumber partition : open) (void)(co_await port_.find_leader(partition)).ok();
-  if (!open.empty()) (void)(co_await report_partitions(from, to, held, open)).ok();
+  for (dht::PartitionNumber partition : open) keep_job_error(failure_, co_await port_.find_leader(partition));
+  if (!open.empty()) keep_job_error(failure_, co_await report_partitions(from, to, held, open));
   // The next inventory covers what could not be compared.
   uncompared_.merge(open);
   co_return Status();

@@ -11,6 +11,7 @@
 #include "dht/partition/key_space.h"
 #include "net/messages/repair.h"
 #include "node/server/disks/chunk_store.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/references/chunk_records.h"
 #include "node/server/scan/led_records.h"
 
@@ -70,7 +71,8 @@ class Inventory {
  public:
   // The arguments must outlive it.
   Inventory(Env& env, ChunkStore& store, InventoryPort& port, InventoryOptions options = InventoryOptions());
-  void start();
+  // Stop the scheduler before this object.
+  void start(JobScheduler& jobs);
   Task<void> stop();
 
   // A copy of this chunk is about to be recorded: if it is not, it counts as orphaned from now on.
@@ -96,9 +98,8 @@ class Inventory {
     Instant since;
     std::uint64_t pass = 0;
   };
-  Task<void> run();
-  // Ends early if an inventory is requested. Fails only with `cancelled`.
-  Task<Status> rest_until(Instant until);
+  Task<JobRun> run_once();
+  Instant next_pass() const;
 
   // As they are now: shorter than configured while space is scarce.
   Duration orphan_grace() const;
@@ -127,7 +128,9 @@ class Inventory {
   bool confirmed_ = false;
   bool requested_ = false;  // the next inventory is to begin at once
   Instant scheduled_ = Instant::max();
-  Event request_;
+  Instant begun_, ended_;  // the times of the last inventory
+  Status failure_;         // why the last inventory was incomplete
+  JobHandle job_;
   TaskGroup tasks_;
 };
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/server/jobs/job.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -35,6 +37,7 @@ Task<Result<net::ListOutboxesResponse>> LedgerBacklog::survey() {
   const std::vector<dht::PartitionNumber> led = led_.led();
   std::erase_if(partitions_, [&led](const auto& each) { return !std::ranges::binary_search(led, each.first); });
   net::ListOutboxesResponse response;
+  Status status;
   for (const dht::PartitionNumber partition : led) {
     const dht::Partition* state = led_.state(partition);
     if (state == nullptr || partition >= tree_.trash().bins().size()) continue;
@@ -46,12 +49,14 @@ Task<Result<net::ListOutboxesResponse>> LedgerBacklog::survey() {
     if (state->changed(section_of(kPending)) > partitions_[partition].version) {
       const Status walked = co_await walk(partition, state->applied());
       if (walked.is(Code::cancelled)) co_return Code::cancelled;
+      keep_job_error(status, walked);
       if (!walked.ok()) continue;
     }
     if (response.outboxes.size() >= kOutboxesListedMax) continue;
     std::ranges::copy(partitions_[partition].outboxes, std::back_inserter(response.outboxes));
     ++response.partitions;
   }
+  surveyed_ = status;
   co_return response;
 }
 

@@ -20,9 +20,11 @@ class LedgerBacklog {
 
   // Examines the partitions whose outboxes have changed.
   Task<Result<net::ListOutboxesResponse>> survey();
-  // The next two use the last survey. Makes audited changes wait where the backlog is full, or ends that.
+  // The next three use the last survey. Makes audited changes wait where the backlog is full, or ends that.
   Task<Status> limit();
   net::LedgerReport report() const;
+  // An error if a partition could not be read.
+  const Status& surveyed() const { return surveyed_; }
 
  private:
   struct Surveyed {
@@ -42,6 +44,7 @@ class LedgerBacklog {
   const std::uint64_t bytes_max_;
   Semaphore mutex_;  // for surveys
   std::map<dht::PartitionNumber, Surveyed> partitions_;
+  Status surveyed_;
 };
 
 }  // namespace vnetfs::node

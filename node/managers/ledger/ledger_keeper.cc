@@ -26,9 +26,8 @@ LedgerKeeper::LedgerKeeper(Tree& tree, dht::Membership& membership, dht::groups:
           env_.metrics().counter("vortex_ledger_entries_total", "Events that this node has appended to the ledger")),
       pending_bytes_(env_.metrics().gauge("vortex_ledger_pending_bytes",
                                           "Size of the events that wait for the ledger in the partitions led here")),
-      stalled_(
-          env_.metrics().gauge("vortex_ledger_stalled_seconds", "Time for which pending events have made no progress")),
-      tasks_(env_.loop()) {}
+      stalled_(env_.metrics().gauge("vortex_ledger_stalled_seconds",
+                                    "Time for which pending events have made no progress")) {}
 
 void LedgerKeeper::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::ListOutboxes>([this](net::RequestContext, net::ListOutboxesRequest) { return backlog_.survey(); });
@@ -43,27 +42,36 @@ net::LedgerReport LedgerKeeper::report() const {
   return own;
 }
 
-Task<void> LedgerKeeper::watch() {
-  Instant surveyed;
-  for (Status status; !status.is(Code::cancelled); status = co_await sleep_for(env_, kLedgerPeriod)) {
-    if (led_.resting(surveyed, env_.now())) continue;
-    surveyed = env_.now();
-    const auto found = co_await backlog_.survey();
-    if (!found.ok()) co_return;
-    if (found->outboxes.empty()) failure_ = Status();
-    if (!found->outboxes.empty() && !std::exchange(extending_, true)) tasks_.spawn(extend_in_background());
-    const net::LedgerReport own = backlog_.report();
-    pending_bytes_.set(own.pending_bytes);
-    stalled_.set(own.stalled_s);
-    const Status limited = co_await backlog_.limit();
-    if (limited.is(Code::cancelled)) co_return;
-  }
+// Two jobs, since the backlog must be limited while appending hangs.
+void LedgerKeeper::start(JobScheduler& jobs) {
+  jobs.start({.name = "ledger-backlog",
+              .run_once = [this] { return watch(); },
+              .delay = kLedgerPeriod,
+              .woken_by = {RecordKind::pending_events, RecordKind::backlog_full}});
+  extension_ = jobs.start({.name = "ledger-append", .run_once = [this] { return extend_in_background(); }});
 }
 
-Task<void> LedgerKeeper::extend_in_background() {
-  Status extended = co_await extend(false, kExtendTimeout);
-  if (!extended.ok()) failure_ = std::move(extended);
-  extending_ = false;
+Task<JobRun> LedgerKeeper::watch() {
+  CO_ASSIGN_OR_RETURN(const auto found, co_await backlog_.survey());
+  Status status = backlog_.surveyed();
+  pending_ = !found.outboxes.empty();
+  if (pending_) extension_.wake();
+  if (!pending_) failure_ = Status();
+  const net::LedgerReport own = backlog_.report();
+  pending_bytes_.set(own.pending_bytes);
+  stalled_.set(own.stalled_s);
+  keep_job_error(status, co_await backlog_.limit());
+  if (own.pending_bytes == 0 && own.partitions_full == 0) co_return JobRun(kWhenWoken, status);
+  co_return JobRun(rounded_up(env_.now() + Duration(1), kLedgerPeriod), status);
+}
+
+Task<JobRun> LedgerKeeper::extend_in_background() {
+  if (pending_) {
+    const Status extended = co_await extend(false, kExtendTimeout);
+    if (pending_ && !extended.ok()) failure_ = extended;
+    CO_RETURN_IF_ERROR(extended);
+  }
+  co_return kWhenWoken;
 }
 
 // Any node can do it, and learns the leader in that way.
@@ -82,7 +90,9 @@ Task<Status> LedgerKeeper::extend(bool at_once, Duration timeout) {
 }
 
 Task<Status> LedgerKeeper::extend_here(bool at_once, Instant deadline) {
-  if (!at_once && (env_.now() < extended_ + kLedgerPeriod || !mutex_.try_acquire(1))) co_return Status();
+  // Once in each period, however many members ask.
+  if (!at_once && (env_.now() < rounded_up(extended_ + Duration(1), kLedgerPeriod) || !mutex_.try_acquire(1)))
+    co_return Status();
   CO_ASSIGN_OR_RETURN(const Permit alone, co_await mutex_.acquire(1));
   extended_ = env_.now();
   CO_ASSIGN_OR_RETURN(net::ListOutboxesResponse all, co_await backlog_.survey());

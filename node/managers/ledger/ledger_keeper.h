@@ -4,6 +4,7 @@
 
 #include "dht/cluster/membership.h"
 #include "node/managers/ledger/ledger_backlog.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/quotas/known_leaders.h"
 
 namespace vnetfs::node {
@@ -15,16 +16,15 @@ class LedgerKeeper {
                std::uint64_t backlog_bytes_max);
   void serve(net::Dispatcher& dispatcher);
   // Call it when the node takes part in its cluster.
-  void start() { tasks_.spawn(watch()); }
-  Task<void> stop() { return tasks_.stop(); }
+  void start(JobScheduler& jobs);
 
   // `at_once`: if it succeeds, the ledger has all events that were committed before.
   Task<Status> extend(bool at_once, Duration timeout);
   net::LedgerReport report() const;
 
  private:
-  Task<void> watch();
-  Task<void> extend_in_background();
+  Task<JobRun> watch();
+  Task<JobRun> extend_in_background();
   Task<Status> extend_here(bool at_once, Instant deadline);
 
   Env& env_;
@@ -33,13 +33,13 @@ class LedgerKeeper {
   KnownLeaders& leaders_;
   HostRecords led_;
   LedgerBacklog backlog_;
-  Semaphore mutex_;   // for extend_here()
-  Instant extended_;  // when that last began
-  bool extending_ = false;
-  Status failure_;  // the last one in the background, as long as events are pending
+  Semaphore mutex_;       // for extend_here()
+  Instant extended_;      // when that last began
+  bool pending_ = false;  // the last survey has found events
+  Status failure_;        // the last one in the background, as long as events are pending
   Counter& entries_;
   Gauge &pending_bytes_, &stalled_;
-  TaskGroup tasks_;
+  JobHandle extension_;
 };
 
 }  // namespace vnetfs::node

@@ -58,8 +58,7 @@ DiskReporter::DiskReporter(Env& env, dht::Membership& membership, const ChunkSto
       events_(events),
       chunk_syncs_(env.metrics().histogram("vortex_value_store_sync_seconds", "Time to sync a segment")),
       metadata_syncs_(
-          env.metrics().histogram("vortex_wal_group_commit_seconds", "Time to write and sync a group commit")),
-      tasks_(env.loop()) {}
+          env.metrics().histogram("vortex_wal_group_commit_seconds", "Time to write and sync a group commit")) {}
 
 Task<void> DiskReporter::find_devices(std::string chunks, std::string metadata) {
   auto found = co_await env_.disk().hardware(std::move(chunks));
@@ -113,20 +112,25 @@ Status DiskReporter::takes_chunks(const dht::Ring& ring) const {
   return Error(Code::no_space, "the rest of this fast disk is kept for metadata");
 }
 
-Task<void> DiskReporter::announce() {
-  while (true) {
-    publish_space(env_.metrics(), report(), chunks_, free_permille());
-    Status slept = co_await sleep_for(env_, kAnnounceEvery);
-    if (!slept.ok()) co_return;
-    chunk_syncs_.end_interval();
-    metadata_syncs_.end_interval();
-    const std::uint32_t free = disks_.location.read_only ? kScarcePermille : free_permille();
-    free_space_.note(membership_.id(), free);
-    if (free >= kScarcePermille) continue;
+void DiskReporter::start(JobScheduler& jobs) {
+  publish_space(env_.metrics(), report(), chunks_, free_permille());
+  jobs.start({.name = "free-space", .run_once = [this] { return announce(); }, .first_after = kAnnounceEvery});
+  jobs.start(
+      {.name = "shared-devices", .run_once = [this] { return compare_devices(); }, .first_after = kAnnounceEvery});
+}
+
+Task<JobRun> DiskReporter::announce() {
+  chunk_syncs_.end_interval();
+  metadata_syncs_.end_interval();
+  publish_space(env_.metrics(), report(), chunks_, free_permille());
+  const std::uint32_t free = disks_.location.read_only ? kScarcePermille : free_permille();
+  free_space_.note(membership_.id(), free);
+  if (free < kScarcePermille) {
     net::AnnounceSpaceRequest request{.disk_permille = free};
     auto take = [](net::Empty) {};
     co_await ask_members<net::AnnounceSpace>(env_, membership_, request, env_.now() + kAnnounceTimeout, take);
   }
+  co_return env_.now() + kAnnounceEvery;
 }
 
 std::vector<net::Target> DiskReporter::other_disks() const {
@@ -140,23 +144,22 @@ std::vector<net::Target> DiskReporter::other_disks() const {
   return nodes;
 }
 
-Task<void> DiskReporter::compare_devices() {
+Task<JobRun> DiskReporter::compare_devices() {
   const net::ReportStatusRequest request(net::status::kDisks, false);
   const net::CallOptions options(kAnnounceTimeout);
-  Status slept = co_await sleep_for(env_, kAnnounceEvery);
-  while (slept.ok()) {
-    const net::DiskReport own = report();
-    if (devices_in(own).empty()) co_return;
-    bool shared = false;
-    for (const net::Target& node : other_disks()) {
-      auto reply = co_await membership_.peers().call<net::ReportStatus>(node, request, options);
-      if (reply.is(Code::cancelled)) co_return;
-      shared = reply.ok() && !reply->response.disks.empty() && have_common_device(own, reply->response.disks.front());
-      if (shared) break;
-    }
-    shares_device_ = shared;
-    slept = co_await sleep_for(env_, kCompareDevicesEvery);
+  const net::DiskReport own = report();
+  if (devices_in(own).empty()) co_return kWhenWoken;
+  Status status;
+  bool shared = false;
+  for (const net::Target& node : other_disks()) {
+    auto reply = co_await membership_.peers().call<net::ReportStatus>(node, request, options);
+    if (reply.is(Code::cancelled)) co_return reply.error();
+    if (!reply.ok()) status = reply.error();
+    shared = reply.ok() && !reply->response.disks.empty() && have_common_device(own, reply->response.disks.front());
+    if (shared) break;
   }
+  shares_device_ = shared;
+  co_return JobRun(env_.now() + kCompareDevicesEvery, status);
 }
 
 Task<void> DiskReporter::announce_failure(std::string why) {

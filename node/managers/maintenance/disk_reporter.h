@@ -15,6 +15,7 @@
 #include "node/server/disks/chunk_store.h"
 #include "node/server/disks/disk_monitor.h"
 #include "node/server/disks/recent_latency.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/scan/free_space.h"
 
 namespace vnetfs::node {
@@ -33,11 +34,7 @@ class DiskReporter {
   DiskReporter(Env& env, dht::Membership& membership, const ChunkStore& chunks, NodeDisks disks, FreeSpace& free_space,
                EventLog& events);
   void serve(net::Dispatcher& dispatcher);
-  void start() {
-    tasks_.spawn(announce());
-    tasks_.spawn(compare_devices());
-  }
-  Task<void> stop() { return tasks_.stop(); }
+  void start(JobScheduler& jobs);
 
   // Looks up the hardware below these paths, for the reports.
   Task<void> find_devices(std::string chunks, std::string metadata);
@@ -58,8 +55,8 @@ class DiskReporter {
   std::function<net::MetadataUsage()> metadata_usage;
 
  private:
-  Task<void> announce();
-  Task<void> compare_devices();
+  Task<JobRun> announce();
+  Task<JobRun> compare_devices();
   std::vector<net::Target> other_disks() const;
   std::uint32_t free_permille() const;
   std::uint64_t dead_bytes() const;
@@ -75,7 +72,6 @@ class DiskReporter {
   DiskHardware chunk_hardware_, metadata_hardware_;
   bool shares_device_ = false;
   RecentLatency chunk_syncs_, metadata_syncs_;
-  TaskGroup tasks_;
 };
 
 }  // namespace vnetfs::node

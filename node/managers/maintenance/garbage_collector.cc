@@ -109,6 +109,7 @@ Task<void> GarbageCollector::try_one(Task<Status> task, WorkId id, Slot slot) {
   co_await join_or_cancel(work);
   running_.erase(id);
   env_.clock().cancel(timer);
+  if (!done.ok() && !done.is(Code::cancelled)) failure_ = done;
   const Duration took = env_.now() - begun;
   if (done.ok() || group_.cancelled() || took < kLong) co_return;
   if (not_before_.size() >= kWaitingMax)

@@ -30,6 +30,8 @@ class GarbageCollector {
   // Processes what it can now; the next scan finds the rest. Work that takes long, such as releasing the chunks of a
   // very large file, continues after the call. Fails only with `cancelled`.
   Task<Status> collect(Garbage garbage);
+  // Returns the error of a step that has failed since the last call, if any.
+  Status take_failure() { return std::exchange(failure_, Status()); }
   // Ends all work. Call it before destruction.
   Task<void> stop() { return group_.stop(); }
 
@@ -59,6 +61,7 @@ class GarbageCollector {
   std::map<WorkId, Instant> not_before_;  // backoff for work that took long and failed
   std::set<WorkId> running_;
   Semaphore long_work_;
+  Status failure_;
   TaskGroup group_;
 };
 

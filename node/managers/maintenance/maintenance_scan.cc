@@ -25,12 +25,11 @@ MaintenanceScanner::MaintenanceScanner(Env& env, const LedRecords& records, Plac
       placement_(placement),
       garbage_collector_(garbage_collector),
       options_(options),
-      found_(env.loop()),
       tasks_(env.loop()) {}
 
-void MaintenanceScanner::start() {
-  tasks_.spawn(run());
-  for (std::size_t i = 0; i < kCollectedAtOnce; ++i) tasks_.spawn(collect_garbage());
+void MaintenanceScanner::start(JobScheduler& jobs) {
+  jobs.start({.name = "maintenance-scan", .run_once = [this] { return scan_due(); }, .first_after = options_.quiet});
+  collection_ = jobs.start({.name = "garbage-collection", .run_once = [this] { return collect_garbage(); }});
 }
 
 void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
@@ -101,6 +100,7 @@ Task<Status> MaintenanceScanner::scan_one(dht::PartitionNumber partition, dht::V
   auto found =
       co_await scan_partition(env_, records_, partition, placement_, scan_options(partition), watched->second.cursor);
   if (found.is(Code::cancelled)) co_return found.error();
+  watched->second.scanned = found.ok() ? Status() : found.error();
   if (!found.ok()) co_return Status();
   watched->second.counts = found->counts;
   watched->second.placement_changes_at = placement_changes_at;
@@ -124,7 +124,7 @@ Task<Status> MaintenanceScanner::scan(std::vector<dht::PartitionNumber> partitio
   all_idle_until_ = env_.now() + std::min<Duration>(cost, kIdleMax);
   idle_until_ = env_.now() + std::min<Duration>(cost * kIdleShare, kIdleMax);
   if (cost >= kTick) awake_until_ = idle_until_ + kAwakeFor;
-  found_.notify_all();
+  collection_.wake();
   if (on_scan_) on_scan_(records_.led());
   co_return Status();
 }
@@ -136,23 +136,25 @@ bool MaintenanceScanner::may_rest() {
   return now >= awake_until_ && now < looked_at_ + options_.period && records_.resting(looked_at_, now);
 }
 
-Task<void> MaintenanceScanner::run() {
-  Status waited = co_await sleep_for(env_, options_.quiet);
-  while (waited.ok()) {
-    std::vector<dht::PartitionNumber> partitions;
-    if (!may_rest()) {
-      looked_at_ = env_.now();
-      follow_leaderships();
-      record_versions();
-      if (env_.now() >= all_idle_until_) partitions = due(env_.now() < idle_until_);
-    }
-    if (partitions.empty()) {
-      // Together with the timers of the groups.
-      waited = co_await sleep_until(env_, rounded_up(env_.now() + kTick / 2, kTick));
-    } else {
-      waited = co_await scan(std::move(partitions));
-    }
-  }
+Status MaintenanceScanner::first_error(Status Watched::*result) const {
+  Status first;
+  for (const auto& [partition, watched] : watched_) keep_job_error(first, watched.*result);
+  return first;
+}
+
+Task<JobRun> MaintenanceScanner::scan_due() {
+  // Together with the timers of the groups.
+  const Instant next_tick = rounded_up(env_.now() + kTick / 2, kTick);
+  if (may_rest()) co_return JobRun::skipped(next_tick);
+  looked_at_ = env_.now();
+  follow_leaderships();
+  record_versions();
+  if (watched_.empty()) co_return next_tick;
+  std::vector<dht::PartitionNumber> partitions;
+  if (env_.now() >= all_idle_until_) partitions = due(env_.now() < idle_until_);
+  if (partitions.empty()) co_return JobRun::skipped(next_tick);
+  CO_RETURN_IF_ERROR(co_await scan(std::move(partitions)));
+  co_return JobRun(env_.now(), first_error(&Watched::scanned));
 }
 
 // The next partition with garbage, in rotation.
@@ -166,23 +168,24 @@ std::optional<dht::PartitionNumber> MaintenanceScanner::next_to_collect() {
 }
 
 // Runs the garbage collector on the findings, concurrently with further scans.
-Task<void> MaintenanceScanner::collect_garbage() {
-  while (true) {
-    auto next = next_to_collect();
-    if (!next) {
-      bool woken = co_await found_.wait();
-      if (!woken) co_return;
-      continue;
-    }
+Task<JobRun> MaintenanceScanner::collect_garbage() {
+  while (collecting_.size() < kCollectedAtOnce) {
+    const auto next = next_to_collect();
+    if (!next) break;
     collected_last_ = *next;
-    auto found = garbage_.extract(*next);
     collecting_.insert(*next);
-    Status done = co_await garbage_collector_.collect(std::move(found.mapped()));
-    collecting_.erase(*next);
-    if (done.is(Code::cancelled)) co_return;
-    Status slept = co_await sleep_for(env_, kWalkPause);
-    if (!slept.ok()) co_return;
+    tasks_.spawn(collect(*next, std::move(garbage_.extract(*next).mapped())));
   }
+  co_return JobRun(kWhenWoken, first_error(&Watched::collected));
+}
+
+Task<void> MaintenanceScanner::collect(dht::PartitionNumber partition, Garbage garbage) {
+  Status done = co_await garbage_collector_.collect(std::move(garbage));
+  keep_job_error(done, garbage_collector_.take_failure());
+  if (const auto watched = watched_.find(partition); watched != watched_.end()) watched->second.collected = done;
+  const Status paused = co_await sleep_for(env_, kWalkPause);
+  collecting_.erase(partition);
+  if (paused.ok()) collection_.wake();
 }
 
 Task<void> MaintenanceScanner::catch_up(Duration within) {

@@ -6,9 +6,9 @@
 #include <optional>
 #include <set>
 
-#include "base/event.h"
 #include "base/task_group.h"
 #include "node/managers/maintenance/garbage_collector.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/scan/partition_scan.h"
 
 namespace vnetfs::node {
@@ -32,7 +32,8 @@ class MaintenanceScanner {
   // The arguments must outlive it.
   MaintenanceScanner(Env& env, const LedRecords& records, Placement& placement, GarbageCollector& garbage_collector,
                      MaintenanceScanOptions options);
-  void start();
+  // Stop the scheduler before this object.
+  void start(JobScheduler& jobs);
   Task<void> stop() { return tasks_.stop(); }
   // Scans the partition soon, if this node leads it.
   void prioritize(dht::PartitionNumber partition);
@@ -63,11 +64,15 @@ class MaintenanceScanner {
     dht::Version version = 0;                 // the latest one in the partition at the last scan
     std::optional<Instant> scanned_at;
     bool prioritize = false;
-    ScanCursor cursor;  // where the next scan continues
+    ScanCursor cursor;          // where the next scan continues
+    Status scanned, collected;  // the results of the last scan and of the last garbage collection
   };
 
-  Task<void> run();
-  Task<void> collect_garbage();
+  Task<JobRun> scan_due();
+  Task<JobRun> collect_garbage();
+  Task<void> collect(dht::PartitionNumber partition, Garbage garbage);
+  // The first error among the partitions that this node leads.
+  Status first_error(Status Watched::*result) const;
   bool may_rest();
   void follow_leaderships();
   bool current(const Watched& watched) const;
@@ -93,7 +98,7 @@ class MaintenanceScanner {
   std::map<dht::PartitionNumber, Garbage> garbage_;  // findings that the garbage collector has not processed yet
   std::set<dht::PartitionNumber> collecting_;        // partitions that it is processing
   dht::PartitionNumber collected_last_ = 0;
-  Event found_;
+  JobHandle collection_;
   std::uint64_t placement_changes_ = 0;
   Instant looked_at_{};
   Instant awake_until_{};     // since there may be urgent or unfinished scans

@@ -242,7 +242,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   serve(dispatcher);
 }
 
-void Managers::start() {
+void Managers::start(JobScheduler& jobs) {
   observer_ = membership_.directory().observe(
       [this](const dht::Member& now, const dht::MemberChange& change) { member_changed(now, change); });
   for (const wal::values::Damage& damage : chunks_.open_report().damaged) damaged(damage);
@@ -251,21 +251,24 @@ void Managers::start() {
   if (const std::size_t ranges = metadata_.host().new_damage().size(); ranges > 0)
     disk_reporter_.add_problem("the metadata log was damaged in " + std::to_string(ranges) +
                                (ranges == 1 ? " place" : " places") + " when the node started");
-  disk_reporter_.start();
-  scanner_.start();
+  disk_reporter_.start(jobs);
+  scanner_.start(jobs);
   session_watch_.start();
-  tiering_.start();
+  tiering_.start(jobs);
   repair_.start();
   files_.chunk_service().on_durable = [this](const ChunkId& chunk) { inventory_.expected(chunk); };
-  inventory_.start();
-  start_scrub();
+  inventory_.start(jobs);
+  start_scrub(jobs);
   start_block_repair();
-  tasks_.spawn(follow_settings());
-  tasks_.spawn(watch_disk());
-  tasks_.spawn(publish_metrics());
+  jobs.start({.name = "repair-settings", .run_once = [this] { return follow_settings(); }});
+  disk_watch_ = jobs.start({.name = "disk-errors",
+                            .run_once = [this] { return watch_disk(); },
+                            .first_after = kWatchDiskEvery,
+                            .delay = kWatchDiskEvery});
+  jobs.start({.name = "metrics", .run_once = [this] { return publish_metrics(); }});
 }
 
-void Managers::start_scrub() {
+void Managers::start_scrub(JobScheduler& jobs) {
   const StripeScrub stripes(env_, membership_.id(), files_.chunk_records(), placement_, files_.holders(),
                             unchecked_stripes_, [this](std::string text) { events_.add("damage", std::move(text)); });
   scrub_.check_stripe = std::bind_front(&StripeScrub::check, stripes);
@@ -275,7 +278,7 @@ void Managers::start_scrub() {
       events_.add("scrub",
                   std::to_string(state.values) + " chunks read, " + std::to_string(state.damaged) + " damaged");
   };
-  scrub_.start();
+  scrub_.start(jobs);
 }
 
 void Managers::start_block_repair() {
@@ -299,8 +302,6 @@ Task<void> Managers::stop() {
   if (observer_ != 0) membership_.directory().unobserve(observer_);
   observer_ = 0;
   co_await tasks_.stop();
-  co_await disk_reporter_.stop();
-  co_await scrub_.stop();
   files_.chunk_service().on_durable = nullptr;
   co_await inventory_.stop();
   co_await repair_.stop();
@@ -320,6 +321,7 @@ void Managers::restored(const std::string& replicas) {
 void Managers::damaged(const wal::values::Damage& damage) {
   if (wal::values::unreadable(damage)) disk_errors_.push_back(env_.now());
   if (disk_errors_.size() > kDiskErrorsMax) disk_errors_.pop_front();
+  if (disk_errors_.size() == kDiskErrorsMax) disk_watch_.wake(kWatchDiskEvery);
   if (!damage.id) return;
   // An interrupted write is no damage. If the copy was recorded nevertheless, the leader of its record reports it
   // missing.
@@ -344,65 +346,55 @@ void Managers::member_changed(const dht::Member& now, const dht::MemberChange& c
                                   std::string(dht::to_string(now.state)));
 }
 
-Task<void> Managers::publish_metrics() {
-  bool was_growing = false;
-  for (std::uint64_t damage_seen = 0;;) {
-    const std::uint64_t damage = env_.metrics().total("vortex_metadata_damage_total");
-    const bool grows = std::exchange(damage_seen, damage) < damage;
-    if (!std::exchange(was_growing, grows) && grows)
-      events_.add("damage", "metadata on this node is damaged; it is repaired if other replicas have that part");
-    publish_replication(env_.metrics(), report());
-    publish_tolerance(env_.metrics(), replication_report(), disk_reporter_.shares_device());
-    publish_members(env_.metrics(), membership_);
-    Status slept = co_await sleep_for(env_, kPublishEvery);
-    if (!slept.ok()) co_return;
-  }
+Task<JobRun> Managers::publish_metrics() {
+  const std::uint64_t damage = env_.metrics().total("vortex_metadata_damage_total");
+  const bool grows = std::exchange(metadata_damage_, damage) < damage;
+  if (!std::exchange(metadata_damage_grows_, grows) && grows)
+    events_.add("damage", "metadata on this node is damaged; it is repaired if other replicas have that part");
+  publish_replication(env_.metrics(), report());
+  publish_tolerance(env_.metrics(), replication_report(), disk_reporter_.shares_device());
+  publish_members(env_.metrics(), membership_);
+  co_return env_.now() + kPublishEvery;
 }
 
-Task<void> Managers::watch_disk() {
-  while (true) {
-    Status slept = co_await sleep_for(env_, kWatchDiskEvery);
-    if (!slept.ok()) co_return;
-    const dht::MemberDirectory& members = membership_.directory();
-    const bool active = dht::takes_data(members.membership_state(membership_.id()));
-    const bool failing_now =
-        disk_errors_.size() == kDiskErrorsMax && env_.now() - disk_errors_.front() < kDiskErrorsWithin;
-    if (active && !failing_now) disk_warning_.clear();
-    if (!active || !failing_now) continue;
-    const std::string failing = "the disk of node " + placement_.name(membership_.id()) + " reports errors";
-    // Without this node, there would be too few nodes for all copies.
-    bool needed = placement_.size() <= membership_.settings().metadata_replicas;
-    if (!needed) {
-      auto draining = removal_.change({membership_.id()}, {.state = dht::MembershipState::draining}, false,
-                                      event_by(nullptr, "drain"), env_.now() + kDecideTimeout);
-      auto decided = co_await std::move(draining);
-      needed = decided.is(Code::precondition_failed);
-      if (!needed && !decided.ok()) continue;
-    }
-    if (needed) {
-      disk_warning_ = failing + ": add a node, then drain this one and replace the disk";
-      continue;
-    }
-    disk_warning_ = failing + ": the node is draining; remove it when it is empty, and replace the disk";
-    disk_errors_.clear();
-    events_.add("disk", disk_warning_);
-    env_.log().warn("disk", disk_warning_);
+Task<JobRun> Managers::watch_disk() {
+  const dht::MemberDirectory& members = membership_.directory();
+  const bool active = dht::takes_data(members.membership_state(membership_.id()));
+  const bool failing_now =
+      disk_errors_.size() == kDiskErrorsMax && env_.now() - disk_errors_.front() < kDiskErrorsWithin;
+  if (active && !failing_now) disk_warning_.clear();
+  if (!failing_now && disk_warning_.empty()) co_return kWhenWoken;
+  if (!active) co_return env_.now() + kWatchDiskEvery;
+  const std::string failing = "the disk of node " + placement_.name(membership_.id()) + " reports errors";
+  // Without this node, there would be too few nodes for all copies.
+  bool needed = placement_.size() <= membership_.settings().metadata_replicas;
+  if (!needed) {
+    auto draining = removal_.change({membership_.id()}, {.state = dht::MembershipState::draining}, false,
+                                    event_by(nullptr, "drain"), env_.now() + kDecideTimeout);
+    auto decided = co_await std::move(draining);
+    needed = decided.is(Code::precondition_failed);
+    if (!needed && !decided.ok()) co_return decided.error();
   }
+  if (needed) {
+    disk_warning_ = failing + ": add a node, then drain this one and replace the disk";
+    co_return env_.now() + kWatchDiskEvery;
+  }
+  disk_warning_ = failing + ": the node is draining; remove it when it is empty, and replace the disk";
+  disk_errors_.clear();
+  events_.add("disk", disk_warning_);
+  env_.log().warn("disk", disk_warning_);
+  co_return env_.now() + kWatchDiskEvery;
 }
 
 // Applies the managers' settings, which one record has for the whole cluster.
-Task<void> Managers::follow_settings() {
-  while (true) {
-    auto wanted = co_await read_settings(metadata_.records(), kSettingsTimeout);
-    if (wanted.ok()) {
-      const bool anyway = wanted->anyway_until > env_.clock().wall_now().time_since_epoch().count();
-      const RepairSettings now{wanted->repair_paused, wanted->rebalance_paused, anyway};
-      if (now != repair_.settings()) repair_.apply(now);
-      copier_.set_rate(static_cast<double>(wanted->rate_bytes));
-    }
-    Status slept = co_await sleep_for(env_, kSettingsEvery);
-    if (!slept.ok()) co_return;
-  }
+Task<JobRun> Managers::follow_settings() {
+  const auto wanted = co_await read_settings(metadata_.records(), kSettingsTimeout);
+  if (!wanted.ok()) co_return JobRun(env_.now() + kSettingsEvery, wanted.error());
+  const bool anyway = wanted->anyway_until > env_.clock().wall_now().time_since_epoch().count();
+  const RepairSettings now{wanted->repair_paused, wanted->rebalance_paused, anyway};
+  if (now != repair_.settings()) repair_.apply(now);
+  copier_.set_rate(static_cast<double>(wanted->rate_bytes));
+  co_return env_.now() + kSettingsEvery;
 }
 
 std::string Managers::delay_reason(const std::string& waits, bool busy) const {

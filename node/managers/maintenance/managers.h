@@ -52,8 +52,8 @@ class Managers {
   // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
   Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Metadata& metadata, ChunkStore& chunks,
            FilesStack& files, SessionService& sessions, ManagersOptions options);
-  // Call it when the node takes part in its cluster.
-  void start();
+  // Call it when the node takes part in its cluster. Stop the scheduler before this object.
+  void start(JobScheduler& jobs);
   Task<void> stop();
   void report_to(StatusService& status);
 
@@ -76,7 +76,7 @@ class Managers {
 
  private:
   void serve(net::Dispatcher& dispatcher);
-  void start_scrub();
+  void start_scrub(JobScheduler& jobs);
   void start_block_repair();
   net::MaintenanceReport report() const;
   // Without the partitions that have no leader.
@@ -84,10 +84,10 @@ class Managers {
   Task<net::ReplicationReport> count_replication();
   Task<Result<net::ControlManagersResponse>> control(net::ControlManagersRequest request, LedgerEvent event,
                                                      Instant deadline);
-  Task<void> follow_settings();
-  Task<void> publish_metrics();
+  Task<JobRun> follow_settings();
+  Task<JobRun> publish_metrics();
   // Drains the node when its disk is failing.
-  Task<void> watch_disk();
+  Task<JobRun> watch_disk();
   // Why repair or rebalancing is waiting or slow; empty if it is neither.
   std::string delay_reason(const std::string& waits, bool busy) const;
   void member_changed(const dht::Member& now, const dht::MemberChange& change);
@@ -124,6 +124,9 @@ class Managers {
   LeaderlessPartitions leaderless_;
   std::uint64_t observer_ = 0;
   std::uint64_t under_peak_ = 0;
+  std::uint64_t metadata_damage_ = 0;  // as last published
+  bool metadata_damage_grows_ = false;
+  JobHandle disk_watch_;
   TaskGroup tasks_;
 };
 

@@ -161,18 +161,25 @@ MirrorManager::MirrorManager(Tree& tree, dht::Membership& membership, Metadata& 
 
 MirrorManager::~MirrorManager() = default;
 
-Task<void> MirrorManager::run() {
-  for (Status slept; slept.ok();) {
-    if (metadata_.host().leading(0)) {
-      (void)(co_await follow_records()).ok();
-    } else {
-      incoming_.clear();
-      co_await run_only(std::vector<OutgoingMirror>());
-    }
-    publish_health();
-    slept = co_await sleep_for(env_, kMirrorsCheckedEvery);
-  }
+void MirrorManager::start(JobScheduler& jobs) {
+  jobs.start({.name = "mirrors",
+              .run_once = [this] { return run_once(); },
+              .delay = kMirrorsCheckedEvery,
+              .woken_by = {RecordKind::mirrors, RecordKind::change_rules},
+              .leader_of = 0,
+              .resign = [this] { return resign(); }});
+}
+
+Task<JobRun> MirrorManager::run_once() {
+  const Status followed = co_await follow_records();
+  publish_health();
+  co_return JobRun(workers_.empty() && incoming_.empty() ? kWhenWoken : env_.now() + kMirrorsCheckedEvery, followed);
+}
+
+Task<void> MirrorManager::resign() {
+  incoming_.clear();
   co_await run_only(std::vector<OutgoingMirror>());
+  publish_health();
 }
 
 Task<Status> MirrorManager::follow_records() {

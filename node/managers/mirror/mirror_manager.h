@@ -3,6 +3,7 @@
 
 #include "node/server/access/access_registry_adapter.h"
 #include "node/server/admin/status_service.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/metadata/metadata.h"
 #include "node/server/namespace/tree.h"
 
@@ -16,11 +17,12 @@ class MirrorManager {
   MirrorManager(Tree& tree, dht::Membership& membership, Metadata& metadata, AccessRegistryAdapter& keys,
                 StatusService& status, net::Transport transport);
   ~MirrorManager();
-  // Until it is cancelled.
-  Task<void> run();
+  void start(JobScheduler& jobs);
 
  private:
   class Worker;
+  Task<JobRun> run_once();
+  Task<void> resign();
   Task<Status> follow_records();
   // Stops the workers of all other mirrors, and of those that have changed.
   Task<void> run_only(std::vector<OutgoingMirror> mirrors);

@@ -58,8 +58,7 @@ Notifier::Notifier(net::Dispatcher& dispatcher, FileService& files, FeedService&
       report_(std::move(report)),
       parts_(delivery_parts(env_, names_, feed)),
       failing_(env_.metrics().gauge("vortex_webhook_problems",
-                                    "Buckets whose events are held up or were lost, for each webhook")),
-      tasks_(env_.loop()) {
+                                    "Buckets whose events are held up or were lost, for each webhook")) {
   serve_callers<net::SetWebhook, net::ListWebhooks, net::GetNotifications, net::SetNotifications>(
       dispatcher, files, [this](Caller caller, auto request, Duration timeout) {
         return answer(std::move(caller), std::move(request), timeout);
@@ -131,7 +130,7 @@ Task<Status> Notifier::answer(Caller caller, net::BucketNotifications request, D
 }
 
 // The local replica tells whether the table has changed, so an idle cluster sends no message for it.
-Task<Status> Notifier::follow_table(dht::PartitionNumber partition) {
+Task<JobRun> Notifier::follow_table(dht::PartitionNumber partition) {
   dht::Version version = 0;
   const VisitRecord note = [&version](const dht::PackedRecord& record) {
     version = record.version();
@@ -149,7 +148,8 @@ Task<Status> Notifier::follow_table(dht::PartitionNumber partition) {
     if (!table_.value.subscription(id)) co_await delivery.stop();
   std::erase_if(deliveries_, [this](const auto& each) { return !table_.value.subscription(each.first); });
   for (const Subscription& each : table_.value.subscriptions) deliveries_.try_emplace(each.id, parts_, each);
-  co_return Status();
+  report_problems();
+  co_return deliveries_.empty() ? kWhenWoken : rounded_up(env_.now() + Duration(1), kTableCheckedEvery);
 }
 
 void Notifier::report_problems() {
@@ -168,18 +168,21 @@ void Notifier::report_problems() {
   report_(std::move(problems));
 }
 
-Task<void> Notifier::run(std::uint32_t partitions) {
+void Notifier::start(JobScheduler& jobs, std::uint32_t partitions) {
   const dht::PartitionNumber partition = dht::partition_of(NotificationTable::key().partition_key, partitions);
-  for (Status slept; slept.ok();) {
-    const Status followed = co_await follow_table(partition);
-    if (followed.ok()) report_problems();
-    slept = co_await sleep_until(env_, rounded_up(env_.now() + Duration(1), kTableCheckedEvery));
-  }
+  jobs.start({.name = "notifications",
+              .run_once = [this, partition] { return follow_table(partition); },
+              .delay = kTableCheckedEvery,
+              .woken_by = {RecordKind::notifications},
+              .leader_of = partition,
+              .resign = [this] { return resign(); }});
 }
 
-Task<void> Notifier::stop() {
-  co_await tasks_.stop();
+Task<void> Notifier::resign() {
   for (auto& [id, delivery] : deliveries_) co_await delivery.stop();
+  deliveries_.clear();
+  table_ = StoredRecord<NotificationTable>();
+  report_problems();
 }
 
 }  // namespace vnetfs::node

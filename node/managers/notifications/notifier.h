@@ -5,6 +5,7 @@
 
 #include "node/managers/notifications/delivery.h"
 #include "node/server/feed/feed_service.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/scan/led_records.h"
 
 namespace vnetfs::node {
@@ -14,8 +15,7 @@ class Notifier {
   // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
   Notifier(net::Dispatcher& dispatcher, FileService& files, FeedService& feed, dht::groups::Host& host,
            net::ReportProblems report);
-  void start(std::uint32_t partitions) { tasks_.spawn(run(partitions)); }
-  Task<void> stop();
+  void start(JobScheduler& jobs, std::uint32_t partitions);
 
  private:
   Task<Status> answer(Caller caller, net::SetWebhookRequest request, Duration timeout);
@@ -23,8 +23,8 @@ class Notifier {
   Task<Result<net::BucketNotifications>> answer(Caller caller, net::GetNotificationsRequest request, Duration timeout);
   Task<Status> answer(Caller caller, net::BucketNotifications request, Duration timeout);
   Task<Result<StoredRecord<NotificationTable>>> read_table(Duration timeout);
-  Task<void> run(std::uint32_t partitions);
-  Task<Status> follow_table(dht::PartitionNumber partition);
+  Task<JobRun> follow_table(dht::PartitionNumber partition);
+  Task<void> resign();
   void report_problems();
 
   Env& env_;
@@ -35,7 +35,6 @@ class Notifier {
   Gauge& failing_;
   StoredRecord<NotificationTable> table_;  // empty unless this node leads
   std::map<Id, Delivery> deliveries_;      // of its subscriptions
-  TaskGroup tasks_;
 };
 
 }  // namespace vnetfs::node

@@ -29,6 +29,7 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   // This node must not send requests to old leaders that do not know of the recovery yet.
   groups_.on_learned = [this, &table = metadata.table()](const net::Recovery& recovery) {
     table.require_epoch(recovery.partition, recovery.epoch);
+    check_.wake();
     if (on_checked && recovery.stage == net::RecoveryStage::checked) on_checked();
   };
   for (const auto& [partition, recovery] : groups_.known().all()) groups_.on_learned(recovery);
@@ -65,15 +66,14 @@ Recovery::Recovery(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   });
 }
 
-void Recovery::start() {
+void Recovery::start(JobScheduler& jobs) {
   watch_.start();
-  check_.start();
+  check_.start(jobs);
 }
 
 Task<void> Recovery::retire() {
   co_await coordinator_.stop();
   co_await releases_.stop();
-  co_await check_.stop();
 }
 
 }  // namespace vnetfs::node

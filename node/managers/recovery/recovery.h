@@ -18,7 +18,7 @@ class Recovery {
   std::function<void()> on_checked;
 
   // Call it when the node takes part in its cluster. Partitions can be recovered before that.
-  void start();
+  void start(JobScheduler& jobs);
   // Stops in two steps, like the metadata: retire() ends the work on records, and stop() what leaders need to serve.
   Task<void> retire();
   Task<void> stop() { return watch_.stop(); }

@@ -182,14 +182,17 @@ class SnapshotRestorer {
 
 }  // namespace
 
-Task<void> RecoveryCheck::run() {
-  while (true) {
-    Status slept = co_await sleep_for(env_, kCheckPeriod);
-    if (!slept.ok()) co_return;
-    if (!is_due()) continue;
-    Status checked = co_await check();
-    if (!checked.ok()) env_.log().debug("recovery", "the check begins anew", Field("why", checked.error()));
-  }
+void RecoveryCheck::start(JobScheduler& jobs) {
+  job_ = jobs.start({.name = "recovery-check", .run_once = [this] { return run_once(); }, .first_after = kCheckPeriod});
+}
+
+void RecoveryCheck::wake() { job_.wake(kCheckPeriod); }
+
+Task<JobRun> RecoveryCheck::run_once() {
+  if (!metadata_.host().recovery().known().unchecked()) co_return kWhenWoken;
+  Status checked;
+  if (is_due()) checked = co_await check();
+  co_return JobRun(env_.now() + kCheckPeriod, checked);
 }
 
 bool RecoveryCheck::is_due() {

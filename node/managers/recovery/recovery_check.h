@@ -7,6 +7,7 @@
 #include "node/managers/recovery/coordinator.h"
 #include "node/managers/recovery/directory_restorer.h"
 #include "node/managers/recovery/reference_restorer.h"
+#include "node/server/jobs/job_scheduler.h"
 
 namespace vnetfs::node {
 
@@ -15,14 +16,10 @@ class RecoveryCheck {
   // The references must outlive it.
   RecoveryCheck(Env& env, dht::Membership& membership, Metadata& metadata, ReferenceRestorer& references,
                 NoteRecovery note)
-      : env_(env),
-        membership_(membership),
-        metadata_(metadata),
-        references_(references),
-        note_(std::move(note)),
-        tasks_(env.loop()) {}
-  void start() { tasks_.spawn(run()); }
-  Task<void> stop() { return tasks_.stop(); }
+      : env_(env), membership_(membership), metadata_(metadata), references_(references), note_(std::move(note)) {}
+  void start(JobScheduler& jobs);
+  // Call it when this node has learned of a recovery.
+  void wake();
 
   // The leader's part. `not_leader`.
   Task<Result<net::RestoreRecordsResponse>> answer(net::RestoreRecordsRequest request);
@@ -30,7 +27,7 @@ class RecoveryCheck {
   Losses& losses();
 
  private:
-  Task<void> run();
+  Task<JobRun> run_once();
   bool is_due();
   Task<Status> check();
   Task<Status> restore_cluster_records(net::RestoredRecords& counts);
@@ -51,7 +48,7 @@ class RecoveryCheck {
   ReferenceRestorer& references_;
   const NoteRecovery note_;
   std::optional<Losses> losses_;  // from its first use on, when the number of partitions is known
-  TaskGroup tasks_;
+  JobHandle job_;
 };
 
 }  // namespace vnetfs::node

@@ -34,11 +34,11 @@ Tiering::Tiering(Env& env, dht::Membership& membership, Metadata& metadata, File
                      copies,
                      [&metadata] { return metadata.table().partitions(); },
                      [&metadata] { return metadata.host().recovery().known().unchecked(); }},
-      changed_(env.loop()),
       tasks_(env.loop()) {
   registry_.on_change = [this] {
     publish();
-    changed_.notify_all();
+    store_watch_.wake();
+    scrub_.wake();
   };
   ChunkRecords& records = files.chunk_records();
   records.has_disks = std::bind_front(&MemberPlacement::has_class, &placement);
@@ -52,30 +52,25 @@ Tiering::Tiering(Env& env, dht::Membership& membership, Metadata& metadata, File
   copies.tiers = &objects_;
 }
 
-void Tiering::start() {
-  tasks_.spawn(follow_list());
-  tasks_.spawn(watch_stores());
-  tasks_.spawn(run_scrubs());
+void Tiering::start(JobScheduler& jobs) {
+  next_regular_ = env_.now() + kFirstTierScrub;
+  jobs.start({.name = "tier-list", .run_once = [this] { return follow_list(); }, .delay = kTierRetry});
+  store_watch_ = jobs.start({.name = "tier-probe", .run_once = [this] { return watch_stores(); }});
+  scrub_ = jobs.start({.name = "tier-scrub", .run_once = [this] { return scrub_if_due(); }});
 }
 
-Task<void> Tiering::follow_list() {
-  for (Status waited; waited.ok();) {
-    const auto read = co_await registry_.refresh();
-    const Duration pause = read.ok() ? kTierListEvery : kTierRetry;
-    waited = co_await sleep_for(env_, pause);
-  }
+Task<JobRun> Tiering::follow_list() {
+  CO_RETURN_IF_ERROR(co_await registry_.refresh());
+  co_return env_.now() + kTierListEvery;
 }
 
-Task<Status> Tiering::tick() { return registry_.stores().empty() ? changed_.notified() : sleep_for(env_, kTierTick); }
-
-Task<void> Tiering::watch_stores() {
-  for (Status waited; waited.ok();) {
-    const auto stores = registry_.stores();
-    for (const auto& named : stores)
-      if (named.second->needs_probe(kProbeEvery)) tasks_.spawn(probe_store(named.second));
-    publish();
-    waited = co_await tick();
-  }
+// The result of a probe becomes the health of its store, which publish() reports.
+Task<JobRun> Tiering::watch_stores() {
+  const auto stores = registry_.stores();
+  for (const auto& named : stores)
+    if (named.second->needs_probe(kProbeEvery)) tasks_.spawn(probe_store(named.second));
+  publish();
+  co_return stores.empty() ? kWhenWoken : env_.now() + kTierTick;
 }
 
 void Tiering::publish() {
@@ -126,27 +121,24 @@ void Tiering::scrub(TierScrub::Depth depth) {
   if (!registry_.stores().empty()) asked_ = std::max(asked_.value_or(depth), depth);
 }
 
-Task<void> Tiering::run_scrubs() {
-  Instant next_regular = env_.now() + kFirstTierScrub;
-  while (true) {
-    const Status waited = co_await tick();
-    if (!waited.ok()) co_return;
-    if (env_.now() >= next_regular) scrub(TierScrub::Depth::regular);
-    if (lost_ > 0 && env_.now() >= next_search_) scrub(TierScrub::Depth::lost);
-    if (!asked_) continue;
-    scrubbing_ = asked_ != TierScrub::Depth::lost;
-    TierScrub pass(scrub_context_, *std::exchange(asked_, std::nullopt));
-    const Status done = co_await pass.run();
-    if (done.is(Code::cancelled)) co_return;
-    next_search_ = env_.now() + search_pause_;
-    search_pause_ = std::min(2 * search_pause_, kSearchPauseMax);
-    if (!std::exchange(scrubbing_, false)) continue;
-    next_regular = env_.now() + (done.ok() ? kTierScrubEvery : kFirstTierScrub);
-    scrubbed_ = pass.counts();
-    if (!done.ok()) on_event("scrub", "not all objects in tiers were checked: " + std::string(done.error().message()));
-    if (scrubbed_.damaged > 0)
-      on_event("scrub", std::to_string(scrubbed_.damaged) + " objects in tiers are missing or damaged");
-  }
+Task<JobRun> Tiering::scrub_if_due() {
+  if (!asked_ && registry_.stores().empty()) co_return kWhenWoken;
+  if (env_.now() >= next_regular_) scrub(TierScrub::Depth::regular);
+  if (lost_ > 0 && env_.now() >= next_search_) scrub(TierScrub::Depth::lost);
+  if (!asked_) co_return JobRun::skipped(env_.now() + kTierTick);
+  scrubbing_ = asked_ != TierScrub::Depth::lost;
+  TierScrub pass(scrub_context_, *std::exchange(asked_, std::nullopt));
+  const Status done = co_await pass.run();
+  if (done.is(Code::cancelled)) co_return done.error();
+  next_search_ = env_.now() + search_pause_;
+  search_pause_ = std::min(2 * search_pause_, kSearchPauseMax);
+  if (!std::exchange(scrubbing_, false)) co_return JobRun(env_.now() + kTierTick, done);
+  next_regular_ = env_.now() + (done.ok() ? kTierScrubEvery : kFirstTierScrub);
+  scrubbed_ = pass.counts();
+  if (!done.ok()) on_event("scrub", "not all objects in tiers were checked: " + std::string(done.error().message()));
+  if (scrubbed_.damaged > 0)
+    on_event("scrub", std::to_string(scrubbed_.damaged) + " objects in tiers are missing or damaged");
+  co_return JobRun(env_.now() + kTierTick, done);
 }
 
 }  // namespace vnetfs::node

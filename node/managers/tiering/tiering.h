@@ -5,6 +5,7 @@
 #include "node/managers/replication/copier.h"
 #include "node/managers/tiering/tier_scrub.h"
 #include "node/managers/tiering/tier_service.h"
+#include "node/server/jobs/job_scheduler.h"
 
 namespace vnetfs::node {
 
@@ -14,7 +15,8 @@ class Tiering {
   Tiering(Env& env, dht::Membership& membership, Metadata& metadata, FilesStack& files, MemberPlacement& placement,
           RepairPort& copies, Copier& copier, TierRegistry::Options options);
   void serve(net::Dispatcher& dispatcher) { service_.serve(dispatcher); }
-  void start();
+  // Stop the scheduler before this object.
+  void start(JobScheduler& jobs);
   Task<void> stop() { return tasks_.stop(); }
 
   void scrub(TierScrub::Depth depth);
@@ -26,11 +28,9 @@ class Tiering {
   std::function<void(std::string kind, std::string text)> on_event;
 
  private:
-  Task<void> follow_list();
-  // Without tiers, it waits for one.
-  Task<Status> tick();
-  Task<void> watch_stores();
-  Task<void> run_scrubs();
+  Task<JobRun> follow_list();
+  Task<JobRun> watch_stores();
+  Task<JobRun> scrub_if_due();
   void publish();
 
   Env& env_;
@@ -46,7 +46,8 @@ class Tiering {
   std::uint64_t lost_ = 0;      // chunks
   Instant next_search_{};       // for them
   Duration search_pause_{};
-  Event changed_;
+  Instant next_regular_{};  // of the passes over all objects
+  JobHandle store_watch_, scrub_;
   TaskGroup tasks_;
 };
 

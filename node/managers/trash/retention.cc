@@ -10,14 +10,9 @@ Retention::Retention(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, 
   service_.serve(dispatcher);
 }
 
-void Retention::start() {
-  expiry_.start();
-  schedule_.start();
-}
-
-Task<void> Retention::stop() {
-  co_await schedule_.stop();
-  co_await expiry_.stop();
+void Retention::start(JobScheduler& jobs) {
+  expiry_.start(jobs);
+  schedule_.start(jobs);
 }
 
 }  // namespace vnetfs::node

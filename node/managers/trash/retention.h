@@ -14,8 +14,7 @@ class Retention {
   // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
   Retention(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, FilesStack& files, Managers& managers);
   // Call it when the node takes part in its cluster.
-  void start();
-  Task<void> stop();
+  void start(JobScheduler& jobs);
   net::TrashTotals trash_totals() const { return expiry_.totals(); }
 
  private:

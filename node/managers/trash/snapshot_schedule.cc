@@ -44,15 +44,16 @@ std::string scheduled_snapshot_name(const SnapshotRule& rule, FileTime now) {
   return scheduled_prefix(rule) + std::string(text.data(), size);
 }
 
-Task<void> SnapshotSchedule::run() {
-  Status status;
-  while (!status.is(Code::cancelled)) {
-    status = co_await sleep_for(env_, kScheduleEvery);
-    if (status.ok()) status = co_await round();
-  }
+void SnapshotSchedule::start(JobScheduler& jobs) {
+  jobs.start({.name = "snapshot-schedule",
+              .run_once = [this] { return run_once(); },
+              .first_after = kScheduleEvery,
+              .delay = kScheduleEvery,
+              .woken_by = {RecordKind::retention}});
 }
 
 Task<Status> SnapshotSchedule::find_schedules() {
+  Status status;
   std::map<Id, Scheduled> found;
   for (dht::PartitionNumber partition : records_.led()) {
     if (partition >= policies_.bins().size()) break;
@@ -73,18 +74,21 @@ Task<Status> SnapshotSchedule::find_schedules() {
     };
     Status walked = co_await walk_records(env_, records_, partition, range, std::move(visit));
     if (walked.is(Code::cancelled)) co_return walked;
+    keep_job_error(status, walked);
   }
   schedules_ = std::move(found);
-  co_return Status();
+  co_return status;
 }
 
-Task<Status> SnapshotSchedule::round() {
-  CO_RETURN_IF_ERROR(co_await find_schedules());
+Task<JobRun> SnapshotSchedule::run_once() {
+  Status status = co_await find_schedules();
+  if (status.is(Code::cancelled)) co_return status.error();
   for (auto& entry : schedules_) {
     Scheduled& scheduled = entry.second;
     if (env_.now() < scheduled.next_attempt) continue;
     Status followed = co_await follow(scheduled);
-    if (followed.is(Code::cancelled)) co_return followed;
+    if (followed.is(Code::cancelled)) co_return followed.error();
+    scheduled.result = followed;
     if (followed.ok()) {
       scheduled.failures = 0;
       continue;
@@ -93,7 +97,8 @@ Task<Status> SnapshotSchedule::round() {
     events_.add("snapshot", "the schedule of directory " + scheduled.directory.short_hex() +
                                 " has failed, and is tried again: " + std::string(followed.error().message()));
   }
-  co_return Status();
+  for (const auto& entry : schedules_) keep_job_error(status, entry.second.result);
+  co_return JobRun(schedules_.empty() ? kWhenWoken : env_.now() + kScheduleEvery, status);
 }
 
 Task<Status> SnapshotSchedule::follow(Scheduled& scheduled) {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "node/managers/maintenance/events.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/scan/led_records.h"
 
@@ -21,9 +22,8 @@ class SnapshotSchedule {
  public:
   // The arguments must outlive it.
   SnapshotSchedule(Env& env, const LedRecords& records, TrashPolicies& policies, Snapshots& snapshots, EventLog& events)
-      : env_(env), records_(records), policies_(policies), snapshots_(snapshots), events_(events), tasks_(env.loop()) {}
-  void start() { tasks_.spawn(run()); }
-  Task<void> stop() { return tasks_.stop(); }
+      : env_(env), records_(records), policies_(policies), snapshots_(snapshots), events_(events) {}
+  void start(JobScheduler& jobs);
 
  private:
   // A directory with a schedule.
@@ -35,11 +35,12 @@ class SnapshotSchedule {
     FileTime idle_from = 0, idle_until = 0;
     unsigned failures = 0;
     Instant next_attempt;
+    Status result;  // of the last attempt
   };
 
-  Task<void> run();
+  Task<JobRun> run_once();
+  // After an error, the schedules of the other partitions are known nevertheless.
   Task<Status> find_schedules();
-  Task<Status> round();
   Task<Status> follow(Scheduled& scheduled);
   // Returns whether there was nothing to do.
   Task<Result<bool>> follow_rule(const Scheduled& scheduled, SnapshotRule rule, FileTime now);
@@ -53,7 +54,6 @@ class SnapshotSchedule {
   Snapshots& snapshots_;
   EventLog& events_;
   std::map<Id, Scheduled> schedules_;  // of the last round
-  TaskGroup tasks_;
 };
 
 }  // namespace vnetfs::node

@@ -31,50 +31,54 @@ Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vect
 }  // namespace
 
 TrashExpiry::TrashExpiry(Env& env, const LedRecords& records, Tree& tree, const FreeSpace& disks, EventLog& events)
-    : env_(env), records_(records), tree_(tree), disks_(disks), events_(events), tasks_(env.loop()) {}
+    : env_(env), records_(records), tree_(tree), disks_(disks), events_(events) {}
 
-void TrashExpiry::start() {
-  tasks_.spawn(watch_space());
-  tasks_.spawn(run());
+void TrashExpiry::start(JobScheduler& jobs) {
+  jobs.start({.name = "trash-space", .run_once = [this] { return watch_space(); }});
+  jobs.start({.name = "trash-expiry",
+              .run_once = [this] { return run_once(); },
+              .delay = kExpiryPauseMin,
+              .woken_by = {RecordKind::trash}});
 }
 
-Task<void> TrashExpiry::watch_space() {
-  while (true) {
-    const std::uint32_t kept = trash_kept_permille(disks_.least());
-    const bool used = std::ranges::any_of(bins_, [](const auto& bin) { return bin.second.items > 0; });
-    if (kept < 1000 && kept_permille_ == 1000 && used)
-      events_.add("trash", "disk space is scarce on a node: the trash is emptied early");
-    kept_permille_ = kept;
-    tree_.trash().suspend(kept == 0);
-    Status slept = co_await sleep_for(env_, kWatchSpaceEvery);
-    if (!slept.ok()) co_return;
-  }
+Task<JobRun> TrashExpiry::watch_space() {
+  const std::uint32_t kept = trash_kept_permille(disks_.least());
+  const bool used = std::ranges::any_of(bins_, [](const auto& bin) { return bin.second.items > 0; });
+  if (kept < 1000 && kept_permille_ == 1000 && used)
+    events_.add("trash", "disk space is scarce on a node: the trash is emptied early");
+  kept_permille_ = kept;
+  tree_.trash().suspend(kept == 0);
+  co_return env_.now() + kWatchSpaceEvery;
 }
 
-Task<void> TrashExpiry::run() {
-  while (true) {
-    const std::vector<dht::PartitionNumber> led = records_.led();
-    std::erase_if(bins_, [&led](const auto& bin) { return !std::ranges::binary_search(led, bin.first); });
-    for (const auto& [partition, version] : records_.held()) {
-      if (!std::ranges::binary_search(led, partition)) continue;
-      Bin& bin = bins_[partition];
-      bin.first = std::min(bin.first, version);
-      bin.history.record(env_.now(), version);
-    }
-    walked_ = Duration(0);
-    bool more = false;
-    for (dht::PartitionNumber partition : led) {
-      if (partition >= tree_.trash().bins().size()) break;
-      // What fails is found again in the next round.
-      auto left = co_await expire(partition);
-      if (left.is(Code::cancelled)) co_return;
-      more = more || (left.ok() && *left);
-    }
-    const Duration idle = kept_permille_ == 0 ? walked_ : walked_ * kExpiryIdleShare;
-    const Duration pause = more ? walked_ + kWalkPause : std::clamp(idle, kExpiryPauseMin, kExpiryPauseMax);
-    Status slept = co_await sleep_for(env_, std::min(pause, kExpiryPauseMax));
-    if (!slept.ok()) co_return;
+Task<JobRun> TrashExpiry::run_once() {
+  // New items must not shorten the pause after a walk through a large trash.
+  if (env_.now() < paused_until_) co_return JobRun::skipped(paused_until_);
+  const std::vector<dht::PartitionNumber> led = records_.led();
+  std::erase_if(bins_, [&led](const auto& bin) { return !std::ranges::binary_search(led, bin.first); });
+  for (const auto& [partition, version] : records_.held()) {
+    if (!std::ranges::binary_search(led, partition)) continue;
+    Bin& bin = bins_[partition];
+    bin.first = std::min(bin.first, version);
+    bin.history.record(env_.now(), version);
   }
+  walked_ = Duration(0);
+  bool more = false;
+  Status status;
+  for (dht::PartitionNumber partition : led) {
+    if (partition >= tree_.trash().bins().size()) break;
+    // What fails is found again in the next round.
+    auto left = co_await expire(partition);
+    if (left.is(Code::cancelled)) co_return left.error();
+    if (!left.ok()) keep_job_error(status, left.error());
+    more = more || (left.ok() && *left);
+  }
+  if (std::ranges::all_of(bins_, [](const auto& bin) { return bin.second.oldest.empty(); }))
+    co_return JobRun(kWhenWoken, status);
+  const Duration idle = kept_permille_ == 0 ? walked_ : walked_ * kExpiryIdleShare;
+  const Duration pause = more ? walked_ + kWalkPause : std::clamp(idle, kExpiryPauseMin, kExpiryPauseMax);
+  paused_until_ = env_.now() + std::min(pause, kExpiryPauseMax);
+  co_return JobRun(paused_until_, status);
 }
 
 // The age of a version does not depend on wall clocks, but is known only for what was removed while this node has led

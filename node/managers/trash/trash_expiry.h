@@ -8,6 +8,7 @@
 #include "net/messages/status.h"
 #include "node/managers/maintenance/events.h"
 #include "node/model/protocol/trash_messages.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/namespace/tree.h"
 #include "node/server/scan/free_space.h"
 #include "node/server/scan/led_records.h"
@@ -31,8 +32,7 @@ class TrashExpiry {
   TrashExpiry(Env& env, const LedRecords& records, Tree& tree, const FreeSpace& disks, EventLog& events);
   // Of the partitions that this node leads, as last counted.
   net::TrashTotals totals() const;
-  void start();
-  Task<void> stop() { return tasks_.stop(); }
+  void start(JobScheduler& jobs);
 
  private:
   struct Bin {
@@ -43,8 +43,8 @@ class TrashExpiry {
     // For each retention time, the least version and the earliest removal: nothing else can be due before that.
     std::map<std::uint32_t, std::pair<dht::Version, TrashLabel>> oldest;
   };
-  Task<void> watch_space();
-  Task<void> run();
+  Task<JobRun> watch_space();
+  Task<JobRun> run_once();
   // Returns whether more is due than it has purged.
   Task<Result<bool>> expire(dht::PartitionNumber partition);
   Task<Status> purge(dht::PartitionNumber partition, std::vector<dht::Key> due);
@@ -58,7 +58,7 @@ class TrashExpiry {
   std::uint32_t kept_permille_ = 1000;
   std::map<dht::PartitionNumber, Bin> bins_;  // of the partitions that this node leads; removed only between rounds
   Duration walked_{0};                        // the time spent on walking through bins in this round
-  TaskGroup tasks_;
+  Instant paused_until_;
 };
 
 }  // namespace vnetfs::node

@@ -68,30 +68,39 @@ Task<Status> revoke_abandoned_keys(Env& env, dht::Membership& membership, Access
   co_return Status();
 }
 
-}  // namespace
-
-Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
-                            MachineKeyFile file) {
-  Status status;
-  while (!status.is(Code::cancelled)) {
-    status = co_await check_machine_key(registry, file);
-    if (status.is(Code::not_found) && membership.takes_part() && !is_former_member(membership, membership.id()))
-      status = co_await replace_machine_key(env, membership, registry, machine_key_label(machine), file);
-    if (!status.is(Code::cancelled)) status = co_await sleep_for(env, kOwnKeyCheckEvery);
-  }
+Task<JobRun> provide_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry,
+                                 const std::string& machine, const MachineKeyFile& file) {
+  Status status = co_await check_machine_key(registry, file);
+  if (!membership.takes_part() || is_former_member(membership, membership.id()))
+    co_return JobRun::skipped(env.now() + kOwnKeyCheckEvery);
+  if (status.is(Code::not_found))
+    status = co_await replace_machine_key(env, membership, registry, machine_key_label(machine), file);
+  co_return JobRun(env.now() + kOwnKeyCheckEvery, status);
 }
 
-Task<void> revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
-                                         std::function<bool()> in_charge, net::ReportProblems report) {
+Task<JobRun> check_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
+                                  const std::function<bool()>& in_charge, const net::ReportProblems& report) {
+  const dht::MemberDirectory& nodes = membership.directory();
+  std::vector<net::Problem> spared;
   Status status;
-  while (!status.is(Code::cancelled)) {
-    const dht::MemberDirectory& nodes = membership.directory();
-    std::vector<net::Problem> spared;
-    if (membership.takes_part() && nodes.size() > nodes.member_count() && in_charge())
-      status = co_await revoke_abandoned_keys(env, membership, registry, spared);
-    report(std::move(spared));
-    if (!status.is(Code::cancelled)) status = co_await sleep_for(env, kFormerMembersCheckEvery);
-  }
+  if (membership.takes_part() && nodes.size() > nodes.member_count() && in_charge())
+    status = co_await revoke_abandoned_keys(env, membership, registry, spared);
+  report(std::move(spared));
+  co_return JobRun(env.now() + kFormerMembersCheckEvery, status);
+}
+
+}  // namespace
+
+Job keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
+                     MachineKeyFile file) {
+  auto run_once = [&, machine, file] { return provide_machine_key(env, membership, registry, machine, file); };
+  return {.name = "machine-key", .run_once = run_once};
+}
+
+Job revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
+                                  std::function<bool()> in_charge, net::ReportProblems report) {
+  auto run_once = [&, in_charge, report] { return check_former_members(env, membership, registry, in_charge, report); };
+  return {.name = "former-member-keys", .run_once = run_once};
 }
 
 }  // namespace vnetfs::node

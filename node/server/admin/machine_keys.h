@@ -1,5 +1,5 @@
 // Access keys with all rights that machines keep on their disks. Each is valid while its node is a member
-// (docs/design/bootstrap.md). Both functions run until they are cancelled.
+// (docs/design/bootstrap.md). The references must outlive the jobs.
 #pragma once
 
 #include <functional>
@@ -9,6 +9,7 @@
 #include "dht/cluster/membership.h"
 #include "net/messages/problem.h"
 #include "node/server/access/access_registry_adapter.h"
+#include "node/server/jobs/job.h"
 
 namespace vnetfs::node {
 
@@ -20,12 +21,12 @@ struct MachineKeyFile {
 };
 
 // Writes a new key whenever the file is missing or has no key, or its key was revoked.
-Task<void> keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
-                            MachineKeyFile file);
+Job keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
+                     MachineKeyFile file);
 
 // Revokes the keys of nodes that have left or were evicted. Those that administrators may depend on are reported
 // instead. `in_charge` selects one node to do so; it is harmless if there are several.
-Task<void> revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
-                                         std::function<bool()> in_charge, net::ReportProblems report);
+Job revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
+                                  std::function<bool()> in_charge, net::ReportProblems report);
 
 }  // namespace vnetfs::node

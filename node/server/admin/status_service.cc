@@ -58,6 +58,11 @@ void add_report(net::StatusReport& all, net::StatusReport one, std::size_t event
   add_problems(all, one.problems);
   if (all.mirrors.empty()) all.mirrors = std::move(one.mirrors);
   add_history(all.history, one.history);
+  append(all.jobs, one.jobs);
+  if (all.jobs.size() > net::kJobReportsMax) {
+    std::ranges::stable_partition(all.jobs, [](const net::JobReport& job) { return job.failures > 0; });
+    all.jobs.resize(net::kJobReportsMax);
+  }
 }
 
 // If several nodes report that they lead a partition, the one with the highest term is the current leader.
@@ -87,10 +92,11 @@ Task<void> StatusService::ask_others(net::ReportStatusRequest request, Instant d
 
 Task<Result<net::StatusReport>> StatusService::report(net::RequestContext context, net::ReportStatusRequest request) {
   const bool limited = !reads_everything(*context.peer);
-  if (limited && (request.sections & (net::status::kTrash | net::status::kLastHour | net::status::kLastDay)))
+  if (limited &&
+      (request.sections & (net::status::kTrash | net::status::kLastHour | net::status::kLastDay | net::status::kJobs)))
     co_return Error(
         Code::permission_denied, Reason::needs_read_all,
-        "the history and the size of the trash are only shown to access keys that may read everything (r:/)");
+        "jobs, the history and the size of the trash are only shown to access keys that may read everything (r:/)");
   net::StatusReport report, others;
   TaskGroup asking(env_.loop());
   if (request.everywhere) asking.spawn(ask_others(request, context.deadline, others));

@@ -16,14 +16,18 @@ constexpr double kScrubRateRequested = 64.0 * kMiB;
 
 }  // namespace
 
-void ScrubLoop::start() {
-  tasks_.spawn(run());
-  tasks_.spawn(save_regularly());
+void ScrubLoop::start(JobScheduler& jobs) {
+  job_ = jobs.start({.name = "scrub", .run_once = [this] { return run_once(); }});
+  jobs.start({.name = "scrub-position",
+              .run_once = [this] { return save_progress(); },
+              .first_after = kSavePositionEvery,
+              .delay = kSavePositionEvery});
 }
 
 void ScrubLoop::ask() {
   if (asked_pass_) return;
   asked_ = true;
+  job_.wake();
   changed_.notify_all();
 }
 
@@ -40,15 +44,14 @@ Task<Status> ScrubLoop::save_position() {
   moved_ = false;
   ByteVector bytes = encode(position_);
   if (cipher_) bytes = cipher_->seal(as_bytes(kPositionContext), bytes);
-  co_return co_await replace_file(env_.disk(), file_, std::move(bytes));
+  const Status saved = co_await replace_file(env_.disk(), file_, std::move(bytes));
+  if (!saved.ok()) moved_ = true;
+  co_return saved;
 }
 
-Task<void> ScrubLoop::save_regularly() {
-  while (true) {
-    Status slept = co_await sleep_for(env_, kSavePositionEvery);
-    if (!slept.ok()) co_return;
-    if (moved_) (void)(co_await save_position()).ok();
-  }
+Task<JobRun> ScrubLoop::save_progress() {
+  if (moved_) CO_RETURN_IF_ERROR(co_await save_position());
+  co_return env_.now() + kSavePositionEvery;
 }
 
 Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
@@ -82,37 +85,27 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   co_return co_await save_position();
 }
 
-Task<void> ScrubLoop::run() {
-  wal::values::ScrubPosition from = co_await load_position();
-  while (true) {
-    const bool asked = std::exchange(asked_, false);
-    asked_pass_ = asked;
-    const Instant begun = env_.now();
-    if (asked) from = wal::values::ScrubPosition();
-    // A requested pass replaces the slow pass in progress.
-    bool done = false;
-    auto one = [](ScrubLoop* self, wal::values::ScrubPosition at, bool quickly, bool* ended) -> Task<void> {
-      (void)(co_await self->pass(at, quickly)).ok();
-      *ended = true;
-      self->changed_.notify_all();
-    };
-    TaskGroup passing(env_.loop());
-    passing.spawn(one(this, from, asked, &done));
-    bool going = true;
-    while (going && !done && !asked_) going = co_await changed_.wait();
-    co_await passing.stop();
-    asked_pass_ = false;
-    if (!going) co_return;
-    from = wal::values::ScrubPosition();
-    const Instant next = begun + kScrubPeriod;
-    while (going && !asked_ && env_.now() < next) {
-      auto wake = [this] { changed_.notify_all(); };
-      TimerId timer = env_.clock().call_at(next, UniqueFunction<void()>(wake));
-      going = co_await changed_.wait();
-      env_.clock().cancel(timer);
-    }
-    if (!going) co_return;
-  }
+Task<JobRun> ScrubLoop::run_once() {
+  if (!asked_ && next_pass_ && env_.now() < *next_pass_) co_return JobRun::skipped(*next_pass_);
+  wal::values::ScrubPosition from;
+  if (!next_pass_) from = co_await load_position();
+  asked_pass_ = std::exchange(asked_, false);
+  if (asked_pass_) from = wal::values::ScrubPosition();
+  next_pass_ = env_.now() + kScrubPeriod;
+  std::optional<Status> done;
+  auto one = [](ScrubLoop* self, wal::values::ScrubPosition at, std::optional<Status>* result) -> Task<void> {
+    *result = co_await self->pass(at, self->asked_pass_);
+    self->changed_.notify_all();
+  };
+  TaskGroup passing(env_.loop());
+  passing.spawn(one(this, from, &done));
+  // A requested pass replaces the slow pass in progress.
+  for (bool going = true; going && !done && !asked_;) going = co_await changed_.wait();
+  co_await passing.stop();
+  asked_pass_ = false;
+  CHECK(done.has_value());
+  if (done->is(Code::cancelled)) co_return JobRun::skipped(*next_pass_);
+  co_return JobRun(*next_pass_, *done);
 }
 
 }  // namespace vnetfs::node

@@ -7,9 +7,9 @@
 
 #include "base/cipher.h"
 #include "base/event.h"
-#include "base/task_group.h"
 #include "net/messages/manager_reports.h"
 #include "node/server/disks/chunk_store.h"
+#include "node/server/jobs/job_scheduler.h"
 
 namespace vnetfs::node {
 
@@ -17,9 +17,8 @@ class ScrubLoop {
  public:
   // `file` stores the position, so that a pass continues after a restart.
   ScrubLoop(Env& env, ChunkStore& store, std::string file, const Cipher* cipher = nullptr)
-      : env_(env), store_(store), file_(std::move(file)), cipher_(cipher), changed_(env.loop()), tasks_(env.loop()) {}
-  void start();
-  Task<void> stop() { return tasks_.stop(); }
+      : env_(env), store_(store), file_(std::move(file)), cipher_(cipher), changed_(env.loop()) {}
+  void start(JobScheduler& jobs);
   // Starts a whole pass now, at the higher rate.
   void ask();
   const net::ScrubWork& state() const { return state_; }
@@ -27,8 +26,8 @@ class ScrubLoop {
   decltype(wal::values::ScrubOptions::cross_check) check_stripe;
 
  private:
-  Task<void> run();
-  Task<void> save_regularly();
+  Task<JobRun> run_once();
+  Task<JobRun> save_progress();
   Task<Status> pass(wal::values::ScrubPosition from, bool asked);
   Task<wal::values::ScrubPosition> load_position();
   Task<Status> save_position();
@@ -43,7 +42,8 @@ class ScrubLoop {
   bool asked_ = false;
   bool asked_pass_ = false;  // the current pass was requested
   Event changed_;
-  TaskGroup tasks_;
+  std::optional<Instant> next_pass_;  // none before the first one, which continues at the stored position
+  JobHandle job_;
 };
 
 }  // namespace vnetfs::node

@@ -10,6 +10,8 @@ namespace vnetfs::node {
 
 namespace {
 constexpr Duration kTrimEvery = seconds(30), kTrimTimeout = seconds(10);
+// Journals that no client reads are switched off after days, even if they are empty.
+constexpr Duration kReadersCheckedEvery = std::chrono::hours(1);
 
 std::uint64_t journal_offset_in(ByteView name) {
   return name.size() > sizeof(std::uint64_t) ? load_be64(name.data() + 1) : 0;
@@ -39,11 +41,19 @@ JournalTrimmer::JournalTrimmer(std::unique_ptr<LedRecords> led, Tree& tree, std:
       bytes_(env_.metrics().gauge("vortex_feed_journal_bytes",
                                   "Size of the change journals in the partitions that this node leads")) {}
 
-Task<void> JournalTrimmer::run() {
-  for (Status status; !status.is(Code::cancelled);) {
-    status = co_await sleep_for(env_, kTrimEvery);
-    if (status.ok()) status = co_await round();
-  }
+void JournalTrimmer::start(JobScheduler& jobs) {
+  jobs.start({.name = "journal-trim",
+              .run_once = [this] { return run_once(); },
+              .first_after = kTrimEvery,
+              .delay = kTrimEvery,
+              .woken_by = {RecordKind::journal}});
+}
+
+Task<JobRun> JournalTrimmer::run_once() {
+  CO_RETURN_IF_ERROR(co_await round());
+  // Wake-ups have the same times, so they cause no additional rounds.
+  if (bytes_.value() > 0) co_return rounded_up(env_.now() + Duration(1), kTrimEvery);
+  co_return led_->state(0) ? env_.now() + kReadersCheckedEvery : kWhenWoken;
 }
 
 Task<Status> JournalTrimmer::survey(dht::PartitionNumber partition, std::vector<Journal>& journals) {
@@ -83,10 +93,12 @@ Task<Status> JournalTrimmer::trim(Journal journal, std::uint64_t bytes_max, File
 
 // A partition that fails does not hold up the others.
 Task<Status> JournalTrimmer::round() {
+  Status status;
   std::vector<Journal> journals;
   for (const dht::PartitionNumber partition : led_->led()) {
     const Status surveyed = co_await survey(partition, journals);
     if (surveyed.is(Code::cancelled)) co_return surveyed;
+    if (status.ok()) status = surveyed;
   }
   std::vector<std::uint64_t> sizes;
   for (const Journal& journal : journals) sizes.push_back(journal.end - journal.begin);
@@ -96,9 +108,10 @@ Task<Status> JournalTrimmer::round() {
   for (const Journal& journal : journals) {
     const Status trimmed = co_await trim(journal, bytes_max, kept_from);
     if (trimmed.is(Code::cancelled)) co_return trimmed;
+    if (status.ok()) status = trimmed;
   }
-  if (led_->state(0)) co_return co_await stop_unread_journals(tree_, kept_from, kTrimTimeout);
-  co_return Status();
+  if (led_->state(0)) CO_RETURN_IF_ERROR(co_await stop_unread_journals(tree_, kept_from, kTrimTimeout));
+  co_return status;
 }
 
 }  // namespace vnetfs::node

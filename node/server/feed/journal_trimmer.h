@@ -1,6 +1,7 @@
 // Erases the oldest records of the journals that this node leads.
 #pragma once
 
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/namespace/tree.h"
 #include "node/server/scan/led_records.h"
 
@@ -18,8 +19,7 @@ class JournalTrimmer {
  public:
   // The tree must outlive it.
   JournalTrimmer(std::unique_ptr<LedRecords> led, Tree& tree, std::uint64_t capacity);
-  // Until it is cancelled.
-  Task<void> run();
+  void start(JobScheduler& jobs);
   Task<Status> round();
 
  private:
@@ -28,6 +28,7 @@ class JournalTrimmer {
     std::uint64_t begin = 0, end = 0;
     FileTime oldest = 0;
   };
+  Task<JobRun> run_once();
   // Adds the journal of the partition, unless it is empty.
   Task<Status> survey(dht::PartitionNumber partition, std::vector<Journal>& journals);
   Task<Status> trim(Journal journal, std::uint64_t bytes_max, FileTime kept_from);

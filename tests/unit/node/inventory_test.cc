@@ -110,6 +110,7 @@ struct InventoryRig {
   FileRig rig;
   MemoryInventoryPort port;
   std::unique_ptr<ChunkStore> store;
+  JobScheduler jobs{rig.machine.env(), rig.machine.env().metrics()};
   Inventory inventory;
 };
 
@@ -162,8 +163,9 @@ TEST_CASE("copies are confirmed on request, but only after those that are missin
   all.put(1, true);
   all.say_held(2);
   auto confirm = [](Env& env, InventoryRig* of) -> Task<Status> {
-    of->inventory.start();
+    of->inventory.start(of->jobs);
     Status confirmed = co_await with_timeout<void>(env, seconds(5), of->inventory.confirm_copies());
+    co_await of->jobs.stop();
     co_await of->inventory.stop();
     co_return confirmed;
   };
@@ -249,7 +251,7 @@ TEST_CASE("a damaged copy is reported immediately") {
   all.put(1, true);
   all.say_held(100);
   auto report_copies = [](Env& env, InventoryRig* of) -> Task<Status> {
-    of->inventory.start();
+    of->inventory.start(of->jobs);
     of->inventory.changed(of->chunk(1));
     of->inventory.changed(of->chunk(100));
     co_return co_await sleep_for(env, seconds(2));
@@ -258,11 +260,12 @@ TEST_CASE("a damaged copy is reported immediately") {
   // A copy that exists after all is not given up.
   REQUIRE_EQ(all.port.gone.size(), 1);
   EXPECT(all.port.gone[0] == all.chunk(100));
-  auto stop = [](Env&, Inventory* of) -> Task<Status> {
-    co_await of->stop();
+  auto stop = [](Env&, InventoryRig* of) -> Task<Status> {
+    co_await of->jobs.stop();
+    co_await of->inventory.stop();
     co_return Status();
   };
-  REQUIRE(all.rig.world.run(all.rig.machine, stop, &all.inventory).ok());
+  REQUIRE(all.rig.world.run(all.rig.machine, stop, &all).ok());
 }
 
 TEST_CASE("a node that does not know the number of partitions yet compares nothing") {

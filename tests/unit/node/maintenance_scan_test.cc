@@ -37,18 +37,19 @@ class SomeLed final : public LedRecords {
 struct MaintenanceRig {
   explicit MaintenanceRig(MaintenanceScanOptions options = MaintenanceScanOptions())
       : led(rig.partitions), maintenance(rig.machine.env(), led, rig.placement, rig.keeper, options) {
-    auto start = [](Env&, MaintenanceScanner* of) -> Task<Status> {
-      of->start();
+    auto start = [](Env&, MaintenanceRig* of) -> Task<Status> {
+      of->maintenance.start(of->jobs);
       co_return Status();
     };
-    REQUIRE(rig.world.run(rig.machine, start, &maintenance).ok());
+    REQUIRE(rig.world.run(rig.machine, start, this).ok());
   }
   ~MaintenanceRig() {
-    auto stop = [](Env&, MaintenanceScanner* of) -> Task<Status> {
-      co_await of->stop();
+    auto stop = [](Env&, MaintenanceRig* of) -> Task<Status> {
+      co_await of->jobs.stop();
+      co_await of->maintenance.stop();
       co_return Status();
     };
-    EXPECT(rig.world.run(rig.machine, stop, &maintenance).ok());
+    EXPECT(rig.world.run(rig.machine, stop, this).ok());
   }
   std::size_t uncounted() const {
     MaintenanceScanner::Progress progress = maintenance.progress();
@@ -57,6 +58,7 @@ struct MaintenanceRig {
 
   FileRig rig;
   SomeLed led;
+  JobScheduler jobs{rig.machine.env(), rig.machine.env().metrics()};
   MaintenanceScanner maintenance;
 };
 
