@@ -248,6 +248,11 @@ runSteps({
     await part(page, 'Website').getByText('Off').waitFor();
   },
 
+  async 'the background jobs are listed with their state'(page) {
+    await open('Jobs', 'Jobs');
+    await page.getByRole('row', {name: /trash-expiry.*Ok/}).first().waitFor();
+  },
+
   async 'the whole ledger is read in pages, filtered, and has a checkpoint'(page) {
     vortex('mkdir', ...Array.from({length: 100}, (_, index) => `/tenants/acme/alan/${index}`));
     await open('Ledger', 'Ledger');

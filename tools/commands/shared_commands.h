@@ -16,6 +16,7 @@ std::vector<cli::Command> account_commands();
 std::vector<cli::Command> cluster_commands();
 cli::Command doctor_command();
 std::vector<cli::Command> file_commands();
+cli::Command jobs_command();
 std::vector<cli::Command> ledger_commands();
 std::vector<cli::Command> list_commands();
 std::vector<cli::Command> nodes_commands();

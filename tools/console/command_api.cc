@@ -41,6 +41,7 @@ const Offered kOfferedCommands[] = {
     {"df", Effect::none},
     {"partitions", Effect::none},
     {"events", Effect::none, {"--count"}},
+    {"jobs", Effect::none},
     {"where", Effect::none},
     {"ledger show", Effect::none, {"--last", "--before"}},
     {"ledger checkpoint", Effect::none},
@@ -107,7 +108,7 @@ const Offered kOfferedCommands[] = {
     {"token revoke", Effect::cluster}};
 
 std::vector<cli::Command> declared_commands() {
-  std::vector<cli::Command> all = {doctor_command(), where_command()};
+  std::vector<cli::Command> all = {doctor_command(), jobs_command(), where_command()};
   for (auto family : {access_commands, account_commands, retention_commands, cluster_commands, file_commands,
                       nodes_commands, policy_commands, removal_commands, settings_commands, repair_commands,
                       list_commands, quota_commands, snapshot_commands, ledger_commands, mirror_commands})

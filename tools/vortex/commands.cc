@@ -52,8 +52,8 @@ std::vector<cli::Command> commands() {
   for (auto family : {change_commands, mirror_commands}) std::ranges::move(family(), std::back_inserter(all));
   all.push_back(promote_command());
   all.push_back(salvage::salvage_command());
-  for (auto one : {where_command, mounts_command, top_command, metrics_command, doctor_command, bench_command,
-                   chunk_command, wal_inspect_command, chunks_inspect_command})
+  for (auto one : {where_command, mounts_command, top_command, metrics_command, doctor_command, jobs_command,
+                   bench_command, chunk_command, wal_inspect_command, chunks_inspect_command})
     all.push_back(one());
   all.push_back(cli::declare("Other", "completion", "bash|zsh", "print a shell completion script", show_completion, {},
                              "For the current bash: source <(vortex completion bash)\n"

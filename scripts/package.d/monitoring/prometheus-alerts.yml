@@ -104,6 +104,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ or $labels.node $labels.instance }} has found damaged metadata; check its disk, and run vortex doctor"
+      - alert: VortexJobFails
+        expr: vortex_job_failing > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The job {{ $labels.background_job }} keeps failing on {{ or $labels.node $labels.instance }}; run vortex jobs"
       - alert: VortexSlowDisk
         expr: histogram_quantile(0.99, rate(vortex_wal_group_commit_seconds_bucket[5m])) > 1
         for: 15m

@@ -5,6 +5,7 @@ import {bucketsView, openBuckets} from './buckets.js';
 import {finishDeletions} from './deletion.js';
 import {filesView, openDirectory} from './files.js';
 import {health} from './health.js';
+import {jobsView, openJobs} from './jobs.js';
 import {ledgerView, openLedger} from './ledger.js';
 import {html, nothing, render} from './lib/lit-html.js';
 import {follow} from './live.js';
@@ -27,6 +28,7 @@ const VIEWS = [
   {name: 'access', title: 'Access', draw: accessView, open: loadAccess,
     offered: () => state.session.manages_keys || administers()},
   {name: 'ledger', title: 'Ledger', draw: ledgerView, open: openLedger, offered: administers},
+  {name: 'jobs', title: 'Jobs', draw: jobsView, open: openJobs, offered: () => may('r')},
 ];
 const offered = () => VIEWS.filter(one => one.offered?.() ?? true);
 let view = VIEWS[0];
