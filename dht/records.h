@@ -43,7 +43,7 @@ enum class Must : std::uint8_t {
   have_version,  // the record has exactly this version; 0: it does not exist
   exist,         // the record exists, in any version
   range_empty,   // no record with this partition key has a name in [key.name, end); an empty end: no upper bound
-  range_unused,  // the same, and no epoch that is kept has such a record either
+  range_unused,  // the same, and no kept epoch with an id above `version` has such a record either
 };
 constexpr Must max_enum_value(Must) { return Must::range_unused; }
 constexpr bool is_range(Must must) { return must >= Must::range_empty; }

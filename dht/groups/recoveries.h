@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -48,6 +49,7 @@ class Recoveries {
   std::uint64_t digest() const { return digest_; }
   // Has a recovery not reached the stage `checked`?
   bool unchecked() const { return unchecked_ > 0; }
+  std::optional<std::uint64_t> checked_digest() const { return unchecked() ? std::nullopt : std::optional(digest_); }
 
  private:
   Env& env_;

@@ -27,7 +27,8 @@ Status LossyReplay::survey(const std::vector<raft::Entry>& entries) {
   for (const raft::Entry& entry : entries) {
     if (entry.kind != raft::EntryKind::command) continue;
     ASSIGN_OR_RETURN(const Command command, decoder_(entry.data));
-    for (const Condition& condition : command.batch.conditions) cited_[condition.version] = entry.index;
+    for (const Condition& condition : command.batch.conditions)
+      if (!is_range(condition.must)) cited_[condition.version] = entry.index;
     if (command.kind == CommandKind::decide || command.kind == CommandKind::resolve)
       resolved_[command.transaction] = entry.index;
   }
@@ -104,7 +105,7 @@ LossyReplay::Verdict LossyReplay::judge(const Command& command, const Prior& pri
   if (doubtful_.contains(key)) return Verdict::unknown;
   if (written_.contains(key) || found >= std::max(in_holes, in_log)) return Verdict::fails;
   if (condition.must == Must::exist) return Verdict::waived;
-  if (condition.version != 0) {
+  if (condition.must == Must::have_version && condition.version != 0) {
     const auto gap = lost_.lower_bound(condition.version);
     const bool is_lost = condition.version <= in_holes || (gap != lost_.end() && gap->second <= condition.version);
     return is_lost && condition.version > found ? Verdict::waived : Verdict::fails;

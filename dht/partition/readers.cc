@@ -70,7 +70,7 @@ bool PriorReader::check_range(const Condition& condition) {
   } else if (!cursor_) {
     cursor_ =
         std::make_unique<RecordCursor>(state_.records().view(), RecordRange::of(partition_key, from, condition.end),
-                                       CursorOptions{.positions = state_.epochs().positions()});
+                                       CursorOptions{.positions = state_.epochs().positions(condition.version)});
   }
   if (!cursor_->ready()) return false;
   if (!cursor_->done()) violated(cursor_->record(), cursor_->tables());

@@ -11,9 +11,10 @@ std::optional<Version> SnapshotEpochs::position_of(SnapshotEpoch epoch) const {
   return at == retained_.end() ? std::nullopt : std::optional(at->position);
 }
 
-Positions SnapshotEpochs::positions() const {
+Positions SnapshotEpochs::positions(SnapshotEpoch after) const {
   Positions all;
-  for (const RetainedEpoch& retained : retained_) all.push_back(retained.position);
+  for (const RetainedEpoch& retained : retained_)
+    if (retained.id > after) all.push_back(retained.position);
   all.push_back(kPresent);
   return all;
 }

@@ -39,8 +39,8 @@ class SnapshotEpochs {
   const std::vector<RetainedEpoch>& retained() const { return retained_; }
   // Nothing if the epoch is not kept.
   std::optional<Version> position_of(SnapshotEpoch epoch) const;
-  // Those of all epochs, and the present.
-  Positions positions() const;
+  // Those of all epochs with greater ids, and the present.
+  Positions positions(SnapshotEpoch after = 0) const;
 
   void encode(Encoder& out) const { out(latest_, paused_for_, retained_); }
   // False if invalid.

@@ -17,7 +17,7 @@ constexpr Duration kRegistryTimeout = seconds(5), kForgetTimeout = seconds(2), k
 // for the next epoch meanwhile is still within its default timeout.
 constexpr Duration kKeeperFailed = EpochCoordinator::kConfirmedWithin;
 
-constexpr std::string_view kPendingName = "pending", kHoldName = "hold";
+constexpr std::string_view kPendingName = "pending", kHoldName = "hold", kSealName = "sealed";
 // Small, since the other holds of a shared epoch are skipped.
 constexpr std::uint32_t kHoldsInPage = 32;
 
@@ -79,6 +79,24 @@ void EpochCoordinator::confirm(Batch& batch, const EpochHold& hold) {
 void EpochCoordinator::share(Batch& batch, const EpochHold& existing, Key owner) {
   batch.conditions.push_back({.key = hold_key(existing.epoch, existing.owner), .must = Must::exist});
   write_hold(batch, EpochHold{existing.epoch, std::move(owner), existing.taken});
+}
+
+Task<Result<EpochSeal>> EpochCoordinator::read_seal(Duration timeout) {
+  EpochSeal found{.unchanged = {.key = {registry(), to_vector(as_bytes(kSealName))}}};
+  CO_ASSIGN_OR_RETURN(const std::optional<Record> record, co_await records_.get(found.unchanged.key, timeout));
+  if (!record) co_return found;
+  found.unchanged.version = record->version;
+  CO_ASSIGN_OR_RETURN(found.until, decode<SnapshotEpoch>(record->value));
+  co_return found;
+}
+
+Task<Status> EpochCoordinator::seal(EpochSeal before, EpochHold hold, Duration timeout) {
+  CHECK_MSG(hold.epoch > before.until, "a sealed epoch must stay sealed");
+  Batch batch;
+  batch.conditions.push_back(before.unchanged);
+  batch.writes.push_back(Write{before.unchanged.key, encode(hold.epoch)});
+  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), timeout));
+  co_return Status();
 }
 
 void EpochCoordinator::restore(Batch& batch, const EpochHold& hold) { write_hold(batch, hold); }

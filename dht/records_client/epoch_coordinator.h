@@ -32,6 +32,12 @@ struct EpochHold {
   VORTEX_FIELDS(epoch, owner, taken)
 };
 
+// The epochs up to `until` are sealed: they get no holds for further owners.
+struct EpochSeal {
+  SnapshotEpoch until = 0;
+  Condition unchanged;
+};
+
 class EpochCoordinator {
  public:
   // All references must outlive this object.
@@ -49,7 +55,11 @@ class EpochCoordinator {
   // Adds the first hold of an epoch to the batch, which is refused if it comes too late.
   static void confirm(Batch& batch, const EpochHold& hold);
   // Adds another hold of the same epoch. The batch is refused if `existing` has been released.
+  // For a new owner, the batch must also require an unchanged seal that does not include the epoch.
   static void share(Batch& batch, const EpochHold& existing, Key owner);
+  Task<Result<EpochSeal>> read_seal(Duration timeout);
+  // Seals the epoch of this hold and all earlier ones, none of which can be pending. No effect if the seal has changed.
+  Task<Status> seal(EpochSeal before, EpochHold hold, Duration timeout);
   // Writes a hold again that a recovery may have lost.
   static void restore(Batch& batch, const EpochHold& hold);
   static void release(Batch& batch, SnapshotEpoch epoch, const Key& owner);

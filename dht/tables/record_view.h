@@ -92,6 +92,8 @@ class RecordCursor {
   PackedRecordPtr record() const;
   // No later version exists.
   bool is_newest() const { return successor_ > kPresent; }
+  // The next later version, unless is_newest().
+  Version successor() const { return successor_; }
   void next();
 
   const TableList& tables() const { return view_.tables; }

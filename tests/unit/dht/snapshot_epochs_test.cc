@@ -59,6 +59,23 @@ Condition unused_range(std::string_view from, std::string_view end) {
 
 }  // namespace
 
+TEST_CASE("a range can be required to be unused only after an epoch") {
+  EpochsRig rig;
+  rig.batch({}, {put("a", "1")});
+  rig.keep(5);
+  rig.keep(7);
+  auto is_unused_after = [&rig](SnapshotEpoch epoch) {
+    Condition condition = unused_range("a", "b");
+    condition.version = epoch;
+    return rig.batch({condition}, {put("x", "1")}).kind == OutcomeKind::done;
+  };
+  EXPECT(!is_unused_after(7));
+  rig.batch({}, {without("a")});
+  rig.keep(9);
+  EXPECT(!is_unused_after(5));
+  EXPECT(is_unused_after(7));
+}
+
 TEST_CASE("an epoch shows replaced, deleted and unchanged records, and no later ones") {
   EpochsRig rig;
   rig.batch({}, {put("a", "1"), put("b", "1"), put("c", "1")});
