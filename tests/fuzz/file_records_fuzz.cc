@@ -13,6 +13,7 @@
 #include "node/model/schema/quota.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
+#include "node/model/schema/snapshot_index.h"
 #include "node/model/schema/trash.h"
 #include "node/model/schema/write_lease.h"
 
@@ -101,6 +102,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<Departure>(input);
   try_record<QuotaRecord>(input);
   try_record<SnapshotRecord>(input);
+  try_record<IndexedUpload>(input);
   try_record<TrashRecord>(input);
   try_record<TrashedNames>(input);
   try_record<RetentionPolicy>(input);

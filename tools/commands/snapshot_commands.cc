@@ -1,6 +1,7 @@
 // Snapshots of directories. They appear as directories below PATH/.snapshots, where they are created and deleted.
 #include <nlohmann/json.hpp>
 
+#include "base/units.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
@@ -52,16 +53,22 @@ Task<Status> snapshot_list(Remote& at, const cli::Invocation& invocation, cli::O
   auto listing = co_await at.names.list(path, std::string(), kSnapshotsListed, at.timeout);
   if (!listing.ok()) co_return at.failed(Attempt::list, path, listing.error());
   nlohmann::json all = nlohmann::json::array();
-  TextTable table{"NAME", "CREATED"};
+  TextTable table{"NAME", "CREATED", "FILES", "SIZE", "HOLDS"};
   for (const auto& entry : listing->entries) {
     const std::string created = node::time_text(entry.inode.attributes.modified);
     const bool unconfirmed = node::is_unconfirmed(entry.inode);
     if (unconfirmed) out.warn(remote::printable(entry.name) + ": " + std::string(node::kUnconfirmedSnapshot));
+    const auto contents = node::contents_of_snapshot(entry.inode).value_or(node::SnapshotContents());
+    const std::string holds = contents.indexed ? "tree" : "cluster";
     all.push_back({{"name", entry.name},
                    {"path", remote::below(path, entry.name)},
                    {"created", created},
+                   {"files", contents.files ? nlohmann::json(*contents.files) : nlohmann::json()},
+                   {"bytes", contents.bytes ? nlohmann::json(*contents.bytes) : nlohmann::json()},
+                   {"holds", holds},
                    {"unconfirmed", unconfirmed}});
-    table.row({remote::printable(entry.name), created});
+    table.row({remote::printable(entry.name), created, contents.files ? std::to_string(*contents.files) : "-",
+               contents.bytes ? format_size(*contents.bytes) : "-", holds});
   }
   out.text(table.to_text());
   out.put("snapshots", all);
@@ -89,9 +96,12 @@ std::vector<cli::Command> snapshot_commands() {
       "'vortex policy set PATH snapshots=1h:24,1d:7' takes snapshots on a schedule.\n"
       "\n"
       "This needs an administration key (rwa:/), because it concerns the whole cluster: all changes are paused for a\n"
-      "moment, and as long as there are snapshots, deleted and replaced data keeps its space everywhere."));
-  all.push_back(cli::declare("Disaster", "snapshot list", "PATH", "list the snapshots of a directory",
-                             remote::with_files(snapshot_list)));
+      "moment. Files in the snapshot keep their space when they are deleted or replaced; files elsewhere do not."));
+  all.push_back(cli::declare(
+      "Disaster", "snapshot list", "PATH", "list the snapshots of a directory", remote::with_files(snapshot_list), {},
+      "FILES and SIZE describe the tree in each snapshot, and are counted soon after it was taken. HOLDS tells which\n"
+      "deleted files keep their space because of it: those of its 'tree', or those of the whole 'cluster'. The latter\n"
+      "applies to snapshots of /, to those that are not counted yet, and to those from before a 'vortex recover'."));
   all.push_back(cli::declare("Disaster", "snapshot delete", "PATH NAME", "delete a snapshot",
                              remote::with_files(snapshot_remove), {},
                              "This needs the right to write to the directory. The space is released in the background, "

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/join_or_cancel.h"
+#include "node/managers/maintenance/snapshot_chunks.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/snapshot_reference.h"
 
@@ -27,6 +28,8 @@ constexpr std::size_t kWaitingMax = 64 * 1024;
 constexpr std::size_t kOperationsPerBatch = 256;
 // Steps for one chunk: record the drops, erase the copies of each holder, remove the record.
 constexpr std::size_t kDropStepsMax = 2 * kHoldersMax + 2;
+// The work id for reading the list of snapshots.
+constexpr std::uint64_t kRefreshSnapshots = 0;
 
 std::uint64_t work_id(const dht::Key& key) { return xxh3(key.partition_key.bytes) ^ xxh3(key.name); }
 Task<void> keep_status(Task<Status> task, Status& status) { status = co_await std::move(task); }
@@ -140,6 +143,10 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
     CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.session_properties), clean_up_, of_property));
   }
   if (suspended && suspended()) co_return Status();
+  if (snapshots_)
+    for (const OutdatedIndex& outdated : garbage.indexes) snapshots_->index(outdated);
+  if (garbage.depends_on_snapshots && may_try(kRefreshSnapshots))
+    group_.spawn(try_one(snapshots_->refresh(), kRefreshSnapshots, Slot()));
   // In the order of dependencies: uploads decide about references, and removed references leave unreferenced chunks.
   auto upload = [this](StaleUpload stale) {
     return chunks_.resolve_upload(stale.name, stale.version, stale.overdue, nodes_, kStepTimeout);
@@ -164,11 +171,12 @@ Task<Status> GarbageCollector::collect(Garbage garbage) {
   CO_RETURN_IF_ERROR(co_await run_all(std::move(uploads), pending, of_pending));
 
   auto of_chunk = [](const ChunkId& chunk) { return xxh3(chunk.bytes); };
-  auto unreferenced = [this](ChunkId chunk) { return chunks_.mark_unreferenced(chunk, kStepTimeout); };
-  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.unreferenced), unreferenced, of_chunk));
+  auto unreferenced = [this](UnreferencedChunk chunk) { return mark_chunk(std::move(chunk)); };
+  auto of_unreferenced = [](const UnreferencedChunk& chunk) { return xxh3(chunk.chunk.bytes); };
+  CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.unreferenced), unreferenced, of_unreferenced));
   auto overreplicated = [this](ChunkId chunk) { return chunks_.lower_replicas(chunk, kStepTimeout, true); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.overreplicated), overreplicated, of_chunk));
-  auto reclaimable = [this](ReclaimableChunk chunk) { return end_chunk(chunk); };
+  auto reclaimable = [this](ReclaimableChunk chunk) { return end_chunk(std::move(chunk)); };
   auto of_reclaimable = [](const ReclaimableChunk& chunk) { return xxh3(chunk.chunk.bytes); };
   CO_RETURN_IF_ERROR(co_await run_all(std::move(garbage.reclaimable), reclaimable, of_reclaimable));
   co_return co_await forget_operations(std::move(garbage.operations));
@@ -197,12 +205,30 @@ Task<Status> GarbageCollector::erase(NodeId node, ChunkId chunk, CopyNumber up_t
   co_return co_await erase_(node, chunk, up_to);
 }
 
+std::shared_ptr<const SealedSnapshots> GarbageCollector::sealed_snapshots() const {
+  return snapshots_ ? snapshots_->sealed() : nullptr;
+}
+
+Task<Result<std::optional<dht::SnapshotEpoch>>> GarbageCollector::unneeded_until(
+    ChunkId chunk, std::vector<RetainedReference> retained) {
+  if (retained.empty()) co_return dht::SnapshotEpoch(0);
+  co_return co_await snapshots_->unneeded_until(chunk, std::move(retained));
+}
+
+Task<Status> GarbageCollector::mark_chunk(UnreferencedChunk unreferenced) {
+  CO_ASSIGN_OR_RETURN(const auto until, co_await unneeded_until(unreferenced.chunk, std::move(unreferenced.retained)));
+  if (!until) co_return Status();
+  co_return co_await chunks_.mark_unreferenced(unreferenced.chunk, kStepTimeout, *until);
+}
+
 Task<Status> GarbageCollector::end_chunk(ReclaimableChunk reclaimable) {
+  CO_ASSIGN_OR_RETURN(const auto until, co_await unneeded_until(reclaimable.chunk, std::move(reclaimable.retained)));
+  if (!until) reclaimable.unreferenced_since = 0;
   ChunkRecords::Erase erase_copy = [this](NodeId node, ChunkId of, CopyNumber up_to) { return erase(node, of, up_to); };
   for (std::size_t step = 0; step < kDropStepsMax; ++step) {
     CO_ASSIGN_OR_RETURN(DropProgress progress,
                         co_await chunks_.drop_step(reclaimable.chunk, reclaimable.unreferenced_since, erase_copy,
-                                                   kStepTimeout, reclaimable.early));
+                                                   kStepTimeout, reclaimable.early, until.value_or(0)));
     if (progress != DropProgress::more) break;
   }
   co_return Status();

@@ -15,6 +15,8 @@
 
 namespace vnetfs::node {
 
+class SnapshotChunks;
+
 class GarbageCollector {
  public:
   // The arguments must outlive it. `nodes` reads manifest nodes.
@@ -26,6 +28,10 @@ class GarbageCollector {
   void on_session_property(CleanUp clean_up) { clean_up_ = std::move(clean_up); }
   // While this returns true, nothing else is collected. May be empty.
   std::function<bool()> suspended;
+  // Without it, every reference that an epoch has keeps its chunk. It must outlive this object.
+  void use_snapshot_index(SnapshotChunks& snapshots) { snapshots_ = &snapshots; }
+  // For PartitionScanOptions::snapshots.
+  std::shared_ptr<const SealedSnapshots> sealed_snapshots() const;
 
   // Processes what it can now; the next scan finds the rest. Work that takes long, such as releasing the chunks of a
   // very large file, continues after the call. Fails only with `cancelled`.
@@ -47,6 +53,9 @@ class GarbageCollector {
   Task<void> try_one(Task<Status> task, WorkId id, Slot slot);
   bool may_try(WorkId id);
   Task<Status> resolve_references(UploadKey upload, std::vector<ChunkId> chunks);
+  Task<Result<std::optional<dht::SnapshotEpoch>>> unneeded_until(ChunkId chunk,
+                                                                 std::vector<RetainedReference> retained);
+  Task<Status> mark_chunk(UnreferencedChunk unreferenced);
   Task<Status> end_chunk(ReclaimableChunk reclaimable);
   Task<Status> forget_operations(std::vector<VersionedKey> operations);
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to);
@@ -58,6 +67,7 @@ class GarbageCollector {
   Placement& placement_;
   const ChunkRecords::Erase erase_;
   CleanUp clean_up_;
+  SnapshotChunks* snapshots_ = nullptr;
   std::map<WorkId, Instant> not_before_;  // backoff for work that took long and failed
   std::set<WorkId> running_;
   Semaphore long_work_;

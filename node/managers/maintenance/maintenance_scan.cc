@@ -48,6 +48,7 @@ PartitionScanOptions MaintenanceScanner::scan_options(dht::PartitionNumber parti
   scan_options.follow_up = options_.follow_up;
   scan_options.reclaim_grace = options_.reclaim_grace;
   scan_options.free_space = options_.free_space;
+  scan_options.snapshots = garbage_collector_.sealed_snapshots();
   return scan_options;
 }
 

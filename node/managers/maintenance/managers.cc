@@ -196,6 +196,8 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       tiering_(env, membership, metadata, files, placement_, repair_client_, copier_,
                {options.directory, options.cipher, options.backends}),
       repair_(env, files.chunk_records(), placement_, repair_client_),
+      snapshot_chunks_(env, metadata.records(), files.chunk_records(), files.snapshots(), metadata.epochs(),
+                       options.maintenance.reclaim_grace),
       garbage_collector_(env, metadata.records(), files.chunk_records(), files.reader(), placement_,
                          std::bind_front(&RepairClient::erase, &repair_client_)),
       scanner_(env, records_, placement_, garbage_collector_, scan_options(options.maintenance, free_space_)),
@@ -216,6 +218,8 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
   // After a recovery, files may need chunks whose records or references were lost.
   auto unchecked = [&metadata] { return metadata.host().recovery().known().unchecked(); };
   garbage_collector_.suspended = inventory_server_.keeps_orphans = unchecked;
+  garbage_collector_.use_snapshot_index(snapshot_chunks_);
+  files.snapshots().recoveries = [&metadata] { return metadata.host().recovery().known().checked_digest(); };
   inventory_server_.find_stripe =
       std::bind_front(&ShardFinder::find_stripe, ShardFinder(env, membership, placement_, files.chunk_service()));
   scanner_.on_scan([this](const std::vector<dht::PartitionNumber>& led) {
@@ -309,6 +313,7 @@ Task<void> Managers::stop() {
   co_await session_watch_.stop();
   co_await scanner_.stop();
   co_await garbage_collector_.stop();
+  co_await snapshot_chunks_.stop();
 }
 
 void Managers::restored(const std::string& replicas) {

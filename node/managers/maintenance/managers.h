@@ -9,6 +9,7 @@
 #include "node/managers/maintenance/events.h"
 #include "node/managers/maintenance/leaderless.h"
 #include "node/managers/maintenance/maintenance_scan.h"
+#include "node/managers/maintenance/snapshot_chunks.h"
 #include "node/managers/removal/removal.h"
 #include "node/managers/replication/chunk_queue.h"
 #include "node/managers/replication/copier.h"
@@ -107,6 +108,7 @@ class Managers {
   RepairClient repair_client_;
   Tiering tiering_;
   RepairManager repair_;
+  SnapshotChunks snapshot_chunks_;
   GarbageCollector garbage_collector_;
   MaintenanceScanner scanner_;
   SessionWatch session_watch_;

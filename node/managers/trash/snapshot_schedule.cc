@@ -21,8 +21,6 @@ constexpr unsigned kScheduleDoublingsMax = 7;
 // A snapshot of a later interval was taken by a leader whose clock is ahead, and this one waits for that time. Beyond
 // this difference the other clock was wrong, which must not stop the schedule.
 constexpr Duration kClocksDifferMax = std::chrono::hours(1);
-// An epoch is shared for this time. A directory whose leader was down for longer gets a more recent one.
-constexpr Duration kSharedWithin = std::chrono::minutes(5);
 // Each retry follows a snapshot that another node has taken or deleted.
 constexpr int kShareTries = 4;
 
@@ -130,7 +128,10 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
   for (int tries = 0; tries < kShareTries && created.is(Code::stale); ++tries) {
     CO_ASSIGN_OR_RETURN(const dht::EpochHold latest, co_await snapshots_.latest(kScheduleTimeout));
     bool fit = latest.epoch > previous && latest.taken >= interval_begin(rule, now) &&
-               std::abs(latest.taken - now) < kSharedWithin.count();
+               std::abs(latest.taken - now) < kEpochSharedWithin.count();
+    if (fit) {
+      CO_ASSIGN_OR_RETURN(fit, co_await snapshots_.may_share(latest.epoch, kScheduleTimeout));
+    }
     // The snapshot must contain what was stored before the schedule was set.
     if (fit) {
       CO_ASSIGN_OR_RETURN(fit,

@@ -20,9 +20,9 @@ class BatchPlan {
   std::size_t require_empty(dht::Key from, ByteVector end) {
     return require(std::move(from), dht::Must::range_empty, 0, std::move(end));
   }
-  // Requires that there is no record in the range, neither now nor in a snapshot.
-  std::size_t require_unused(dht::Key from, ByteVector end) {
-    return require(std::move(from), dht::Must::range_unused, 0, std::move(end));
+  // Requires that there is no record in the range, neither now nor at a snapshot epoch later than `after`.
+  std::size_t require_unused(dht::Key from, ByteVector end, dht::SnapshotEpoch after = 0) {
+    return require(std::move(from), dht::Must::range_unused, after, std::move(end));
   }
   // The last write to a key replaces earlier ones. Returns the number of the write, for Commit::versions.
   std::size_t write(dht::Key key, ByteVector value) { return put(std::move(key), std::move(value)); }

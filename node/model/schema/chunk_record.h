@@ -64,6 +64,8 @@ struct ChunkRecord {
   std::string storage_class;  // what the references ask for together, at its present age
   std::optional<TierObject> object;
   bool given_up = false;  // an administrator has accepted that it cannot be read; ends if it can again
+  // The hash of a snapshot that was found to need it. While that exists, the garbage collector does not ask again.
+  std::optional<std::uint64_t> held_by;
 
   std::int64_t age_s(FileTime now) const { return now > stored_at ? (now - stored_at) / 1'000'000'000 : 0; }
   bool object_is(ObjectState state) const { return object && object->state == state; }
@@ -90,7 +92,7 @@ struct ChunkRecord {
   // Whether the code and the stripe are possible. Decoded records are.
   bool consistent() const;
   VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops,
-                kExtensions, stored_at, storage_class, object, given_up)
+                kExtensions, stored_at, storage_class, object, given_up, held_by)
 };
 
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.

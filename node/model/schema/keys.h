@@ -19,6 +19,7 @@ enum class RecordKind : std::uint8_t {
   lock_hold = 0x08,        // + hold id
   session = 0x09,          // + session id
   snapshot = 0x0a,         // + name; the partition key is the directory id
+  index_fence = 0x0b,      // empty; exists while the snapshot index may have records of the directory
   exclusive_lease = 0x0e,  // a copy of the write lease as it was granted, if that is exclusive
   write_lease = 0x0f,
 
@@ -28,6 +29,9 @@ enum class RecordKind : std::uint8_t {
   modified = 0x13,  // when the part's entries last changed
   entry = 0x20,     // + name
   journal = 0x30,   // + position (dht/partition/journal.h); the partition key is a bin
+  // See snapshot_index.h. The partition key is a shard:
+  index_by_upload = 0x50,     // + upload prefix and directory id
+  index_by_directory = 0x51,  // + directory id and upload prefix
   // See trash.h:
   trash = 0x60,          // + path and label; the partition key is a bin
   retention = 0x61,      // + directory id; the partition key is a bin

@@ -9,6 +9,7 @@ namespace vnetfs::node {
 namespace {
 constexpr std::uint32_t kSnapshotsMode = 0555;
 constexpr std::string_view kUnconfirmedAttribute = "system.vortex.unconfirmed";
+constexpr std::string_view kContentsAttribute = "system.vortex.contents";
 }  // namespace
 
 Inode snapshot_inode(const Id& directory, std::string_view name, const SnapshotRecord& snapshot) {
@@ -19,12 +20,21 @@ Inode snapshot_inode(const Id& directory, std::string_view name, const SnapshotR
   inode.type = FileType::directory;
   inode.attributes.mode = kSnapshotsMode;
   inode.attributes.modified = inode.attributes.changed = inode.attributes.accessed = snapshot.created;
+  if (snapshot.contents)
+    inode.attributes.xattrs.push_back({std::string(kContentsAttribute), encode(*snapshot.contents)});
   if (snapshot.unconfirmed) inode.attributes.xattrs.emplace_back().name = kUnconfirmedAttribute;
   return inode;
 }
 
 bool is_unconfirmed(const Inode& snapshot) {
   return std::ranges::count(snapshot.attributes.xattrs, kUnconfirmedAttribute, &Xattr::name) > 0;
+}
+
+std::optional<SnapshotContents> contents_of_snapshot(const Inode& snapshot) {
+  const auto found = std::ranges::find(snapshot.attributes.xattrs, kContentsAttribute, &Xattr::name);
+  if (found == snapshot.attributes.xattrs.end()) return std::nullopt;
+  const Result<SnapshotContents> contents = decode<SnapshotContents>(found->value);
+  return contents.ok() ? std::optional(*contents) : std::nullopt;
 }
 
 std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t ignored) {

@@ -14,15 +14,28 @@ namespace vnetfs::node {
 // Reserved in every directory.
 inline constexpr std::string_view kSnapshotsName = ".snapshots";
 
+// Schedules share an epoch for at most this time. A directory whose leader was down for longer gets a more recent one.
+inline constexpr Duration kEpochSharedWithin = std::chrono::minutes(5);
+
+// What a snapshot holds.
+struct SnapshotContents {
+  std::optional<std::uint64_t> files, bytes;  // unknown if a part of the tree is lost
+  // Set if the snapshot index has all its files: the digest of the recoveries until then. Without it, or after another
+  // recovery, the snapshot holds the chunks of all files that the cluster had at its epoch.
+  std::optional<std::uint64_t> indexed;
+  VORTEX_FIELDS(files, bytes, indexed, kExtensions)
+};
+
 // In the partition of the directory. As long as it exists, the directory cannot be removed, and the cluster keeps all
 // records of the epoch.
 struct SnapshotRecord {
   static constexpr std::uint8_t kFormat = 1;
   dht::SnapshotEpoch epoch = 0;
   FileTime created = 0;
-  std::optional<OperationId> operation;  // that created it
-  bool unconfirmed = false;              // see `kUnconfirmedSnapshot`
-  VORTEX_FIELDS(epoch, created, operation, kExtensions, unconfirmed)
+  std::optional<OperationId> operation;      // that created it
+  bool unconfirmed = false;                  // see `kUnconfirmedSnapshot`
+  std::optional<SnapshotContents> contents;  // set once, in the background
+  VORTEX_FIELDS(epoch, created, operation, kExtensions, unconfirmed, contents)
 };
 
 inline constexpr std::string_view kUnconfirmedSnapshot =
@@ -30,6 +43,7 @@ inline constexpr std::string_view kUnconfirmedSnapshot =
 // The directory that represents a snapshot in the list of all, and in the response to its creation.
 Inode snapshot_inode(const Id& directory, std::string_view name, const SnapshotRecord& snapshot);
 bool is_unconfirmed(const Inode& snapshot);
+std::optional<SnapshotContents> contents_of_snapshot(const Inode& snapshot);
 
 inline dht::Key snapshot_key(const Id& directory, std::string_view name) {
   return key_of(directory, RecordKind::snapshot, as_bytes(name));

@@ -129,16 +129,24 @@ Task<Result<SnapshotRecord>> Snapshots::name(const Location& place, SnapshotReco
 }
 
 Task<Result<SnapshotRecord>> Snapshots::share(Location place, dht::EpochHold existing) {
+  CO_ASSIGN_OR_RETURN(const dht::EpochSeal seal, co_await epochs_.read_seal(kNamedWithin));
+  if (existing.epoch <= seal.until) co_return Error(Code::stale, "the snapshot epoch is sealed");
   CO_ASSIGN_OR_RETURN(auto first, co_await read_stored<SnapshotRecord>(records_, existing.owner, kNamedWithin));
   SnapshotRecord snapshot{.epoch = existing.epoch, .created = existing.taken, .unconfirmed = first.value.unconfirmed};
   dht::Batch batch = naming_batch(place, snapshot);
+  batch.conditions.push_back(seal.unchanged);
   dht::EpochCoordinator::share(batch, existing, snapshot_key(place.directory.id, place.name));
   add_snapshot_event(names_.tree(), batch, place, "snapshot create");
   CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(std::move(batch), kNamedWithin));
   if (commit.done) co_return snapshot;
   if (commit.failed == kDirectoryExists) co_return directory_removed();
   if (commit.failed == kNameIsFree) co_return Code::exists;
-  co_return Error(Code::stale, "another snapshot was deleted meanwhile");
+  co_return Error(Code::stale, "another snapshot was deleted meanwhile, or its epoch was sealed");
+}
+
+Task<Result<bool>> Snapshots::may_share(dht::SnapshotEpoch epoch, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const dht::EpochSeal seal, co_await epochs_.read_seal(timeout));
+  co_return epoch > seal.until;
 }
 
 Task<Result<dht::EpochHold>> Snapshots::latest(Duration timeout) {
@@ -148,7 +156,7 @@ Task<Result<dht::EpochHold>> Snapshots::latest(Duration timeout) {
 
 Task<Result<bool>> Snapshots::existed_at(dht::SnapshotEpoch epoch, dht::Key key, dht::Version version,
                                          Duration timeout) {
-  dht::EpochRecords then(env_, partitions_, epoch);
+  dht::EpochRecords then = records_at(epoch);
   auto record = co_await then.get(std::move(key), timeout);
   if (record.is(Code::expired)) co_return false;
   if (!record.ok()) co_return record.error();
@@ -181,6 +189,11 @@ Task<Status> Snapshots::remove(Location place, Change change) {
   add_snapshot_event(names_.tree(), batch, place, "snapshot delete");
   auto removed = co_await records_.commit(std::move(batch), change.timeout);
   if (!removed.ok()) co_return removed.error();
+  if (!removed->done && removed->failed == 0 && removed->found) {
+    // The same snapshot, whose contents were noted meanwhile.
+    CO_ASSIGN_OR_RETURN(const SnapshotRecord now, decode_record<SnapshotRecord>(removed->found->value));
+    if (now.epoch == there.value.epoch) co_return co_await remove(std::move(place), std::move(change));
+  }
   if (!removed->done) co_return co_await removed_before(place, std::move(change));
   tasks_.spawn(epochs_.forget_if_released(there.value.epoch, kForgottenWithin));
   co_return Status();
@@ -194,6 +207,7 @@ Task<Result<std::vector<Snapshots::Named>>> Snapshots::list(Id directory, Durati
                                                                dht::ScanLimits(), timeout));
     for (const dht::Record& record : page.records) {
       Named& named = all.emplace_back();
+      named.version = record.version;
       named.name = as_text(ByteView(record.key.name).subspan(1));
       CO_ASSIGN_OR_RETURN(named.snapshot, decode_record<SnapshotRecord>(record.value));
     }

@@ -51,6 +51,8 @@ class Snapshots {
   // Awaited before a snapshot is taken: has clients store the files that they have closed, and returns whether all
   // have confirmed that. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;
+  // The digest of the cluster's recoveries; nothing until the latest one is checked.
+  std::function<std::optional<std::uint64_t>()> recoveries = [] { return std::uint64_t(0); };
 
   // What a path refers to if it contains `.snapshots`.
   struct Location {
@@ -65,17 +67,21 @@ class Snapshots {
   // Continues when the caller is cancelled, so that no epoch is left half kept. With `latest`, it fails with `stale`,
   // before changes are paused, if a snapshot has a later epoch than that.
   Task<Result<SnapshotRecord>> create(Location place, Change change, std::optional<dht::SnapshotEpoch> latest);
-  // Creates a snapshot with the epoch of another one, which pauses nothing. `stale` if that has been deleted.
+  // Creates a snapshot with the epoch of another one, which pauses nothing. `stale` if that has been deleted,
+  // or the epoch is sealed.
   Task<Result<SnapshotRecord>> share(Location place, dht::EpochHold existing);
+  Task<Result<bool>> may_share(dht::SnapshotEpoch epoch, Duration timeout);
   // A hold of the latest epoch; its epoch is 0 if there are no snapshots.
   Task<Result<dht::EpochHold>> latest(Duration timeout);
   Task<Result<std::set<dht::SnapshotEpoch>>> epochs(Duration timeout) { return epochs_.needed(timeout); }
+  dht::EpochRecords records_at(dht::SnapshotEpoch epoch) { return {env_, partitions_, epoch}; }
   // Whether the record had this version at the epoch.
   Task<Result<bool>> existed_at(dht::SnapshotEpoch epoch, dht::Key key, dht::Version version, Duration timeout);
   Task<Status> remove(Location place, Change change);
   struct Named {
     std::string name;
     SnapshotRecord snapshot;
+    dht::Version version = 0;
   };
   Task<Result<std::vector<Named>>> list(Id directory, Duration timeout);
   // `not_found` if there is no such snapshot.

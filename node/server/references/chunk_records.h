@@ -80,15 +80,17 @@ class ChunkRecords {
   // `overdue`: remove a committed upload even if not all of its references can be found.
   Task<Status> resolve_upload(UploadKey upload, dht::Version version, bool overdue, chunker::NodeSource& nodes,
                               Duration timeout);
-  // Marks a chunk without references for deletion.
-  Task<Status> mark_unreferenced(ChunkId chunk, Duration timeout);
+  // Marks a chunk without references for deletion. Those of the epochs up to `unneeded_until` do not count.
+  Task<Status> mark_unreferenced(ChunkId chunk, Duration timeout, dht::SnapshotEpoch unneeded_until = 0);
+  // Sets ChunkRecord::held_by.
+  Task<Status> note_held_by(ChunkId chunk, std::uint64_t snapshot, Duration timeout);
   // Takes the next step in deleting a chunk that has been unreferenced since `unreferenced_since` (0: only finish its
   // drops): turns holders into drops, or erases copies, or removes the record. Of a chunk that is still referenced it
   // only erases dropped copies. `keep_record`: does not remove the record, so that it rejects late receipts. Fails when
   // no holder has erased its copies. `erase` gets the id of the value.
   using Erase = std::function<Task<Status>(NodeId, ChunkId, CopyNumber)>;
   Task<Result<DropProgress>> drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase, Duration timeout,
-                                       bool keep_record = false);
+                                       bool keep_record = false, dht::SnapshotEpoch unneeded_until = 0);
   // Lowers the record's number of replicas to the highest that any reference asks for, unless a snapshot has references
   // that were removed since. Sets its code and class to what the present references ask for, whatever snapshots there
   // are. Only with `read_all` does it find every reference that has come to ask for a faster class.

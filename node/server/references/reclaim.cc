@@ -9,8 +9,8 @@ namespace {
 
 constexpr std::size_t kErasedAtOnce = 256;
 
-void require_unreferenced(BatchPlan& plan, const ChunkId& chunk) {
-  plan.require_unused(key_of(chunk, RecordKind::reference), end_of(RecordKind::reference));
+void require_unreferenced(BatchPlan& plan, const ChunkId& chunk, dht::SnapshotEpoch unneeded_until) {
+  plan.require_unused(key_of(chunk, RecordKind::reference), end_of(RecordKind::reference), unneeded_until);
 }
 
 }  // namespace
@@ -137,14 +137,14 @@ Task<Status> ChunkRecords::process_release(dht::Key key, chunker::NodeSource& no
   co_return Status();
 }
 
-Task<Status> ChunkRecords::mark_unreferenced(ChunkId chunk, Duration timeout) {
+Task<Status> ChunkRecords::mark_unreferenced(ChunkId chunk, Duration timeout, dht::SnapshotEpoch unneeded_until) {
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     if (!known.record || known.record->unreferenced_since != 0) co_return Status();
     known.record->unreferenced_since = std::max<FileTime>(wall_now(), 1);
     BatchPlan plan;
     plan.require_version(chunk_key(chunk), known.version);
-    require_unreferenced(plan, chunk);
+    require_unreferenced(plan, chunk, unneeded_until);
     plan.write(chunk_key(chunk), encode_record(*known.record));
     CO_ASSIGN_OR_RETURN(dht::Commit done, co_await records_.commit(plan.take(), timeout));
     if (done.done || done.failed == 1) co_return Status();
@@ -152,8 +152,16 @@ Task<Status> ChunkRecords::mark_unreferenced(ChunkId chunk, Duration timeout) {
   co_return Code::busy;
 }
 
+Task<Status> ChunkRecords::note_held_by(ChunkId chunk, std::uint64_t snapshot, Duration timeout) {
+  Change note = [snapshot](std::optional<ChunkRecord>& record) -> Result<bool> {
+    return record && std::exchange(record->held_by, snapshot) != snapshot;
+  };
+  return change(chunk, std::move(note), timeout);
+}
+
 Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase,
-                                                   Duration timeout, bool keep_record) {
+                                                   Duration timeout, bool keep_record,
+                                                   dht::SnapshotEpoch unneeded_until) {
   CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
   if (!known.record) co_return DropProgress::nothing;
   ChunkRecord& record = *known.record;
@@ -163,7 +171,7 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
   plan.require_version(chunk_key(chunk), known.version);
   DropProgress progress = DropProgress::more;
   if (dead && record.held()) {
-    require_unreferenced(plan, chunk);
+    require_unreferenced(plan, chunk, unneeded_until);
     for (const Holder& holder : record.all_holders()) begin_drop(record, holder.node, holder.shard);
     if (record.object) record.object->state = ObjectState::dropped;
     plan.write(chunk_key(chunk), encode_record(record));
@@ -191,7 +199,7 @@ Task<Result<DropProgress>> ChunkRecords::drop_step(ChunkId chunk, FileTime unref
     plan.write(chunk_key(chunk), encode_record(record));
   } else if (dead && !keep_record) {
     CHECK_MSG(!record.held(), "copies of a chunk without a record could not be found");
-    require_unreferenced(plan, chunk);
+    require_unreferenced(plan, chunk, unneeded_until);
     plan.erase(chunk_key(chunk));
     progress = DropProgress::gone;
   } else {

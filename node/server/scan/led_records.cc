@@ -1,5 +1,7 @@
 #include "node/server/scan/led_records.h"
 
+#include <algorithm>
+
 #include "dht/partition/partition_machine.h"
 
 namespace vnetfs::node {
@@ -41,6 +43,8 @@ Task<Status> walk_records(Env& env, const dht::Partition& state, dht::RecordRang
                           VisitRetained retained) {
   dht::CursorOptions options{.history = true, .caching = dht::Caching::bypass};
   if (retained) options.positions = state.epochs().positions();
+  using Epoch = dht::SnapshotEpochs::RetainedEpoch;
+  const std::vector<Epoch> epochs = retained ? state.epochs().retained() : std::vector<Epoch>();
   const auto cursor = std::make_unique<dht::RecordCursor>(state.records().view(), std::move(range), std::move(options));
   for (std::size_t seen = 1;; ++seen, cursor->next()) {
     while (!cursor->ready()) CO_RETURN_IF_ERROR(co_await cursor->fetch(env));
@@ -48,7 +52,10 @@ Task<Status> walk_records(Env& env, const dht::Partition& state, dht::RecordRang
     if (seen % kWalkSlice == 0) CO_RETURN_IF_ERROR(co_await sleep_for(env, kWalkPause));
     if (cursor->get().kind == dht::ValueKind::tombstone) continue;
     if (!cursor->is_newest()) {
-      retained(dht::key_in(cursor->get().key));
+      const auto first = std::ranges::lower_bound(epochs, cursor->get().version, {}, &Epoch::position);
+      const auto end = std::ranges::lower_bound(epochs, cursor->successor(), {}, &Epoch::position);
+      CHECK_MSG(first < end, "the cursor has returned a version that no epoch has");
+      retained(dht::key_in(cursor->get().key), first->id, std::prev(end)->id);
       continue;
     }
     dht::PackedRecordPtr record = cursor->record();

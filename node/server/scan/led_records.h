@@ -52,8 +52,8 @@ dht::RecordRange section_with(RecordKind kind, const Id& from = Id());
 dht::RecordRange all_of_kind(const Id& partition_key, RecordKind kind);
 
 using VisitRecord = std::function<bool(const dht::PackedRecord&)>;
-// For the key of a version that only a snapshot has.
-using VisitRetained = std::function<void(const dht::KeyView&)>;
+// For the key of a version that only snapshot epochs have, with the first and the last of them.
+using VisitRetained = std::function<void(const dht::KeyView&, dht::SnapshotEpoch first, dht::SnapshotEpoch last)>;
 
 // Calls `visit` for each record that is in the range at the time of the call, in order, with pauses, until it returns
 // false. Large chunk records and headers are read from their files; `visit` gets one that is `in_file()` only if that

@@ -6,6 +6,7 @@
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/readable.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
 #include "node/model/schema/summary.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "node/model/schema/write_lease.h"
@@ -24,12 +25,16 @@ enum class Kind : std::uint8_t {
   operation,
   released_locks,
   session_property,
+  index,
   endangered,
   missing,
   misplaced,
   conversion,
 };
 static_assert(kFindingKinds == static_cast<std::size_t>(Kind::conversion) + 1);
+
+// A chunk to which epochs have more references stays, wherever its files were.
+constexpr std::size_t kRetainedReferencesMax = 1024;
 
 std::optional<Id> id_behind(ByteView name) {
   if (name.size() != Id::kSize) return std::nullopt;
@@ -61,7 +66,9 @@ class PartitionScanner {
       case RecordKind::write_lease:
         return session_property(record);
       case RecordKind::snapshot:
-        return temporary_snapshot(key);
+        return snapshot(record);
+      case RecordKind::index_fence:
+        return index_fence(key);
       case RecordKind::upload:
         return upload(record);
       case RecordKind::release:
@@ -72,8 +79,11 @@ class PartitionScanner {
         return;
     }
   }
-  void take_retained(const dht::KeyView& key) {
-    in_snapshot_ = in_snapshot_ || (open_ && key.partition_key == chunk_ && name_in(key.name, RecordKind::reference));
+  void take_retained(const dht::KeyView& key, dht::SnapshotEpoch first, dht::SnapshotEpoch last) {
+    if (!open_ || key.partition_key != chunk_ || !name_in(key.name, RecordKind::reference)) return;
+    const std::optional<Id> upload = id_behind(key.name.subspan(1));
+    retained_known_ = retained_known_ && upload && retained_.size() < kRetainedReferencesMax;
+    if (retained_known_) retained_.push_back({upload->prefix(), {first, last}});
   }
   // No more records of the current chunk follow.
   void end_chunk() {
@@ -88,7 +98,10 @@ class PartitionScanner {
   std::size_t expired_operations() const { return noted_[std::size_t(Kind::operation)]; }
 
   ScanResult finish() {
-    for (const auto& [number, slice] : cursor_.slices) found_.counts.add(slice.counts);
+    for (const auto& [number, slice] : cursor_.slices) {
+      found_.counts.add(slice.counts);
+      if (slice.snapshots) found_.garbage.depends_on_snapshots = true;
+    }
     found_.counts.unreadable += std::max(cursor_.names.unreadable, cursor_.names.unreadable_before);
     found_.counts.copies_required = cursor_.copies_required;
     std::sort(found_.needs.begin(), found_.needs.end());
@@ -121,14 +134,28 @@ class PartitionScanner {
     chunk_ = record.key().partition_key;
     record_ = std::move(**chunk);
     version_ = record.version();
-    in_snapshot_ = false;
+    retained_.clear();
+    retained_known_ = true;
     references_ = 0;
     replicas_ = 0;
     wanted_ = DemandOfReferences();
   }
 
-  void temporary_snapshot(const dht::KeyView& key) {
+  // It follows the snapshots of its directory.
+  void index_fence(const dht::KeyView& key) {
+    if (key.name.size() == 1 && key.partition_key != with_snapshots_)
+      note(Kind::index, key, found_.garbage.indexes, OutdatedIndex{key.partition_key});
+  }
+
+  void snapshot(const dht::PackedRecord& record) {
+    const dht::KeyView key = record.key();
+    with_snapshots_ = key.partition_key;
     const std::optional<Id> session = session_of_snapshot(key.name);
+    if (!record.in_file() && (!session || unchanged_for(record.version(), options_.temporary_unindexed))) {
+      const auto stored = decode_record<SnapshotRecord>(record.value());
+      if (stored.ok() && !stored->contents)
+        note(Kind::index, key, found_.garbage.indexes, OutdatedIndex{key.partition_key, session.has_value()});
+    }
     if (!session) return;
     note(Kind::session_property, key, found_.garbage.session_properties, SessionProperty{key.copy(), {*session}});
   }
@@ -179,16 +206,26 @@ class PartitionScanner {
            unchanged_for(version_, options_.free_space->grace(record_.all_holders(), options_.reclaim_grace));
   }
 
+  // For a chunk to which only epochs refer: whether the snapshot index may show that no snapshot needs it.
+  bool is_worth_deciding() {
+    const SealedSnapshots* snapshots = options_.snapshots.get();
+    if (!snapshots || !retained_known_) return false;
+    slice_of(chunk_).snapshots = snapshots->digest();
+    return snapshots->can_decide(retained_) && !(record_.held_by && snapshots->contains(*record_.held_by));
+  }
+
   void close() {
     open_ = false;
     ReplicationCounts& totals = slice_of(chunk_).counts;
     const ByteVector name = begin_of(RecordKind::chunk);
     const dht::KeyView key(chunk_, name);
+    const bool at_epoch = !retained_.empty() || !retained_known_;
+    const bool may_go = references_ == 0 && (!at_epoch || is_worth_deciding());
     // The chunk remains in use, with its number of replicas.
-    const bool kept = record_.unreferenced_since == 0 && replicas_ < record_.replicas && in_snapshot_;
-    if (references_ == 0 && record_.unreferenced_since == 0 && !kept)
-      note(Kind::unreferenced, key, found_.garbage.unreferenced, chunk_);
-    bool reclaimable = record_.unreferenced_since != 0 && references_ == 0;
+    const bool kept = record_.unreferenced_since == 0 && replicas_ < record_.replicas && at_epoch;
+    if (may_go && record_.unreferenced_since == 0)
+      note(Kind::unreferenced, key, found_.garbage.unreferenced, UnreferencedChunk{chunk_, retained_});
+    bool reclaimable = record_.unreferenced_since != 0 && may_go;
     // A chunk without holders or drops can be removed immediately. After drops, a receipt for an erased copy may still
     // arrive.
     const bool bare = record_.unreferenced_since != 0 && !record_.held();
@@ -198,8 +235,9 @@ class PartitionScanner {
     dht::Version& oldest = slice_of(chunk_).oldest_condemned;
     if (reclaimable && !due) oldest = std::min(oldest, version_);
     if (due || (bare ? to_erase(record_) : record_.has_drops())) {
-      const ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
-      note(Kind::reclaimable, key, found_.garbage.reclaimable, chunk);
+      ReclaimableChunk chunk{chunk_, due ? record_.unreferenced_since : 0, early};
+      if (due) chunk.retained = retained_;
+      note(Kind::reclaimable, key, found_.garbage.reclaimable, std::move(chunk));
     }
     if (references_ == 0 && !kept) {
       ++totals.condemned;
@@ -319,7 +357,9 @@ class PartitionScanner {
   std::array<std::size_t, kFindingKinds> noted_{};
   ScanResult found_;
   bool open_ = false;
-  bool in_snapshot_ = false;  // a snapshot has a reference to the chunk that has changed or is gone
+  std::optional<Id> with_snapshots_;         // the directory of the last snapshot record
+  std::vector<RetainedReference> retained_;  // to the chunk
+  bool retained_known_ = true;               // these are all
   Id chunk_;
   ChunkRecord record_;
   dht::Version version_ = 0;
@@ -389,7 +429,7 @@ class ScanPass {
       scanner_.take(record);
       return !name_in(record.key().name, RecordKind::operation) || !scanner_.has_enough_operations();
     };
-    VisitRetained retained = [this](const dht::KeyView& key) { scanner_.take_retained(key); };
+    VisitRetained retained = std::bind_front(&PartitionScanner::take_retained, &scanner_);
     const Status walked = co_await walk_records(env_, records_, partition_, std::move(range), visit, retained);
     scanner_.end_chunk();
     co_return walked;
@@ -430,7 +470,9 @@ class ScanPass {
       std::int64_t budget = kRevisitedPerScan;
       std::uint8_t next = cursor_.next_with_findings;
       rotate(next, [&](std::uint8_t number, const ScanCursor::Slice& slice) {
-        const bool due = slice.has_findings || slice.next_transition <= options_.wall_now ||
+        const bool other_snapshots =
+            slice.snapshots && options_.snapshots && slice.snapshots != options_.snapshots->digest();
+        const bool due = slice.has_findings || other_snapshots || slice.next_transition <= options_.wall_now ||
                          scanner_.unchanged_for(slice.oldest_condemned, grace);
         if (!due || chosen[number] || (endangered && slice.counts.endangered == 0)) return true;
         left_out_ = left_out_ || budget <= 0;
@@ -534,40 +576,6 @@ class ScanPass {
 };
 
 }  // namespace
-
-void ReplicationCounts::add(const ReplicationCounts& other) {
-  chunks += other.chunks;
-  condemned += other.condemned;
-  lost += other.lost;
-  given_up += other.given_up;
-  unavailable += other.unavailable;
-  endangered += other.endangered;
-  under += other.under;
-  misplaced += other.misplaced;
-  coded += other.coded;
-  converting += other.converting;
-  uncodable += other.uncodable;
-  bytes_saved += other.bytes_saved;
-  for (const net::TierCounts& tier : other.tiers) add_tiered(tier);
-  bytes_to_encode += other.bytes_to_encode;
-  below_policy += other.below_policy;
-  copies_wanted = std::max(copies_wanted, other.copies_wanted);
-  copies_required = std::max(copies_required, other.copies_required);
-  bytes += other.bytes;
-  bytes_condemned += other.bytes_condemned;
-  unreadable += other.unreadable;
-  tolerance.lower_to(other.tolerance);
-  degraded.lower_to(other.degraded);
-}
-
-std::uint64_t bytes_saved(const ChunkRecord& record) {
-  if (!record.stripe || !record.holders.empty()) return 0;
-  const chunker::StripeLayout& layout = record.stripe->layout;
-  std::uint64_t saved = std::uint64_t(record.stored_size) * record.replicas;
-  for (int index = 0; index < layout.code.data + layout.code.parity; ++index)
-    saved -= std::min<std::uint64_t>(saved, layout.shard_size(index));
-  return saved;
-}
 
 Result<std::optional<ChunkRecord>> chunk_record_in(const dht::PackedRecord& record) {
   if (!name_in(record.key().name, RecordKind::chunk)) return std::optional<ChunkRecord>();

@@ -5,15 +5,17 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <vector>
 
-#include "net/messages/status.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/upload.h"
 #include "node/server/scan/assess_replication.h"
 #include "node/server/scan/free_space.h"
 #include "node/server/scan/led_records.h"
+#include "node/server/scan/replication_counts.h"
+#include "node/server/scan/sealed_snapshots.h"
 #include "node/server/scan/version_history.h"
 
 namespace vnetfs::node {
@@ -30,13 +32,16 @@ struct PartitionScanOptions {
   Duration operations_kept = std::chrono::minutes(15);
   // Committed uploads whose manifest has changed since, so that late references to them can still be confirmed.
   Duration unconfirmed_kept = std::chrono::hours(24);
+  // Most temporary snapshots are gone before indexing them would be worth its cost.
+  Duration temporary_unindexed = std::chrono::minutes(30);
+  std::shared_ptr<const SealedSnapshots> snapshots;  // null: all references that epochs have keep their chunks
 
   PartitionScanOptions() {}
 };
 
 // The maximum number of findings of each kind in one scan.
 inline constexpr std::size_t kFindingsMax = 4096;
-inline constexpr std::size_t kFindingKinds = 13;
+inline constexpr std::size_t kFindingKinds = 14;
 
 struct PendingReference {
   ChunkId chunk;
@@ -47,12 +52,22 @@ struct StaleUpload {
   dht::Version version = 0;  // an open upload is aborted if it still has this version
   bool overdue = false;      // remove it even if some of its references cannot be found
 };
+struct UnreferencedChunk {
+  ChunkId chunk;
+  std::vector<RetainedReference> retained;  // all that epochs have
+};
 struct ReclaimableChunk {
   ChunkId chunk;
   FileTime unreferenced_since = 0;  // remove it if it is unreferenced since then; 0: only process its drops
   // The grace period was shortened: only the copies are erased. The record stays until the full period has passed,
   // since its drops reject late receipts.
   bool early = false;
+  std::vector<RetainedReference> retained;  // all that epochs have, if it is to be removed
+};
+// A directory has snapshots whose contents are unknown, or is in the snapshot index and has none any more.
+struct OutdatedIndex {
+  Id directory;
+  bool with_temporary = false;
 };
 struct VersionedKey {
   dht::Key key;
@@ -69,24 +84,13 @@ struct Garbage {
   std::vector<StaleUpload> uploads;  // committed, aborted, or not renewed
   std::vector<dht::Key> releases;
   std::vector<PendingReference> references;
-  std::vector<ChunkId> unreferenced;          // and not marked for deletion yet
-  std::vector<ChunkId> overreplicated;        // with other replicas, code or class than the references ask for
-  std::vector<ReclaimableChunk> reclaimable;  // marked for deletion for long enough, or with drops
-  std::vector<VersionedKey> operations;       // expired, and records of locks that were released long ago
+  std::vector<UnreferencedChunk> unreferenced;  // and not marked for deletion yet
+  std::vector<ChunkId> overreplicated;          // with other replicas, code or class than the references ask for
+  std::vector<ReclaimableChunk> reclaimable;    // marked for deletion for long enough, or with drops
+  std::vector<VersionedKey> operations;         // expired, and records of locks that were released long ago
   std::vector<SessionProperty> session_properties;
-};
-
-// `bytes` is the sum of the stored sizes, each chunk once.
-struct ReplicationCounts : net::ChunkCounts {
-  std::uint64_t below_policy = 0;     // not under-replicated, but only because there are fewer nodes than copies wanted
-  std::size_t copies_wanted = 0;      // the highest number of copies that a chunk should have
-  std::uint8_t copies_required = 0;   // the highest min-replicas of a directory
-  std::uint64_t bytes_condemned = 0;  // all copies of chunks without references
-  std::uint64_t bytes_to_encode = 0;  // all copies that shards are about to replace
-  std::uint64_t unreadable = 0;       // records
-  net::FailureTolerance tolerance;
-  net::FailureTolerance degraded;  // of chunks that tolerate less than their own number of copies could
-  void add(const ReplicationCounts& other);
+  std::vector<OutdatedIndex> indexes;
+  bool depends_on_snapshots = false;  // a newer list of the sealed snapshots may show more garbage
 };
 
 // A task for the replication and rebalance managers, most urgent first.
@@ -114,6 +118,8 @@ struct ScanCursor {
     ReplicationCounts counts;
     std::int64_t records = 0;
     bool has_findings = false;
+    // If only epochs refer to some of its chunks: the digest of the sealed snapshots with which it was read.
+    std::optional<std::uint64_t> snapshots;
     dht::Version oldest_condemned = kNothingWaits;  // among those that wait for their grace period
     FileTime next_transition = INT64_MAX;           // of a chunk to another class
   };
@@ -148,9 +154,6 @@ struct ScanCursor {
     Credit credit = 0;
   } names;
 };
-
-// What the copies of a coded chunk would occupy beyond all its shards. Zero for other chunks.
-std::uint64_t bytes_saved(const ChunkRecord& record);
 
 // Decodes the record if it is a chunk record. An error means that it may be one, so the chunk must not be taken as
 // absent.

@@ -9,7 +9,7 @@ namespace vnetfs::node {
 
 namespace {
 
-// A snapshot pauses all changes, and keeps deleted data of the whole cluster.
+// A snapshot pauses all changes, and keeps the old metadata of the whole cluster.
 Status may_create(const Caller& caller) {
   const Path everything;
   for (Permission right : {Permission::read, Permission::write, Permission::admin})
@@ -66,6 +66,8 @@ Task<Result<DetailedListing>> FileService::list_snapshots(Id directory, std::str
     if (named.name <= after) continue;
     listing.more = listing.entries.size() == std::max<std::size_t>(max, 1);
     if (listing.more) break;
+    std::optional<SnapshotContents>& contents = named.snapshot.contents;
+    if (contents && contents->indexed != options_.snapshots->recoveries()) contents->indexed.reset();
     listing.entries.push_back({.name = named.name, .inode = snapshot_inode(directory, named.name, named.snapshot)});
   }
   co_return listing;
@@ -105,6 +107,8 @@ Task<Result<TreePage>> FileService::list_tree(Caller caller, std::string path, T
   CO_ASSIGN_OR_RETURN(DetailedListing next, co_await list_snapshots(*at.list_of, snapshot, 1, timeout));
   page.more = !next.entries.empty();
   if (!page.more) co_return page;
+  // They describe the snapshot, and must not be copied with its tree.
+  next.entries.front().inode.attributes.xattrs.clear();
   page.entries.push_back(
       {.name = std::move(next.entries.front().name), .inode = std::move(next.entries.front().inode)});
   co_return page;

@@ -258,12 +258,14 @@ FileRig::FileRig(std::size_t nodes, FilePolicy policy, std::uint64_t seed)
       placement(machine.env(), holders),
       keeper(machine.env(), records, chunk_records, reader, placement,
              [this](NodeId node, ChunkId chunk, CopyNumber up_to) { return holders.erase(node, chunk, up_to); }) {
+  keeper.use_snapshot_index(snapshot_chunks);
   REQUIRE(run([&](Env&) { return tree.create_root(Attributes(), policy, seconds(1)); }).ok());
 }
 
 FileRig::~FileRig() {
   auto stop = [](Env&, FileRig* rig) -> Task<Status> {
     co_await rig->keeper.stop();
+    co_await rig->snapshot_chunks.stop();
     co_await rig->service.stop();
     co_await rig->snapshots.stop();
     co_await rig->tree.stop();
@@ -316,6 +318,7 @@ ReplicationCounts FileRig::look(Duration later, bool collect, PartitionScanOptio
   const Instant now = machine.env().now();
   for (const auto& [partition, version] : led.held()) ages[partition].record(now, version);
   scan_options.now = now + later;
+  scan_options.snapshots = keeper.sealed_snapshots();
   auto body = [](Env& env, FileRig* rig, PartitionScanOptions with, bool and_collect,
                  ReplicationCounts* into) -> Task<Status> {
     for (dht::PartitionNumber partition : rig->led.led()) {

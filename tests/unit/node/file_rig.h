@@ -9,6 +9,7 @@
 #include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/storer.h"
 #include "node/managers/maintenance/garbage_collector.h"
+#include "node/managers/maintenance/snapshot_chunks.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/namespace/consistency_check.h"
 #include "node/server/namespace/snapshots.h"
@@ -188,6 +189,7 @@ struct FileRig {
   Fetcher fetcher;
   AllLed led;
   MemoryPlacement placement;
+  SnapshotChunks snapshot_chunks{machine.env(), records, chunk_records, snapshots, epochs, seconds(1)};
   GarbageCollector keeper;
   std::map<dht::PartitionNumber, VersionHistory> ages;
   std::map<dht::PartitionNumber, ScanCursor> looked;

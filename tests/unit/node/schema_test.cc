@@ -9,6 +9,7 @@
 #include "node/model/schema/keys.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
+#include "node/model/schema/snapshot_index.h"
 #include "node/model/schema/trash.h"
 #include "node/model/schema/write_lease.h"
 #include "tests/unit/node/golden_schema.h"
@@ -126,6 +127,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<Departure>("Departure");
   expect_golden<WriteLease>("WriteLease");
   expect_golden<SnapshotRecord>("SnapshotRecord");
+  expect_golden<IndexedUpload>("IndexedUpload");
   expect_golden<TrashRecord>("TrashRecord");
   expect_golden<PendingEvents>("PendingEvents");
   expect_golden<LedgerHead>("LedgerHead");

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/managers/maintenance/snapshot_indexer.h"
+#include "node/model/schema/temporary_snapshot.h"
 #include "tests/unit/node/file_rig.h"
 
 using namespace vnetfs;
@@ -344,4 +346,148 @@ TEST_CASE("a chunk keeps the number of copies that a snapshot needs") {
   rig.run_background_jobs();
   REQUIRE(lower().ok());
   EXPECT_EQ(rig.record(chunk).replicas, 2);
+}
+
+namespace {
+
+// Each file has one chunk.
+struct SnapshotSpaceRig : SnapshotRig {
+  SnapshotSpaceRig() {
+    REQUIRE(store("/home/f", content).ok());
+    REQUIRE(store("/cache/f", random_bytes(4096, 2)).ok());
+    inside = *chunks_of("/home/f").begin();
+    outside = *chunks_of("/cache/f").begin();
+  }
+  // Enough rounds to index, seal, mark and erase.
+  void collect(PartitionScanOptions options = PartitionScanOptions()) {
+    for (int round = 0; round < 8; ++round) {
+      run_background_jobs();
+      look(std::chrono::hours(48), true, options);
+    }
+  }
+  void unlink_both() {
+    REQUIRE(unlink("/home/f").ok());
+    REQUIRE(unlink("/cache/f").ok());
+  }
+  bool has(const ChunkId& chunk) const { return holders.copies_of(chunk) > 0; }
+  Result<SnapshotRecord> share_with_cache() {
+    const dht::EpochHold latest = *run([&](Env&) { return snapshots.latest(seconds(1)); });
+    return run([&](Env&) { return snapshots.share({.directory = {.id = cache}, .name = "shared"}, latest); });
+  }
+  // The versions of all records of the snapshot index.
+  std::vector<dht::Version> index() {
+    std::vector<dht::Version> versions;
+    VisitRecord visit = [&versions](const dht::PackedRecord& found) {
+      versions.push_back(found.version());
+      return true;
+    };
+    const dht::RecordRange range = section_with(RecordKind::index_by_upload);
+    for (dht::PartitionNumber partition : led.led())
+      REQUIRE(run([&](Env& env) { return walk_records(env, led, partition, range, visit); }).ok());
+    return versions;
+  }
+
+  const Id home = mkdir("/home")->id, cache = mkdir("/cache")->id;
+  const ByteVector content = random_bytes(4096, 1);
+  ChunkId inside, outside;
+};
+
+}  // namespace
+
+TEST_CASE("a snapshot holds only the chunks of its tree, and its epoch cannot be shared once others are gone") {
+  SnapshotSpaceRig rig;
+  REQUIRE(rig.take("/home/.snapshots/s").ok());
+  rig.unlink_both();
+  rig.collect();
+  EXPECT(rig.has(rig.inside));
+  EXPECT(!rig.has(rig.outside));
+  EXPECT(rig.share_with_cache().is(Code::stale));
+  for (const auto& [partition, cursor] : rig.looked)
+    for (const auto& [number, slice] : cursor.slices) EXPECT(!slice.has_findings);
+}
+
+TEST_CASE("snapshots that share an epoch hold their chunks independently") {
+  SnapshotSpaceRig rig;
+  REQUIRE(rig.take("/home/.snapshots/s").ok());
+  rig.unlink_both();
+  for (int round = 0; round < 3; ++round) {
+    rig.world.run_for(milliseconds(2500));
+    rig.collect_garbage();
+  }
+  REQUIRE(rig.share_with_cache().ok());
+  rig.collect();
+  EXPECT(rig.has(rig.inside));
+  REQUIRE(rig.drop("/home/.snapshots/s").ok());
+  rig.collect();
+  EXPECT(!rig.has(rig.inside));
+  EXPECT(rig.has(rig.outside));
+}
+
+TEST_CASE("a snapshot of unchanged files writes nothing to the index, which ends with the last snapshot") {
+  SnapshotSpaceRig rig;
+  REQUIRE(rig.take("/home/.snapshots/one").ok());
+  rig.collect();
+  const auto before = rig.index();
+  EXPECT_EQ(before.size(), 2);
+  REQUIRE(rig.take("/home/.snapshots/two").ok());
+  REQUIRE(rig.drop("/home/.snapshots/one").ok());
+  rig.collect();
+  EXPECT(rig.index() == before);
+  REQUIRE(rig.drop("/home/.snapshots/two").ok());
+  REQUIRE(rig.unlink("/home/f").ok());
+  REQUIRE(rig.rmdir("/home").ok());
+  rig.collect();
+  EXPECT(rig.index().empty());
+}
+
+TEST_CASE("a temporary snapshot holds everything until it is indexed, which may be after later ones") {
+  SnapshotSpaceRig rig;
+  REQUIRE(rig.take("/home/.snapshots/" + temporary_snapshot_name(Id())).ok());
+  rig.unlink_both();
+  REQUIRE(rig.store("/home/later", random_bytes(4096, 3)).ok());
+  REQUIRE(rig.take("/home/.snapshots/s").ok());
+  REQUIRE(rig.unlink("/home/later").ok());
+  PartitionScanOptions young;
+  young.temporary_unindexed = std::chrono::hours(100);
+  rig.collect(young);
+  EXPECT(rig.has(rig.outside));
+  rig.collect();
+  EXPECT(!rig.has(rig.outside));
+  EXPECT(rig.has(rig.inside));
+  EXPECT_EQ(rig.index().size(), 4);
+}
+
+TEST_CASE("after a recovery, only new snapshots rely on the index") {
+  SnapshotSpaceRig rig;
+  REQUIRE(rig.take("/home/.snapshots/old").ok());
+  rig.collect();
+  const IndexedUpload lost{rig.stat("/home/f")->uploads.front().prefix(), rig.home};
+  rig.partitions.commit({.writes = {{.key = lost.key_by_upload()}}});
+  rig.snapshots.recoveries = [] { return std::uint64_t(1); };
+  REQUIRE(rig.take("/home/.snapshots/new").ok());
+  rig.unlink_both();
+  rig.collect();
+  EXPECT(rig.has(rig.outside));
+  REQUIRE(rig.drop("/home/.snapshots/old").ok());
+  rig.collect();
+  EXPECT(!rig.has(rig.outside));
+  EXPECT(rig.has(rig.inside));
+}
+
+TEST_CASE("a snapshot that lacks a record of its tree holds everything") {
+  SnapshotSpaceRig rig;
+  rig.partitions.commit({.writes = {{.key = key_of(rig.mkdir("/home/below")->id, RecordKind::part)}}});
+  REQUIRE(rig.take("/home/.snapshots/s").ok());
+  rig.unlink_both();
+  rig.collect();
+  EXPECT(rig.has(rig.outside));
+}
+
+TEST_CASE("a snapshot with more uploads than fit into memory or a page is indexed completely") {
+  SnapshotSpaceRig rig;
+  for (int i = 1; i < 1100; ++i) REQUIRE(rig.copy("/home/f", "/home/" + std::to_string(i)).ok());
+  REQUIRE(rig.take("/home/.snapshots/s").ok());
+  SnapshotIndexer indexer(rig.machine.env(), rig.records, rig.snapshots, rig.home, 300);
+  REQUIRE(rig.run([&](Env&) { return indexer.run(false); }).ok());
+  EXPECT_EQ(rig.index().size(), 2 * 1100);
 }
