@@ -1,6 +1,8 @@
 // The limit for extended attributes, which are stored with the inode.
 #pragma once
 
+#include <algorithm>
+
 #include "node/model/schema/inode.h"
 
 namespace vnetfs::node {
@@ -14,6 +16,12 @@ inline Status check_xattrs(const std::vector<Xattr>& xattrs) {
   for (const Xattr& xattr : xattrs) bytes += xattr.name.size() + xattr.value.size() + kXattrOverhead;
   if (bytes <= kXattrsBytesMax) return {};
   return Error(Code::too_large, "the extended attributes exceed " + std::to_string(kXattrsBytesMax) + " bytes");
+}
+
+inline bool has_same_xattr(const Attributes& before, const Attributes& after, std::string_view name) {
+  const auto one = std::ranges::find(before.xattrs, name, &Xattr::name);
+  return one == before.xattrs.end() ? std::ranges::count(after.xattrs, name, &Xattr::name) == 0
+                                    : std::ranges::count(after.xattrs, *one) > 0;
 }
 
 }  // namespace vnetfs::node

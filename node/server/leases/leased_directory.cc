@@ -4,6 +4,7 @@
 
 #include "base/bounded_tasks.h"
 #include "dht/partition/limits.h"
+#include "node/model/protocol/change_messages.h"
 #include "node/model/schema/last_batch.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
@@ -120,27 +121,20 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
   Slot from = std::move(slots.extract(change.name).mapped());
   const Precondition none;
   if (!from.exists() || !is_expected(from, change.version)) co_return false;
-  const EventPlace source(*plan.targets().front(), id_, change.name), target(*source.target, id_, change.to);
+  const ChangeTarget& by = *plan.targets().front();
   if (change.to.empty()) {
-    if (FileEvent* noted = note_event(tx_, plan, source, "remove")) noted->of(from.entry);
-    plan.reports(ChangeKind::removed, from.location, ChangedFile::of(from.entry));
-    CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, std::move(from), none, trash));
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, Action::remove, by, from, none, trash));
     co_return true;
   }
   const Slot to = std::move(slots.extract(change.to).mapped());
   if (!keeps_attributes(*from.entry.inode) || (to.exists() && !is_expected(to, change.replaces))) co_return false;
   const Tree::Trash not_kept;
-  if (to.exists()) CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, to, none, not_kept));
+  if (to.exists()) CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, Action::displace, by, to, none, not_kept));
   if (!to.exists()) plan.require_absent(to.location.key());
-  plan.alters(change.name, *from.entry.inode, Effect::destroys);
-  plan.require_version(from.location.key(), from.version);
-  plan.erase(from.location.key());
   TrashChanges(tx_, plan).note_move(id_, change.name, from.entry.id, to.location);
-  if (FileEvent* noted = note_event(tx_, plan, target, "rename")) noted->of(*from.entry.inode).from = source;
-  plan.reports(ChangeKind::renamed, to.location, ChangedFile::of(from.entry)).from =
-      plan.journal.name(id_, change.name);
+  LoadedInode before{from.location.key(), from.version, *from.entry.inode};
   from.entry.inode->attributes.changed = change.at;
-  plan.write(to.location.key(), encode_record(from.entry));
+  plan.move({Action::rename, by, from, by, to.location}, std::move(before), *from.entry.inode);
   co_return true;
 }
 
@@ -161,19 +155,17 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
   Made made;
   made.id = inode.id = tree_.id_near(location, entry.type, id_of(entry, salt, tree_.env().random().id()));
   made.version = inode.version = tree_.first_version();
-  note_creation(tx_, plan, EventPlace(*plan.targets().front(), id_, entry.name), inode);
-  plan.reports(ChangeKind::created, location, ChangedFile::of(inode));
+  const ChangeTarget& by = *plan.targets().front();
   if (entry.type != FileType::directory) {
     if (entry.leased && entry.type == FileType::regular) inode.lease = inherited(parent.root.lease);
     if (inode.has_content_record()) plan.write_content(id_, inode, entry.content);
-    plan.write(location.key(), encode_record(entry_with(std::move(inode))));
+    plan.add(Action::create, by, location, EntryKind::inode, std::move(inode));
     return made;
   }
   DirectoryHeader header{made.id, id_, made.version, std::move(inode.attributes), parent.header.policy, entry.name};
   if (parent.header.locking) header.locking.emplace();
-  plan.write_directory(header);
-  plan.write(location.key(), encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)));
-  if (parent.root.lease) write_lease(plan, header.id, *inherited(parent.root.lease));
+  plan.add_directory(Action::create, by, location, std::move(header));
+  if (parent.root.lease) write_lease(plan, made.id, *inherited(parent.root.lease));
   return made;
 }
 
@@ -229,20 +221,16 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     if (old != slots.end() && old->second.exists() && is_expected(old->second, entry.replaces)) {
       const Precondition none;
       const Tree::Trash not_kept;
-      CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, old->second, none, not_kept));
+      CO_RETURN_IF_ERROR(
+          co_await plan_removal(tx_, plan, Action::displace, addition.directory, old->second, none, not_kept));
     } else if (!vacated.contains(entry.name)) {
       planned[plan.require_absent(entry_key(id_, entry.name))] = i;
     }
     added.entries[i] = plan_entry(plan, loaded, entry, addition.salt, lock);
-    if (!plan.growth) plan.growth = Growth::of(id_, 0, 0);
-    plan.growth->added.bytes += entry.content.size();
-    ++plan.growth->added.files;
     plan.adds_data();
   }
   plan.write(last_batch_key(id_, lease_.hold), encode_record(LastBatch{*addition.change.operation, added.lost}));
-  if (addition.modified != 0) plan.write_modified(id_, addition.modified);
-  if (addition.modified != 0 && plan.journal.changes.empty())
-    plan.reports(ChangeKind::attributes, here, ChangedFile{id_, FileType::directory});
+  if (addition.modified != 0) plan.set_modified(addition.directory, addition.modified);
   CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(plan, addition.change));
   added.limited = commit.under_quota;
   if (commit.kind == CommitOutcome::Kind::committed) co_return Outcome::committed;

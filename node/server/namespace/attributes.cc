@@ -66,29 +66,6 @@ Status check_same_encryption(const Inode& before, const Inode& after) {
       "the file would become unreadable: with SSE-C, user.s3.etag and user.s3.sse-c change only with the content");
 }
 
-bool has_same_xattr(const Attributes& before, const Attributes& after, std::string_view name) {
-  const auto one = std::ranges::find(before.xattrs, name, &Xattr::name);
-  return one == before.xattrs.end() ? std::ranges::count(after.xattrs, name, &Xattr::name) == 0
-                                    : std::ranges::count(after.xattrs, *one) > 0;
-}
-
-// A version keeps what identifies or describes its content, but a copy may still get its metadata. A lock also keeps
-// the time of the file.
-Effect effect_of(const Inode& file, const Inode& changed) {
-  const Attributes &before = file.attributes, &after = changed.attributes;
-  const bool labelled = !version_name_of(file).empty();
-  if (!has_same_xattr(before, after, kVersionAttribute) && (labelled || !is_labelled_as_version(changed)))
-    return Effect::destroys;
-  auto kept = [&](const Xattr& xattr) {
-    return !describes_content(xattr) || has_same_xattr(before, after, xattr.name);
-  };
-  auto may_be_added = [&](const Xattr& xattr) {
-    return kept(xattr) || (!file.lock && xattr.name.starts_with("user.s3.x-amz-meta-"));
-  };
-  const bool described = std::ranges::all_of(before.xattrs, kept) && std::ranges::all_of(after.xattrs, may_be_added);
-  return described && (!file.lock || before.modified == after.modified) ? Effect::harmless : Effect::destroys;
-}
-
 Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header, NamespacePlan& plan, FileTime now) {
   if (!change.lock.empty()) return Error(Code::is_directory, "a directory has only a default retention");
   if (change.policy) RETURN_IF_ERROR(validate(*change.policy));
@@ -114,12 +91,11 @@ bool changes_bucket_settings(const Path& directory, const AttributeChange& chang
                        std::ranges::any_of(change.xattrs_gone, is_setting));
 }
 
-void note_directory_change(TreeTransaction& tx, NamespacePlan& plan, const Id& id, const AttributeChange& change) {
-  const ChangeTarget& at = *plan.targets().front();
-  const char* act = change.locking ? "retention set" : change.policy ? "policy set" : "bucket set";
-  const bool administers = plan.managed_action() != nullptr || changes_bucket_settings(at.path, change);
-  FileEvent* noted = administers ? &note_administration(plan, at, act) : note_event(tx, plan, at, "attributes");
-  if (noted) noted->of(entry_of(EntryKind::directory, id, FileType::directory)).sets(change);
+// The name for the ledger; null unless the change is one of administration.
+const char* administration_of(const NamespacePlan& plan, const AttributeChange& change) {
+  if (plan.managed_action() == nullptr && !changes_bucket_settings(plan.targets().front()->path, change))
+    return nullptr;
+  return change.locking ? "retention set" : change.policy ? "policy set" : "bucket set";
 }
 
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
@@ -130,7 +106,7 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   auto loaded = co_await tx.load_header(id);
   if (loaded.is(Code::stale)) co_return Error(Code::not_found, "the directory has been removed");
   if (!loaded.ok()) co_return loaded.error();
-  DirectoryHeader& header = loaded->header;
+  DirectoryHeader header = loaded->header;
   const bool named = !location.name.empty();
   const bool renamed = header.parent != location.directory || header.name != location.name;
   if (named && renamed) co_return std::nullopt;
@@ -140,8 +116,6 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   if (!attributes.xattrs.empty()) plan.adds_data();
   const Inheritance inherited = Inheritance::of(header);
   CO_RETURN_IF_ERROR(apply_to_directory(attributes, header, plan, now));
-  note_directory_change(tx, plan, id, attributes);
-  plan.reports(ChangeKind::attributes, location, ChangedFile{id, FileType::directory, header.version});
   const bool passes_other = Inheritance::of(header) != inherited;
   if (attributes.modified || passes_other) {
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
@@ -151,9 +125,9 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
       if (part.modified && attributes.modified) plan.erase(key_of(part.partition_key, RecordKind::modified));
   }
   if (named) plan.in_part(location);
-  plan.unleased(id);
-  plan.require_version(loaded->key, loaded->version);
-  plan.write(loaded->key, encode_record(header));
+  PlannedChange& planned = plan.update_directory(Action::attributes, at, *loaded, header);
+  planned.requested = &attributes;
+  planned.administration = administration_of(plan, attributes);
   plan.operation(location, change, id, header.version, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
@@ -191,28 +165,17 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   }
   NamespacePlan plan(at);
   if (!attributes.xattrs.empty()) plan.adds_data();
-  // A client with a write lease would acknowledge changes that cannot be stored.
-  const bool takes_lease = change.lease && change.lease->step == LeaseStep::take;
-  plan.allow_creators();
-  plan.alters(at.name, loaded->inode, takes_lease ? Effect::destroys : effect_of(loaded->inode, inode));
   if (!attributes.lock.empty()) {
     CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
     CO_RETURN_IF_ERROR(co_await change_lock(tx, plan, attributes.lock, inherited.locking.has_value(), inode));
-    note_administration(plan, at, "retention set").of(slot.entry).sets(attributes);
-  } else if (!read && !only_lease) {
-    if (FileEvent* noted = note_change(tx, plan, at, "attributes", slot, loaded->inode))
-      noted->of(slot.entry).sets(attributes);
   }
-  if (!read && !only_lease) plan.reports(ChangeKind::attributes, slot, inode);
-  if (takes_lease) plan.touches(slot.location.directory);
-  plan.unchanged(slot);
+  // A client with a write lease would acknowledge changes that cannot be stored.
+  if (change.lease && change.lease->step == LeaseStep::take) plan.update(Action::lease, at, slot, *loaded, inode);
+  PlannedChange& planned =
+      plan.update(read || only_lease ? Action::upkeep : Action::attributes, at, slot, std::move(*loaded), inode);
+  planned.requested = &attributes;
+  if (!attributes.lock.empty()) planned.administration = "retention set";
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
-  if (slot.entry.kind == EntryKind::inode) {
-    plan.write(slot.location.key(), encode_record(entry_with(inode)));
-  } else {
-    plan.require_version(loaded->key, loaded->version);
-    plan.write(loaded->key, encode_record(inode));
-  }
   // Repeating these does no harm.
   if (!read && !only_lease) plan.operation(slot.location, change, inode.id, inode.version, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));

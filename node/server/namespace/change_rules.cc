@@ -28,6 +28,53 @@ Task<Status> publish_in(Tree& tree, Id bin, Duration timeout) {
   }
 }
 
+// Nothing if the change is not reported under its name.
+std::optional<ChangeKind> reported_kind(Action action) {
+  switch (action) {
+    case Action::create:
+    case Action::restore:
+    case Action::link:
+    case Action::exchange:
+      return ChangeKind::created;
+    case Action::write:
+    case Action::replace:
+      return ChangeKind::modified;
+    case Action::attributes:
+      return ChangeKind::attributes;
+    case Action::rename:
+      return ChangeKind::renamed;
+    case Action::remove:
+      return ChangeKind::removed;
+    case Action::displace:
+    case Action::lease:
+    case Action::upkeep:
+      break;
+  }
+  return std::nullopt;
+}
+
+// It also has the directories of changes that are not reported, since they may be those of a mirror.
+JournalRecord journal_of(const NamespacePlan& plan) {
+  JournalRecord record;
+  for (const PlannedChange& change : plan.changes()) {
+    const Inode& file = change.takes_name() ? *change.before : change.file();
+    if (change.action == Action::upkeep || file.links == 0) continue;
+    JournalChange reported{.file = ChangedFile::of(file), .at = record.name(change.at.directory, change.at.name)};
+    if (change.from) reported.from = record.name(change.from->directory, change.from->name);
+    if (change.takes_name() && file.links > 1 && change.after)
+      record.changes.push_back(
+          {.kind = ChangeKind::attributes, .file = ChangedFile::of(*change.after), .other_names = true});
+    const std::optional<ChangeKind> kind = reported_kind(change.action);
+    if (!kind) continue;
+    reported.kind = *kind;
+    reported.other_names = !change.takes_name() && (change.nameless || file.links > 1);
+    if (change.nameless) reported.at.reset();
+    if (change.action == Action::link) reported.from.reset();
+    record.changes.push_back(std::move(reported));
+  }
+  return record;
+}
+
 Status check_mirror_targets(const ChangeRules& rules, const JournalRecord& record, std::uint64_t token) {
   const auto own = std::ranges::find(rules.targets, token, &MirrorTarget::token);
   if (token != 0 && own == rules.targets.end()) return mirror_superseded();
@@ -105,9 +152,13 @@ Status KnownRules::learn(const Id& bin, const std::optional<dht::Record>& found)
 }
 
 Task<Result<std::string>> KnownRules::path_of(const NamespacePlan& plan, Id directory, Duration timeout) {
-  for (const ChangeTarget* target : plan.targets()) {
-    if (target->above.empty() || target->name.empty() || target->directory.id != directory) continue;
-    const std::string path = target->path.to_string();
+  auto tells = [&directory](const ChangedName& at) {
+    return at.directory == directory && !at.name.empty() && at.is_resolved();
+  };
+  for (const PlannedChange& change : plan.changes()) {
+    const ChangedName& at = change.from && tells(*change.from) ? *change.from : change.at;
+    if (!tells(at)) continue;
+    const std::string path = at.target->path.to_string();
     co_return path.substr(0, std::max<std::size_t>(path.rfind('/'), 1));
   }
   const auto path = co_await paths_.path_of(directory, DirectoryPaths::Source::cache, timeout);
@@ -116,9 +167,9 @@ Task<Result<std::string>> KnownRules::path_of(const NamespacePlan& plan, Id dire
   co_return path->to_string();
 }
 
-Task<Status> KnownRules::apply(const ChangeRules& rules, Id bin, NamespacePlan& plan, dht::Batch& batch,
+Task<Status> KnownRules::apply(const ChangeRules& rules, Id bin, const NamespacePlan& plan, dht::Batch& batch,
                                Duration timeout) {
-  JournalRecord& record = plan.journal;
+  JournalRecord record = journal_of(plan);
   for (JournalDirectory& directory : record.directories) {
     if (!rules.journal && rules.targets.empty()) break;
     CO_ASSIGN_OR_RETURN(directory.path, co_await path_of(plan, directory.id, timeout));

@@ -5,6 +5,7 @@
 
 #include <map>
 
+#include "node/model/schema/journal_record.h"
 #include "node/server/namespace/directory_paths.h"
 #include "node/server/references/stored_record.h"
 
@@ -50,7 +51,7 @@ class KnownRules {
   // After that condition has failed.
   Status learn(const Id& bin, const std::optional<dht::Record>& found);
   // Checks the changes of the plan, and adds them to the batch if there is a journal.
-  Task<Status> apply(const ChangeRules& rules, Id bin, NamespacePlan& plan, dht::Batch& batch, Duration timeout);
+  Task<Status> apply(const ChangeRules& rules, Id bin, const NamespacePlan& plan, dht::Batch& batch, Duration timeout);
 
  private:
   // Empty if the directory was removed.

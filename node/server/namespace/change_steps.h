@@ -18,14 +18,13 @@ inline Attempt retry_if_stale(const Error& error) { return error.is(Code::stale)
 Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const Change& change,
                                      const AttemptFunction& attempt);
 
-// Adds a new entry to the plan, and commits it. The result is moved from `inode`. Unless the plan has an event, it
-// gets that of a creation.
-Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, const Entry& entry,
-                       Inode& inode, const Change& change);
+// Commits a plan that has added an entry, on condition that its name is free. Returns `inode`.
+Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, Inode inode,
+                       const Change& change);
 // Adds the removal of a name to the plan, on condition that the slot's version is unchanged. `stale` when the inode
 // was removed meanwhile.
-Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                          const Tree::Trash& trash, Effect effect = Effect::destroys);
+Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action action, const ChangeTarget& by,
+                          const Slot& slot, const Precondition& only_if, const Tree::Trash& trash);
 // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
 Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, bool own_record,
                              const std::optional<Id>& session, bool read_only = false);

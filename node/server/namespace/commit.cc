@@ -5,6 +5,7 @@
 #include "node/model/ledger/outbox.h"
 #include "node/server/namespace/change_rules.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/quota_checks.h"
 
 namespace vnetfs::node {
 
@@ -67,11 +68,13 @@ Status add_ledger_part(Tree& tree, bool omits_events, RecordedEvents recorded, d
 
 Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, CommitOutcome& outcome) {
   bool drafts = true;
-  if (!plan.locked_files().empty()) {
+  if (changes_locked_files(plan)) {
     CO_ASSIGN_OR_RETURN(drafts, co_await check_locks(*this, plan));
   }
   // Resolving a path checks a part of this too, so that a caller learns nothing about names that it may not change.
   CO_RETURN_IF_ERROR(check_rights(plan, drafts));
+  CO_RETURN_IF_ERROR(check_versions(plan));
+  const bool omits_events = add_change_events(plan, audits);
   RecordedEvents recorded;
   if (!plan.events.empty()) {
     CO_ASSIGN_OR_RETURN(recorded, co_await select_events(*this, plan));
@@ -82,7 +85,8 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
   const bool is_transaction = !in_one_partition(batch, tree_.options());
-  if (permitted.ok() && !plan.journal.directories.empty() && tree_.options().trash.partitions) {
+  auto is_visible = [](const PlannedChange& change) { return change.action != Action::upkeep; };
+  if (permitted.ok() && std::ranges::any_of(plan.changes(), is_visible) && tree_.options().trash.partitions) {
     CO_RETURN_IF_ERROR(first_bin(tree_));
     outcome.rules_bin = tree_.trash().bin_near(batch.writes.front().key.partition_key);
     outcome.rules_condition = batch.conditions.size();
@@ -91,16 +95,21 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   }
   if (!permitted.ok()) co_return co_await refuse_if_current(records_, std::move(batch), permitted.error(), left());
   if (is_transaction) CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
-  CO_RETURN_IF_ERROR(add_ledger_part(tree_, plan.omits_events, std::move(recorded), batch));
-  QuotaGuard* quotas = plan.growth ? tree_.quotas() : nullptr;
+  CO_RETURN_IF_ERROR(add_ledger_part(tree_, omits_events, std::move(recorded), batch));
   if (!batch.writes.empty()) outcome.first_written = batch.writes.front().key.partition_key;
-  if (quotas == nullptr) co_return co_await records_.commit(std::move(batch), left());
-  // Some time remains for the commit.
-  auto reservation = co_await quotas->reserve(*plan.growth, left() * 3 / 4);
-  outcome.under_quota = !reservation.ok() || *reservation != nullptr;
-  if (reservation.ok()) co_return co_await records_.commit(std::move(batch), left());
-  if (reservation.is(Code::cancelled)) co_return reservation.error();
-  co_return co_await refuse_if_current(records_, std::move(batch), reservation.error(), left());
+  QuotaGuard* quotas = tree_.quotas();
+  std::vector<Growth> growths;
+  if (quotas != nullptr) growths = growth_of(plan);
+  std::vector<std::unique_ptr<QuotaGuard::Reservation>> reservations;
+  for (Growth& growth : growths) {
+    // Some time remains for the commit.
+    auto reserved = co_await quotas->reserve(std::move(growth), left() * 3 / 4);
+    if (reserved.is(Code::cancelled)) co_return reserved.error();
+    if (!reserved.ok() || *reserved != nullptr) outcome.under_quota = true;
+    if (!reserved.ok()) co_return co_await refuse_if_current(records_, std::move(batch), reserved.error(), left());
+    reservations.push_back(std::move(*reserved));
+  }
+  co_return co_await records_.commit(std::move(batch), left());
 }
 
 Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const Change& change) {

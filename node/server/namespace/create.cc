@@ -13,7 +13,6 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/protection_rules.h"
-#include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
 
@@ -150,20 +149,6 @@ Task<Status> plan_replaced_lock(TreeTransaction& tx, NamespacePlan& plan, const 
   co_return Status();
 }
 
-void note_writes(TreeTransaction& tx, NamespacePlan& plan, const Slot& slot, const NewContent& content,
-                 const Inode& after) {
-  if (content.same) return;
-  plan.reports(ChangeKind::modified, slot, after);
-  for (std::size_t i = 0; i + 1 < content.steps.size(); ++i) {
-    const ChangeStep& step = content.steps[i];
-    if (FileEvent* noted = note_change(tx, plan, *step.target, "write", slot, after))
-      noted->of(slot.entry).event.with("size", step.size).with("etag", to_hex(step.etag));
-  }
-  const ChangeTarget& last = content.steps.empty() ? *plan.targets().front() : *content.steps.back().target;
-  FileEvent* noted = note_change(tx, plan, last, "write", slot, after);
-  if (noted) noted->of(after).sets(content.attributes.value_or(AttributeChange()));
-}
-
 Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot, const Change& change,
                           const NewContent& content, const Attributes& attributes) {
   CO_RETURN_IF_ERROR(check_replaceable(slot, change));
@@ -191,18 +176,12 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
     inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
     if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
     CO_RETURN_IF_ERROR(update_xattrs(inode, loaded->inode.etag, content.copied.has_value(), attributes.xattrs));
-    plan.allow_creators();
-    plan.alters(at.name, loaded->inode,
-                change.in_place || content.keeps_uploads ? Effect::destroys : Effect::supersedes);
     const bool plain = !inode.lock && !content.lock && change.lock.empty() && tx.passes_nothing(slot.location);
     if (!plain) CO_RETURN_IF_ERROR(co_await plan_replaced_lock(tx, plan, at, slot, change, content, attributes, inode));
   }
   // Changes that free space are possible on a full disk.
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
-  plan.growth = growth_by_content(slot, loaded->inode, inode);
-  plan.unchanged(slot);
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
-  if (loaded->key != slot.location.key()) plan.require_version(loaded->key, loaded->version);
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
   std::optional<chunker::Manifest> kept;
@@ -210,22 +189,22 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   if (separates) {
     const Precondition none;
     const Tree::Trash not_kept;
-    plan.growth = Growth::of(slot.location.directory, inode.size, 0);
-    Status removed = co_await plan_removal(tx, plan, slot, none, not_kept);
+    plan.in_part(slot.location);
+    plan.require_version(loaded->key, loaded->version);
+    Status removed = co_await plan_removal(tx, plan, Action::displace, at, slot, none, not_kept);
     if (!removed.ok()) co_return retry_if_stale(removed.error());
     plan.modified(slot.location, now);
   } else {
     plan.release_content(partition_key, loaded->inode, kept, now, tx.tree().env().random().id());
   }
   write_content(plan, partition_key, inode, content);
-  if (slot.entry.kind == EntryKind::inode || separates) {
-    plan.write(slot.location.key(), encode_record(entry_with(inode)));
-  } else {
-    plan.write(loaded->key, encode_record(inode));
-  }
+  PlannedChange& planned =
+      separates ? plan.add(Action::replace, at, slot.location, EntryKind::inode, inode)
+                : plan.update(content.same ? Action::upkeep : Action::write, at, slot, std::move(*loaded), inode);
+  planned.steps = content.steps;
+  if (content.attributes) planned.requested = &*content.attributes;
   plan.operation(slot.location, change, inode, now);
   plan.steps(slot.location, content.steps, inode, now);
-  note_writes(tx, plan, slot, content, inode);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
@@ -237,7 +216,6 @@ Task<Attempt> try_make_unnamed(TreeTransaction& tx, NamespacePlan& plan, EntryLo
                                const Change& change) {
   if (inode.size > 0 || inode.lease) co_return Error(Code::invalid_argument, "a file without a name begins empty");
   plan.adds_data();
-  plan.allow_creators();
   plan.in_part(location);
   if (!TrashChanges(tx, plan).keep_file(location, entry_with(inode), 0, std::nullopt)) co_return Code::unsupported;
   plan.operation(location, change, inode, tx.now());
@@ -286,8 +264,8 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (change.lease && change.lease->step != LeaseStep::take) co_return Code::not_found;
   if (change.lease) inode.lease = change.lease->lease;
   if (change.unnamed) co_return co_await try_make_unnamed(tx, plan, slot.location, std::move(inode), change);
-  Entry entry = entry_with(inode);
-  co_return co_await try_make(tx, plan, slot.location, entry, inode, change);
+  plan.add(Action::create, at, slot.location, EntryKind::inode, inode);
+  co_return co_await try_make(tx, plan, slot.location, std::move(inode), change);
 }
 
 // For a file that is all in its inode: a symbolic link or a special file.
@@ -299,8 +277,8 @@ Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const 
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(location));
   stamp(inode.attributes, inode.type, at, inherited, tx.now());
   NamespacePlan plan(at);
-  Entry entry = entry_with(inode);
-  co_return co_await try_make(tx, plan, location, entry, inode, change);
+  plan.add(Action::create, at, location, EntryKind::inode, inode);
+  co_return co_await try_make(tx, plan, location, std::move(inode), change);
 }
 
 Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
@@ -324,26 +302,18 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   if (inherited.locking) header.locking.emplace();
   header.policy = parent->header.policy;
   NamespacePlan plan(at);
-  plan.write_directory(header);
-  Entry entry = entry_of(EntryKind::directory, header.id, FileType::directory);
-  Inode inode = to_inode(std::move(header));
-  co_return co_await try_make(tx, plan, location, entry, inode, change);
+  Inode inode = plan.add_directory(Action::create, at, location, std::move(header)).file();
+  co_return co_await try_make(tx, plan, location, std::move(inode), change);
 }
 
 }  // namespace
 
-Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, const Entry& entry,
-                       Inode& inode, const Change& change) {
+Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, Inode inode,
+                       const Change& change) {
   FileTime now = tx.now();
   plan.adds_data();
-  plan.allow_creators();
-  if (!plan.growth) plan.growth = Growth::of(location.directory, inode.size, 1);
   plan.in_part(location);
-  if (plan.events.empty()) note_creation(tx, plan, *plan.targets().front(), inode);
-  std::size_t free = plan.name_free(location);
-  plan.write_entry(location, entry);
-  plan.reports(ChangeKind::created, location, ChangedFile::of(inode)).other_names =
-      entry.kind == EntryKind::linked && inode.links > 1;
+  const std::size_t free = plan.name_free(location);
   plan.modified(location, now);
   plan.operation(location, change, inode, now);
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));

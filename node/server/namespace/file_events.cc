@@ -21,8 +21,8 @@ class EventLocator {
  public:
   explicit EventLocator(TreeTransaction& tx) : tx_(tx), policies_(tx.tree().trash()) {}
 
-  Task<Result<ReasonToRecord>> reason_at(const EventPlace& place) {
-    const bool resolved = is_resolved(place);
+  Task<Result<ReasonToRecord>> reason_at(const ChangedName& place) {
+    const bool resolved = place.is_resolved();
     if (!resolved) {
       if (policies_.is_unaudited(place.directory)) co_return ReasonToRecord();
       CO_RETURN_IF_ERROR(co_await ascend(place.directory));
@@ -36,8 +36,8 @@ class EventLocator {
     co_return ReasonToRecord();
   }
 
-  Task<Result<std::string>> path_of(const EventPlace& place) {
-    if (is_resolved(place) || place.directory.is_zero()) co_return place.target->path.to_string();
+  Task<Result<std::string>> path_of(const ChangedName& place) {
+    if (place.is_resolved() || place.directory.is_zero()) co_return place.target->path.to_string();
     CO_RETURN_IF_ERROR(co_await ascend(place.directory));
     std::string path = above_ ? above_->path.to_string() : unknown_path(place.directory);
     if (!place.name.empty()) path.append(path == "/" ? "" : "/").append(place.name);
@@ -45,11 +45,6 @@ class EventLocator {
   }
 
  private:
-  static bool is_resolved(const EventPlace& place) {
-    const ChangeTarget& target = *place.target;
-    return !target.above.empty() && target.directory.id == place.directory && target.name == place.name;
-  }
-
   Task<Status> ascend(Id directory) {
     if (std::exchange(directory_, directory) == directory) co_return Status();
     auto found = co_await policies_.ascend(directory, tx_.left());
@@ -89,9 +84,68 @@ void add_for_tenants(std::vector<LedgerEvent>& events, FileEvent& noted, ReasonT
   add(std::move(event), std::max(here, before));
 }
 
+// Null if the change has no event.
+const char* event_name_of(const PlannedChange& change) {
+  if (change.administration != nullptr) return change.administration;
+  switch (change.action) {
+    case Action::create:
+      return change.of_directory() ? "mkdir" : "create";
+    case Action::restore:
+      return "restore";
+    case Action::link:
+      return "link";
+    case Action::write:
+    case Action::replace:
+      return "write";
+    case Action::attributes:
+      return change.requested != nullptr ? "attributes" : nullptr;
+    case Action::rename:
+      return "rename";
+    case Action::exchange:
+      return "exchange";
+    case Action::remove:
+      return "remove";
+    case Action::displace:
+      return change.of_directory() ? "remove" : nullptr;
+    case Action::lease:
+    case Action::upkeep:
+      break;
+  }
+  return nullptr;
+}
+
+FileEvent event_of(const PlannedChange& change, ChangedName at, const char* name) {
+  FileEvent noted(std::move(at), name);
+  noted.from = change.from;
+  noted.administrative = change.administration != nullptr;
+  if (noted.administrative || (change.action != Action::write && change.action != Action::attributes)) return noted;
+  // A file without any name has events, too, since a link or the trash can give it one.
+  noted.has_other_paths = change.file().links > (change.nameless ? 0u : 1u);
+  // The path must not be taken for one that has the new content.
+  if (change.nameless) noted.event.action += " moved";
+  return noted;
+}
+
+void add_events_of(const PlannedChange& change, const char* name, std::vector<FileEvent>& events) {
+  const Inode& file = change.file();
+  const Entry entry = entry_of(change.of_directory() ? EntryKind::directory : EntryKind::linked, file.id, file.type);
+  for (std::size_t i = 0; i + 1 < change.steps.size(); ++i) {
+    const ChangeStep& step = change.steps[i];
+    events.push_back(event_of(change, *step.target, name));
+    events.back().of(entry).event.with("size", step.size).with("etag", to_hex(step.etag));
+  }
+  events.push_back(event_of(change, change.steps.empty() ? change.at : *change.steps.back().target, name));
+  if (change.takes_name() || change.action == Action::attributes || (change.of_directory() && change.before)) {
+    events.back().of(entry);
+  } else {
+    events.back().of(file);
+  }
+  if (change.requested != nullptr) events.back().sets(*change.requested);
+}
+
 }  // namespace
 
-FileEvent::FileEvent(EventPlace place, const char* action)
+FileEvent::FileEvent(ChangedName place, const char* action)
     : at(std::move(place)), event(event_by(at.target->caller.rights.get(), action)) {}
 
 FileEvent& FileEvent::of(const Inode& file) {
@@ -133,23 +187,18 @@ FileEvent& FileEvent::sets(const AttributeChange& change) {
   return *this;
 }
 
-FileEvent* note_event(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, const char* action) {
-  plan.omits_events = !tx.audits;
-  return tx.audits ? &plan.events.emplace_back(std::move(at), action) : nullptr;
-}
-
-FileEvent* note_change(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, const char* action,
-                       const Slot& slot, const Inode& file) {
-  FileEvent* noted = note_event(tx, plan, at, action);
-  if (noted) noted->has_other_paths = file.links > (slot.nameless ? 0u : 1u);
-  // The path must not be taken for one that has the new content.
-  if (noted && slot.nameless) noted->event.action += " moved";
-  return noted;
-}
-
-void note_creation(TreeTransaction& tx, NamespacePlan& plan, EventPlace at, const Inode& file) {
-  const char* action = file.type == FileType::directory ? "mkdir" : "create";
-  if (FileEvent* noted = note_event(tx, plan, std::move(at), action)) noted->of(file);
+bool add_change_events(NamespacePlan& plan, bool audits) {
+  bool omits = false;
+  for (const PlannedChange& change : plan.changes()) {
+    const char* name = event_name_of(change);
+    if (name == nullptr) continue;
+    if (audits || change.administration != nullptr) {
+      add_events_of(change, name, plan.events);
+    } else {
+      omits = true;
+    }
+  }
+  return omits;
 }
 
 FileEvent& note_administration(NamespacePlan& plan, const ChangeTarget& at, const char* action) {

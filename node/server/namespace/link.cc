@@ -3,7 +3,6 @@
 #include "node/model/schema/path.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/protection_rules.h"
-#include "node/server/namespace/quota_checks.h"
 
 namespace vnetfs::node {
 
@@ -37,23 +36,20 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   inode.version = next_version(inode.version, now);
   NamespacePlan plan(at);
   plan.add_target(source);
-  plan.alters(source.name, loaded->inode, Effect::destroys);
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to.location));
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, at, inherited, inode));
-  if (FileEvent* noted = note_event(tx, plan, at, "link")) noted->of(inode).from = source;
-  plan.growth = growth_by_link(from, to, inode);
   plan.unchanged(from);
-  plan.touches(from.location.directory);
-  Entry entry = entry_of(EntryKind::linked, inode.id, inode.type);
   if (from.entry.kind == EntryKind::inode) {
-    plan.write_entry(from.location, entry);
+    plan.separate_inode(&from.location, inode);
     Status moved = co_await plan_content_move(tx, plan, inode, from.location.partition_key, inode.id);
     if (!moved.ok()) co_return retry_if_stale(moved.error());
   } else {
     plan.require_version(loaded->key, loaded->version);
   }
-  plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
-  co_return co_await try_make(tx, plan, to.location, entry, inode, change);
+  PlannedChange& planned = plan.add(Action::link, at, to.location, EntryKind::linked, inode);
+  planned.before = std::move(loaded->inode);
+  planned.from = source;
+  co_return co_await try_make(tx, plan, to.location, std::move(inode), change);
 }
 
 }  // namespace

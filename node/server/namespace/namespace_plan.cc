@@ -4,7 +4,7 @@
 
 #include "dht/partition/limits.h"
 #include "node/model/schema/inheritance.h"
-#include "node/model/schema/object_places.h"
+#include "node/model/schema/journal_record.h"
 #include "node/model/schema/session.h"
 
 namespace vnetfs::node {
@@ -12,13 +12,128 @@ namespace vnetfs::node {
 namespace {
 constexpr std::size_t kPartsMax = (std::size_t(2) << kPartDepthMax) - 1;
 static_assert(2 * kPartsMax + 64 <= dht::kBatchItemsMax && kPartsMax < dht::kParticipantsMax);
+
+bool holds_file(const dht::Key& key) { return name_in(key, RecordKind::entry) || name_in(key, RecordKind::header); }
 }  // namespace
 
-void NamespacePlan::alters(const std::string& name, const Inode& file, Effect effect) {
-  // Not by its path, which a handle or the id of a directory can hide.
-  if (effect != Effect::harmless && version_name_of(file) == name) manages("change or delete versions of objects");
-  if (file.lock) locked_.push_back({name, file, effect});
-  alters_unlocked_ = alters_unlocked_ || !file.lock;
+void NamespacePlan::write(dht::Key key, ByteVector value) {
+  CHECK_MSG(!holds_file(key), "a change without a description would bypass all protections");
+  BatchPlan::write(std::move(key), std::move(value));
+}
+
+void NamespacePlan::erase(dht::Key key) {
+  CHECK_MSG(!holds_file(key), "a removal without a description would bypass all protections");
+  BatchPlan::erase(std::move(key));
+}
+
+PlannedChange& NamespacePlan::describe(Action action, ChangedName at, std::optional<Inode> before,
+                                       std::optional<Inode> after) {
+  CHECK_MSG(!before || !after || (before->id == after->id && before->type == after->type),
+            "a change concerns one file");
+  changes_.push_back({action, std::move(at), std::move(before), std::move(after)});
+  return changes_.back();
+}
+
+PlannedChange& NamespacePlan::add(Action action, const ChangeTarget& by, const EntryLocation& at, EntryKind kind,
+                                  Inode file) {
+  CHECK(kind != EntryKind::directory && file.type != FileType::directory);
+  write_entry(at, kind == EntryKind::inode ? entry_with(file) : entry_of(kind, file.id, file.type));
+  if (kind == EntryKind::linked) write_inode(file);
+  return describe(action, {by, at}, std::nullopt, std::move(file));
+}
+
+PlannedChange& NamespacePlan::add_directory(Action action, const ChangeTarget& by, const EntryLocation& at,
+                                            DirectoryHeader header) {
+  CHECK_MSG(header.parent == at.directory && header.name == at.name, "a header leads back to its entry");
+  write_directory(header);
+  write_entry(at, entry_of(EntryKind::directory, header.id, FileType::directory));
+  return describe(action, {by, at}, std::nullopt, to_inode(std::move(header)));
+}
+
+PlannedChange& NamespacePlan::update(Action action, const ChangeTarget& by, const Slot& slot, LoadedInode before,
+                                     Inode after) {
+  unchanged(slot);
+  if (slot.entry.kind == EntryKind::inode) {
+    write_entry(slot.location, entry_with(after));
+  } else {
+    require_version(before.key, before.version);
+    write_inode(after);
+  }
+  PlannedChange& change = describe(action, {by, slot.location}, std::move(before.inode), std::move(after));
+  change.nameless = slot.nameless;
+  return change;
+}
+
+PlannedChange& NamespacePlan::update_directory(Action action, const ChangedName& at, const LoadedHeader& before,
+                                               DirectoryHeader after) {
+  unleased(after.id);
+  require_version(before.key, before.version);
+  BatchPlan::write(before.key, encode_record(after));
+  return describe(action, at, to_inode(before.header), to_inode(std::move(after)));
+}
+
+PlannedChange& NamespacePlan::remove(Action action, const ChangeTarget& by, const Slot& slot, LoadedInode before,
+                                     std::optional<Inode> after) {
+  CHECK_MSG(slot.entry.id == before.inode.id && !slot.nameless, "only a name of the file can be removed");
+  erase_entry(slot);
+  if (slot.entry.kind == EntryKind::linked) {
+    require_version(before.key, before.version);
+    if (!after) BatchPlan::erase(before.key);
+  }
+  if (after) write_inode(*after);
+  return describe(action, {by, slot.location}, std::move(before.inode), std::move(after));
+}
+
+// In an exchange, the other change overwrites the entry, and may have done so already.
+void NamespacePlan::vacate(const Move& move) {
+  const EntryLocation& from = move.from.location;
+  if (move.action != Action::exchange) return erase_entry(move.from);
+  require_version(from.key(), move.from.version);
+  if (move.from.entry.kind == EntryKind::linked) erase(link_key(move.from.entry.id, from.directory, from.name));
+}
+
+PlannedChange& NamespacePlan::move(const Move& move, LoadedInode before, Inode after) {
+  PlannedChange& change = add(move.action, move.target, move.to, move.from.entry.kind, std::move(after));
+  vacate(move);
+  if (move.from.entry.kind == EntryKind::linked) require_version(before.key, before.version);
+  change.before = std::move(before.inode);
+  change.from.emplace(move.source, move.from.location);
+  return change;
+}
+
+PlannedChange& NamespacePlan::move_directory(const Move& move, const LoadedHeader& before, DirectoryHeader after) {
+  after.parent = move.to.directory;
+  after.name = move.to.name;
+  write_entry(move.to, move.from.entry);
+  vacate(move);
+  PlannedChange& change = update_directory(move.action, {move.target, move.to}, before, std::move(after));
+  change.from.emplace(move.source, move.from.location);
+  return change;
+}
+
+void NamespacePlan::set_modified(const ChangeTarget& directory, FileTime at) {
+  write(key_of(directory.directory.id, RecordKind::modified), encode_record(PartModified{at}));
+  const Inode inode{.id = directory.directory.id, .type = FileType::directory};
+  if (changes_.empty()) describe(Action::attributes, directory, inode, inode);
+}
+
+void NamespacePlan::separate_inode(const EntryLocation* entry, const Inode& file) {
+  if (entry != nullptr) write_entry(*entry, entry_of(EntryKind::linked, file.id, file.type));
+  write_inode(file);
+}
+
+void NamespacePlan::write_inode(const Inode& file) {
+  BatchPlan::write(key_of(file.id, RecordKind::header), encode_record(file));
+}
+
+void NamespacePlan::erase_inode(const Inode& file) {
+  CHECK_MSG(file.links == 0, "an entry would lose its inode");
+  BatchPlan::erase(key_of(file.id, RecordKind::header));
+}
+
+void NamespacePlan::write_root(const DirectoryHeader& header) {
+  require_absent(key_of(kRootDirectory, RecordKind::header));
+  write_directory(header);
 }
 
 void NamespacePlan::in_part(const EntryLocation& location) {
@@ -57,37 +172,22 @@ std::size_t NamespacePlan::name_free(const EntryLocation& location) {
 
 void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
   if (location.part.depth == 0) unleased(location.directory);
-  write_modified(location.partition_key, now);
-}
-
-void NamespacePlan::write_modified(const Id& partition_key, FileTime at) {
-  write(key_of(partition_key, RecordKind::modified), encode_record(PartModified{at}));
-}
-
-JournalChange& NamespacePlan::reports(ChangeKind kind, const EntryLocation& at, const ChangedFile& file) {
-  journal.changes.push_back({.kind = kind, .file = file, .at = journal.name(at.directory, at.name)});
-  return journal.changes.back();
-}
-
-void NamespacePlan::reports(ChangeKind kind, const Slot& slot, const Inode& file) {
-  if (file.links == 0) return;
-  JournalChange& change = reports(kind, slot.location, ChangedFile::of(file));
-  change.other_names = slot.nameless || file.links > 1;
-  if (slot.nameless) change.at.reset();
+  write(key_of(location.partition_key, RecordKind::modified), encode_record(PartModified{now}));
 }
 
 void NamespacePlan::write_entry(const EntryLocation& location, const Entry& entry) {
-  write(location.key(), encode_record(entry));
+  BatchPlan::write(location.key(), encode_record(entry));
   if (entry.kind == EntryKind::linked) write(link_key(entry.id, location.directory, location.name), ByteVector());
 }
 
 void NamespacePlan::erase_entry(const Slot& slot) {
-  erase(slot.location.key());
+  require_version(slot.location.key(), slot.version);
+  BatchPlan::erase(slot.location.key());
   if (slot.entry.kind == EntryKind::linked) erase(link_key(slot.entry.id, slot.location.directory, slot.location.name));
 }
 
 void NamespacePlan::write_directory(const DirectoryHeader& header) {
-  write(key_of(header.id, RecordKind::header), encode_record(header));
+  BatchPlan::write(key_of(header.id, RecordKind::header), encode_record(header));
   write(key_of(header.id, RecordKind::part),
         encode_record(PartHeader{header.id, Part(), Inheritance::of(header).empty()}));
 }
@@ -143,11 +243,13 @@ void NamespacePlan::steps(const EntryLocation& location, const std::vector<Chang
 
 bool NamespacePlan::step_known(std::size_t failed) const { return std::ranges::find(steps_, failed) != steps_.end(); }
 
-void NamespacePlan::remove_directory(const Id& directory, const std::vector<PartState>& parts) {
+PlannedChange& NamespacePlan::remove_directory(Action action, const ChangeTarget& by, const Slot& slot,
+                                               DirectoryHeader header, const std::vector<PartState>& parts) {
   CHECK_MSG(!parts.empty(), "a directory would be removed without a proof that it is empty");
-  dht::Key header = key_of(directory, RecordKind::header);
-  require_exists(header);
-  erase(std::move(header));
+  const Id directory = slot.entry.id;
+  erase_entry(slot);
+  require_exists(key_of(directory, RecordKind::header));
+  BatchPlan::erase(key_of(directory, RecordKind::header));
   unleased(directory);
   snapshots_ = require_empty(key_of(directory, RecordKind::snapshot), end_of(RecordKind::snapshot));
   for (const PartState& part : parts) {
@@ -159,6 +261,7 @@ void NamespacePlan::remove_directory(const Id& directory, const std::vector<Part
     if (used) empty_.push_back(require_empty(key_of(part.partition_key, RecordKind::entry), end_of(RecordKind::entry)));
     if (used || part.modified) erase(key_of(part.partition_key, RecordKind::modified));
   }
+  return describe(action, {by, slot.location}, to_inode(std::move(header)), std::nullopt);
 }
 
 void NamespacePlan::release_content(const Id& partition_key, const Inode& inode,

@@ -6,21 +6,12 @@
 #include <vector>
 
 #include "node/model/schema/batch_plan.h"
-#include "node/model/schema/journal_record.h"
 #include "node/server/namespace/entry_location.h"
 #include "node/server/namespace/file_events.h"
 #include "node/server/namespace/new_content.h"
-#include "node/server/namespace/quota_guard.h"
+#include "node/server/namespace/planned_change.h"
 
 namespace vnetfs::node {
-
-// What a change does to a file that exists.
-enum class Effect : std::uint8_t {
-  harmless,    // an object lock permits it
-  relocates,   // it moves a version between the places of its object; a lock permits it in a bucket with versions
-  supersedes,  // the same if the file stays as a noncurrent version
-  destroys,    // it changes the content or the name
-};
 
 class NamespacePlan : public BatchPlan {
  public:
@@ -29,33 +20,47 @@ class NamespacePlan : public BatchPlan {
   void add_target(const ChangeTarget& target) { targets_.push_back(&target); }
   const std::vector<const ChangeTarget*>& targets() const { return targets_; }
 
-  // What the change adds, for quotas.
-  std::optional<Growth> growth;
-  // For the ledger (file_events.h).
-  std::vector<FileEvent> events;
-  bool omits_events = false;
-  // For the change feed, and for the protection of mirrors (change_rules.h). A result is valid until the next call.
-  JournalRecord journal;
-  JournalChange& reports(ChangeKind kind, const EntryLocation& at, const ChangedFile& file);
-  // The plan lets its caller change a file of this directory later.
-  void touches(const Id& directory) { journal.name(directory, std::string()); }
-  // For the content or attributes of a file, which may have other names than that of the slot.
-  void reports(ChangeKind kind, const Slot& slot, const Inode& file);
+  // Only the following methods write entries, inodes and headers. Each requires the versions of the records that it is
+  // given, and returns its description, which is valid until the next call.
 
-  // For the rules of protection_rules.h. Without these calls, the plan requires the right to write.
-  // The plan changes nothing that exists, except for the files that it names with alters().
-  void allow_creators() { for_creators_ = true; }
-  void alters(const std::string& name, const Inode& file, Effect effect);
+  // Gives a file a name. With `EntryKind::linked`, its inode has a record of its own.
+  PlannedChange& add(Action action, const ChangeTarget& by, const EntryLocation& at, EntryKind kind, Inode file);
+  PlannedChange& add_directory(Action action, const ChangeTarget& by, const EntryLocation& at, DirectoryHeader header);
+  PlannedChange& update(Action action, const ChangeTarget& by, const Slot& slot, LoadedInode before, Inode after);
+  PlannedChange& update_directory(Action action, const ChangedName& at, const LoadedHeader& before,
+                                  DirectoryHeader after);
+  // `after`: the inode, if it stays in its own record.
+  PlannedChange& remove(Action action, const ChangeTarget& by, const Slot& slot, LoadedInode before,
+                        std::optional<Inode> after = std::nullopt);
+  // Removes a directory with all its parts, on condition that they are empty and that it has no snapshots.
+  PlannedChange& remove_directory(Action action, const ChangeTarget& by, const Slot& slot, DirectoryHeader header,
+                                  const std::vector<PartState>& parts);
+  struct Move {
+    Action action;
+    const ChangeTarget& source;
+    const Slot& from;
+    const ChangeTarget& target;
+    const EntryLocation& to;
+  };
+  PlannedChange& move(const Move& move, LoadedInode before, Inode after);
+  PlannedChange& move_directory(const Move& move, const LoadedHeader& before, DirectoryHeader after);
+  // Sets the time of a directory with a single part, for the holder of its lease.
+  void set_modified(const ChangeTarget& directory, FileTime at);
+  // No client can see these. The first moves an inode from its entry, if it has one, to a record of its own.
+  void separate_inode(const EntryLocation* entry, const Inode& file);
+  void erase_inode(const Inode& file);
+  void write_root(const DirectoryHeader& header);
+  const std::vector<PlannedChange>& changes() const { return changes_; }
+
+  // For all other records.
+  void write(dht::Key key, ByteVector value);
+  void erase(dht::Key key);
+
   // The plan requires the right to manage. `action` follows "cannot" in the error.
   void manages(const char* action) { managed_action_ = action; }
-  struct LockedFile {
-    std::string name;
-    Inode file;
-    Effect effect = Effect::destroys;
-  };
-  const std::vector<LockedFile>& locked_files() const { return locked_; }
-  bool is_for_creators() const { return for_creators_ && !alters_unlocked_; }
   const char* managed_action() const { return managed_action_; }
+  // For the ledger, besides those that follow from the changes.
+  std::vector<FileEvent> events;
 
   // Requires that the part exists, and that the directory is still where a path led to it.
   void in_part(const EntryLocation& location);
@@ -69,12 +74,7 @@ class NamespacePlan : public BatchPlan {
   std::size_t name_free(const EntryLocation& location);
   // Sets the time of the part's last change. Every change of names does, which requires that there is no write lease.
   void modified(const EntryLocation& location, FileTime now);
-  void write_modified(const Id& partition_key, FileTime at);
-  // Write and erase a name. An inode with a record of its own lists its names.
-  void write_entry(const EntryLocation& location, const Entry& entry);
-  void erase_entry(const Slot& slot);
-  // Writes the records of an empty directory, and the content record of a file.
-  void write_directory(const DirectoryHeader& header);
+  // Writes the content record of a file.
   void write_content(const Id& partition_key, const Inode& inode, const ByteVector& bytes);
   // Requires that the operation was not executed before, and records it with its result.
   void operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,
@@ -86,8 +86,6 @@ class NamespacePlan : public BatchPlan {
   void renew_parts(const DirectoryHeader& directory, const std::vector<PartState>& parts);
   // Records the operation of each step. Their versions lead up to that of the result.
   void steps(const EntryLocation& location, const std::vector<ChangeStep>& all, const Inode& result, FileTime now);
-  // Removes a directory with all its parts, on condition that they are empty and that it has no snapshots.
-  void remove_directory(const Id& directory, const std::vector<PartState>& parts);
   // Releases the inode's content: removes a small file's content record, or writes a release record for its chunks,
   // except those that `kept` contains.
   void release_content(const Id& partition_key, const Inode& inode, const std::optional<chunker::Manifest>& kept,
@@ -110,6 +108,12 @@ class NamespacePlan : public BatchPlan {
 
  private:
   void operation(const EntryLocation& location, const Change& change, const OperationRecord& record);
+  PlannedChange& describe(Action action, ChangedName at, std::optional<Inode> before, std::optional<Inode> after);
+  void write_entry(const EntryLocation& location, const Entry& entry);
+  void erase_entry(const Slot& slot);
+  void vacate(const Move& move);
+  void write_inode(const Inode& file);
+  void write_directory(const DirectoryHeader& header);
 
   std::vector<const ChangeTarget*> targets_;  // never empty
   std::vector<std::pair<std::size_t, EntryLocation>> parts_;
@@ -119,8 +123,7 @@ class NamespacePlan : public BatchPlan {
   Part operation_part_;
   std::vector<std::size_t> empty_;
   std::vector<std::size_t> steps_;
-  std::vector<LockedFile> locked_;
-  bool for_creators_ = false, alters_unlocked_ = false;
+  std::vector<PlannedChange> changes_;
   const char* managed_action_ = nullptr;
 };
 

@@ -90,8 +90,7 @@ Task<Result<bool>> plan_own_record(TreeTransaction& tx, NamespacePlan& plan, Fil
   }
   const Inode& inode = loaded.inode;
   plan.unchanged(slot);
-  plan.write_entry(slot.location, entry_of(EntryKind::linked, inode.id, inode.type));
-  plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
+  plan.separate_inode(&slot.location, inode);
   CO_RETURN_IF_ERROR(co_await plan_content_move(tx, plan, inode, loaded.key.partition_key, inode.id));
   co_return false;
 }
@@ -211,7 +210,7 @@ Task<Status> Tree::release_open(Id file, std::vector<Id> sessions, Duration time
         CO_ASSIGN_OR_RETURN(stays, co_await trashing.count_names(file, 0));
       }
       if (!stays) {
-        plan.erase(inode_key);
+        plan.erase_inode(inode.value);
         plan.release_content(file, inode.value, std::nullopt, wall_now(), env_.random().id());
       }
     }

@@ -4,13 +4,44 @@
 
 #include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
+#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/xattrs.h"
 
 namespace vnetfs::node {
 
 namespace {
+
+// A version keeps what identifies or describes its content, but a copy may still get its metadata. A lock also keeps
+// the time of the file.
+bool keeps_description(const Inode& file, const Inode& changed) {
+  const Attributes &before = file.attributes, &after = changed.attributes;
+  const bool labelled = !version_name_of(file).empty();
+  if (!has_same_xattr(before, after, kVersionAttribute) && (labelled || !is_labelled_as_version(changed))) return false;
+  auto kept = [&](const Xattr& xattr) {
+    return !describes_content(xattr) || has_same_xattr(before, after, xattr.name);
+  };
+  auto may_be_added = [&](const Xattr& xattr) {
+    return kept(xattr) || (!file.lock && xattr.name.starts_with("user.s3.x-amz-meta-"));
+  };
+  const bool described = std::ranges::all_of(before.xattrs, kept) && std::ranges::all_of(after.xattrs, may_be_added);
+  return described && (!file.lock || before.modified == after.modified);
+}
+
+// Whether the change concerns the content or a name of a file that exists.
+bool alters(const PlannedChange& change) {
+  if (!change.before || change.of_directory() || change.action == Action::upkeep) return false;
+  return change.action != Action::attributes || !keeps_description(*change.before, *change.after);
+}
+
+bool is_of_locked_file(const PlannedChange& change) { return change.before && change.before->lock; }
+
+const std::string& name_before(const PlannedChange& change) { return change.from ? change.from->name : change.at.name; }
+
+// Whether a key that may only create can make the change, provided that its file is a draft if it has a lock.
+bool is_for_creators(const PlannedChange& change) { return !change.before || change.before->lock; }
 
 bool is_draft_of_all(const ObjectLock& lock, const NamespacePlan& plan, const ClusterTime& now) {
   auto writes_it = [&lock](const ChangeTarget* target) { return key_tag(target->caller.key) == lock.writer; };
@@ -70,11 +101,21 @@ Task<Result<bool>> require_kept_version(TreeTransaction& tx, NamespacePlan& plan
   co_return true;
 }
 
-Task<Result<bool>> stays_as_version(TreeTransaction& tx, NamespacePlan& plan, const NamespacePlan::LockedFile& locked) {
-  if (locked.effect == Effect::destroys || !is_labelled_as_version(locked.file)) co_return false;
+// A locked object of S3 may become noncurrent, or current again.
+bool relocates(const PlannedChange& change) {
+  if (!change.from || change.action == Action::link) return false;
+  const Path &from = change.from->target->path, &to = change.at.target->path;
+  const bool stays_listed =
+      is_among_versions(to) ? version_name_of(*change.before) == change.at.name : is_among_versions(from);
+  return stays_listed && versions_directory_of(from) == versions_directory_of(to);
+}
+
+Task<Result<bool>> stays_as_version(TreeTransaction& tx, NamespacePlan& plan, const PlannedChange& change) {
+  const bool supersedes = change.action == Action::remove || change.action == Action::write;
+  if (!(supersedes || relocates(change)) || !is_labelled_as_version(*change.before)) co_return false;
   CO_ASSIGN_OR_RETURN(const bool listed, co_await is_in_bucket_with_versions(tx, plan.targets().front()->path));
-  if (!listed || locked.effect == Effect::relocates) co_return listed;
-  co_return co_await require_kept_version(tx, plan, locked.file);
+  if (!listed || !supersedes) co_return listed;
+  co_return co_await require_kept_version(tx, plan, *change.before);
 }
 
 // The parts of uploads are removed again, and a noncurrent version has the lock of the file that it was.
@@ -91,18 +132,21 @@ constexpr const char* kLockOutside = "lock files outside of a locking directory"
 
 }  // namespace
 
+bool changes_locked_files(const NamespacePlan& plan) { return std::ranges::any_of(plan.changes(), is_of_locked_file); }
+
 Task<Result<bool>> check_locks(TreeTransaction& tx, NamespacePlan& plan) {
   CO_ASSIGN_OR_RETURN(const ClusterTime now, co_await tx.tree().cluster_time());
   bool drafts = true;
-  for (const NamespacePlan::LockedFile& locked : plan.locked_files()) {
-    const ObjectLock& lock = *locked.file.lock;
+  for (const PlannedChange& change : plan.changes()) {
+    if (!is_of_locked_file(change)) continue;
+    const ObjectLock& lock = *change.before->lock;
     if (is_draft_of_all(lock, plan, now)) continue;
     drafts = false;
-    if (locked.effect == Effect::harmless || !lock.in_force(now)) continue;
-    CO_ASSIGN_OR_RETURN(const bool stays, co_await stays_as_version(tx, plan, locked));
+    if (!alters(change) || !lock.in_force(now)) continue;
+    CO_ASSIGN_OR_RETURN(const bool stays, co_await stays_as_version(tx, plan, change));
     if (stays) continue;
     tx.tree().lock_refusals().add();
-    co_return file_is_locked(locked.name, lock);
+    co_return file_is_locked(name_before(change), lock);
   }
   co_return drafts;
 }
@@ -112,12 +156,20 @@ Status check_rights(const NamespacePlan& plan, bool drafts) {
     const Caller& caller = target->caller;
     if (!caller.may(Permission::write, target->path)) {
       if (!caller.may(Permission::create, target->path)) return caller.denied("write", target->path);
-      if (!plan.is_for_creators() || !drafts)
+      if (!std::ranges::all_of(plan.changes(), is_for_creators) || !drafts)
         return Error(Code::permission_denied, Reason::missing_right,
                      "permission denied: key \"" + caller.name + "\" can only create files, and cannot change " +
                          target->path.to_string());
     }
   }
+  return Status();
+}
+
+Status check_versions(NamespacePlan& plan) {
+  // Not by its path, which a handle or the id of a directory can hide.
+  for (const PlannedChange& change : plan.changes())
+    if (alters(change) && version_name_of(*change.before) == name_before(change))
+      plan.manages("change or delete versions of objects");
   return Status();
 }
 

@@ -6,11 +6,14 @@
 
 namespace vnetfs::node {
 
+bool changes_locked_files(const NamespacePlan& plan);
 // Fails with `permission_denied` if a lock forbids the plan. May add conditions to it. Returns whether all its locked
 // files are drafts of its callers.
 Task<Result<bool>> check_locks(TreeTransaction& tx, NamespacePlan& plan);
 // Fails with `permission_denied` unless the callers have the rights for the plan. `drafts`: as returned above.
 Status check_rights(const NamespacePlan& plan, bool drafts);
+// Makes the plan require the right to manage if it gives up a version of an object.
+Status check_versions(NamespacePlan& plan);
 Status check_right_to_manage(const NamespacePlan& plan);
 
 // A file that gets a new content or a new name in a directory.

@@ -1,33 +1,73 @@
 #include "node/server/namespace/quota_checks.h"
 
+#include <map>
+
 namespace vnetfs::node {
 
-std::optional<Growth> growth_by_rename(const Slot& from, const Slot& to, bool exchange) {
-  if (from.location.directory == to.location.directory) return std::nullopt;
-  Growth growth = Growth::of(to.location.directory, 0, 0);
-  Growth::Move& move = growth.move.emplace(Growth::Move());
-  move.from = from.location.directory;
-  move.moved = NamedUsage::of(from.entry);
-  if (to.exists()) move.replaced = NamedUsage::of(to.entry);
-  // A directory that is replaced is empty, and a file with an inode record of its own may keep other names.
-  if (!exchange) move.replaced.to_count.reset();
-  move.exchange = exchange;
-  return growth;
-}
+namespace {
 
-Growth growth_by_link(const Slot& from, const Slot& to, const Inode& inode) {
-  Growth growth = Growth::of(to.location.directory, 0, 1);
-  Growth::Move& move = growth.move.emplace(Growth::Move());
-  move.from = from.location.directory;
-  move.moved.known.bytes = inode.size;
-  return growth;
-}
+// What a plan does to the usage of one directory.
+struct UsageBalance {
+  TreeUsage added, freed;
+  std::optional<Growth::Move> move;
+  bool has_new_name = false;
 
-std::optional<Growth> growth_by_content(const Slot& slot, const Inode& before, const Inode& after) {
-  if (after.size <= before.size) return std::nullopt;
-  // No count finds a file that was removed while it is open, so all of it must fit.
-  const std::uint64_t counted = before.links == 0 ? 0 : before.size;
-  return Growth::of(slot.location.directory, after.size - counted, 0);
+  void count(const PlannedChange& change) {
+    const Inode& file = change.file();
+    switch (change.action) {
+      case Action::create:
+      case Action::restore:
+        has_new_name = true;
+        [[fallthrough]];
+      case Action::replace:
+        added = added + TreeUsage{file.size, 1};
+        break;
+      case Action::displace:
+        freed = freed + NamedUsage::of(*change.before).known;
+        break;
+      case Action::write:
+        // No count finds a file that was removed while it is open, so all of it must fit.
+        if (file.size > change.before->size) added.bytes += file.size - (file.links == 0 ? 0 : change.before->size);
+        break;
+      case Action::link:
+        ++added.files;
+        move = Growth::Move{change.from->directory, {{file.size, 0}}};
+        break;
+      case Action::rename:
+      case Action::exchange:
+        if (change.from->directory != change.at.directory)
+          move = Growth::Move{change.from->directory, NamedUsage::of(file)};
+        break;
+      case Action::attributes:
+      case Action::remove:
+      case Action::lease:
+      case Action::upkeep:
+        break;
+    }
+  }
+};
+
+}  // namespace
+
+std::vector<Growth> growth_of(const NamespacePlan& plan) {
+  std::map<Id, UsageBalance> balances;
+  for (const PlannedChange& change : plan.changes()) {
+    // Both halves of an exchange are one move.
+    if (change.action == Action::exchange && balances[change.from->directory].move) {
+      Growth::Move& first = *balances[change.from->directory].move;
+      first.replaced = NamedUsage::of(change.file());
+      first.exchange = true;
+    } else {
+      balances[change.at.directory].count(change);
+    }
+  }
+  std::vector<Growth> all;
+  for (const auto& [directory, balance] : balances) {
+    Growth growth{directory, balance.added - balance.freed, balance.move};
+    if (growth.move && !growth.move->exchange) growth.move->replaced.known = balance.freed - balance.added;
+    if (growth.move || balance.has_new_name || !growth.added.empty()) all.push_back(std::move(growth));
+  }
+  return all;
 }
 
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout) {

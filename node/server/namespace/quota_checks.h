@@ -2,15 +2,12 @@
 #pragma once
 
 #include "node/server/namespace/namespace.h"
+#include "node/server/namespace/namespace_plan.h"
 
 namespace vnetfs::node {
 
-// What renaming `from` to `to` adds to the directory of `to`; nothing within one directory.
-std::optional<Growth> growth_by_rename(const Slot& from, const Slot& to, bool exchange);
-// The same for a further name of a file.
-Growth growth_by_link(const Slot& from, const Slot& to, const Inode& inode);
-// The same for new content.
-std::optional<Growth> growth_by_content(const Slot& slot, const Inode& before, const Inode& after);
+// What the plan adds to each directory.
+std::vector<Growth> growth_of(const NamespacePlan& plan);
 
 // `permission_denied` when the name is that of a directory with a quota, and the caller may not write to the directory
 // above. It could otherwise replace the directory by one without a quota.

@@ -12,11 +12,11 @@ namespace vnetfs::node {
 // What a name stands for.
 struct NamedUsage {
   TreeUsage known;
-  std::optional<Id> to_count;  // a directory, or a file with an inode record of its own
+  std::optional<Id> to_count;  // a directory, or a file with several names
 
-  static NamedUsage of(const Entry& entry) {
-    if (entry.inode) return {{entry.inode->size, 1}, std::nullopt};
-    return {{0, 1}, entry.id};
+  static NamedUsage of(const Inode& file) {
+    if (file.type != FileType::directory && file.links == 1) return {{file.size, 1}, std::nullopt};
+    return {{0, 1}, file.id};
   }
 };
 

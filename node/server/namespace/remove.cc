@@ -22,12 +22,9 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
     CO_RETURN_IF_ERROR(std::move(free));
   }
   NamespacePlan plan(at);
-  if (!is_rmdir) plan.allow_creators();
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(tx, plan, slot, change.only_if, trash, Effect::supersedes);
+  Status planned = co_await plan_removal(tx, plan, Action::remove, at, slot, change.only_if, trash);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
-  if (FileEvent* noted = note_event(tx, plan, at, "remove")) noted->of(slot.entry);
-  plan.reports(ChangeKind::removed, slot.location, ChangedFile::of(slot.entry));
   FileTime now = tx.now();
   plan.modified(slot.location, now);
   plan.operation(slot.location, change, slot.entry.id, 0, now);
@@ -44,49 +41,43 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
 
 }  // namespace
 
-Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Slot slot, const Precondition& only_if,
-                          const Tree::Trash& trash, Effect effect) {
+Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action action, const ChangeTarget& by,
+                          const Slot& slot, const Precondition& only_if, const Tree::Trash& trash) {
   TrashChanges trashing(tx, plan);
   FileTime now = tx.now();
-  plan.require_version(slot.location.key(), slot.version);
-  plan.erase_entry(slot);
   if (slot.entry.kind == EntryKind::directory) {
     CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(slot.entry.id));
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
     if (loaded.header.locking && loaded.header.locking->own) plan.manages("remove a default retention");
-    plan.remove_directory(slot.entry.id, parts);
+    plan.remove_directory(action, by, slot, loaded.header, parts);
     co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx.load_inode(slot));
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   CO_RETURN_IF_ERROR(check(only_if, loaded.inode));
-  Inode& inode = loaded.inode;
-  plan.alters(slot.location.name, inode, effect);
+  const Inode& inode = loaded.inode;
   const bool linked = slot.entry.kind == EntryKind::linked;
-  if (linked) plan.require_version(loaded.key, loaded.version);
   bool stays = linked && inode.links > 1;
   if (linked && !stays) {
     CO_ASSIGN_OR_RETURN(stays, co_await plan_open(tx, plan, inode.id, linked, std::nullopt));
   }
   const bool trashed = inode.links > 1 ? trashing.keep_name(slot.location, slot.entry, trash)
                                        : trashing.keep_file(slot.location, slot.entry, inode.size, trash);
-  if (trashed && !linked) co_return Status();
-  if (trashed || (linked && !stays)) {
+  if (linked && (trashed || !stays)) {
     const int added = trashed ? 1 : 0;
     CO_ASSIGN_OR_RETURN(bool in_trash, co_await trashing.count_names(inode.id, added));
     stays = stays || in_trash;
   }
-  if (!stays) {
-    if (linked) plan.erase(loaded.key);
+  std::optional<Inode> after;
+  if (stays) {
+    after = inode;
+    --after->links;
+    after->attributes.changed = now;
+    after->version = next_version(inode.version, now);
+  } else if (!trashed) {
     plan.release_content(loaded.key.partition_key, inode, std::nullopt, now, tx.tree().env().random().id());
-    co_return Status();
   }
-  --inode.links;
-  inode.attributes.changed = now;
-  inode.version = next_version(inode.version, now);
-  slot.nameless = true;
-  plan.reports(ChangeKind::attributes, slot, inode);
-  plan.write(key_of(inode.id, RecordKind::header), encode_record(inode));
+  plan.remove(action, by, slot, std::move(loaded), std::move(after));
   co_return Status();
 }
 

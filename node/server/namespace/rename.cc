@@ -10,7 +10,6 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/protection_rules.h"
-#include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/references/stored_record.h"
 
@@ -107,9 +106,10 @@ Status check_rename(const Slot& from, const Slot& to, const MovePaths& paths, Re
 }
 
 // The directory gets a new place in its header, and its parts get new versions.
-Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id directory, EntryLocation to,
-                                 const ChangeTarget& target, const MoverRights& mover, bool to_locking) {
-  CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(directory));
+Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, const NamespacePlan::Move& move,
+                                 const MoverRights& mover, bool to_locking) {
+  const ChangeTarget& target = move.target;
+  CO_ASSIGN_OR_RETURN(const LoadedHeader loaded, co_await tx.load_header(move.from.entry.id));
   if (loaded.header.locking || to_locking)
     co_return Error(Code::permission_denied, Reason::directory_lock,
                     "permission denied: no directory can be moved into, out of or within a directory with object lock");
@@ -120,26 +120,12 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, Id di
       std::ranges::count(target.path.names, kUploadsDirectory) > 0)
     plan.manages("move a directory to where it is not protected");
   CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
-  loaded.header.parent = to.directory;
-  loaded.header.name = to.name;
-  loaded.header.attributes.changed = tx.now();
-  if (mover) narrow_link_rights(loaded.header.attributes.xattrs, *mover);
-  plan.require_version(loaded.key, loaded.version);
-  plan.write(loaded.key, encode_record(loaded.header));
-  plan.renew_parts(loaded.header, parts);
-  plan.unleased(directory);
+  DirectoryHeader header = loaded.header;
+  header.attributes.changed = tx.now();
+  if (mover) narrow_link_rights(header.attributes.xattrs, *mover);
+  plan.move_directory(move, loaded, header);
+  plan.renew_parts(header, parts);
   co_return Status();
-}
-
-// A locked object of S3 may become noncurrent, or current again.
-Effect effect_of_move(const NamespacePlan& plan, const Inode& file, const ChangeTarget& to) {
-  if (!file.lock) return Effect::destroys;
-  const bool same_object =
-      versions_directory_of(plan.targets()[0]->path) == versions_directory_of(plan.targets()[1]->path);
-  const ChangeTarget& from = *plan.targets()[plan.targets()[0] == &to ? 1 : 0];
-  const bool stays_listed =
-      is_among_versions(to.path) ? version_name_of(file) == to.name : is_among_versions(from.path);
-  return same_object && stays_listed ? Effect::relocates : Effect::destroys;
 }
 
 Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, EntryLocation to,
@@ -147,50 +133,29 @@ Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, Entr
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to));
   plan.in_part(to);
   const ChangeTarget& source = *plan.targets()[plan.targets()[0] == &target ? 1 : 0];
-  FileEvent* noted = note_event(tx, plan, target, options.exchange ? "exchange" : "rename");
-  if (noted) noted->from = source;
-  if (noted && is_directory(from)) noted->of(from.entry);
-  JournalChange& reported =
-      plan.reports(options.exchange ? ChangeKind::created : ChangeKind::renamed, to, ChangedFile::of(from.entry));
-  reported.from = plan.journal.name(from.location.directory, from.location.name);
-  if (from.entry.kind != EntryKind::inode) plan.write_entry(to, from.entry);
+  const NamespacePlan::Move move{options.exchange ? Action::exchange : Action::rename, source, from, target, to};
   if (is_directory(from))
-    co_return co_await plan_directory_move(tx, plan, from.entry.id, std::move(to), target, options.mover,
-                                           inherited.locking.has_value());
+    co_return co_await plan_directory_move(tx, plan, move, options.mover, inherited.locking.has_value());
   CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(from));
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   TrashChanges(tx, plan).note_move(from.location.partition_key, from.location.name, from.entry.id, to);
   Inode inode = loaded.inode;
-  plan.alters(from.location.name, inode, effect_of_move(plan, inode, target));
   const bool was_version = version_name_of(inode) == from.location.name;
-  if (was_version) plan.manages("move versions of objects");
   adjust_to_new_name(inode, options);
-  if (noted) noted->of(inode);
-  reported.file = ChangedFile::of(inode);
-  reported.other_names = inode.links > 1;
   // A version that becomes current again has had its retention.
   if (!was_version) CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
   inode.attributes.changed = tx.now();
-  if (from.entry.kind == EntryKind::inode) {
-    plan.write(to.key(), encode_record(entry_with(inode)));
-    co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
-  }
-  plan.require_version(loaded.key, loaded.version);
-  plan.write(loaded.key, encode_record(inode));
-  co_return Status();
+  plan.move(move, loaded, inode);
+  if (from.entry.kind != EntryKind::inode) co_return Status();
+  co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
 }
 
 Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& from, const Slot& to,
                          RenameOptions options) {
   const ChangeTarget &source = *plan.targets()[0], &target = *plan.targets()[1];
-  if (!is_directory(from) && !is_directory(to)) plan.allow_creators();
   plan.in_part(from.location);
   plan.in_part(to.location);
-  plan.require_version(from.location.key(), from.version);
   if (options.exchange) {
-    plan.require_version(to.location.key(), to.version);
-    plan.erase_entry(to);
-    plan.erase_entry(from);
     CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
     co_return co_await plan_move(tx, plan, to, from.location, source, options);
   }
@@ -198,14 +163,11 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& f
     Precondition only_if;
     only_if.version = options.replaced_version;
     const Tree::Trash not_kept;
-    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, to, only_if, not_kept));
-    if (FileEvent* noted = is_directory(to) ? note_event(tx, plan, target, "remove") : nullptr) noted->of(to.entry);
+    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, Action::displace, target, to, only_if, not_kept));
   } else {
     plan.name_free(to.location);
   }
-  CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
-  plan.erase_entry(from);
-  co_return Status();
+  co_return co_await plan_move(tx, plan, from, to.location, target, options);
 }
 
 // Takes the place of the entry that the plan erases.
@@ -214,12 +176,8 @@ void plan_whiteout(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation
   Inode inode{.id = tx.tree().env().random().id(), .type = FileType::character_device, .device = 0};
   inode.version = tx.tree().first_version();
   inode.attributes = {0, owner.uid, owner.gid, now, now, now, now};
-  note_creation(tx, plan, *plan.targets().front(), inode);
-  plan.reports(ChangeKind::created, location, ChangedFile::of(inode));
-  plan.write(location.key(), encode_record(entry_with(std::move(inode))));
+  plan.add(Action::create, *plan.targets().front(), location, EntryKind::inode, std::move(inode));
   plan.adds_data();
-  if (!plan.growth) plan.growth = Growth::of(location.directory, 0, 0);
-  ++plan.growth->added.files;
 }
 
 Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, Slot to, const MovePaths& paths,
@@ -243,7 +201,6 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
   for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})
     for (const Ancestor& directory : *path)
       plan.require_version(key_of(directory.id, RecordKind::header), directory.version);
-  plan.growth = growth_by_rename(from, to, options.exchange);
   if (options.whiteout) plan_whiteout(tx, plan, from.location, *options.whiteout);
   plan.modified(from.location, now);
   plan.modified(to.location, now);

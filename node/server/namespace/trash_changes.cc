@@ -42,9 +42,7 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
   }
   if (inode.is(Code::stale)) co_return Error(Code::damaged, "a record of the file is missing");
   if (!inode.ok()) co_return inode.error();
-  FileEvent* noted = record.audit ? &note_administration(plan, at, "restore") : note_event(tx, plan, at, "restore");
-  if (noted) noted->of(*inode);
-  co_return co_await try_make(tx, plan, location, entry, *inode, change);
+  co_return co_await try_make(tx, plan, location, std::move(*inode), change);
 }
 
 }  // namespace
@@ -107,7 +105,7 @@ Task<Result<bool>> TrashChanges::separate_inode(const dht::Record& trashed) {
   inode.links = 0;
   record.entry = encode_record(entry_of(EntryKind::linked, inode.id, inode.type));
   plan_.write(trashed.key, encode_record(record));
-  plan_.write(key_of(inode.id, RecordKind::header), encode_record(inode));
+  plan_.separate_inode(nullptr, inode);
   CO_RETURN_IF_ERROR(co_await count_names(inode.id, 1));
   CO_RETURN_IF_ERROR(co_await plan_content_move(tx_, plan_, inode, record.partition_key, inode.id));
   co_return false;
@@ -145,31 +143,31 @@ Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
   co_return names.count > 0;
 }
 
-Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to,
-                                              const Inheritance& inherited) {
+Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, const EntryLocation& to,
+                                              const ChangeTarget& at, const Inheritance& inherited) {
   ASSIGN_OR_RETURN(DirectoryHeader header, decode_record<DirectoryHeader>(record.header));
   if (inherited.locking && !header.locking) header.locking.emplace();
   if (!inherited.locking && header.locking && !header.locking->own) header.locking.reset();
   if (header.locking && header.locking->own) plan_.manages("restore a default retention");
   // Nodes rely on it that a removed directory never returns.
-  entry.id = header.id = tree_.id_near(to, FileType::directory, tree_.env().random().id());
+  header.id = tree_.id_near(to, FileType::directory, tree_.env().random().id());
   header.parent = to.directory;
   header.name = to.name;
   header.version = tree_.first_version();
   header.attributes.changed = tree_.wall_now();
-  plan_.write_directory(header);
+  plan_.add_directory(Action::restore, at, to, header).administration = record.audit ? "restore" : nullptr;
   RetentionPolicy policy{.trash_s = record.trash_s, .audit = record.audit};
   if (!policy.empty()) plan_.write(tree_.trash().retention_key(header.id), encode_record(policy));
   return to_inode(std::move(header));
 }
 
-Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, const Entry& entry, const EntryLocation& to,
                                           const ChangeTarget& at, const Inheritance& inherited) {
   const MoverRights& mover = at.caller.rights;
   if (entry.kind == EntryKind::directory) {
     const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
     CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(kept, tx_.left()));
-    CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, entry, to, inherited));
+    CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, to, at, inherited));
     if (!quota) co_return directory;
     plan_.erase(kept);
     plan_.write(quota_key(directory.id), std::move(quota->value));
@@ -187,14 +185,14 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, Entry& entr
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx_, at, inherited, inode));
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
   if (entry.kind == EntryKind::inode) {
-    entry = entry_with(inode);
+    plan_.add(Action::restore, at, to, entry.kind, inode);
     CO_RETURN_IF_ERROR(co_await plan_content_move(tx_, plan_, inode, record.partition_key, to.partition_key));
     co_return std::move(inode);
   }
   if (inode.links >= kLinksMax) co_return Error(Code::too_large, "the file has the maximum number of hard links");
   ++inode.links;
   plan_.require_version(loaded.key, loaded.version);
-  plan_.write(loaded.key, encode_record(inode));
+  plan_.add(Action::restore, at, to, entry.kind, inode);
   CO_RETURN_IF_ERROR(co_await count_names(inode.id, -1));
   co_return std::move(inode);
 }
@@ -229,7 +227,7 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   const std::optional<Id> no_session;
   CO_ASSIGN_OR_RETURN(bool open, co_await plan_open(tx_, plan_, file, true, no_session));
   if (open) co_return Status();
-  plan_.erase(loaded->key);
+  plan_.erase_inode(loaded->inode);
   plan_.release_content(file, loaded->inode, std::nullopt, tree_.wall_now(), tree_.env().random().id());
   co_return Status();
 }

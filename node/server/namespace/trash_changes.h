@@ -27,9 +27,9 @@ class TrashChanges {
   // Returns whether there are any then.
   Task<Result<bool>> count_names(Id file, int added);
 
-  // Adds all but the new entry, which `entry` becomes. `stale` when a record of the file is missing.
-  Task<Result<Inode>> restore(const TrashRecord& record, Entry& entry, const EntryLocation& to, const ChangeTarget& at,
-                              const Inheritance& inherited);
+  // Adds the new entry. `stale` when a record of the file is missing.
+  Task<Result<Inode>> restore(const TrashRecord& record, const Entry& entry, const EntryLocation& to,
+                              const ChangeTarget& at, const Inheritance& inherited);
   Task<Status> purge(const dht::Record& trashed);
   // Purges them in one batch. Returns how many were still there.
   static Task<Result<std::size_t>> purge_all(Tree& tree, const ChangeTarget& above, std::vector<dht::Record> batch,
@@ -42,7 +42,7 @@ class TrashChanges {
   // `file`: zero for a directory.
   void write(const TrashRecord& record, TrashLabel label, const Id& file);
   void depart(const Id& partition_key, std::string_view name, const Id& file, const Departure& departure);
-  Result<Inode> restore_directory(const TrashRecord& record, Entry& entry, const EntryLocation& to,
+  Result<Inode> restore_directory(const TrashRecord& record, const EntryLocation& to, const ChangeTarget& at,
                                   const Inheritance& inherited);
 
   Tree& tree_;

@@ -149,8 +149,7 @@ Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duratio
   const DirectoryHeader header{kRootDirectory, kRootDirectory, first_version(), std::move(attributes), policy};
   const ChangeTarget root = ChangeTarget::of_member(kRootDirectory);
   NamespacePlan plan(root);
-  plan.require_absent(key_of(kRootDirectory, RecordKind::header));
-  plan.write_directory(header);
+  plan.write_root(header);
   const Change change;
   TreeTransaction tx(*this, timeout);
   CO_RETURN_IF_ERROR(co_await tx.commit(plan, change));

@@ -18,6 +18,7 @@
 #include "node/server/namespace/namespace_plan.h"
 #include "node/server/namespace/new_content.h"
 #include "node/server/namespace/path_source.h"
+#include "node/server/namespace/quota_guard.h"
 #include "node/server/namespace/trash_policies.h"
 #include "node/server/namespace/tree_types.h"
 
