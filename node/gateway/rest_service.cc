@@ -167,7 +167,6 @@ Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, TransferLim
   node::StoreOptions options = object_options(tree.client(), body.size());
   CO_RETURN_IF_REFUSED(co_await read_store_conditions(http.request(), tree.client(), path, options.change.only_if));
   ObjectWriter writer(tree.client(), limits.uploads, nullptr);
-  writer.use_tree(tree);
   const node::EditRequest resizing{.size = number};
   auto change = action.name == "size" ? tree.edit(path, resizing, options.change)
                                       : writer.write(path, number.value_or(node::Storer::kAtEnd), body, options);
@@ -234,7 +233,6 @@ Task<Reply> RestService::put(HttpConnection& http, VersionedTree& tree, DavGuard
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   options.attributes.xattrs = std::move(*metadata);
   ObjectWriter writer(client, limits_.uploads, [&body] { return body.labels(); });
-  writer.use_tree(tree);
   writer.keep_attributes(guard.preserved_attributes(path));
   auto stored = co_await writer.store(std::move(path), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());

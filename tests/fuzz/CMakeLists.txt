@@ -64,7 +64,7 @@ foreach(name salvage/checkpoint_remains salvage/partition_replay salvage/scratch
   target_sources(salvage_fuzz PRIVATE ${CMAKE_SOURCE_DIR}/tools/${name}.cc)
 endforeach()
 foreach(name byte_ranges form_parser form_policy lifecycle_rules lock_settings object_checksum
-        encrypted_layout object_metadata object_parts object_path version_label notification_rules website_rules xml)
+        encrypted_layout object_metadata object_parts object_path notification_rules website_rules xml)
   file(GLOB source ${CMAKE_SOURCE_DIR}/node/gateway/*/${name}.cc)
   target_sources(s3_fuzz PRIVATE ${source})
 endforeach()

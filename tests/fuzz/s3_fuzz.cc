@@ -96,7 +96,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto rules = read_notification_rules(text); rules.ok()) CHECK(!notification_xml(*rules).empty());
   (void)read_legal_hold(text).ok();
   CHECK(text.ends_with(split_lifecycle(text).xml));
-  if (const auto label = parse_version_label(text)) CHECK(as_text(label->attribute().value) == text);
+  if (const auto label = node::parse_version_name(text)) CHECK(label->name() == text);
   CHECK(parse_parts(text, 100).size() <= kPartsMax);
   for (const ByteRange& range : read_ranges(text, 100, 8).value_or(std::vector<ByteRange>()))
     CHECK(range.length > 0 && range.first < 100 && range.length <= 100 - range.first);

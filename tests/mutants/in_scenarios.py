@@ -20,7 +20,7 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
              "levels": [("upgrade", 6)], "mirror": [("mirror", 10)], "consistency": [("deep-check", 2)],
              "leases": [("write-leases", 10)], "mounts": [("mount-histories", 10)],
              "directories": [("directory-leases", 10)], "features": [("all-features", 4)],
-             "snapshots": [("snapshot-space", 4)],
+             "snapshots": [("snapshot-space", 4)], "versions": [("all-features", 4), ("s3-versions", 2)],
              "machines": [("machines", 4)], "coding": [("coding", 4)], "tiers": [("tiers", 2)],
              "values": [("last-copy", 4)], "gateway": [("s3-exclusive-create", 4)],
              "impaired": [("half-failure", 4), ("half-failure-of-all", 2)]}

@@ -112,7 +112,16 @@ Task<Status> Checker::read(Actor& actor, std::string path) {
   co_return difference.empty() ? Status() : violation(what + ": " + difference);
 }
 
-Task<Status> Checker::read_version(Actor& s3, NoncurrentVersion version) {
+Task<Status> Checker::learn_version(std::string path, bool stored_whole) {
+  const File* file = model_.file_at(path);
+  if (!is_below(path, kVersionedBucket) || !file || file->buffered || file->contents.size() != 1) co_return Status();
+  auto stat = [this, &path] { return admin_.client().names.stat(path, false, kActorTimeout); };
+  CO_ASSIGN_OR_RETURN(const node::Inode found, co_await repeat_until_answered<node::Inode>(stat));
+  if (found.attributes.label) model_.versions.push_back({path, found.attributes.label->id(), *file->contents.begin()});
+  co_return found.attributes.label || !stored_whole ? Status() : violation(path + " has got no version id");
+}
+
+Task<Status> Checker::read_version(Actor& s3, KnownVersion version) {
   const std::string target = version.path + "?versionId=" + version.id, what = s3.name() + " reads " + target;
   const auto found = co_await s3.read(target);
   CO_ASSIGN_OR_RETURN(const bool known, note(what, status_in(found)));

@@ -21,7 +21,9 @@ class Checker {
   // Performs the request. Returns whether it was acknowledged. If its outcome is unknown, finds out from the tree.
   Task<Result<bool>> change(std::string what, Expected expected, Task<Status> request);
   Task<Status> read(Actor& actor, std::string path);
-  Task<Status> read_version(Actor& s3, NoncurrentVersion version);
+  // Notes the version id that the file at this path has, if any. It must have one if it was `stored_whole`.
+  Task<Status> learn_version(std::string path, bool stored_whole);
+  Task<Status> read_version(Actor& s3, KnownVersion version);
   // After an attempt to remove the name: it must be in the trash if it was removed.
   Task<Status> find_in_trash(std::string path);
   const node::TrashKey& trash_key(const TrashedName& name) const { return trash_keys_.at(*name.id); }

@@ -142,7 +142,7 @@ ZonedCluster::ZonedCluster(Run& run) : run_(run), world_(run.world()), dice_(wor
   plan_.encrypted = encrypts_nodes(world_);
   plan_.raw_devices = {2, 4};
   plan_.reclaim_grace = seconds(20);
-  plan_.trash = std::chrono::hours(24 * 30);  // clocks jump by up to days
+  plan_.trash = std::chrono::hours(3);  // longer than the run, and shorter than most jumps of a clock
   plan_.backends = backends_for(store_);
   const bool has_zones = run.seed() % 3 != 0;
   for (std::size_t i = 0; i < plan_.nodes; ++i) {

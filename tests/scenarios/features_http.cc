@@ -55,9 +55,7 @@ Task<Result<net::AccessKey>> SimulatedGateway::find_key(std::string id) {
 }
 
 HttpActor::HttpActor(std::string interface, Key key, std::set<Operation> operations, Env& env, Address gateway)
-    : Actor(std::move(interface), key, std::move(operations)), env_(env), gateway_(std::move(gateway)) {
-  caller_.spares_other_names = caller_.makes_versions = true;
-}
+    : Actor(std::move(interface), key, std::move(operations)), env_(env), gateway_(std::move(gateway)) {}
 
 http::HttpRequest HttpActor::request_for(std::string method, std::string target) {
   http::HttpRequest request;

@@ -57,20 +57,11 @@ std::string summary_of(const std::string& content) {
   return "\"" + content.substr(0, content.find(' ')) + "\" (" + std::to_string(content.size()) + " bytes)";
 }
 
-// HTTP keeps what it replaces or deletes in a bucket with versions. What counts is the bucket of the request: through a
-// symbolic link from another one, it changes a file as other interfaces do.
-void keep_version(Model& model, const Caller& caller, const std::string& path) {
-  const File* file = model.file_at(path);
-  if (!caller.makes_versions || !is_below(path, kVersionedBucket) || !file || file->version.empty()) return;
-  model.versions.push_back({path, file->version, *file->contents.begin()});
-}
-
 void drop_name(Model& model, const std::string& path) {
   const auto named = model.names.find(path);
   if (named == model.names.end()) return;
   File& file = model.files[named->second];
   ++file.names_lost;
-  file.version.clear();
   file.movers.erase(path);
   model.names.erase(named);
 }
@@ -86,14 +77,11 @@ void add_file(Model& model, const std::string& path, File file) {
 }
 
 Model with_content(Model model, const Caller& caller, const std::string& path, const std::set<std::string>& contents) {
-  keep_version(model, caller, path);
   const File* old = model.file_at(path);
-  if (!old || !old->target.empty() || (caller.spares_other_names && has_other_names(model, path)))
-    add_file(model, path, File());
+  if (!old || !old->target.empty() || !caller.writes_in_place) add_file(model, path, File());
   File& file = model.files[model.names.at(path)];
   file.contents = contents;
   ++file.replaced;
-  file.version.clear();
   return model;
 }
 
@@ -101,7 +89,6 @@ void add_name(Model& model, Key key, FileNumber number, const std::string& from,
   model.names[to] = number;
   File& file = model.files[number];
   file.authors.insert(key);
-  file.version.clear();
   auto bucket = [](const std::string& path) { return path.substr(0, path.find('/', 1)); };
   if (bucket(from) != bucket(to)) ++file.moved_away;
   // A file that is changed from outside of the directory is counted by its quota only later.
@@ -201,10 +188,8 @@ Expected Model::store(const Caller& caller, const std::string& path, const std::
   expected.quota_needed = needed_at(path, contents) * (caller.uploads_in_parts ? 2 : 1);
   // A symbolic link is replaced, or followed.
   const Resolution end = resolve(caller.key, Right::write, path);
-  Caller through_link = caller;
-  through_link.makes_versions = false;
   if (end.through_link && end.forbidden.empty() && has_parent(end.path))
-    expected.after.push_back(with_content(*this, through_link, end.path, contents));
+    expected.after.push_back(with_content(*this, caller, end.path, contents));
   return expected;
 }
 
@@ -216,7 +201,6 @@ Expected Model::copy(const Caller& caller, const std::string& from, const std::s
   expected.may_refuse = expected.may_refuse || source.through_link;
   if (caller.copies_to_new_file && !expected.after.empty()) {
     Model without = *this;
-    keep_version(without, caller, to);
     drop_name(without, to);
     expected.after = {with_content(std::move(without), caller, to, files[*source.file].contents)};
   }
@@ -251,8 +235,6 @@ Expected Model::rename(const Caller& caller, const std::string& from, const std:
   if (std::string why = may_not_name(*this, caller.key, from, to); !why.empty()) return forbid(std::move(why));
   if (file_at(from) == file_at(to)) return permit(*this, true);
   Model after = *this;
-  keep_version(after, caller, from);
-  keep_version(after, caller, to);
   drop_name(after, from);
   drop_name(after, to);
   add_name(after, caller.key, names.at(from), from, to);
@@ -270,6 +252,8 @@ Expected Model::rename_directory(const Caller& caller, const std::string& from, 
       return forbid(lacks(caller.key, Right::write, directory + "/"));
   if (may(caller.key, Right::read, to + "/") && !may(caller.key, Right::read, from + "/"))
     return forbid(lacks(caller.key, Right::read, from + "/"));
+  if (is_below(from, kVersionedBucket) && !is_below(to, kVersionedBucket) && caller.key != Key::admin)
+    return forbid("its versions would lose their protection");
   Model after = *this;
   after.subdirectories.erase(from);
   after.subdirectories.insert(to);
@@ -288,7 +272,10 @@ Expected Model::rename_directory(const Caller& caller, const std::string& from, 
   }
   // A descriptor has the rights for the directory in which it was opened, also after its file has lost the name there.
   for (File& file : after.files) file.moved_away += moves_away && file.open && file.names_lost > 0;
-  for (NoncurrentVersion& version : after.versions)
+  // The administrator has given them up.
+  if (moves_away)
+    std::erase_if(after.versions, [&from](const KnownVersion& each) { return is_below(each.path, from); });
+  for (KnownVersion& version : after.versions)
     if (is_below(version.path, from)) version.path = to + version.path.substr(from.size());
   // Items keep the path that they were removed from, whose rights count, too. They are not restored to another bucket.
   if (moves_away) std::erase_if(after.trash, [&from](const TrashedName& each) { return is_below(each.path, from); });
@@ -307,10 +294,8 @@ Expected Model::remove(const Caller& caller, const std::string& path) const {
   if (!may(caller.key, Right::write, path)) return forbid(lacks(caller.key, Right::write, path));
   if (!file_at(path)) return permit(*this, true);
   Model after = *this;
-  keep_version(after, caller, path);
   drop_name(after, path);
-  const bool stays_as_version =
-      caller.makes_versions && is_below(path, kVersionedBucket) && file_at(path)->target.empty();
+  const bool stays_as_version = is_below(path, kVersionedBucket) && file_at(path)->target.empty();
   if (!stays_as_version) after.trash.push_back({path, names.at(path), std::nullopt});
   return permit(std::move(after), is_optional(*this, caller.key, path));
 }

@@ -38,10 +38,9 @@ bool may(Key key, Right right, const std::string& path);
 struct Caller {
   Key key = Key::admin;
   bool follows_links = true;        // otherwise reading a symbolic link returns its target
-  bool spares_other_names = false;  // a store does not change the other hard links of a file
+  bool writes_in_place = false;     // a store changes the file that has the name, as open() with O_TRUNC does
   bool copies_to_new_file = false;  // a copy takes the name, instead of changing the file that has it
-  bool makes_versions = false;
-  bool uploads_in_parts = false;  // the parts need room, too
+  bool uploads_in_parts = false;    // the parts need room, too
 };
 
 // What a client finds at a path.
@@ -62,7 +61,6 @@ struct File {
   std::set<Key> authors;  // of a symbolic link: the keys that have created it, or given it a name
   // Of a relative link, by its names: the keys that have moved the directory while the name was in it.
   std::map<std::string, std::set<Key>> movers;
-  std::string version;      // for S3; empty after a change through another interface
   bool open = false;        // in a mount
   bool buffered = false;    // the mount may still store writes
   unsigned replaced = 0;    // its whole content
@@ -74,7 +72,7 @@ struct TrashedName {
   FileNumber file = 0;
   std::optional<std::uint64_t> id;  // of the item, once it was listed
 };
-struct NoncurrentVersion {
+struct KnownVersion {
   std::string path, id, content;
 };
 
@@ -102,7 +100,7 @@ struct Model {
   std::map<std::string, FileNumber> names;  // also those in snapshots, whose files are copies
   std::set<std::string> subdirectories = {"/tenant/in", "/shared/in"};
   std::vector<TrashedName> trash;
-  std::vector<NoncurrentVersion> versions;
+  std::vector<KnownVersion> versions;  // each id that a content has had; nothing takes one away
   // False once the usage may have changed in a way that the quota notices later, or that the model does not know.
   bool quota_exact = true;
 

@@ -24,6 +24,7 @@ MountActor::MountActor(Env& env, const ClusterPlan& plan, Key key, const node::A
       root_(std::move(root)),
       mount_(env, plan, text, options_to_mount(root_)) {
   caller_.follows_links = false;
+  caller_.writes_in_place = true;
 }
 
 Task<Result<MountActor::Name>> MountActor::look_up(std::string path) {

@@ -83,7 +83,6 @@ Task<Status> FileProgram::write(Dice& dice, std::string bytes) {
   // A quota can drop some writes, while later ones are stored.
   for (const std::string& before : std::set(modelled().contents)) modelled().contents.insert(edit.applied_to(before));
   if (!std::exchange(modelled().buffered, true)) first_write_ = checker_.requests();
-  modelled().version.clear();
   content_ = edit.applied_to(content_);
   node::OpenFiles::WritePosition position;
   position.offset = edit.offset;

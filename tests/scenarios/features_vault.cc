@@ -82,7 +82,7 @@ Task<Status> Vault::forge_version(Record victim, std::string draft) {
   FullClient& client = admin_.client();
   CO_ASSIGN_OR_RETURN(const node::Inode file, co_await client.names.stat(victim.path, false, kActorTimeout));
   const std::string versions = node::versions_directory_of(*node::Path::parse(victim.path));
-  const std::string place = versions + "/" + std::string(node::version_name_of(file));
+  const std::string place = versions + "/" + file.attributes.label.value_or(node::VersionLabel()).name();
   node::Change change = client.names.change(kActorTimeout);
   change.in_place = true;
   const ByteVector content = to_vector(as_bytes(victim.content));

@@ -104,7 +104,7 @@ Task<Status> Workload::step() {
       {&Workload::copy, 10},          {&Workload::make_symlink, 6},
       {&Workload::link, 6},           {&Workload::rename, 10},
       {&Workload::remove, 20},        {&Workload::restore, 16},
-      {&Workload::read_version, 3},   {&Workload::take_snapshot, 1},
+      {&Workload::read_version, 8},   {&Workload::take_snapshot, 1},
       {&Workload::use_open_file, 60}, {&Workload::audit, 3},
       {&Workload::use_tenants, 10},   {&Workload::rename_directory, 4},
       {&Workload::use_vault, 14}};
@@ -161,6 +161,7 @@ bool Workload::is_buffered(const std::string& path) {
 
 Task<Status> Workload::change(std::string what, Expected expected, Task<Status> request, std::string path) {
   CO_RETURN_IF_ERROR(co_await checker_.change(std::move(what), std::move(expected), std::move(request)));
+  CO_RETURN_IF_ERROR(co_await checker_.learn_version(path, false));
   if (dice_.one_in(2)) co_return Status();
   co_return co_await checker_.read(pick_actor(Operation::read, path, path), path);
 }
@@ -170,8 +171,7 @@ Task<Status> Workload::write_content(Actor& actor, std::string what, Expected ex
                                      std::string path) {
   if (is_buffered(path)) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool done, co_await checker_.change(what, std::move(expected), std::move(request)));
-  const File* file = model().file_at(path);
-  if (done && file->contents.size() == 1) model().files[model().names.at(path)].version = actor.last_version();
+  CO_RETURN_IF_ERROR(co_await checker_.learn_version(path, done && !actor.caller().writes_in_place));
   co_return co_await checker_.read(pick_actor(Operation::read, path, path), path);
 }
 
@@ -302,7 +302,7 @@ Task<Status> Workload::read_everything() {
   // A file in the root is no object.
   for (const auto& name : names)
     if (parent_of(name.first) != "/") CO_RETURN_IF_ERROR(co_await checker_.read(s3_.front(), name.first));
-  for (const NoncurrentVersion& version : model().versions)
+  for (const KnownVersion& version : model().versions)
     CO_RETURN_IF_ERROR(co_await checker_.read_version(s3_.front(), version));
   for (const auto& name : names) {
     if (!is_below(name.first, kVersionedBucket) || is_in_snapshot(name.first)) continue;

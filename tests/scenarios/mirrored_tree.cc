@@ -17,7 +17,8 @@ Task<Status> describe_tree(node::ClientParts& at, std::string top, std::string p
     const node::Attributes attributes = node::mirrored_attributes(inode, !inode.lock && !inode.locking);
     std::string& text = tree[below];
     text = first_names.emplace(inode.id, below).first->second + " mode " + std::to_string(inode.attributes.mode) + " " +
-           to_hex(encode(attributes.xattrs)) + " " + inode.target;
+           to_hex(encode(attributes.xattrs)) + to_hex(encode(attributes.object)) + to_hex(encode(attributes.label)) +
+           " " + inode.target;
     if (inode.type == node::FileType::directory)
       CO_RETURN_IF_ERROR(co_await describe_tree(at, top, below, tree, first_names));
     if (inode.type != node::FileType::regular) continue;

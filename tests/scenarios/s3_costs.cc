@@ -32,14 +32,25 @@ struct CostedRequest {
 const std::vector<CostedRequest> kCostedRequests = {
     {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
     {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
-    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {6, 16, 2, 52, 1700}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 24, 1700}},
+    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 9000}},
     {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {12, 64, 5, 193, 4050}},
     {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520}},
     {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510}},
     {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980}},
-    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {6, 16, 2, 50, 2050}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 2050}},
+    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 9000}},
     {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 63'000}},
     {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 71'000}},
+};
+
+const std::vector<CostedRequest> kCostedWithVersions = {
+    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 9000}},
+    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 9000}},
+    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 9000}},
+    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 9000}},
+    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 9000}},
+    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 9000}},
 };
 
 std::uint64_t allocations_so_far() {
@@ -109,6 +120,8 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/stays", ""));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/own/stays", ""));
   for (const CostedRequest& kind : kCostedRequests) CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind));
+  CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
+  for (const CostedRequest& kind : kCostedWithVersions) CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind));
   co_return Status();
 }
 

@@ -29,14 +29,16 @@ struct S3Gateway {
   S3Gateway(Env& env, const ClusterPlan& plan, const node::AccessKeyText& key)
       : client(env, session_options(plan, key), kS3Timeout), memory(env.loop(), kGiB) {}
 
-  static Task<Result<Versioning>> always(Versioning state) { co_return state; }
-  static gateway::KeyPaths paths(const std::string& key) { return *gateway::paths_of("bucket", key); }
+  // Keys that begin with "plain" are in a bucket without versions.
+  static gateway::KeyPaths paths(const std::string& key) {
+    return *gateway::paths_of(key.starts_with("plain") ? "plain" : "bucket", key);
+  }
 
   // Returns the id of the version.
-  Task<Result<std::string>> put(std::string key, std::string content, Versioning state, std::string none_match) {
+  Task<Result<std::string>> put(std::string key, std::string content, std::string none_match) {
     gateway::ObjectConditions conditions;
     conditions.none_match = std::move(none_match);
-    gateway::ObjectTarget target(client, paths(key), std::bind(always, state), std::move(conditions));
+    gateway::ObjectTarget target(client, paths(key), std::move(conditions));
     gateway::ObjectWriter writer(client, memory, [] { return gateway::ContentLabels(); });
     writer.use_target(target);
     Random& random = client.env.random();
@@ -69,6 +71,10 @@ Task<Status> make_s3_bucket(Env& env, ClusterPlan plan, node::AccessKeyText key)
   S3Gateway gateway(env, plan, key);
   Status status = co_await gateway.client.session.connect(seconds(30));
   auto made = co_await gateway.client.names.make_directory("/bucket/a", true, node::Attributes(), seconds(30));
+  if (made.ok()) made = co_await gateway.client.names.make_directory("/plain", true, node::Attributes(), seconds(30));
+  node::AttributeChange versioned;
+  versioned.xattrs.push_back(gateway::text_attribute(node::kVersioningAttribute, "Enabled"));
+  if (made.ok()) made = co_await gateway.client.names.set("/bucket", false, versioned, seconds(30));
   co_await gateway.client.session.stop();
   if (!made.ok()) co_return made.error();
   co_return status;
@@ -96,15 +102,16 @@ struct CreationRaces {
   std::array<Race, kRaces> races;
   std::size_t announced = 0, begun = 0;
 
-  static std::string key_of(std::size_t race) { return "race-" + std::to_string(race) + "/lock"; }
+  static std::string key_of(std::size_t race) {
+    return (race % 2 == 0 ? "plain-" : "race-") + std::to_string(race) + "/lock";
+  }
 };
 
 // Asks until it is told whether it has won.
 Task<void> race_to_create(S3Gateway& gateway, CreationRaces& all, std::size_t number, std::string content) {
   CreationRaces::Race& race = all.races[number];
-  const Versioning state = number % 2 == 0 ? Versioning::off : Versioning::enabled;
   while (true) {
-    auto stored = co_await gateway.put(CreationRaces::key_of(number), content, state, "*");
+    auto stored = co_await gateway.put(CreationRaces::key_of(number), content, "*");
     if (stored.ok()) race.winners.insert(content);
     if (stored.ok() || stored.is(Code::precondition_failed) || stored.is(Code::exists)) break;
     if (stored.is(Code::outcome_unknown)) race.uncertain.insert(content);
@@ -132,9 +139,15 @@ Task<void> run_racers(Env& env, ClusterPlan plan, node::AccessKeyText key, std::
 // Stores and deletes an object below the key, so that the object with the key changes its path.
 Task<void> stir_directory(S3Gateway& gateway, std::string key) {
   const std::string below = key + "/below";
-  const gateway::KeyPaths paths = S3Gateway::paths(below);
-  (void)(co_await gateway.put(below, "below", Versioning::off, std::string())).ok();
-  (void)(co_await gateway::remove_object_files(gateway.client, paths)).ok();
+  gateway::ObjectVersions versions(gateway.client, S3Gateway::paths(below));
+  (void)(co_await gateway.put(below, "below", std::string())).ok();
+  while (true) {
+    const auto place = co_await locate_object(gateway.client, versions.paths(), gateway::SymbolicLinks::refuse);
+    if (!place.ok() || !place->file) break;
+    const auto removed =
+        co_await versions.remove_version(gateway::version_id_of(place->file->inode), gateway::ObjectConditions());
+    if (!removed.ok()) break;
+  }
 }
 
 Task<void> stir_directories(Env& env, ClusterPlan plan, node::AccessKeyText key, const CreationRaces* all) {
@@ -226,6 +239,19 @@ struct VersionLedgers {
   bool over = false;
 };
 
+// Changes the file by another interface, which must keep its version all the same.
+Task<Status> change_as_file(node::ClientParts& client, Dice& dice, std::string path) {
+  const ByteVector bytes = to_vector(as_bytes("changed"));
+  node::EditRequest write;
+  write.ranges.push_back({0, bytes.size()});
+  write.bytes = bytes;
+  const std::string outside = "/plain/" + std::to_string(dice.below(1'000'000));
+  const std::array<node::FileOperation, 5> operations = {node::op::Store{bytes}, write, write, node::op::Remove(),
+                                                         node::op::Link{outside}};
+  return client.files.apply_for_status(std::move(path), operations[dice.below(operations.size())],
+                                       client.names.change(client.timeout));
+}
+
 Task<void> change_versions(S3Gateway& gateway, Dice& dice, std::string key, VersionLedger& ledger) {
   gateway::ObjectVersions versions(gateway.client, S3Gateway::paths(key));
   VersionLedger::Version version;
@@ -239,12 +265,14 @@ Task<void> change_versions(S3Gateway& gateway, Dice& dice, std::string key, Vers
     ledger.doomed.insert(victim->first);
     auto removed = co_await versions.remove_version(victim->first, gateway::ObjectConditions());
     if (removed.ok()) ledger.removed.insert(victim->first);
+  } else if (dice.one_in(4)) {
+    (void)(co_await change_as_file(gateway.client, dice, versions.paths().natural)).ok();
   } else if (dice.one_in(3)) {
     auto deleted = co_await versions.remove_current(Versioning::enabled, gateway::ObjectConditions());
     if (deleted.ok()) id = deleted->version;
   } else {
-    version.content = std::to_string(version.begun) + std::string(dice.one_in(10) ? kInlineMax : 0, '.');
-    auto stored = co_await gateway.put(key, version.content, Versioning::enabled, std::string());
+    version.content = std::to_string(version.begun) + std::string(dice.one_in(5) ? kInlineMax : 0, '.');
+    auto stored = co_await gateway.put(key, version.content, std::string());
     if (stored.ok()) id = *stored;
   }
   version.ended = ++ledger.events;
@@ -278,8 +306,15 @@ Task<Result<std::string>> check_versions(S3Gateway& gateway, std::string key, co
     if (each.second.begun > earliest_end) co_return "the version " + id + " is listed as earlier than it is";
     earliest_end = std::min(earliest_end, each.second.ended);
   }
-  // Whatever interrupted operations have left: when a new version is removed, the latest of the others is current.
-  CO_ASSIGN_OR_RETURN(const std::string id, co_await gateway.put(key, "last", Versioning::enabled, std::string()));
+  CO_ASSIGN_OR_RETURN(const auto latest, co_await versions.noncurrent().latest());
+  CO_ASSIGN_OR_RETURN(const auto now,
+                      co_await locate_object(gateway.client, versions.paths(), gateway::SymbolicLinks::refuse));
+  if (latest && !now.file && !latest->label.marker) co_return key + " is deleted without a marker";
+  if (latest && now.file && gateway::label_of(now.file->inode) &&
+      gateway::label_of(now.file->inode)->name() >= latest->label.name())
+    co_return "the current version of " + key + " is not its latest";
+  // When a new version is removed, the latest of the others is current.
+  CO_ASSIGN_OR_RETURN(const std::string id, co_await gateway.put(key, "last", std::string()));
   CO_ASSIGN_OR_RETURN(const auto before, co_await versions.noncurrent().latest());
   CO_RETURN_IF_ERROR(co_await versions.remove_version(id, gateway::ObjectConditions()));
   CO_ASSIGN_OR_RETURN(const auto place,

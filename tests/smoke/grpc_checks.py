@@ -150,6 +150,7 @@ class Checks:
             return iter([pb.OpenRequest(open={"path": "/locked"}), *(pb.OpenRequest(**each) for each in more)])
 
         with self.client.lock("/locked"):
+            self.client.store("/locked", self.client.fetch("/locked"))
             raised(vortexnetfs.InUse, self.client.lock("/locked", wait=False).__enter__)
             refusal(list, self.single(1)("Open", opened({"lock": {"wait": True}}), timeout=1))
             waiting = self.single(2)("Open", opened({"lock": {"wait": True}}, {"write": {"data": b"mine!"}}, {"resize": 4},

@@ -7,7 +7,6 @@
 #include "base/hash.h"
 #include "chunker/compress.h"
 #include "chunker/salt.h"
-#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/xattrs.h"
@@ -172,13 +171,12 @@ Result<std::vector<Extent>> decode_extents(ByteView bytes) {
 node::Inode portable(node::Inode inode) {
   if (inode.type == node::FileType::directory) inode.links = 1;
   if (inode.links <= 1) inode.id = Id();
-  inode.attributes.xattrs = node::xattrs_for_copy(inode);
   if (!inode.small()) inode.etag = chunker::Etag();
   inode.version = 0;
   inode.attributes.changed = inode.attributes.born = 0;
   inode.manifest.reset();
   inode.uploads.clear();
-  inode.patched = false;
+  inode.patched = inode.stored_whole = false;
   if (inode.lock) inode.lock = node::ObjectLock{inode.lock->retention, inode.lock->legal_hold};
   return inode;
 }

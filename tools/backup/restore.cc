@@ -15,7 +15,6 @@
 #include "node/client/transfer/storer.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/protocol/directory_address.h"
-#include "node/model/schema/object_names.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/backup/accounts.h"
@@ -147,11 +146,12 @@ class FileRestorer {
   // More would only queue at the nodes.
   static constexpr std::size_t kRequestsAtOnce = 8;
 
-  // Fail with `exists` instead of replacing a file.
+  // These fail with `exists` instead of replacing a file, unless they get its version.
   Task<Status> make(const FileToRestore& file, std::string path);
-  Task<Status> store(const Entry& entry, std::string path);
+  Task<Status> store(const Entry& entry, std::string path, std::optional<std::uint64_t> replaced = std::nullopt);
   // `replicas`: 0 for those of the directory.
-  Task<Status> store_with(const Entry& entry, std::string path, std::uint8_t replicas);
+  Task<Status> store_with(const Entry& entry, std::string path, std::uint8_t replicas,
+                          std::optional<std::uint64_t> replaced);
   Task<Status> replace(const FileToRestore& file);
   Status finished(const FileToRestore& file, const Status& status);
 
@@ -163,6 +163,13 @@ class FileRestorer {
   Semaphore memory_, requests_;
   Instant moved_{};  // when a small file was stored last
 };
+
+// A file without a version id stays the null version.
+node::Attributes attributes_to_restore(const node::Inode& file) {
+  node::Attributes attributes = file.attributes;
+  if (!attributes.label && file.links <= 1) attributes.label = node::VersionLabel{.sequence = 1, .null = true};
+  return attributes;
+}
 
 FileRestorer::FileRestorer(remote::Remote& to, const Repository& repository, Existing existing,
                            remote::Progress& progress, Restored& restored)
@@ -203,7 +210,10 @@ Task<Status> FileRestorer::restore(FileToRestore file) {
     co_return Status();
   }
   Status done;
-  if (there.ok()) {
+  // A rename would take its version id.
+  if (there.ok() && there->type == node::FileType::regular && file.entry.inode.attributes.label) {
+    done = co_await store(file.entry, file.path, there->version);
+  } else if (there.ok()) {
     done = co_await replace(file);
   } else {
     done = co_await make(file, file.path);
@@ -219,14 +229,7 @@ Task<Status> FileRestorer::replace(const FileToRestore& file) {
   // Renaming also leaves both names if they belong to the same file.
   if (!renamed.ok() || !file.same_as.empty())
     (void)(co_await to_.names.remove(temporary, node::RemoveWhat::file, to_.timeout)).ok();
-  // And it removes the version id of an S3 object.
-  const std::vector<node::Xattr>& xattrs = file.entry.inode.attributes.xattrs;
-  const auto version = std::ranges::find(xattrs, node::kVersionAttribute, &node::Xattr::name);
-  if (!renamed.ok() || version == xattrs.end()) co_return renamed;
-  node::AttributeChange change;
-  change.xattrs.push_back(*version);
-  CO_RETURN_IF_ERROR(co_await to_.names.set(file.path, false, std::move(change), to_.timeout));
-  co_return Status();
+  co_return renamed;
 }
 
 Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
@@ -244,25 +247,27 @@ Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
   co_return Status();
 }
 
-Task<Status> FileRestorer::store(const Entry& entry, std::string path) {
+Task<Status> FileRestorer::store(const Entry& entry, std::string path, std::optional<std::uint64_t> replaced) {
   const std::uint8_t replicas = entry.inode.policy ? entry.inode.policy->replicas : 0;
-  const Status stored = co_await store_with(entry, path, replicas);
+  const Status stored = co_await store_with(entry, path, replicas, replaced);
   if (replicas == 0 || !(stored.is(Code::too_few_nodes) || stored.is(Code::permission_denied))) co_return stored;
-  CO_RETURN_IF_ERROR(co_await store_with(entry, path, 0));
+  CO_RETURN_IF_ERROR(co_await store_with(entry, path, 0, replaced));
   restored_.problems.add(path, remote::about("restored with the usual number of copies", stored.error()));
   co_return Status();
 }
 
-Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std::uint8_t replicas) {
+Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std::uint8_t replicas,
+                                      std::optional<std::uint64_t> replaced) {
   const std::size_t needed = std::clamp<std::uint64_t>(entry.inode.size, 1, kStoreBytes);
   CO_ASSIGN_OR_RETURN(const Permit memory, co_await memory_.acquire(needed));
   ContentSource content(to_.env, repository_, entry);
   remote::CountedSource counted(content, &progress_);
   node::StoreOptions options;
-  options.attributes = entry.inode.attributes;
+  options.attributes = attributes_to_restore(entry.inode);
   options.replicas = replicas;
   options.change = to_.names.change(to_.timeout);
-  options.change.only_if.absent = true;
+  options.change.only_if.absent = !replaced;
+  options.change.only_if.version = replaced;
   options.record_timeout = to_.timeout;
   node::Storer storer(to_.env, to_.files, to_.holders);
   CO_RETURN_IF_ERROR(co_await storer.store(std::move(path), counted, std::move(options)));
@@ -284,7 +289,7 @@ Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
       CO_RETURN_IF_ERROR(failed(files[i].path, contents[i].error()));
       continue;
     }
-    node::op::Store operation{std::move(*contents[i]), files[i].entry.inode.attributes, {}};
+    node::op::Store operation{std::move(*contents[i]), attributes_to_restore(files[i].entry.inode), {}};
     request.emplace_back(files[i].path, std::move(operation), to_.names.change(to_.timeout));
     request.back().options.only_if.absent = true;
     sent.push_back(&files[i]);

@@ -19,7 +19,7 @@ namespace {
 using remote::Attempt;
 using remote::Remote;
 
-// Whether the command keeps versions at this path, which it then normalizes. A bucket itself goes with its versions.
+// Whether the command hides versions at this path, which it then normalizes.
 Task<Result<bool>> keeps_versions(Remote& at, std::string& path) {
   const auto parsed = node::Path::parse(path);
   if (!at.versions || !parsed.ok() || parsed->root() || node::is_bucket_path(parsed->to_string())) co_return false;
@@ -54,16 +54,11 @@ Task<Status> rmdir(Remote& to, const cli::Invocation& invocation, cli::Output&) 
 
 // Returns the number of removed entries.
 Task<Result<std::uint64_t>> rm_one(Remote& to, std::string path, bool recursive) {
-  CO_ASSIGN_OR_RETURN(const bool versioned, co_await keeps_versions(to, path));
-  if (versioned) {
-    const std::uint64_t before = to.versions->objects_deleted();
-    Status removed = co_await to.versions->remove(path, node::Precondition());
-    if (recursive && removed.is(Code::is_directory)) removed = co_await to.versions->remove_directory(path, true);
-    if (!removed.ok()) co_return removed.error();
-    co_return to.versions->objects_deleted() - before;
-  }
-  if (recursive) co_return co_await to.names.remove_tree(path, to.timeout);
-  CO_RETURN_IF_ERROR(co_await to.names.remove(path, node::RemoveWhat::file, to.timeout));
+  const node::Interface interface = to.versions ? node::Interface::versions : node::Interface::files;
+  if (recursive) co_return co_await to.names.remove_tree(path, to.timeout, interface);
+  auto removal = to.versions ? to.versions->remove(path, node::Precondition())
+                             : to.names.remove(path, node::RemoveWhat::file, to.timeout);
+  CO_RETURN_IF_ERROR(co_await std::move(removal));
   co_return std::uint64_t(1);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_writer.h"
 #include "node/model/schema/object_places.h"
 #include "tools/import/source_object.h"
@@ -28,15 +29,13 @@ Result<VersionLabel> label_for(const ListedObject& object, std::uint64_t earlier
     label.imported_id = object.version;
     label.sequence = std::max(earlier + 1, static_cast<std::uint64_t>(object.modified_ns));
   } else if (gateway::is_version_id(object.version)) {
-    label = *gateway::parse_version_label(object.version);
+    label = *node::parse_version_name(object.version);
   }
   if (label.id() != object.version || label.sequence < earlier)
     return Error(Code::unsupported, "the ids of its versions cannot be kept (use --current-only)");
   label.marker = object.delete_marker;
   return label;
 }
-
-Task<Result<gateway::Versioning>> constant_versioning(gateway::Versioning versioning) { co_return versioning; }
 
 Task<Status> compare_content(node::ClientParts& cluster, SourceObject& source, const ObjectFile& file) {
   CO_ASSIGN_OR_RETURN(node::OpenedFile opened, co_await cluster.files.open(file.path, cluster.timeout));
@@ -116,7 +115,6 @@ Task<Status> KeyImport::store(const ListedObject& object, const VersionLabel* la
   node::StoreOptions options = gateway::object_options(cluster_, object.size);
   options.attributes.modified = object.modified_ns;
   options.attributes.xattrs = source.metadata();
-  if (label) gateway::set_attribute(options.attributes.xattrs, label->attribute());
   gateway::KeyPaths paths = stored_.paths();
   gateway::ObjectConditions conditions;
   if (label && !is_current(object)) {
@@ -127,8 +125,8 @@ Task<Status> KeyImport::store(const ListedObject& object, const VersionLabel* la
   } else {
     conditions.none_match = "*";
   }
-  auto versioning = std::bind_front(constant_versioning, label ? gateway::Versioning::off : job_.versioning);
-  gateway::ObjectTarget target(cluster_, std::move(paths), versioning, conditions, source.lock());
+  gateway::ObjectTarget target(cluster_, std::move(paths), conditions, source.lock());
+  if (label) target.use_label(*label);
   gateway::ObjectWriter writer(cluster_, job_.memory, [&source] { return source.labels(); });
   writer.use_target(target);
   const Result<node::Inode> stored = co_await writer.store(target.path(), source, std::move(options));
@@ -152,7 +150,7 @@ Task<Status> KeyImport::revisit(const ListedObject& object, const ObjectFile& fi
     node::AttributeChange change = changed_settings(job_, source, file.inode);
     if (!change.empty()) {
       CO_RETURN_IF_ERROR(co_await gateway::set_unchanged(cluster_, file, std::move(change)));
-      // Its copy among the noncurrent versions needs the same.
+      // The file has another version now.
       if (current_ && file.path == current_->path && !is_current(object)) co_return Code::precondition_failed;
     }
   }
@@ -191,12 +189,30 @@ Task<Status> KeyImport::remove_others() {
   co_return others.empty() ? Status() : Status(Code::precondition_failed);
 }
 
+// The latest one deletes the object. The others are stored like noncurrent versions.
+Task<Status> KeyImport::add_marker(const ListedObject& object, const VersionLabel& label) {
+  node::Change change = cluster_.names.change(cluster_.timeout);
+  if (&object == &wanted_.back()) {
+    change.only_if.absent = !current_;
+    if (current_) change.only_if.version = current_->inode.version;
+    const node::ObjectDeletion deletion{.label = label, .modified = object.modified_ns};
+    co_return co_await node::without_response(stored_.send(deletion, change.only_if, gateway::Versioning::enabled));
+  }
+  const node::Attributes attributes{.modified = object.modified_ns, .label = label};
+  const std::string path = stored_.paths().versions + "/" + label.name();
+  CO_RETURN_IF_ERROR(co_await gateway::make_directories_above(cluster_, path));
+  co_return co_await node::without_response(cluster_.files.store_small(path, ByteVector(), attributes, change));
+}
+
 Task<Status> KeyImport::update_version(const ListedObject& object, const VersionLabel& label) {
   const auto found = present_.find(object.version);
-  if (found != present_.end() && (!is_current(object) || (current_ && current_->path == found->second.path)))
+  // The latest marker may be there already, below a file that the source does not have.
+  const bool hides_file = object.delete_marker && &object == &wanted_.back() && current_;
+  if (found != present_.end() && !hides_file &&
+      (!is_current(object) || (current_ && current_->path == found->second.path)))
     co_return co_await revisit(object, found->second);
   if (!object.delete_marker) co_return co_await store(object, &label);
-  CO_RETURN_IF_ERROR(co_await stored_.noncurrent().add_marker(label, object.modified_ns));
+  CO_RETURN_IF_ERROR(co_await add_marker(object, label));
   ++job_.totals.copied;
   co_return Status();
 }
@@ -204,9 +220,6 @@ Task<Status> KeyImport::update_version(const ListedObject& object, const Version
 Task<Status> KeyImport::update_versions() {
   CO_RETURN_IF_ERROR(co_await remove_others());
   if (wanted_.empty()) co_return Status();
-  const bool exists = is_current(wanted_.back());
-  if (current_ && !(exists && is_copy_of(job_, wanted_.back(), current_->inode)))
-    CO_RETURN_IF_ERROR(co_await stored_.prepare_replacement(current_, gateway::Versioning::enabled, std::nullopt));
   Status first;
   std::uint64_t sequence = 0;
   for (const ListedObject& object : wanted_) {
@@ -224,9 +237,6 @@ Task<Status> KeyImport::update_versions() {
       co_return updated;
     if (first.ok()) first = updated;
   }
-  if (current_ && !exists)
-    CO_RETURN_IF_ERROR(co_await gateway::remove_object_file(cluster_, stored_.paths(), *current_,
-                                                            gateway::RemovedContent::kept_as_version));
   co_return first;
 }
 

@@ -24,6 +24,7 @@ class KeyImport {
   Task<Status> update_versions();
   Task<Status> remove_others();
   Task<Status> update_version(const s3_client::ListedObject& object, const gateway::VersionLabel& label);
+  Task<Status> add_marker(const s3_client::ListedObject& object, const gateway::VersionLabel& label);
   Task<Status> store(const s3_client::ListedObject& object, const gateway::VersionLabel* label);
   Task<Status> revisit(const s3_client::ListedObject& object, const gateway::ObjectFile& file);
   Status check_replaceable(const node::Inode& file) const;

@@ -9,6 +9,7 @@
 #include <cerrno>
 
 #include "node/model/schema/posix_acl.h"
+#include "node/model/schema/record_codec.h"
 #include "tools/remote/local_io.h"
 
 namespace vnetfs::remote {
@@ -30,6 +31,45 @@ node::Attributes attributes_of(const struct stat& about) {
                               .modified = std::int64_t(about.st_mtim.tv_sec) * kSecond + about.st_mtim.tv_nsec};
   if (attributes.modified == 0) attributes.modified = 1;  // 0 stands for the current time
   attributes.accessed = attributes.modified;
+  return attributes;
+}
+
+namespace {
+
+struct ExportedObject {
+  static constexpr std::uint8_t kFormat = 1;
+  std::uint64_t size = 0;
+  node::FileTime modified = 0;
+  std::optional<node::ObjectInfo> object;
+  std::optional<node::VersionLabel> label;
+  VORTEX_FIELDS(size, modified, object, label, kExtensions)
+};
+
+}  // namespace
+
+node::Attributes exported_attributes(const node::Inode& file, bool any_chunks) {
+  node::Attributes attributes = file.attributes;
+  ExportedObject exported{file.size, attributes.modified, attributes.object, attributes.label};
+  if (exported.object && !any_chunks) exported.object->only_for = file.etag;
+  if (exported.object || exported.label)
+    attributes.xattrs.push_back({std::string(kExportedObjectAttribute), node::encode_record(exported)});
+  return attributes;
+}
+
+node::Attributes imported_attributes(const struct stat& about, std::vector<node::Xattr> xattrs, std::string_view path) {
+  node::Attributes attributes = attributes_of(about);
+  attributes.xattrs = std::move(xattrs);
+  const auto found = std::ranges::find(attributes.xattrs, kExportedObjectAttribute, &node::Xattr::name);
+  if (found == attributes.xattrs.end()) return attributes;
+  auto exported = node::decode_record<ExportedObject>(found->value);
+  attributes.xattrs.erase(found);
+  if (!exported.ok() || exported->size != static_cast<std::uint64_t>(about.st_size)) return attributes;
+  const bool untouched = exported->modified / kSecond == attributes.modified / kSecond;
+  // Without its description, a ciphertext could not be decrypted.
+  if (exported->object && (untouched || exported->object->only_for || !exported->object->encryption.empty()))
+    attributes.object = exported->object;
+  // A current version gets a new id, since its content may have been changed.
+  if (exported->label && untouched && path.ends_with("/" + exported->label->name())) attributes.label = exported->label;
   return attributes;
 }
 

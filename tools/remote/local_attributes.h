@@ -18,6 +18,15 @@ node::Attributes attributes_of(const struct stat& about);
 // privileges on the machine that gets them. Symbolic links are followed.
 Result<std::vector<node::Xattr>> xattrs_of(const std::string& path);
 bool is_transferred(const node::Xattr& xattr);
+
+// A local file keeps what it was for S3 in this attribute, so that it is the same object when it is stored again.
+inline constexpr std::string_view kExportedObjectAttribute = "user.s3.object";
+// The attributes for a local copy. Stored again, it may get other chunks, so that the node cannot verify that its
+// content is the same; with `any_chunks`, it keeps its description nevertheless.
+node::Attributes exported_attributes(const node::Inode& file, bool any_chunks = false);
+// The attributes for storing a local file at this path.
+node::Attributes imported_attributes(const struct stat& about, std::vector<node::Xattr> xattrs, std::string_view path);
+
 // The attributes of a file that is created now by this user, for example from standard input.
 node::Attributes new_attributes(Env& env, std::uint32_t mode);
 std::optional<node::FileType> type_of(const struct stat& about);

@@ -15,7 +15,6 @@
 #include "node/client/remote/hard_links.h"
 #include "node/client/remote/store_with_retries.h"
 #include "node/model/protocol/change_messages.h"
-#include "node/model/schema/content_attributes.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
@@ -232,8 +231,8 @@ Task<Status> SmallFiles::store(Pending files, Permit) {
       alone.push_back(std::move(each));
       continue;
     }
-    node::op::Store operation{std::move(*content), attributes_of(each.about), {}};
-    operation.attributes.xattrs = std::move(each.xattrs);
+    node::op::Store operation{
+        std::move(*content), imported_attributes(each.about, std::move(each.xattrs), each.path), {}};
     request.emplace_back(each.path, std::move(operation), to_.names.change(to_.timeout));
     request.back().options.only_if.absent = parameters_.if_absent;
     sent.push_back(std::move(each));
@@ -345,10 +344,7 @@ Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attrib
 Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present) {
   auto wanted = xattrs_of(source);
   if (!wanted.ok()) co_return done_.unreadable(wanted.error());
-  // The description of an object with SSE-C changes only with its content.
-  auto is_sse_c = [](const node::Xattr& xattr) { return xattr.name == node::kSseCAttribute; };
-  if (std::ranges::any_of(present, is_sse_c) || std::ranges::any_of(*wanted, is_sse_c))
-    std::erase_if(*wanted, node::describes_content);
+  std::erase_if(*wanted, [](const node::Xattr& xattr) { return xattr.name == kExportedObjectAttribute; });
   node::AttributeChange change;
   for (const node::Xattr& xattr : *wanted)
     if (std::ranges::count(present, xattr) == 0) change.xattrs.push_back(xattr);

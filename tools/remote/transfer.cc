@@ -83,7 +83,7 @@ Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node
     sink->discard();
     co_return Error(Code::stale, "cannot fetch " + printable(path) + ": it has changed meanwhile; try again");
   }
-  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
+  CO_RETURN_IF_ERROR(sink->finish(exported_attributes(fetched), done.xattrs_left_out));
   done.add_file(target, fetched.size);
   done.bytes -= rest.offset;  // an earlier attempt has fetched these
   co_return Status();
@@ -112,8 +112,7 @@ Task<Status> store_file(Remote& to, std::string source, std::string path, StoreP
   if (source != "-" && ::fstat(descriptor->number(), &about) == 0) {
     auto xattrs = xattrs_of(source);
     if (!xattrs.ok()) co_return done.unreadable(xattrs.error());
-    options.attributes = attributes_of(about);
-    options.attributes.xattrs = std::move(*xattrs);
+    options.attributes = imported_attributes(about, std::move(*xattrs), path);
   }
   DescriptorSource file(to.env, std::move(*descriptor));
   CountedSource bytes(file, done.progress);
@@ -174,7 +173,7 @@ Task<Status> fetch_file(Remote& from, std::string path, std::string target, Fetc
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from.env, target));
   sink->begin_at(range.offset);
   CO_ASSIGN_OR_RETURN(node::Inode fetched, co_await fetch_to(from, path, *sink, range, done.progress));
-  CO_RETURN_IF_ERROR(sink->finish(fetched.attributes, done.xattrs_left_out));
+  CO_RETURN_IF_ERROR(sink->finish(exported_attributes(fetched), done.xattrs_left_out));
   done.add_file(target, fetched.size);
   co_return Status();
 }

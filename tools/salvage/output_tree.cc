@@ -73,11 +73,8 @@ Status OutputTree::finish_file(const std::string& path, const remote::Descriptor
     ::unlink(created.c_str());
     return error;
   }
-  node::Attributes attributes = inode.attributes;
-  // Stored again, the file may get other chunks and so another inner ETag. It must keep its metadata, which
-  // may be needed to decrypt it.
-  if (state == State::whole || node::needs_customer_key(inode)) attributes.xattrs = node::xattrs_for_copy(inode);
-  set_attributes(created, attributes);
+  // Its description may be needed to decrypt it.
+  set_attributes(created, remote::exported_attributes(inode, state == State::whole || node::needs_customer_key(inode)));
   if (state == State::whole) return Status();
   make_parents(final);
   if (::rename(created.c_str(), final.c_str()) == 0) return Status();

@@ -6,6 +6,7 @@
 #include "base/bounded_tasks.h"
 #include "base/hash.h"
 #include "chunker/salt.h"
+#include "node/client/mirror/mirrored_attributes.h"
 #include "node/client/transfer/cached_nodes.h"
 #include "node/client/transfer/file_extents.h"
 #include "node/client/transfer/storer.h"
@@ -191,10 +192,12 @@ Task<Result<chunker::Manifest>> ManifestCopy::build() {
 Task<Result<std::optional<Inode>>> copy_content(MirrorLink& link, const OpenedFile& source, std::string path,
                                                 Attributes attributes, std::optional<Inode> present, bool only_small) {
   if (source.inode.has_content_record() && !source.content) co_return Error(Code::damaged, "its content is missing");
+  // Its other names get the content, too, as in the source.
+  const bool in_place = present && present->links > 1;
   if (source.inode.small()) {
     CO_RETURN_IF_ERROR(co_await link.will_send(source.inode.size));
     FileOperation store = op::Store{source.content.value_or(ByteVector()), attributes, std::nullopt};
-    auto stored = co_await link.apply(path, std::move(store));
+    auto stored = co_await link.apply(path, std::move(store), in_place);
     if (stored.ok()) co_return std::optional(std::move(*stored));
     // Otherwise the policy of the target demands chunks.
     if (!stored.is(Code::too_large)) co_return stored.error();
@@ -217,13 +220,14 @@ Task<Result<std::optional<Inode>>> copy_content(MirrorLink& link, const OpenedFi
   // The upload stays open, so that the next attempt finds its chunks.
   if (!manifest.ok() && !copy.too_large()) co_return manifest.error();
   if (!manifest.ok()) present.reset();
-  if (!manifest.ok() || (present && present->etag == manifest->etag)) {
+  if (!manifest.ok() ||
+      (present && present->etag == manifest->etag && is_same_object(present->attributes, attributes))) {
     CO_RETURN_IF_ERROR(co_await link.to.files.abort_upload(upload.upload, link.to.timeout));
     co_return present;
   }
   FileOperation commit =
       CommitRequest{.upload = upload.upload, .manifest = std::move(*manifest), .attributes = std::move(attributes)};
-  CO_ASSIGN_OR_RETURN(present, co_await link.apply(std::move(path), std::move(commit)));
+  CO_ASSIGN_OR_RETURN(present, co_await link.apply(std::move(path), std::move(commit), in_place));
   co_return present;
 }
 

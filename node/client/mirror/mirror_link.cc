@@ -52,10 +52,11 @@ Task<Status> MirrorLink::send_control(TargetAction action, Id mirror) {
   co_return Status();
 }
 
-Task<Result<Inode>> MirrorLink::apply(std::string path, FileOperation operation) {
+Task<Result<Inode>> MirrorLink::apply(std::string path, FileOperation operation, bool in_place) {
   if (!control_status_.ok()) co_return Error(Code::superseded, std::string(control_status_.error().message()));
   Change change = to.names.change(to.timeout);
   change.mirror_token = token;
+  change.in_place = in_place;
   co_return co_await to.files.apply_for_inode(std::move(path), std::move(operation), std::move(change));
 }
 

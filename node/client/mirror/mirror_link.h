@@ -28,7 +28,7 @@ struct MirrorLink {
   // Makes the target refuse this source until an administrator decides. Always fails.
   Task<Status> report_rollback();
   // Changes the target.
-  Task<Result<Inode>> apply(std::string path, FileOperation operation);
+  Task<Result<Inode>> apply(std::string path, FileOperation operation, bool in_place = false);
   Task<Status> remove(std::string path);
   // Nothing if there is no such name. Does not follow a symbolic link.
   static Task<Result<std::optional<Inode>>> find(ClientParts& at, std::string path);

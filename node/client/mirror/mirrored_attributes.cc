@@ -1,7 +1,5 @@
 #include "node/client/mirror/mirrored_attributes.h"
 
-#include "node/model/schema/content_attributes.h"
-
 namespace vnetfs::node {
 
 namespace {
@@ -17,7 +15,7 @@ struct MirroredLock {
 Attributes mirrored_attributes(const Inode& source, bool is_copy) {
   Attributes attributes = source.attributes;
   attributes.born = 1;  // it inherits nothing
-  std::vector<Xattr>& xattrs = attributes.xattrs = xattrs_for_copy(source);
+  std::vector<Xattr>& xattrs = attributes.xattrs;
   if (is_copy) return attributes;
   // Any client may have set it.
   std::erase_if(xattrs, [](const Xattr& xattr) { return xattr.name == kMirroredLockAttribute; });
@@ -31,8 +29,7 @@ Attributes mirrored_attributes(const Inode& source, bool is_copy) {
 
 AttributeChange attribute_difference(const Attributes& wanted, const Inode& copy) {
   const Attributes& present = copy.attributes;
-  std::vector<Xattr> xattrs = wanted.xattrs;
-  move_description(xattrs, kAccompanyingContent, to_hex(copy.etag));
+  const std::vector<Xattr>& xattrs = wanted.xattrs;
   AttributeChange change;
   for (const Xattr& xattr : xattrs)
     if (std::ranges::count(present.xattrs, xattr) == 0) change.xattrs.push_back(xattr);

@@ -11,6 +11,10 @@ inline constexpr std::string_view kMirroredLockAttribute = "system.vortex.mirror
 
 // `is_copy`: the source is a snapshot of the target.
 Attributes mirrored_attributes(const Inode& source, bool is_copy);
+// Whether both have the attributes that change only with the content.
+inline bool is_same_object(const Attributes& a, const Attributes& b) {
+  return a.object == b.object && a.label == b.label;
+}
 // Empty if the copy has them. The time of access alone is no difference.
 AttributeChange attribute_difference(const Attributes& wanted, const Inode& copy);
 // Turns the attribute into the lock that it describes. Empty if the copy has none.

@@ -8,7 +8,6 @@
 #include "node/client/remote/directory_cursor.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/schema/object_names.h"
-#include "node/model/schema/object_places.h"
 #include "node/model/schema/path_text.h"
 #include "node/model/schema/snapshot.h"
 
@@ -43,21 +42,6 @@ Task<Result<std::vector<std::string>>> names_of(ClientParts& at, std::string top
   if (!found.ok() && !found.is(Code::too_large)) co_return found.error();
   if (!found.ok() || !std::ranges::binary_search(found->paths, path)) co_return alone;
   co_return std::move(found->paths);
-}
-
-// A former source has real locks. Its object gives way only if its noncurrent version is locked as strongly. If that
-// has not arrived yet, the object fails and is tried again.
-Task<Status> lock_noncurrent(MirrorLink& link, std::string relative, const Inode& object) {
-  CO_ASSIGN_OR_RETURN(const Path path, Path::parse(absolute_path(link.target, relative)));
-  if (is_among_versions(path)) co_return Status();
-  const std::string address = versions_directory_of(path) + "/" + std::string(version_name_of(object));
-  CO_ASSIGN_OR_RETURN(const auto version, co_await MirrorLink::find(link.to, address));
-  if (!version || version->lock || version->etag != object.etag) co_return Status();
-  AttributeChange change;
-  change.lock.retention = object.lock->retention;
-  change.lock.legal_hold = object.lock->legal_hold;
-  FileOperation set = op::SetAttributes{std::move(change), false};
-  co_return co_await without_response(link.apply(address, std::move(set)));
 }
 
 }  // namespace
@@ -156,11 +140,6 @@ Task<Status> TreeSync::sync(Name& name) {
   }
   // A later change in the feed creates, moves or removes it.
   if (!name.whole && !(is_directory(name.source) && is_directory(name.copy))) co_return Status();
-  if (name.copy && name.copy->lock && is_labelled_as_version(*name.copy) &&
-      (!name.source || version_name_of(*name.source) != version_name_of(*name.copy))) {
-    CO_RETURN_IF_ERROR(co_await lock_noncurrent(link_, name.path, *name.copy));
-    CO_RETURN_IF_ERROR(co_await remove(name));
-  }
   if (!name.source) co_return co_await remove(name);
   const Inode& source = *name.source;
   if (name.copy &&
@@ -248,7 +227,8 @@ Task<Status> TreeSync::sync_links(Name& name) {
 
 Task<Status> TreeSync::sync_file(Name& name) {
   const FileType type = name.source->type;
-  if (name.copy && (type != FileType::regular || name.copy->etag == name.source->etag))
+  if (name.copy && (type != FileType::regular || (name.copy->etag == name.source->etag &&
+                                                  is_same_object(name.copy->attributes, name.source->attributes))))
     co_return co_await sync_attributes(name);
   if (type == FileType::regular) {
     const auto opened = co_await link_.from.files.open(name.from, link_.from.timeout);

@@ -4,7 +4,6 @@
 #include "base/decrease.h"
 #include "node/client/mount/open_file.h"
 #include "node/model/schema/keys.h"
-#include "node/model/schema/object_places.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 
@@ -177,8 +176,6 @@ const CoveredFile* BufferedEntries::closed_file(MountedInode& directory, const s
   const CoveredFile* file = leases_.covered(directory, name);
   // Only the kernel knows whether a special file is open.
   if (file == nullptr || is_special(file->inode.type)) return nullptr;
-  // The key may lack the right to remove a version of an object, which would fail the whole batch.
-  if (version_name_of(file->inode) == name) return nullptr;
   const MountedInode* known = table_.find(file->inode.id);
   return known != nullptr && known->file ? nullptr : file;
 }
@@ -233,7 +230,7 @@ bool BufferedEntries::rename_new(MountedInode& inode, const std::string& to, con
 bool BufferedEntries::change_stored(MountedInode& directory, const std::string& name, const std::string& to,
                                     const CoveredFile* replaced) {
   const CoveredFile* file = closed_file(directory, name);
-  if (file == nullptr || (!to.empty() && !keeps_attributes(file->inode))) return false;
+  if (file == nullptr || (!to.empty() && file->inode.type != FileType::regular)) return false;
   DirectoryLease& lease = *directory.lease;
   const FileTime now = wall_now();
   const EntryPtr entry = append(directory);

@@ -106,8 +106,7 @@ Task<Result<std::string>> TreeCopy::staging_path(std::string to, bool regular) {
   if (there.is(Code::not_found) || there.is(Code::permission_denied)) co_return to;
   if (there.ok() && there->type == FileType::directory) there = Error(Code::is_directory);
   if (!there.ok()) co_return failed(to, there.error());
-  // Another name of the file may be one that is to get other content.
-  if (regular && there->type == FileType::regular && there->links == 1) co_return to;
+  if (regular && there->type == FileType::regular) co_return to;
   co_return temporary_beside(random_, to);
 }
 
@@ -169,6 +168,8 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
     if (!page.ok()) page = ReadableEntries{.gap = page.error()};
     if (page->gap) CO_RETURN_IF_ERROR(options_.omit(failed(from, *page->gap)));
     after = page->next;
+    if (!options_.archive)
+      std::erase_if(page->entries, [](const ListedInode& entry) { return entry.name == kVersionsDirectory; });
     for (ListedInode& entry : page->entries)
       CO_RETURN_IF_ERROR(
           co_await copy(child_path(from, entry.name), child_path(to, entry.name), std::move(entry.inode), fresh));

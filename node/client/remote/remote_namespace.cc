@@ -125,9 +125,10 @@ Task<Status> RemoteNamespace::delete_snapshot(std::string directory, std::string
   return files_.apply_for_status(std::move(path), op::Remove{RemoveWhat::directory}, change(timeout));
 }
 
-Task<Result<std::uint64_t>> RemoteNamespace::remove_tree(std::string path, Duration timeout) {
+Task<Result<std::uint64_t>> RemoteNamespace::remove_tree(std::string path, Duration timeout, Interface interface) {
   std::uint64_t entries = 0;
-  const FileChange step(std::move(path), op::RemoveTree(), change(timeout));
+  FileChange step(std::move(path), op::RemoveTree(), change(timeout));
+  step.options.interface = interface;
   while (true) {
     auto response = co_await files_.apply(step);
     // A concurrent removal has finished first.

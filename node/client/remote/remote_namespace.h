@@ -39,7 +39,7 @@ class RemoteNamespace {
   Task<Status> remove(std::string path, RemoveWhat what, Duration timeout);
   // Removes a directory with its contents, in steps; `timeout` applies to each step. Returns the number of removed
   // entries.
-  Task<Result<std::uint64_t>> remove_tree(std::string path, Duration timeout);
+  Task<Result<std::uint64_t>> remove_tree(std::string path, Duration timeout, Interface interface = Interface::files);
 
   // Take and delete a snapshot of a directory.
   Task<Result<Inode>> create_snapshot(std::string directory, std::string name, Duration timeout);

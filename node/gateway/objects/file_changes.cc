@@ -1,8 +1,5 @@
 #include "node/gateway/objects/file_changes.h"
 
-#include "node/gateway/objects/version_label.h"
-#include "node/model/protocol/refer_time.h"
-
 namespace vnetfs::gateway {
 
 namespace {
@@ -33,36 +30,16 @@ Task<Status> ConflictLoop::next(const char* message) {
   co_return co_await backoff_->pause();
 }
 
-Task<Status> remove_file(node::ClientParts& client, std::string path, node::Precondition only_if) {
-  node::Change change = client.names.change(client.timeout);
-  change.only_if = std::move(only_if);
-  return client.files.apply_for_status(std::move(path), node::op::Remove(), std::move(change));
-}
-
-Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file, RemovedContent content) {
-  node::op::Remove removal;
-  // Nor must a restored marker hide an object again.
-  if (content == RemovedContent::kept_as_version || is_delete_marker(file.inode))
-    removal.what = node::RemoveWhat::file_without_trash;
-  return send_change(client, file.path, removal, if_unchanged(client, file));
+Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file) {
+  return send_change(client, file.path, node::op::Remove(), if_unchanged(client, file));
 }
 
 Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes) {
   return send_change(client, file.path, node::op::SetAttributes{std::move(attributes)}, if_unchanged(client, file));
 }
 
-Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode,
-                            std::string_view other_name) {
-  node::Change change = if_unchanged(client, file);
-  change.only_if.other_name = other_name;
-  return send_change(client, file.path, node::op::Rename{std::move(to), mode}, change);
-}
-
-Task<Status> copy_to_free_name(node::ClientParts& client, const ObjectFile& file, std::string to) {
-  node::Change change = client.names.change(client.timeout);
-  change.only_if.absent = true;
-  if (file.inode.manifest) change.timeout += node::time_to_refer(*file.inode.manifest);
-  return send_change(client, file.path, node::op::Copy{std::move(to)}, change);
+Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to) {
+  return send_change(client, file.path, node::op::Rename{std::move(to)}, if_unchanged(client, file));
 }
 
 }  // namespace vnetfs::gateway

@@ -36,21 +36,10 @@ class ConflictLoop {
   std::optional<Backoff> backoff_;
 };
 
-// Removes a file, if the condition holds.
-Task<Status> remove_file(node::ClientParts& client, std::string path, node::Precondition only_if);
-
-// A file whose content stays as a version does not go to the trash: restoring it would undo a deletion.
-enum class RemovedContent { given_up, kept_as_version };
-
 // These fail with `precondition_failed` if the file has changed or is gone.
-Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file,
-                              RemovedContent content = RemovedContent::given_up);
+Task<Status> remove_unchanged(node::ClientParts& client, const ObjectFile& file);
 Task<Status> set_unchanged(node::ClientParts& client, const ObjectFile& file, node::AttributeChange attributes);
-// And these also if the directory of `to` is missing, or `to` is not as they need it. No file may have
-// `other_name` (Precondition::other_name).
-Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to, node::RenameMode mode,
-                            std::string_view other_name = "");
-// Copies, by reference, the file that has this path at the moment of the commit. `to` must not exist.
-Task<Status> copy_to_free_name(node::ClientParts& client, const ObjectFile& file, std::string to);
+// This one also if the directory of `to` is missing.
+Task<Status> move_unchanged(node::ClientParts& client, const ObjectFile& file, std::string to);
 
 }  // namespace vnetfs::gateway

@@ -6,39 +6,13 @@
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 #include "node/model/access/bucket_paths.h"
-#include "node/model/access/link_rights.h"
 #include "node/model/access/unfinished_uploads.h"
-#include "node/model/schema/posix_acl.h"
 
 namespace vnetfs::gateway {
 
 namespace {
 
 std::string bucket_in(const std::string& path) { return std::string(node::bucket_of_path(path)); }
-
-// The result tells whether the directory of the name is empty now, unless that is the bucket.
-Task<Result<node::ChangeResult>> remove_name(node::ClientParts& client, std::string path, node::RemoveWhat what,
-                                             node::Precondition only_if) {
-  node::FileChange change(path, node::op::Remove{what}, client.names.change(client.timeout));
-  change.options.only_if = std::move(only_if);
-  if (parent_of(path) != bucket_in(path)) change.return_directory = node::ReturnDirectory::if_empty;
-  return client.files.apply(std::move(change));
-}
-
-// Removes an empty directory. `in_use` if that would lose something that was set by other means than S3.
-Task<Result<node::ChangeResult>> remove_plain_directory(node::ClientParts& client, std::string path,
-                                                        const node::Inode& directory) {
-  // The node knows whether access control lists are inherited.
-  auto of_s3 = [](const node::Xattr& xattr) {
-    return xattr.name.starts_with("user.s3.") || xattr.name == node::kLinkRightsAttribute ||
-           node::is_acl_name(xattr.name);
-  };
-  if (!std::ranges::all_of(directory.attributes.xattrs, of_s3)) co_return Code::in_use;
-  auto removed = co_await remove_name(client, std::move(path), node::RemoveWhat::plain_directory, node::Precondition());
-  // It has snapshots.
-  if (removed.is(Code::precondition_failed)) co_return Code::in_use;
-  co_return removed;
-}
 
 // Frees the name for a directory, if an object has it.
 Task<Status> move_aside(node::ClientParts& client, std::string path) {
@@ -51,7 +25,7 @@ Task<Status> move_aside(node::ClientParts& client, std::string path) {
   const std::string to = escaped_path_of(path);
   CO_RETURN_IF_ERROR(co_await make_directories_above(client, to));
   const ObjectFile file(std::move(path), std::move(*inode));
-  Status moved = co_await move_unchanged(client, file, to, node::RenameMode::replace);
+  Status moved = co_await move_unchanged(client, file, to);
   if (moved.is(Code::precondition_failed)) co_return Status();
   co_return moved;
 }
@@ -116,27 +90,10 @@ Task<Status> make_directories_above(node::ClientParts& client, std::string path,
   co_return Status();
 }
 
-Task<void> remove_implied(node::ClientParts& client, std::string directory, std::optional<node::Inode> empty) {
-  const std::size_t bucket = bucket_in(directory).size();
-  for (; directory.size() > bucket; directory = parent_of(directory)) {
-    if (!empty) {
-      auto content = co_await client.names.list(directory, std::string(), 1, client.timeout);
-      if (!content.ok() || !content->entries.empty()) co_return;
-      auto inode = co_await client.names.stat(directory, false, client.timeout);
-      if (!inode.ok()) co_return;
-      empty = std::move(*inode);
-    }
-    if (!is_implied(*empty)) co_return;
-    auto removed = co_await remove_plain_directory(client, directory, *empty);
-    if (!removed.ok() || removed->more) co_return;
-    empty = std::move(removed->directory);
-  }
-}
-
-Task<Status> remove_with_implied(node::ClientParts& client, std::string path, node::Precondition only_if) {
-  CO_ASSIGN_OR_RETURN(auto removed, co_await remove_name(client, path, node::RemoveWhat::file, std::move(only_if)));
-  if (!removed.more) co_await remove_implied(client, parent_of(path), std::move(removed.directory));
-  co_return Status();
+Task<void> remove_implied(node::ClientParts& client, std::string directory) {
+  if (node::is_bucket_path(directory)) co_return;
+  (void)(co_await client.names.remove(std::move(directory), node::RemoveWhat::implied_directories, client.timeout))
+      .ok();
 }
 
 Task<Result<node::Inode>> make_directory_key(node::ClientParts& client, std::string path,
@@ -155,11 +112,10 @@ Task<Status> remove_directory_key(node::ClientParts& client, std::string path) {
     if (inode.ok() || inode.is(Code::not_found) || inode.is(Code::not_directory)) co_return Status();
     co_return inode.error();
   }
-  Status removed = co_await node::without_response(remove_plain_directory(client, path, *inode));
-  if (!removed.is(Code::not_empty) && !removed.is(Code::in_use)) co_return removed;
   node::AttributeChange change;
   change.xattrs = implied_directory();
-  CO_RETURN_IF_ERROR(co_await client.names.set(std::move(path), false, std::move(change), client.timeout));
+  CO_RETURN_IF_ERROR(co_await client.names.set(path, false, std::move(change), client.timeout));
+  co_await remove_implied(client, std::move(path));
   co_return Status();
 }
 

@@ -13,12 +13,7 @@ namespace vnetfs::gateway {
 Task<Status> make_directories_above(node::ClientParts& client, std::string path, ConflictLoop* loop = nullptr);
 // Removes this directory and those above it in its bucket, as far as they are empty, were not created on purpose, and
 // have nothing but what S3 has given them. A directory that stays for another reason does no harm.
-// `empty`: its inode, if it has just been found to be empty.
-Task<void> remove_implied(node::ClientParts& client, std::string directory,
-                          std::optional<node::Inode> empty = std::nullopt);
-// Removes a file, and then these directories above it.
-Task<Status> remove_with_implied(node::ClientParts& client, std::string path, node::Precondition only_if);
-
+Task<void> remove_implied(node::ClientParts& client, std::string directory);
 // Creates a directory on purpose, or makes an existing one such a directory.
 Task<Result<node::Inode>> make_directory_key(node::ClientParts& client, std::string path,
                                              std::vector<node::Xattr> metadata);

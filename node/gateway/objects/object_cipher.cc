@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "node/gateway/http/shared_names.h"
-#include "node/model/schema/content_attributes.h"
 
 namespace vnetfs::gateway {
 
@@ -27,10 +26,6 @@ Nonce nonce_of_block(const EncryptedBlock& block) {
   nonce[9] = static_cast<std::uint8_t>(block.part >> 8);
   nonce[10] = block.last;
   return nonce;
-}
-
-bool may_hold_checksums(const node::Xattr& attribute) {
-  return attribute.name == node::kChecksumAttribute || attribute.name == node::kPartsAttribute;
 }
 
 }  // namespace
@@ -56,24 +51,26 @@ std::string ObjectCipher::etag(std::uint64_t part, const std::string& md5) const
   return derived_digits(key_, "etag", std::to_string(part) + " " + md5);
 }
 
-void ObjectCipher::conceal_checksums(std::vector<node::Xattr>& attributes, Random& random) const {
-  for (node::Xattr& attribute : attributes) {
-    if (!may_hold_checksums(attribute)) continue;
-    ByteVector stored(attribute.value.size() + EncryptedBlock::kOverhead);
+void ObjectCipher::conceal_checksums(node::Attributes& attributes, Random& random) const {
+  if (!attributes.object) return;
+  for (std::string* text : {&attributes.object->checksum, &attributes.object->parts}) {
+    if (text->empty()) continue;
+    ByteVector stored(text->size() + EncryptedBlock::kOverhead);
     random.fill(MutableBytes(stored).first(EncryptedBlock::kSaltSize));
-    seal_block(kAttributeBlock, attribute.value, stored);
-    attribute.value = to_vector(as_bytes(to_base64(stored)));
+    seal_block(kAttributeBlock, as_bytes(*text), stored);
+    *text = to_base64(stored);
   }
 }
 
-void ObjectCipher::reveal_checksums(std::vector<node::Xattr>& attributes) const {
-  for (node::Xattr& attribute : attributes) {
-    if (!may_hold_checksums(attribute)) continue;
+void ObjectCipher::reveal_checksums(node::Attributes& attributes) const {
+  if (!attributes.object) return;
+  for (std::string* text : {&attributes.object->checksum, &attributes.object->parts}) {
+    if (text->empty()) continue;
     // An upload that was completed without the key has the sizes of its parts in the clear.
-    const auto stored = from_base64(as_text(attribute.value));
+    const auto stored = from_base64(*text);
     if (!stored || stored->size() <= EncryptedBlock::kOverhead) continue;
     ByteVector plain(stored->size() - EncryptedBlock::kOverhead);
-    if (open_block(kAttributeBlock, *stored, plain)) attribute.value = std::move(plain);
+    if (open_block(kAttributeBlock, *stored, plain)) *text = as_text(plain);
   }
 }
 

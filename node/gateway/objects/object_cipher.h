@@ -20,8 +20,8 @@ class ObjectCipher {
   // An ETag that tells nothing about the content. A part that is sent again gets the same one.
   std::string etag(std::uint64_t part, const std::string& md5) const;
   // Encrypts the attributes that contain checksums of the plaintext, and decrypts them.
-  void conceal_checksums(std::vector<node::Xattr>& attributes, Random& random) const;
-  void reveal_checksums(std::vector<node::Xattr>& attributes) const;
+  void conceal_checksums(node::Attributes& attributes, Random& random) const;
+  void reveal_checksums(node::Attributes& attributes) const;
 
   // `stored` has the size of `plain` plus kOverhead, and begins with the random salt of the part.
   void seal_block(const EncryptedBlock& block, ByteView plain, MutableBytes stored) const;

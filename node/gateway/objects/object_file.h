@@ -20,14 +20,6 @@ Task<Result<ObjectLocation>> locate_object(node::ClientParts& client, const KeyP
 // `not_found` if there is no such file.
 Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyPaths& paths);
 
-// Removes the file if it has not changed, and otherwise fails with `precondition_failed`.
-Task<Status> remove_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file,
-                                RemovedContent content = RemovedContent::given_up);
-// The same, but the file gets the free name `to`.
-Task<Status> move_object_file(node::ClientParts& client, const KeyPaths& paths, const ObjectFile& file, std::string to);
-// Removes whatever file the key has, which needs no right to read. False if there was none.
-Task<Result<bool>> remove_object_files(node::ClientParts& client, const KeyPaths& paths);
-
 // What a request demands of the current version, or of the one that it names.
 struct ObjectConditions {
   std::string match, none_match;  // lists of ETags

@@ -33,12 +33,9 @@ constexpr std::pair<std::string_view, std::string_view> kTypes[] = {
     {".mjs", "text/javascript"},   {".wasm", "application/wasm"},
 };
 
-// What an attribute says about the present content of the file; empty if nothing.
-std::string_view label_in(const node::Inode& file, std::string_view name) {
-  const std::string content = to_hex(file.etag) + " ";
-  const std::string_view etag = text_in(file.attributes.xattrs, node::kEtagAttribute);
-  if (!etag.starts_with(content)) return std::string_view();
-  return name == node::kEtagAttribute ? etag.substr(content.size()) : text_in(file.attributes.xattrs, name);
+const node::ObjectInfo& info_of(const node::Inode& file) {
+  static const node::ObjectInfo kNone;
+  return file.attributes.object ? *file.attributes.object : kNone;
 }
 
 // The encoding of the transfer is not one of the object.
@@ -110,54 +107,42 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
   return attributes;
 }
 
-void remove_labels(std::vector<node::Xattr>& attributes) {
-  std::erase_if(attributes, [](const node::Xattr& one) {
-    return one.name == node::kEtagAttribute || one.name == node::kChecksumAttribute ||
-           one.name == node::kPartsAttribute || one.name == node::kSseCAttribute;
-  });
-}
-
-void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels) {
-  remove_labels(attributes);
-  set_attribute(attributes, text_attribute(node::kEtagAttribute, to_hex(content) + " " + labels.etag));
-  if (!labels.parts.empty()) set_attribute(attributes, text_attribute(node::kPartsAttribute, labels.parts));
-  if (!labels.encryption.empty()) set_attribute(attributes, text_attribute(node::kSseCAttribute, labels.encryption));
-  if (!labels.checksum) return;
-  const std::string text = labels.checksum->algorithm + " " + labels.checksum->value;
-  set_attribute(attributes, text_attribute(node::kChecksumAttribute, text));
+void set_labels(node::Attributes& attributes, const ContentLabels& labels) {
+  node::ObjectInfo& info = attributes.object ? *attributes.object : attributes.object.emplace();
+  info.etag = labels.etag;
+  info.checksum = labels.checksum ? labels.checksum->algorithm + " " + labels.checksum->value : std::string();
+  info.parts = labels.parts;
+  info.encryption = labels.encryption;
+  if (std::ranges::any_of(attributes.xattrs, node::describes_content))
+    set_attribute(attributes.xattrs, text_attribute(node::kDescribedAttribute, labels.etag));
 }
 
 std::string etag_of(const node::Inode& file) {
-  const std::string_view known = label_in(file, node::kEtagAttribute);
+  const std::string_view known = info_of(file).etag;
   return known.empty() ? to_hex(file.etag) + "-1" : std::string(known);
 }
 
-bool has_derived_etag(const node::Inode& file) {
-  return etag_of(file).ends_with("-1") && label_in(file, node::kPartsAttribute).empty();
-}
+bool has_derived_etag(const node::Inode& file) { return etag_of(file).ends_with("-1") && info_of(file).parts.empty(); }
 
-bool was_object(const node::Inode& file) {
-  return std::ranges::count(file.attributes.xattrs, node::kEtagAttribute, &node::Xattr::name) > 0;
-}
+bool was_object(const node::Inode& file) { return file.attributes.object.has_value(); }
 
 std::optional<ObjectChecksum> checksum_of(const node::Inode& file) {
-  const std::string_view known = label_in(file, node::kChecksumAttribute);
+  const std::string_view known = info_of(file).checksum;
   const std::size_t space = known.find(' ');
   if (space == std::string_view::npos) return std::nullopt;
   ObjectChecksum checksum{std::string(known.substr(0, space)), std::string(known.substr(space + 1))};
-  // Others can set any attribute of the file.
+  // Any client can store a description.
   if (!make_checksum("x-amz-checksum-" + checksum.algorithm)) return std::nullopt;
   return checksum;
 }
 
 ContentLabels labels_of(const node::Inode& file) {
-  return {etag_of(file), checksum_of(file), std::string(label_in(file, node::kPartsAttribute)),
-          std::string(label_in(file, node::kSseCAttribute))};
+  return {etag_of(file), checksum_of(file), info_of(file).parts, info_of(file).encryption};
 }
 
 std::optional<EncryptedLayout> encrypted_layout_of(const node::Inode& file) {
   if (!node::needs_customer_key(file)) return std::nullopt;
-  return EncryptedLayout::parse(text_in(file.attributes.xattrs, node::kSseCAttribute), file.size);
+  return EncryptedLayout::parse(info_of(file).encryption, file.size);
 }
 
 std::uint64_t object_size(const node::Inode& file) {
@@ -193,12 +178,6 @@ void describe(const node::Inode& file, HttpResponse& response) {
 void describe(const ContentLabels& labels, HttpResponse& response) {
   response.add("ETag", "\"" + labels.etag + "\"");
   if (labels.checksum) describe(*labels.checksum, response);
-}
-
-std::vector<node::Xattr> implied_directory() { return {text_attribute(node::kImpliedAttribute, "1")}; }
-
-bool is_implied(const node::Inode& directory) {
-  return !text_in(directory.attributes.xattrs, node::kImpliedAttribute).empty();
 }
 
 Status check_tags(const HttpFields& tags, std::size_t max) {

@@ -1,4 +1,4 @@
-// What S3 stores with an object, kept as extended attributes of its file.
+// What S3 stores with an object, in the attributes of its file.
 #pragma once
 
 #include <optional>
@@ -11,6 +11,7 @@
 #include "node/gateway/objects/encrypted_layout.h"
 #include "node/gateway/objects/object_checksum.h"
 #include "node/model/schema/inode.h"
+#include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
 
@@ -35,9 +36,8 @@ struct ContentLabels {
   std::string parts;       // as parts_text() returns them; empty if it was stored in one piece
   std::string encryption;  // the text of its EncryptedLayout; empty without SSE-C
 };
-// Stores them as attributes that are valid while the file has the content with this inner ETag.
-void set_labels(std::vector<node::Xattr>& attributes, const chunker::Etag& content, const ContentLabels& labels);
-void remove_labels(std::vector<node::Xattr>& attributes);
+// For the content that is stored with these attributes.
+void set_labels(node::Attributes& attributes, const ContentLabels& labels);
 // Adds the attribute, or replaces the one with the same name.
 void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute);
 
@@ -60,9 +60,7 @@ bool lists_etag(std::string_view list, const std::string& etag);
 void describe(const node::Inode& file, HttpResponse& response);
 void describe(const ContentLabels& labels, HttpResponse& response);
 
-// A directory that was created only because an object's key contains its name disappears with its last object.
-std::vector<node::Xattr> implied_directory();
-bool is_implied(const node::Inode& directory);
+using node::implied_directory, node::is_implied;
 
 // Tags of objects and buckets, kept as an extended attribute in the form of a URL's query: "colour=red&size=10".
 inline constexpr std::string_view kTagsAttribute = "user.s3.tags";

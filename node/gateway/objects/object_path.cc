@@ -24,12 +24,6 @@ std::string path_in(const std::string& directory, std::string_view reserved, std
 
 }  // namespace
 
-bool is_natural(std::string_view name) {
-  const bool reserved = name == kEscapedDirectory || name == kVersionsDirectory || name == node::kSnapshotsName ||
-                        name == node::kUploadsDirectory;
-  return !reserved && node::check_name(name).ok();
-}
-
 std::string natural_directories(std::string_view key) {
   std::size_t begin = 0;
   for (std::size_t end = key.find('/'); end != std::string_view::npos; end = key.find('/', begin)) {

@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "base/result.h"
-#include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 
 namespace vnetfs::gateway {
 
 // An attribute of the directory of an upload: the key of its object.
 inline constexpr std::string_view kUploadKeyAttribute = "user.s3.key";
-using node::kEscapedDirectory, node::kVersionsDirectory;
+using node::is_natural, node::kEscapedDirectory, node::kVersionsDirectory;
 // Of a new key. Longer ones, which other interfaces can create, can be read and deleted.
 inline constexpr std::size_t kKeyMax = 1024;
 
@@ -37,8 +37,6 @@ std::string uploads_of(const std::string& bucket, std::string_view prefix);
 // The escaped path for the file that has this natural one.
 std::string escaped_path_of(const std::string& natural);
 
-// Whether a part of a key between slashes is its own name.
-bool is_natural(std::string_view name);
 // The beginning of a key that consists of natural names of directories, each with its slash.
 std::string natural_directories(std::string_view key);
 // That and its own such beginnings, from the empty one on.

@@ -8,29 +8,27 @@
 
 namespace vnetfs::gateway {
 
-// The state of the bucket now.
-using FindVersioning = std::function<Task<Result<Versioning>>()>;
-
 class ObjectTarget {
  public:
-  ObjectTarget(node::ClientParts& client, KeyPaths paths, FindVersioning versioning, ObjectConditions conditions,
+  ObjectTarget(node::ClientParts& client, KeyPaths paths, ObjectConditions conditions,
                node::LockChange lock = node::LockChange());
 
   // Where the object is expected to go.
   const std::string& path() const { return path_; }
   // Fails if a condition does not hold already, so that no content is transferred in vain.
   Task<Status> check();
-  // Decides version_id() now, for a response that begins before the commit. Then prepare() fails with `busy` if another
-  // client has stored a later version meanwhile.
-  Task<Status> fix_version();
-
+  // Decides version_id() now, for a response that begins before the commit. That fails with `busy` if another client
+  // has stored a later version meanwhile.
+  void announce_version();
+  // For an import.
+  void use_label(VersionLabel label) { label_ = std::move(label); }
   // The time of the transfer must not count for conflicts that came before it.
   void begin_commit() { conflicts_.restart(), missing_.restart(); }
   // The steps of one attempt to commit: prepare() sets the path, and adds to the change and the attributes; recover()
   // removes the cause of a failure, or returns the error for the request; finish() follows the success.
   Task<Status> prepare(node::Change& change, node::Attributes& attributes);
   Task<Status> recover(Error error);
-  Task<Status> finish();
+  void finish(const node::Inode& stored) { label_ = label_of(stored); }
 
   // Of the new version; empty unless versioning is enabled.
   std::string version_id() const { return label_ && !label_->null ? label_->id() : std::string(); }
@@ -38,19 +36,17 @@ class ObjectTarget {
   bool lacks_object() const { return lacks_object_; }
 
  private:
-  Task<Result<ObjectLocation>> locate(SymbolicLinks links);
+  Task<Result<ObjectLocation>> locate();
   // Makes it a condition for a new file that the object does not exist under its other path.
   std::string other_name() const;
 
   node::ClientParts& client_;
-  ObjectVersions versions_;
-  const FindVersioning versioning_;
+  const KeyPaths paths_;
   const ObjectConditions conditions_;
   const node::LockChange lock_;
   std::string path_;
-  std::optional<VersionLabel> label_, announced_;
+  std::optional<VersionLabel> label_;
   ConflictLoop conflicts_{client_.env}, missing_{client_.env, ConflictLoop::kBrief};
-  bool conditional_ = false;  // the last attempt depends on what was read
   bool lacks_object_ = false;
 };
 

@@ -17,6 +17,7 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   node::StoreOptions options;
   options.attributes.modified = client.env.clock().wall_now().time_since_epoch().count();
   options.change = client.names.change(client.timeout);
+  options.change.interface = node::Interface::versions;
   options.record_timeout = client.timeout;
   options.window_bytes = std::clamp<std::uint64_t>(size.value_or(UINT64_MAX), kStoreWindowMin, kStoreWindowMax);
   options.pipeline_bytes = kStorePipeline;
@@ -32,9 +33,9 @@ ContentLabels ObjectWriter::labels() const {
   return labels;
 }
 
-void ObjectWriter::label(node::Attributes& attributes, const chunker::Etag& content) const {
-  set_labels(attributes.xattrs, content, labels());
-  if (cipher_) cipher_->conceal_checksums(attributes.xattrs, client_.env.random());
+void ObjectWriter::label(node::Attributes& attributes) const {
+  set_labels(attributes, labels());
+  if (cipher_) cipher_->conceal_checksums(attributes, client_.env.random());
 }
 
 Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource& content, node::StoreOptions options) {
@@ -72,7 +73,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, no
     CO_RETURN_IF_ERROR(co_await target_->prepare(change, attributes));
     auto stored = co_await send(target_->path(), change);
     if (stored.ok()) {
-      CO_RETURN_IF_ERROR(co_await target_->finish());
+      target_->finish(*stored);
       co_return stored;
     }
     CO_RETURN_IF_ERROR(co_await target_->recover(stored.error()));
@@ -81,7 +82,6 @@ Task<Result<node::Inode>> ObjectWriter::commit_to_target(node::Change change, no
 
 Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Change change, node::Attributes& attributes,
                                                     Send send) {
-  change.only_this_name = true;
   if (target_) co_return co_await commit_to_target(std::move(change), attributes, std::move(send));
   const node::Precondition wanted = change.only_if;
   for (ConflictLoop loop(client_.env, ConflictLoop::kBrief);;) {
@@ -93,8 +93,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
       change.only_if.absent = !kept.version;
       for (const node::Xattr& xattr : kept.xattrs) set_attribute(attributes.xattrs, xattr);
     }
-    auto attempt = tree_ ? tree_->replace(path, change, attributes, send) : send(path, change);
-    auto stored = co_await std::move(attempt);
+    auto stored = co_await send(path, change);
     const bool changed = stored.is(Code::precondition_failed) || stored.is(Code::exists);
     const bool removed = stored.is(Code::not_found) && change.only_if.version;
     if (removed && wanted.version) co_return Code::precondition_failed;
@@ -106,7 +105,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
 
 Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
                                                     node::Change change) {
-  label(attributes, chunker::etag_of_inline(content));
+  label(attributes);
   Send send = [this, &content, &attributes](const std::string& to, const node::Change& conditions) {
     return files_.store_small(to, content, attributes, conditions);
   };
@@ -128,7 +127,7 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
 }
 
 Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest request, node::Change change) {
-  label(request.attributes, request.manifest.etag);
+  label(request.attributes);
   Send send = [this, &request](const std::string& to, const node::Change& conditions) {
     return files_.commit(to, request, conditions);
   };
@@ -149,7 +148,8 @@ Task<Status> ObjectWriter::refer(node::UploadKey upload, std::vector<ChunkId> ch
 }
 
 Task<Result<node::Inode>> ObjectWriter::edit(std::string path, node::EditRequest request, node::Change change) {
-  if (tree_) return tree_->edit(std::move(path), std::move(request), std::move(change));
+  request.create.reset();
+  change.interface = node::Interface::versions;
   return files_.edit(std::move(path), std::move(request), std::move(change));
 }
 

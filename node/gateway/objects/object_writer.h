@@ -33,8 +33,6 @@ class ObjectWriter final : public node::MetadataClient {
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
   // outlive the writer.
   void use_target(ObjectTarget& target) { target_ = &target; }
-  // For the other interfaces: the tree keeps versions. It must outlive the writer.
-  void use_tree(VersionedTree& tree) { tree_ = &tree; }
   // For a client that cannot send its content again after `busy`.
   void wait_for_memory(Duration timeout) { memory_deadline_ = client_.env.now() + timeout; }
   // `find` is called before the content is committed, and again if the file has changed until then.
@@ -71,9 +69,9 @@ class ObjectWriter final : public node::MetadataClient {
                                                                           Duration timeout) override;
 
  private:
-  void label(node::Attributes& attributes, const chunker::Etag& content) const;
+  void label(node::Attributes& attributes) const;
   // These repeat `send` while other clients interfere.
-  using Send = VersionedTree::Send;
+  using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);
   Task<Result<node::Inode>> commit_to_target(node::Change change, node::Attributes& attributes, Send send);
 
@@ -84,7 +82,6 @@ class ObjectWriter final : public node::MetadataClient {
   KeyPermit permit_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
-  VersionedTree* tree_ = nullptr;
   Instant memory_deadline_ = Instant::min();
   FindPreserved find_preserved_;
   std::optional<ObjectCipher> cipher_;

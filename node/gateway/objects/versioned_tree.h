@@ -1,5 +1,5 @@
-// The tree as WebDAV, REST and WebHDFS see and change it. In a bucket with versions, they keep what they replace or
-// remove, as S3 does. Elsewhere each method is the plain operation. See "Versions" in README.md.
+// The tree as WebDAV, REST and WebHDFS see and change it. In a bucket with versions, it hides those, and the
+// directories that exist only for them. Elsewhere each method is the plain operation.
 #pragma once
 
 #include <functional>
@@ -11,8 +11,7 @@
 
 namespace vnetfs::gateway {
 
-// Begins the name of a copy that is not complete yet. It has no versions.
-inline constexpr std::string_view kTemporaryCopyPrefix = ".vortex-copy-";
+using node::kTemporaryCopyPrefix;
 
 // Paths are normalized, and may end with a slash.
 class VersionedTree {
@@ -29,9 +28,6 @@ class VersionedTree {
   Task<Result<node::Inode>> stat(std::string path, bool follow);
   Task<Result<std::vector<node::ListedInode>>> next_page(node::DirectoryCursor& cursor, std::string directory);
 
-  // Commits a new content with `send`, which is repeated after a conflict.
-  using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
-  Task<Result<node::Inode>> replace(std::string path, node::Change change, node::Attributes& attributes, Send send);
   // Consecutive appends make a single version.
   Task<Result<node::Inode>> edit(std::string path, node::EditRequest request, node::Change change);
 
@@ -42,25 +38,13 @@ class VersionedTree {
   Task<Status> move_entries(std::string from, std::string to);
   Task<Status> remove(std::string path, node::Precondition only_if);
   Task<Status> remove_directory(std::string path, bool recursive);
-  // By these two, in buckets with versions.
-  std::uint64_t objects_deleted() const { return objects_deleted_; }
 
  private:
-  struct Kept {
-    node::Precondition unchanged;      // holds while the path has what was kept
-    std::optional<VersionLabel> next;  // for what follows it; nothing if no version is made
-    Kept() {}
-  };
-  // Keeps the file at this path, if there is one and `only_if` holds, as a noncurrent version.
-  Task<Result<Kept>> keep(std::string path, node::Precondition only_if, bool appends);
-  // After the change: gives `file` its label, or adds a delete marker if it is null.
-  Task<void> conclude(std::string path, Kept kept, const node::Inode* file);
   Task<Result<bool>> holds_only_versions(std::string directory);
-  Task<Status> try_rename(std::string from, std::string to, node::RenameMode mode, node::Precondition only_if);
+  Task<Status> send(std::string path, node::FileOperation operation, node::Precondition only_if);
 
   node::ClientParts& client_;
   const FindBucketVersioning find_;
-  std::uint64_t objects_deleted_ = 0;
 };
 
 }  // namespace vnetfs::gateway

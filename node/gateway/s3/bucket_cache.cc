@@ -19,9 +19,7 @@ void read_settings(node::Inode directory, BucketSettings& into) {
   if (auto cors = read_cors_rules(text_in(attributes, kCorsAttribute)); cors.ok()) into.cors = std::move(*cors);
   const auto lifecycle = read_lifecycle_rules(split_lifecycle(text_in(attributes, kLifecycleAttribute)).xml);
   if (lifecycle.ok()) into.lifecycle = *lifecycle;
-  const std::string_view versioning = text_in(attributes, kVersioningAttribute);
-  if (versioning == "Enabled") into.versioning = Versioning::enabled;
-  if (versioning == "Suspended") into.versioning = Versioning::suspended;
+  into.versioning = node::versioning_of(directory.attributes);
   into.directory = std::move(directory);
 }
 

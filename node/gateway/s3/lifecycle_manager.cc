@@ -33,6 +33,8 @@ std::string_view lifecycle_in(const node::Inode& bucket) {
 
 constexpr std::uint32_t kExpiryPage = 256;
 
+using FindVersioning = std::function<Task<Result<Versioning>>()>;
+
 // What the keys of all rules for objects begin with; nothing if there is no such rule.
 std::optional<std::string> common_prefix(const std::vector<LifecycleRule>& rules) {
   std::optional<std::string> common;
@@ -121,7 +123,6 @@ Task<Status> LifecyclePass::transition(const std::string& key, const ObjectFile&
 
 Task<Status> LifecyclePass::expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions) {
   NoncurrentVersions::Reader reader(versions, std::string(), kExpiryPage);
-  reader.remove_leftovers();
   const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
   // When the version before was replaced.
   node::FileTime replaced = found.inode ? found.inode->attributes.modified : 0;

@@ -50,7 +50,6 @@ Task<Result<Deletion>> delete_one(S3Request& request, const DeleteRequest& objec
   if (!paths->directory.empty() && null) {
     if (conditions.any()) co_return Error(Code::invalid_argument, "keys that end with a slash cannot have conditions");
     CO_RETURN_IF_ERROR(co_await remove_directory_key(request.client, paths->directory));
-    co_await remove_implied(request.client, parent_of(paths->directory));
     if (versioning != Versioning::off && !object.version) {
       CO_ASSIGN_OR_RETURN(const ObjectLocation place,
                           co_await locate_object(request.client, *paths, SymbolicLinks::refuse));
@@ -59,10 +58,6 @@ Task<Result<Deletion>> delete_one(S3Request& request, const DeleteRequest& objec
   }
   const bool current = !object.version || (null && versioning == Versioning::off);
   if (current) co_return co_await versions.remove_current(versioning, std::move(conditions));
-  // The nodes take the current version for an ordinary file.
-  const std::string& path = paths->natural.empty() ? paths->escaped : paths->natural;
-  if (!request.rights() || !request.rights()->allow(node::Permission::manage, path))
-    co_return Error(Code::permission_denied, "deleting a version requires the right m (manage)");
   co_return co_await versions.remove_version(*object.version, std::move(conditions), bypasses_governance(request.head));
 }
 

@@ -109,9 +109,9 @@ Reply unlock_object(const std::optional<SecretKey>& key, node::Inode& file, std:
   if (file.size == 0) return Reply();
   const auto layout = encrypted_layout_of(file);
   if (!layout && node::needs_customer_key(file))
-    return refuse(s3::kInvalidRequest, "cannot decrypt the object: its attribute user.s3.sse-c was altered");
+    return refuse(s3::kInvalidRequest, "cannot decrypt the object: its content does not match its description");
   Reply reply = unlock(key, layout, into);
-  if (into) into->reveal_checksums(file.attributes.xattrs);
+  if (into) into->reveal_checksums(file.attributes);
   return reply;
 }
 

@@ -209,7 +209,7 @@ void describe_stored(const S3Request& request, const ObjectTarget& target, const
                      HttpResponse& response) {
   if (!target.version_id().empty()) response.add("x-amz-version-id", target.version_id());
   // The result of a repeated operation has no attributes.
-  if (!file.attributes.xattrs.empty()) describe_expiry(request, file, response);
+  if (file.attributes.object) describe_expiry(request, file, response);
 }
 
 Task<Reply> open_named(S3Request& request, NamedObject name, node::OpenedFile& into) {

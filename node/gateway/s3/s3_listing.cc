@@ -74,13 +74,6 @@ Result<ListQuery> read_list_query(const HttpRequest& request) {
   return query;
 }
 
-// Has a changed copy of a noncurrent version listed as the null version. The stored file keeps its label.
-Task<Status> unlabel_changed_copy(const NoncurrentVersions& versions, node::Inode& current) {
-  CO_ASSIGN_OR_RETURN(const bool changed_copy, co_await versions.has_original_of(current));
-  if (changed_copy) set_attribute(current.attributes.xattrs, text_attribute(kVersionAttribute, ""));
-  co_return Status();
-}
-
 // A key, a version of it, or a common prefix.
 struct ListedKey : WalkedKey {
   bool latest = true;
@@ -136,17 +129,16 @@ Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with
   if (!page.ok() && !is_absent(page.error())) co_return page.error();
   NoncurrentVersions::Reader reader(versions, page.ok() ? std::move(*page) : node::DetailedListing(), wanted);
   CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
-  const auto label = found.inode ? label_of(*found.inode) : std::nullopt;
-  // Usually all entries are earlier than the file, so that none can be its original.
-  if (with_current && label && version && version->label.sequence >= label->sequence)
-    CO_RETURN_IF_ERROR(co_await unlabel_changed_copy(versions, *found.inode));
   ListedKey listed{found};
   if (found.inode && with_current) keys.push_back(listed);
   bool has_null = found.inode && version_id_of(*found.inode) == kNullVersion;
   while (version && !full()) {
     const bool is_current = found.inode && version->label == label_of(*found.inode);
-    // Only the latest null version counts.
-    if (!is_current && !(version->label.null && std::exchange(has_null, true))) {
+    // Only the latest null version has that id. The others are known by their names.
+    if (!is_current) {
+      if (version->label.null && std::exchange(has_null, true))
+        version->file.inode.attributes.label =
+            VersionLabel{.marker = version->label.marker, .imported_id = version->label.name()};
       listed.latest = std::exchange(first, false) && version->label.marker;
       listed.inode = std::move(version->file.inode);
       keys.push_back(listed);
@@ -169,11 +161,10 @@ Task<Status> KeyPage::resume_versions() {
   CO_ASSIGN_OR_RETURN(const ObjectLocation place,
                       co_await locate_object(request_.client, *paths, SymbolicLinks::follow));
   if (place.file) found.inode = place.file->inode;
-  if (found.inode) CO_RETURN_IF_ERROR(co_await unlabel_changed_copy(versions.noncurrent(), *found.inode));
   std::string after = query_.after_version;
   if (found.inode && version_id_of(*found.inode) == after) co_return co_await add_versions(found, std::string(), false);
   if (after == kNullVersion || node::is_imported_version_id(after)) {
-    CO_ASSIGN_OR_RETURN(const auto last, co_await versions.noncurrent().find(after, std::string()));
+    CO_ASSIGN_OR_RETURN(const auto last, co_await versions.noncurrent().find(after));
     after = last ? last->label.name() : std::string();
   }
   const auto current = found.inode ? label_of(*found.inode) : std::nullopt;

@@ -13,7 +13,6 @@
 #include "node/gateway/s3/s3_request.h"
 #include "node/gateway/s3/slow_response.h"
 #include "node/model/schema/content_attributes.h"
-#include "node/model/schema/object_origin.h"
 
 namespace vnetfs::gateway {
 
@@ -41,9 +40,8 @@ Result<std::vector<node::Xattr>> copied_metadata(const HttpRequest& request, con
   const bool replaces_tags = request.header("x-amz-tagging-directive") == "REPLACE";
   ASSIGN_OR_RETURN(const std::vector<node::Xattr> requested, metadata_in(request));
   std::vector<node::Xattr> metadata = replaces ? requested : node::valid_xattrs(source);
-  remove_labels(metadata);
   std::erase_if(metadata, [](const node::Xattr& one) {
-    return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == kVersionAttribute ||
+    return one.name == kTagsAttribute || one.name == kAclAttribute || one.name == node::kDescribedAttribute ||
            one.name == kSseS3Attribute || one.name == node::kStorageClassAttribute;
   });
   const std::string_view tags = text_in(replaces_tags ? requested : source.attributes.xattrs, kTagsAttribute);
@@ -78,7 +76,7 @@ Task<std::optional<Reply>> copy_file(S3Request& request, const UnlockedSource& s
   node::StoreOptions options = object_options(request.client, content ? source.inode.size : 0);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
-  set_attribute(options.attributes.xattrs, text_attribute(node::kOriginAttribute, node::kCopyOrigin));
+  options.attributes.object.emplace().origin = node::ObjectOrigin::copy;
   std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0, whole_range(source));
   auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
   ObjectWriter writer(request.client, request.limits.uploads, labels);
@@ -107,7 +105,8 @@ Task<Reply> copy_by_reading(S3Request& request, const UnlockedSource& source, Ob
   range.length = object_size(source.inode);
   HttpResponse head;
   if (is_long_copy(range)) {
-    const Status fixed = co_await target.fix_version();
+    if (request.settings->versioning == Versioning::enabled) target.announce_version();
+    const Status fixed = co_await target.check();
     if (guarded && fixed.is(Code::precondition_failed)) co_return refuse(s3::kSlowDown, kSourceChanges);
     if (!fixed.ok()) co_return explain_store(fixed.error(), target);
     if (!target.version_id().empty()) head.add("x-amz-version-id", target.version_id());
@@ -175,8 +174,7 @@ ObjectConditions conditions_in(const HttpRequest& request) {
 }
 
 ObjectTarget target_of(S3Request& request, KeyPaths paths, ObjectConditions conditions) {
-  auto versioning = [&request] { return request.buckets.versioning(request.bucket); };
-  return ObjectTarget(request.client, std::move(paths), versioning, std::move(conditions), request.lock);
+  return ObjectTarget(request.client, std::move(paths), std::move(conditions), request.lock);
 }
 
 Reply explain_store(const Error& error, const ObjectTarget& target) {

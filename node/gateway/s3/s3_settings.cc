@@ -156,6 +156,11 @@ Task<Reply> put_versioning(S3Request& request, ObjectFile bucket, std::string te
   if (!state.ok() || (*state != "Enabled" && *state != "Suspended")) co_return refuse(s3::kMalformedXml);
   if (*read_value(text, "VersioningConfiguration", "MfaDelete") == "Enabled") co_return refuse(s3::kNotImplemented);
   if (*state != "Enabled" && has_object_lock(bucket.inode)) co_return refuse(kInvalidBucketState);
+  // The nodes look for the setting in the bucket that a file really is in.
+  CO_ASSIGN_OR_EXPLAIN(const auto named, co_await request.client.names.stat(bucket.path, false, request.client.timeout),
+                       s3::kNoSuchBucket);
+  if (named.id != bucket.inode.id)
+    co_return refuse(s3::kInvalidRequest, "a bucket that is a symbolic link cannot have versions");
   co_return co_await set_attribute_of(request, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
 }
 

@@ -130,6 +130,9 @@ std::string part_path(const std::string& directory, unsigned number) {
   return directory + "/" + std::string(kPartName) + std::to_string(100'000 + number).substr(1);
 }
 
+// Of the directory of an upload with SSE-C.
+constexpr std::string_view kUploadKeyCheckAttribute = "user.s3.sse-c";
+
 struct Upload {
   std::string directory, key;
   std::vector<node::Xattr> metadata;
@@ -169,7 +172,7 @@ Task<Result<Upload>> find_upload(S3Request& request) {
       upload.whole_checksum = text.ends_with(kWhole);
     } else if (xattr.name == kUploadLockAttribute) {
       CO_ASSIGN_OR_RETURN(upload.lock, decode<node::LockChange>(xattr.value));
-    } else if (xattr.name == node::kSseCAttribute) {
+    } else if (xattr.name == kUploadKeyCheckAttribute) {
       upload.encryption.emplace(std::string(as_text(xattr.value)));
     } else {
       upload.metadata.push_back(std::move(xattr));
@@ -196,7 +199,7 @@ Task<Result<Parts>> read_parts(S3Request& request, const Upload& upload) {
     for (auto& named : page) {
       const std::string_view name = named.name;
       const unsigned number = name.starts_with(kPartName) ? part_number(name.substr(kPartName.size())) : 0;
-      if (upload.cipher) upload.cipher->reveal_checksums(named.inode.attributes.xattrs);
+      if (upload.cipher) upload.cipher->reveal_checksums(named.inode.attributes);
       if (number > 0) parts.emplace(number, std::move(named.inode));
     }
   }
@@ -372,9 +375,6 @@ Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& targ
   if (!stored.ok()) co_return explain_store(stored.error(), target);
   (void)(co_await remove_upload(request.client, object.upload.directory)).ok();
   Reply reply = xml_reply(completed_xml(request, object.labels));
-  // Without attributes, this is the result of an earlier attempt, which may have had another id for its version.
-  if (stored->attributes.xattrs.empty())
-    co_return co_await find_completed(request, object.labels.etag, std::move(reply));
   describe_stored(request, target, *stored, reply.head);
   co_return reply;
 }
@@ -438,7 +438,7 @@ Task<Reply> create_upload(S3Request& request) {
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   CO_RETURN_IF_REFUSED(apply_sse_s3(request, *metadata));
   if (const auto cipher = new_cipher(request))
-    set_attribute(*metadata, text_attribute(node::kSseCAttribute, cipher->layout().key_check()));
+    set_attribute(*metadata, text_attribute(kUploadKeyCheckAttribute, cipher->layout().key_check()));
   auto checksum = announced_checksum(request.head);
   if (!checksum.ok()) co_return refuse(s3::kInvalidRequest, checksum.error());
   set_attribute(*metadata, text_attribute(kUploadKeyAttribute, request.key));

@@ -11,7 +11,6 @@
 #include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/s3_locks.h"
 #include "node/gateway/s3/s3_request.h"
-#include "node/model/schema/object_origin.h"
 
 namespace vnetfs::gateway {
 
@@ -168,7 +167,7 @@ Task<Reply> UploadForm::store(S3Request& request) {
   CO_ASSIGN_OR_EXPLAIN(auto paths, paths_of_new(request), s3::kNoSuchBucket);
   node::StoreOptions options = object_options(request.client, request.head.length);
   options.attributes.xattrs = std::move(*metadata);
-  set_attribute(options.attributes.xattrs, text_attribute(node::kOriginAttribute, node::kPostOrigin));
+  options.attributes.object.emplace().origin = node::ObjectOrigin::post;
   const auto checksum = checksum_among(fields);
   if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
   HashedSource hashed(request.client.env, *this, *checksum);

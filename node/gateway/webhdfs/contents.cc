@@ -20,7 +20,6 @@ constexpr Duration kStreamPauseMax = std::chrono::hours(1), kStreamMemoryTimeout
 
 node::StoreOptions prepare_stream(Call& call, ObjectWriter& writer, const ObjectBody& body) {
   call.http.allow_pauses(kStreamPauseMax);
-  writer.use_tree(call.tree);
   writer.wait_for_memory(kStreamMemoryTimeout);
   // A job has many slow streams, so each gets the smallest window.
   node::StoreOptions options = object_options(call.client, body.size().value_or(0));
@@ -65,7 +64,6 @@ Task<Status> join_files(Call& call, const std::vector<node::SourceRange>& ranges
   const ContentLabels labels{.etag =
                                  mark_of_join(ranges, size) + call.client.env.random().id().hex().substr(0, 16) + "-1"};
   ObjectWriter writer(call.client, call.limits.uploads, [&labels] { return labels; });
-  writer.use_tree(call.tree);
   node::StoreOptions options = object_options(call.client, 0);
   options.change.only_if.version = ranges.front().version;
   CO_RETURN_IF_ERROR(co_await writer.join(call.path, ranges, std::move(options)));

@@ -2,11 +2,12 @@
 // of the client. For keys that may only write, see private_uploads.h.
 #pragma once
 
+#include "node/model/schema/object_names.h"
+
 #include <string_view>
 
 namespace vnetfs::node {
 
-inline constexpr std::string_view kUploadsDirectory = ".vortex-uploads";
 inline constexpr std::size_t kUploadIdDigits = 48;
 
 inline bool is_upload_id(std::string_view name) {

@@ -6,7 +6,6 @@
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/escaped_name.h"
 #include "node/model/schema/object_names.h"
-#include "node/model/schema/object_origin.h"
 #include "node/model/schema/object_places.h"
 
 namespace vnetfs::node {
@@ -43,19 +42,11 @@ std::optional<KeyPlace> key_place_of(const std::string& bucket, std::string_view
   return escaped_path(place.rest) == path ? std::optional(place) : std::nullopt;
 }
 
-std::string version_id_in(const std::string& label) {
-  if (const std::size_t mark = label.find(kImportedIdMark); mark != label.npos)
-    return label.substr(mark + kImportedIdMark.size());
-  const std::string name = label.substr(0, label.find(' '));
-  return name.ends_with("-null") ? "null" : name;
-}
-
 std::string_view creation_event(const FeedChange& change) {
-  std::string_view origin = change.file.object_etag;
-  const std::string_view etag = http::take_until(origin, ' ');
+  const std::string_view etag = change.file.object_etag;
   if (change.moved || !change.from.empty()) return kObjectPut;
-  if (origin == kCopyOrigin) return kObjectCopied;
-  if (origin == kPostOrigin) return kObjectPosted;
+  if (change.file.origin == ObjectOrigin::copy) return kObjectCopied;
+  if (change.file.origin == ObjectOrigin::post) return kObjectPosted;
   return etag.find('-') == etag.npos ? kObjectPut : kUploadCompleted;
 }
 
@@ -84,45 +75,25 @@ EventReader::EventReader(Files files, std::string bucket, std::vector<FeedChange
   }
 }
 
-// A version is copied before its file is removed, and a surplus copy may be removed, too.
-Task<Result<bool>> EventReader::still_has_version(const FeedChange& removal) {
-  const std::string &label = removal.file.version_label, name = label.substr(0, label.find(' '));
-  if (name.empty() || name.find('/') != name.npos) co_return false;
-  const KeyPlace place = *key_place_of(bucket_, removal.path);
-  const std::string directory = bucket_ + "/" + place.directories, escaped = "/" + escaped_path(place.rest);
-  const std::vector<std::string> paths = {directory + std::string(kVersionsDirectory) + escaped + "/" + name,
-                                          directory + place.rest, directory + std::string(kEscapedDirectory) + escaped};
-  for (const std::string& path : paths) {
-    const Result<Inode> file = co_await files_.stat(path);
-    if (!file.ok() && !is_out_of_reach(file.error())) co_return file.error();
-    if (file.ok() && version_name_of(*file) == name) co_return true;
-  }
-  co_return false;
-}
-
-Task<Status> EventReader::translate_file(const FeedChange& change) {
+void EventReader::translate_file(const FeedChange& change) {
   const std::optional<KeyPlace> at = key_place_of(bucket_, change.path), from = key_place_of(bucket_, change.from);
-  if (at && from && at->key() == from->key()) co_return Status();
+  if (at && from && at->key() == from->key()) return;
   if (from && !from->noncurrent && change.kind == ChangeKind::renamed)
     events_.push_back({kObjectDeleted, from->key(), change.time});
-  if (!at) co_return Status();
+  if (!at) return;
   const ChangedFile& file = change.file;
-  ObjectEvent event{kObjectDeleted, at->key(), change.time, version_id_in(file.version_label)};
+  ObjectEvent event{kObjectDeleted, at->key(), change.time, file.label ? file.label->id() : std::string()};
   if (change.kind == ChangeKind::removed) {
-    CO_ASSIGN_OR_RETURN(const bool stays, co_await still_has_version(change));
-    if (stays || (at->noncurrent && event.version.empty())) co_return Status();
+    if (file.stays || (at->noncurrent && event.version.empty())) return;
   } else if (at->noncurrent) {
-    if (change.kind != ChangeKind::created || file.version_label.find(" marker") == std::string::npos)
-      co_return Status();
+    if (change.kind != ChangeKind::created || !file.label || !file.label->marker) return;
     event.name = kMarkerCreated;
   } else {
     event.name = creation_event(change);
-    event.etag =
-        file.object_etag.empty() ? to_hex(file.etag) + "-1" : file.object_etag.substr(0, file.object_etag.find(' '));
+    event.etag = file.object_etag.empty() ? to_hex(file.etag) + "-1" : file.object_etag;
     event.size = file.size;
   }
   events_.push_back(std::move(event));
-  co_return Status();
 }
 
 bool EventReader::is_inside(const std::string& path) const { return (path + "/").starts_with(bucket_ + "/"); }
@@ -179,7 +150,7 @@ Task<Result<std::vector<ObjectEvent>>> EventReader::next() {
     } else if (first.change.kind == ChangeKind::rescan || first.change.file.type == FileType::directory) {
       CO_RETURN_IF_ERROR(co_await translate_directory(std::move(first.change)));
     } else if (first.change.file.type == FileType::regular) {
-      CO_RETURN_IF_ERROR(co_await translate_file(first.change));
+      translate_file(first.change);
     }
   }
   co_return std::exchange(events_, std::vector<ObjectEvent>());

@@ -28,11 +28,10 @@ class EventReader {
     FeedChange change;
     std::optional<std::string> after;  // of a directory that is being listed: the last name so far
   };
-  Task<Status> translate_file(const FeedChange& change);
+  void translate_file(const FeedChange& change);
   Task<Status> translate_directory(FeedChange change);
   Task<Status> list_directory(const FeedChange& change, std::string after);
   bool is_inside(const std::string& path) const;
-  Task<Result<bool>> still_has_version(const FeedChange& removal);
 
   const Files files_;
   const std::string bucket_;

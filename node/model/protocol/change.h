@@ -17,9 +17,8 @@ struct Precondition {
   std::optional<std::uint64_t> version;
   std::optional<chunker::Etag> etag;
   // For a file with two possible names, as objects of S3 have: a path from its directory, which may begin with "..".
-  // Storing a new file or renaming fails with `exists` if a regular file has that path. Removing a file
-  // does if one has it just before. Symbolic links are not followed. Ignored if it is empty, or the caller may not
-  // write there.
+  // Storing a new file fails with `exists` if a regular file has that path. Symbolic links are not
+  // followed. Ignored if it is empty, or the caller may not write there.
   std::string other_name;
   // The node takes these two from a handle.
   std::optional<Id> inode;      // `not_found` when the name belongs to another file
@@ -62,6 +61,16 @@ struct LockChange {
   VORTEX_FIELDS(retention, legal_hold, bypass_governance)
 };
 
+// What the client of a change knows about objects.
+enum class Interface : std::uint8_t {
+  files,
+  // It shows versions. So a locked file may be superseded, and a change in place completes a version unless it appends.
+  versions,
+  // The same, and the path stands for a key: storing creates the missing directories in its bucket.
+  objects,
+};
+constexpr Interface max_enum_value(Interface) { return Interface::objects; }
+
 struct Change {
   Duration timeout = seconds(10);
   Precondition only_if;
@@ -70,15 +79,19 @@ struct Change {
   std::optional<OperationId> operation;
   // A retry: also looks for the operation where the name was kept before its directory part was split.
   bool is_retry = false;
-  // If a file that is replaced has other names, they keep the old content.
-  bool only_this_name = false;
+  Interface interface = Interface::files;
+  // `busy` unless the new version can get the label in its attributes. A key that may manage can give it any.
+  bool exact_label = false;
+  // Of remove_tree(): the whole bucket is removed, so no versions are made.
+  bool ends_bucket = false;
   // Of pin_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
   std::optional<Id> attempt;
   // For a change of content or attributes. A change of no attributes takes or ends the lease, and does nothing else.
   std::optional<LeaseUse> lease;
   // A new file does not get the name. It is found as if it had just lost it, so that the client can pin it.
   bool unnamed = false;
-  // More changes of this content may follow, so a lock from the directory begins as a draft (ObjectLock).
+  // A file that exists is changed, instead of being replaced by a new one. More changes may follow, so it gets no
+  // version id, and a lock from the directory begins as a draft (ObjectLock).
   bool in_place = false;
   // For a new content, in place of the default of its directory.
   LockChange lock;
@@ -88,10 +101,24 @@ struct Change {
   // The time of change that a file gets.
   FileTime time_of_change(const Inode& file, FileTime now) const;
   // The timeout is that of the request, and the other fields are set by the node.
-  VORTEX_FIELDS(only_if, operation, is_retry, only_this_name, kExtensions, lease, unnamed, in_place, lock, mirror_token)
+  VORTEX_FIELDS(only_if, operation, is_retry, interface, exact_label, kExtensions, lease, unnamed, in_place, lock,
+                mirror_token)
 };
 // Records of operations are removed after this time, measured by the leader of their partition.
 inline constexpr Duration kOperationsKept = std::chrono::minutes(15);
+
+// Deletes an object of S3, which is named by its natural path if it can have one, and the implied directories that
+// become empty. With versioning, it adds a delete marker. Succeeds if there is nothing to delete. The result has the
+// label of the marker, or of the deleted version. Of the preconditions, `version` and `absent` apply.
+struct ObjectDeletion {
+  // Removes this version for good. If it was the latest, the one before it becomes current.
+  std::optional<std::string> version;
+  bool bypass_governance = false;
+  // Of an imported marker.
+  std::optional<VersionLabel> label;
+  FileTime modified = 0;
+  VORTEX_FIELDS(version, bypass_governance, label, modified, kExtensions)
+};
 
 // The key of a record of the trash. As a position: all records up to this one.
 struct TrashKey {

@@ -21,10 +21,9 @@ constexpr RenameMode max_enum_value(RenameMode) { return RenameMode::exchange; }
 enum class RemoveWhat : std::uint8_t {
   file,
   directory,
-  plain_directory,  // `in_use` if it has a quota, or policies of its own
-  file_without_trash,
+  implied_directories,  // this one and those above it in its bucket, as far as they are empty; no error if none is
 };
-constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::file_without_trash; }
+constexpr RemoveWhat max_enum_value(RemoveWhat) { return RemoveWhat::implied_directories; }
 
 // Gives a file the content whose chunks the upload refers to.
 struct CommitRequest {
@@ -76,8 +75,7 @@ struct Rename {
   std::string to;
   RenameMode mode = RenameMode::replace;
   std::optional<Attributes> whiteout;  // the old name becomes the character device 0:0, as overlayfs needs it
-  std::optional<std::uint64_t> replaced_version;  // a file that is replaced must have it
-  VORTEX_FIELDS(to, mode, kExtensions, whiteout, replaced_version)
+  VORTEX_FIELDS(to, mode, kExtensions, whiteout)
 };
 // For a directory in `.snapshots`, deletes that snapshot.
 struct Remove {
@@ -122,15 +120,14 @@ struct ApplyPolicy {
 // The index is sent, so a new operation goes to the end.
 using FileOperation = std::variant<op::Store, CommitRequest, EditRequest, op::Copy, op::MakeDirectory, op::MakeSymlink,
                                    op::MakeSpecial, op::Link, op::Rename, op::Remove, op::RemoveTree, op::SetAttributes,
-                                   op::Restore, op::ChangeEntries, op::ApplyPolicy>;
+                                   op::Restore, op::ChangeEntries, op::ApplyPolicy, ObjectDeletion>;
 
 // Saves a request for the directory of the changed name.
 enum class ReturnDirectory : std::uint8_t {
   no,
-  always,    // after a change of names, a kernel asks for its attributes
-  if_empty,  // a gateway may have to remove it; otherwise the result says `more`
+  always,  // after a change of names, a kernel asks for its attributes
 };
-constexpr ReturnDirectory max_enum_value(ReturnDirectory) { return ReturnDirectory::if_empty; }
+constexpr ReturnDirectory max_enum_value(ReturnDirectory) { return ReturnDirectory::always; }
 
 struct FileChange {
   std::string path;
@@ -174,7 +171,7 @@ struct ChangeResult {
   Inode inode;                     // not after renaming and removing
   std::optional<Inode> directory;  // read after the change; none if that has failed
   std::uint64_t removed = 0;       // entries of a tree
-  bool more = false;               // entries are left in the tree, or in the directory
+  bool more = false;               // entries are left in the tree
   AddedEntries added;
   std::optional<PolicyProgress> applied;
   VORTEX_FIELDS(code, message, inode, directory, removed, more, added, kExtensions, applied)

@@ -30,6 +30,7 @@ class BatchPlan {
   // The batch adds files or data, so nearly full nodes refuse it.
   void adds_data() { batch_.adds_data = true; }
 
+  const std::vector<dht::Write>& writes() const { return batch_.writes; }
   dht::Batch take() { return std::move(batch_); }
 
  private:

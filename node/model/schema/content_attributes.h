@@ -1,8 +1,8 @@
-// Extended attributes that describe the content of a file, and are valid for no other one: its ETag, checksum, parts
-// and encoding for S3, and the metadata of the client that stored it, such as an MD5 or the time of the original.
+// Extended attributes that describe the content of a file, and are valid for no other one: its encoding for S3, and the
+// metadata of the client that stored it, such as an MD5 or the time of the original.
 //
 // The node removes them when the content changes. But programs copy attributes from one file to another, as editors do
-// when they save; so the first attribute names the inner ETag of the content that all of them describe.
+// when they save; so the first attribute names the content that all of them describe.
 #pragma once
 
 #include <algorithm>
@@ -11,19 +11,13 @@
 
 namespace vnetfs::node {
 
-// The inner ETag, a space, and the ETag for S3. Empty if the content has changed since it was described.
-inline constexpr std::string_view kEtagAttribute = "user.s3.etag";
-inline constexpr std::string_view kChecksumAttribute = "user.s3.checksum", kPartsAttribute = "user.s3.parts";
-// Of a content that is encrypted with the key of an S3 client (docs/formats/sse-c.md).
-inline constexpr std::string_view kSseCAttribute = "user.s3.sse-c";
+// The ETag for S3 of that content.
+inline constexpr std::string_view kDescribedAttribute = "user.s3.described";
 // As S3 writes it. If the cluster has this class, it applies instead of those of the directory.
 inline constexpr std::string_view kStorageClassAttribute = "user.s3.x-amz-storage-class";
-// In place of the inner ETag, which depends on the division into chunks: the content that is stored with the attribute.
-inline constexpr std::string_view kAccompanyingContent = "*";
 
 inline bool describes_content(const Xattr& xattr) {
-  return xattr.name == kEtagAttribute || xattr.name == kChecksumAttribute || xattr.name == kPartsAttribute ||
-         xattr.name == kSseCAttribute || xattr.name == kStorageClassAttribute ||
+  return xattr.name == kDescribedAttribute || xattr.name == kStorageClassAttribute ||
          xattr.name == "user.s3.content-encoding" || xattr.name.starts_with("user.s3.x-amz-meta-");
 }
 
@@ -33,10 +27,7 @@ inline std::string own_class_of(const Inode& file) {
 }
 
 inline bool needs_customer_key(const Inode& file) {
-  const std::vector<Xattr>& xattrs = file.attributes.xattrs;
-  if (std::ranges::count(xattrs, kSseCAttribute, &Xattr::name) == 0) return false;
-  const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
-  return etag != xattrs.end() && as_text(etag->value).starts_with(to_hex(file.etag) + " ");
+  return file.attributes.object && !file.attributes.object->encryption.empty();
 }
 
 // A program would take the ciphertext for the content, and a change would make all of it unreadable.
@@ -46,39 +37,14 @@ inline Status check_plaintext(const Inode& file) {
                "the file is encrypted with the key of an S3 client (SSE-C); use S3 with that key");
 }
 
-inline void forget_description(std::vector<Xattr>& xattrs) {
-  std::erase_if(xattrs, [](const Xattr& xattr) { return describes_content(xattr) && xattr.name != kEtagAttribute; });
-  const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
-  if (etag != xattrs.end()) etag->value.clear();
-}
-
-// A description of the content `from` now names the content `to`. One of any other content than these is forgotten.
-inline void move_description(std::vector<Xattr>& xattrs, std::string_view from, std::string_view to) {
-  const auto etag = std::ranges::find(xattrs, kEtagAttribute, &Xattr::name);
-  if (etag == xattrs.end() || etag->value.empty()) return;
-  const std::string_view text = as_text(etag->value), named = text.substr(0, text.find(' '));
-  if (named != from && named != to) return forget_description(xattrs);
-  etag->value = to_vector(as_bytes(std::string(to).append(text.substr(named.size()))));
-}
-
 // The attributes without those that describe another content.
 inline std::vector<Xattr> valid_xattrs(const Inode& file) {
   std::vector<Xattr> xattrs = file.attributes.xattrs;
-  const std::string content = to_hex(file.etag);
-  move_description(xattrs, content, content);
+  const auto named = std::ranges::find(xattrs, kDescribedAttribute, &Xattr::name);
+  const std::optional<ObjectInfo>& object = file.attributes.object;
+  if (named != xattrs.end() && (!object || object->etag != as_text(named->value)))
+    std::erase_if(xattrs, describes_content);
   return xattrs;
-}
-
-// The attributes to store with a copy of the content.
-inline std::vector<Xattr> xattrs_for_copy(const Inode& file) {
-  std::vector<Xattr> xattrs = valid_xattrs(file);
-  move_description(xattrs, to_hex(file.etag), kAccompanyingContent);
-  return xattrs;
-}
-
-// For a file that has just got its content.
-inline void attach_description(Inode& file) {
-  move_description(file.attributes.xattrs, kAccompanyingContent, to_hex(file.etag));
 }
 
 }  // namespace vnetfs::node

@@ -41,13 +41,20 @@ std::optional<std::string> unescape_key(std::string_view escaped) {
   return text;
 }
 
-std::string escaped_path(std::string_view text) {
+std::vector<std::string> escaped_names(std::string_view text) {
   const std::string escaped = escape_key(text);
   std::string_view rest = escaped;
-  std::string path;
+  std::vector<std::string> names;
   for (; rest.size() > kSegmentBytes; rest.remove_prefix(kSegmentBytes))
-    path.append(1, kSegmentBegins).append(rest.substr(0, kSegmentBytes)).append(1, kSegmentContinues).append("/");
-  return path.append(1, kSegmentBegins).append(rest);
+    names.emplace_back(1, kSegmentBegins).append(rest.substr(0, kSegmentBytes)).append(1, kSegmentContinues);
+  names.emplace_back(1, kSegmentBegins).append(rest);
+  return names;
+}
+
+std::string escaped_path(std::string_view text) {
+  std::string path;
+  for (const std::string& name : escaped_names(text)) path.append(path.empty() ? "" : "/").append(name);
+  return path;
 }
 
 }  // namespace vnetfs::node

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace vnetfs::node {
 
@@ -19,5 +20,7 @@ inline constexpr char kSegmentBegins = '=', kSegmentContinues = '+';
 
 // The relative path for the end of a key: one name, or several for a long one.
 std::string escaped_path(std::string_view text);
+
+std::vector<std::string> escaped_names(std::string_view text);
 
 }  // namespace vnetfs::node

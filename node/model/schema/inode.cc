@@ -11,9 +11,11 @@ const Id kRootDirectory = [] {
 }();
 
 std::size_t estimated_size(const Inode& inode) {
-  constexpr std::size_t kFixedBytes = 200, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50;
+  constexpr std::size_t kFixedBytes = 204, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
   if (inode.lease) bytes += kLeaseBytes;
+  if (inode.attributes.object) bytes += kObjectBytes + inode.attributes.object->bytes();
+  if (inode.attributes.label) bytes += kObjectBytes + inode.attributes.label->imported_id.size();
   if (inode.lock || inode.locking) bytes += kLockBytes;
   for (const Xattr& xattr : inode.attributes.xattrs) bytes += kXattrBytes + xattr.name.size() + xattr.value.size();
   return bytes + (inode.manifest ? inode.manifest->records.size() * chunker::kRecordSize : 0);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "chunker/manifest.h"
+#include "node/model/schema/object_info.h"
 #include "node/model/schema/object_lock.h"
 #include "node/model/schema/policy.h"
 #include "node/model/schema/record_codec.h"
@@ -45,8 +46,11 @@ struct Attributes {
   // that time and `changed` itself.
   FileTime accessed = 0, modified = 0, changed = 0, born = 0;
   std::vector<Xattr> xattrs;  // sorted by name
+  // Of regular files. A request may name a label, which the file gets if that keeps the versions of its key in order.
+  std::optional<ObjectInfo> object;
+  std::optional<VersionLabel> label;
   bool operator==(const Attributes&) const = default;
-  VORTEX_FIELDS(mode, uid, gid, accessed, modified, changed, born, xattrs, kExtensions)
+  VORTEX_FIELDS(mode, uid, gid, accessed, modified, changed, born, xattrs, kExtensions, object, label)
 };
 
 // When an inode would refer to more uploads than this, all its chunks are referenced anew under a single one.
@@ -71,13 +75,14 @@ struct Inode {
   std::uint64_t holes = 0;          // at least so many of its bytes take no space
   std::optional<ObjectLock> lock;
   std::optional<DirectoryLock> locking;
+  bool stored_whole = false;  // its content has come in one piece, and was not changed in place since
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease, holes, lock, locking)
+                kExtensions, lease, holes, lock, locking, stored_whole)
 };
 
 // About the size of its encoding, and not less.
@@ -186,7 +191,8 @@ struct OperationRecord {
   // The content of a file that it created or changed.
   std::uint64_t size = 0;
   chunker::Etag etag{};
-  VORTEX_FIELDS(at, id, version, size, etag)
+  std::optional<VersionLabel> label;  // also of a version that it deleted
+  VORTEX_FIELDS(at, id, version, size, etag, kExtensions, label)
 };
 
 // The root's id is the same in every cluster.

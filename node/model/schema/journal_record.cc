@@ -4,9 +4,6 @@
 
 #include "base/check.h"
 #include "dht/partition/journal.h"
-#include "node/model/schema/content_attributes.h"
-#include "node/model/schema/object_names.h"
-#include "node/model/schema/object_origin.h"
 
 namespace vnetfs::node {
 
@@ -14,17 +11,12 @@ static_assert(static_cast<std::uint8_t>(RecordKind::journal) == dht::kJournalKin
               static_cast<std::uint8_t>(RecordKind::journal_end) == dht::kJournalEndKind);
 
 ChangedFile ChangedFile::of(const Inode& file) {
-  // Any client can set these attributes, and a batch must fit its record.
+  // Any client can send any ETag, and a batch must fit its record.
   constexpr std::size_t kTextMax = 200;
-  ChangedFile changed{file.id, file.type, file.version, file.size, file.etag};
-  for (const Xattr& xattr : file.attributes.xattrs) {
-    const std::string_view text = as_text(xattr.value);
-    if (xattr.name == kVersionAttribute) changed.version_label = text.substr(0, kTextMax);
-    if (xattr.name == kEtagAttribute && text.starts_with(to_hex(file.etag) + " "))
-      changed.object_etag = text.substr(text.find(' ') + 1, kTextMax);
-    static_assert(kEtagAttribute < kOriginAttribute);
-    if (xattr.name == kOriginAttribute && !changed.object_etag.empty() && (text == kCopyOrigin || text == kPostOrigin))
-      changed.object_etag.append(" ").append(text);
+  ChangedFile changed{file.id, file.type, file.version, file.size, file.etag, file.attributes.label};
+  if (const std::optional<ObjectInfo>& object = file.attributes.object) {
+    changed.object_etag = object->etag.substr(0, kTextMax);
+    changed.origin = object->origin;
   }
   return changed;
 }

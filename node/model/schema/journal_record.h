@@ -25,13 +25,14 @@ struct ChangedFile {
   FileType type = FileType::regular;
   std::uint64_t version = 0, size = 0;
   chunker::Etag etag{};
-  std::string version_label, object_etag;  // of an object of S3; a space and its origin may follow the ETag
+  // For the events of S3:
+  std::optional<VersionLabel> label;
+  std::string object_etag;
+  ObjectOrigin origin = ObjectOrigin::other;
+  bool stays = false;  // a file that is removed has become a noncurrent version
 
   static ChangedFile of(const Inode& file);
-  static ChangedFile of(const Entry& entry) {
-    return entry.inode ? of(*entry.inode) : ChangedFile{entry.id, entry.type};
-  }
-  VORTEX_FIELDS(id, type, version, size, etag, version_label, object_etag)
+  VORTEX_FIELDS(id, type, version, size, etag, label, object_etag, origin, stays, kExtensions)
 };
 
 struct JournalDirectory {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/hash.h"
-#include "node/model/schema/object_names.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/xattrs.h"
@@ -15,6 +14,8 @@ Status validate(const NewEntry& entry) {
   if (entry.name == kSnapshotsName) return Error(Code::invalid_path, "the name is reserved for snapshots");
   const std::vector<Xattr>& xattrs = entry.attributes.xattrs;
   RETURN_IF_ERROR(check_xattrs(xattrs));
+  if (entry.attributes.object || entry.attributes.label)
+    return Error(Code::invalid_argument, "an object of S3 cannot be buffered");
   if (std::ranges::adjacent_find(xattrs, std::ranges::greater_equal(), &Xattr::name) != xattrs.end())
     return Error(Code::invalid_argument, "the extended attributes are not in order");
   const ByteVector& content = entry.content;
@@ -33,11 +34,6 @@ Id id_of(const NewEntry& entry, std::uint64_t salt, Id drawn) {
   encoder(salt, entry.seed);
   std::copy_n(sha256(text).bytes.begin(), sizeof(std::uint64_t), drawn.bytes.begin() + kInodeNumberAt);
   return drawn;
-}
-
-bool keeps_attributes(const Inode& renamed) {
-  return renamed.type == FileType::regular &&
-         std::ranges::count(renamed.attributes.xattrs, kVersionAttribute, &Xattr::name) == 0;
 }
 
 Inode inode_of(const NewEntry& entry) {

@@ -28,9 +28,6 @@ struct NameChange {
   FileTime at = 0;
   VORTEX_FIELDS(name, version, to, replaces, at)
 };
-// False if a rename would have to change more than its time.
-bool keeps_attributes(const Inode& renamed);
-
 // Fails if no member would store it.
 Status validate(const NewEntry& entry);
 

@@ -54,13 +54,11 @@ struct ObjectLock {
   // keeps that key from changing it.
   FileTime draft_until = 0;
   std::uint64_t writer = 0;
-  // Of a noncurrent version: the ETag of the locked file that a node has copied to make it.
-  chunker::Etag original{};
 
   bool in_force(const ClusterTime& now) const { return legal_hold || retention.lasts(now); }
   bool is_draft(const ClusterTime& now) const { return now.latest < draft_until; }
   bool operator==(const ObjectLock&) const = default;
-  VORTEX_FIELDS(retention, legal_hold, draft_until, writer, original, kExtensions)
+  VORTEX_FIELDS(retention, legal_hold, draft_until, writer, kExtensions)
 };
 
 // Of a directory whose files can be locked by all who may store them. New subdirectories get one, too. Such a directory

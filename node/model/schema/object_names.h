@@ -8,8 +8,10 @@ namespace vnetfs::node {
 // In any directory: the objects that cannot have their natural path in it, and the noncurrent versions of its objects.
 inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsDirectory = ".vortex-versions";
 
-// The place of a file among the versions of its key. A file that is renamed to another key loses it.
-inline constexpr std::string_view kVersionAttribute = "user.s3.version";
+// In any directory: the parts of unfinished multipart uploads.
+inline constexpr std::string_view kUploadsDirectory = ".vortex-uploads";
+// Begins the name of a copy that is not complete yet. It gets no versions.
+inline constexpr std::string_view kTemporaryCopyPrefix = ".vortex-copy-";
 // Of a bucket: "Enabled" or "Suspended"; and its lifecycle rules. Changing them requires the right to manage it.
 inline constexpr std::string_view kVersioningAttribute = "user.s3.versioning",
                                   kLifecycleAttribute = "user.s3.lifecycle";

@@ -2,23 +2,43 @@
 #pragma once
 
 #include "node/model/schema/inode.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/path.h"
 
 namespace vnetfs::node {
 
-// The name that the file has as a noncurrent version; empty if it has no label.
-std::string_view version_name_of(const Inode& file);
-// A label may end with this, and the id that the version had in another S3 store.
-inline constexpr std::string_view kImportedIdMark = " id=";
-// Whether the text can be such an id. Those of this cluster cannot.
-bool is_imported_version_id(std::string_view text);
-// Whether its label is one that S3 lists as a version with a content.
-bool is_labelled_as_version(const Inode& file);
-// Whether the labels and what describes the contents are equal, apart from the inner ETags.
-bool have_same_description(const Inode& file, const Inode& copy);
+// Whether a part of a key between slashes is its own name.
+bool is_natural(std::string_view name);
+
+struct ObjectPlaces {
+  std::size_t depth = 0;             // the number of names in the path of the directory from which the others begin
+  std::string natural;               // its name there; empty if it cannot have one
+  std::vector<std::string> escaped;  // below kEscapedDirectory; below kVersionsDirectory, these lead to its versions
+
+  // `object`: any of its places, which is not the root.
+  explicit ObjectPlaces(const Path& object);
+};
+
 // Whether the path is that of a directory with noncurrent versions, or of something in it.
 bool is_among_versions(const Path& path);
 // The directory with the noncurrent versions of the object that has this path in any of its places.
 std::string versions_directory_of(const Path& object);
+
+// Whether the file, which has this name, is a noncurrent version or a delete marker.
+inline bool is_noncurrent(const Inode& file, std::string_view name) {
+  return file.attributes.label && file.attributes.label->name() == name;
+}
+inline bool is_delete_marker(const Inode& file) { return file.attributes.label && file.attributes.label->marker; }
+inline std::string version_id_of(const Inode& file) {
+  return file.attributes.label ? file.attributes.label->id() : std::string(kNullVersion);
+}
+inline bool has_version_id(const Inode& file, std::string_view id) {
+  return file.attributes.label ? file.attributes.label->has_id(id) : id == kNullVersion;
+}
+Versioning versioning_of(const Attributes& bucket);
+
+// A directory that was created only because an object's key contains its name disappears with its last object.
+std::vector<Xattr> implied_directory();
+bool is_implied(const Inode& directory);
 
 }  // namespace vnetfs::node

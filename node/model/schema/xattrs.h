@@ -11,11 +11,17 @@ namespace vnetfs::node {
 // message of 128 KiB, and with its patches one of 256 KiB.
 inline constexpr std::size_t kXattrsBytesMax = 68 * kKiB, kXattrOverhead = 8;
 
-inline Status check_xattrs(const std::vector<Xattr>& xattrs) {
-  std::size_t bytes = 0;
+// `bytes`: what else counts towards the limit.
+inline Status check_xattrs(const std::vector<Xattr>& xattrs, std::size_t bytes = 0) {
   for (const Xattr& xattr : xattrs) bytes += xattr.name.size() + xattr.value.size() + kXattrOverhead;
   if (bytes <= kXattrsBytesMax) return {};
   return Error(Code::too_large, "the extended attributes exceed " + std::to_string(kXattrsBytesMax) + " bytes");
+}
+
+inline Status check_attributes(const Attributes& attributes) {
+  if (attributes.label && !attributes.label->is_valid())
+    return Error(Code::invalid_argument, "not the id of a version");
+  return check_xattrs(attributes.xattrs, attributes.object ? attributes.object->bytes() : 0);
 }
 
 inline bool has_same_xattr(const Attributes& before, const Attributes& after, std::string_view name) {

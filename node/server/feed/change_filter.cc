@@ -12,7 +12,8 @@ std::size_t estimated_size(const std::vector<FeedChange>& changes) {
   std::size_t bytes = 0;
   for (const FeedChange& each : changes)
     bytes += kFixedBytes + each.path.size() + each.from.size() + each.present_path.size() + each.present_from.size() +
-             each.file.version_label.size() + each.file.object_etag.size();
+             (each.file.label ? sizeof(VersionLabel) + each.file.label->imported_id.size() : 0) +
+             each.file.object_etag.size();
   return bytes;
 }
 

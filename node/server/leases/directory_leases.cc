@@ -31,6 +31,12 @@ constexpr Duration kWatchesAgain = milliseconds(250);
 
 Error not_leased(const char* why) { return Error(Code::unsupported, std::string("no write lease is granted: ") + why); }
 
+Task<Result<bool>> has_versions(Tree& tree, const ChangeTarget& directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Versioning state,
+                      co_await tree.versioning().at(directory, BucketVersioning::Source::cache, timeout));
+  co_return state != Versioning::off;
+}
+
 // Also corrects its times.
 Status check_batch(op::ChangeEntries& batch, FileTime now) {
   if (batch.entries.size() + batch.changes.size() > op::ChangeEntries::kMax) return Code::too_large;
@@ -110,6 +116,10 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_ASSIGN_OR_RETURN(const ClientPtr client, co_await admit(lease.session, caller.key, leased, timeout));
   client->directories = true;
   LeasedDirectory directory(names.tree(), found.id, lease, time_left(env_, context));
+  if (request.exclusive) {
+    const ChangeTarget inside{caller, found.path, found.id};
+    CO_ASSIGN_OR_RETURN(directory.versioned, co_await has_versions(names.tree(), inside, timeout));
+  }
   if (request.after.empty()) {
     const Status granted = co_await directory.grant();
     if (!granted.ok() && !granted.is(Code::outcome_unknown)) std::erase(client->leases, leased);
@@ -160,6 +170,9 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   }
   const WriteLease lease = lease_of(caller, request.session, request.hold);
   LeasedDirectory directory(names.tree(), at.directory.id, lease, left());
+  if (!addition.changes.empty() || std::ranges::any_of(addition.entries, std::identity(), &NewEntry::replaces)) {
+    CO_ASSIGN_OR_RETURN(directory.versioned, co_await has_versions(names.tree(), at, left()));
+  }
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
   AddedEntries response{.go_on = added.held && !added.recalled && !added.limited && has_space_(), .lost = added.lost};
   // The metadata may have too few replicas for contents by now.

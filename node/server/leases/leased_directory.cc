@@ -28,11 +28,16 @@ std::optional<WriteLease> inherited(std::optional<WriteLease> lease) {
   return lease;
 }
 
-// True if the name has this version of a file that an exclusive lease would cover, or is free for version 0.
-bool is_expected(const Slot& slot, std::uint64_t version) {
+// Whether the holder of an exclusive lease may buffer the removal or rename of the file, which keeps no version.
+bool is_covered(const Entry& entry, bool versioned) {
+  const std::optional<Inode>& file = entry.inode;
+  return file && !file->lease && !file->lock && !file->attributes.label && !(versioned && file->stored_whole);
+}
+
+// True if the name has this version of such a file, or is free for version 0.
+bool is_expected(const Slot& slot, std::uint64_t version, bool versioned) {
   if (!slot.exists()) return version == 0;
-  return slot.entry.inode && slot.entry.inode->version == version && !slot.entry.inode->lease &&
-         !slot.entry.inode->lock;
+  return is_covered(slot.entry, versioned) && slot.entry.inode->version == version;
 }
 
 // A directory with a lease has a single part.
@@ -83,7 +88,7 @@ Task<Status> LeasedDirectory::list(std::string after, net::LeaseDirectoryRespons
     listed.name = as_text(*name_in(record.key, RecordKind::entry));
     if (!lease_.exclusive || listed.name == kSnapshotsName) continue;
     CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.value));
-    if (entry.inode && !entry.inode->lease && !entry.inode->lock) listed.inode = std::move(entry.inode);
+    if (!versioned && is_covered(entry, versioned)) listed.inode = std::move(entry.inode);
   }
   into.more = !page.next.empty();
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load());
@@ -120,14 +125,15 @@ Task<Result<bool>> LeasedDirectory::plan_change(NamespacePlan& plan, const NameC
                                                 Slots& slots) {
   Slot from = std::move(slots.extract(change.name).mapped());
   const Precondition none;
-  if (!from.exists() || !is_expected(from, change.version)) co_return false;
+  if (!from.exists() || !is_expected(from, change.version, versioned)) co_return false;
   const ChangeTarget& by = *plan.targets().front();
   if (change.to.empty()) {
     CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, Action::remove, by, from, none, trash));
     co_return true;
   }
   const Slot to = std::move(slots.extract(change.to).mapped());
-  if (!keeps_attributes(*from.entry.inode) || (to.exists() && !is_expected(to, change.replaces))) co_return false;
+  if (from.entry.type != FileType::regular || (to.exists() && !is_expected(to, change.replaces, versioned)))
+    co_return false;
   const Tree::Trash not_kept;
   if (to.exists()) CO_RETURN_IF_ERROR(co_await plan_removal(tx_, plan, Action::displace, by, to, none, not_kept));
   if (!to.exists()) plan.require_absent(to.location.key());
@@ -218,7 +224,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     if (taken[i]) continue;
     if (entry.type == FileType::regular && entry.content.size() > inline_max) co_return Code::too_large;
     const auto old = slots.find(entry.name);
-    if (old != slots.end() && old->second.exists() && is_expected(old->second, entry.replaces)) {
+    if (old != slots.end() && old->second.exists() && is_expected(old->second, entry.replaces, versioned)) {
       const Precondition none;
       const Tree::Trash not_kept;
       CO_RETURN_IF_ERROR(

@@ -17,6 +17,9 @@ class LeasedDirectory {
   LeasedDirectory(Tree& tree, const Id& directory, const WriteLease& lease, Duration timeout)
       : tree_(tree), id_(directory), lease_(lease), tx_(tree, timeout) {}
 
+  // It is in a bucket with versions. Then the lease covers only the files that its holder creates.
+  bool versioned = false;
+
   // Succeeds also if it was granted before. `in_use` if there is another lease, which is recalled.
   Task<Status> grant();
   // A page of the names, and the inodes that the lease covers. `busy` if it was recalled.

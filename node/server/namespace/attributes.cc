@@ -46,24 +46,7 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
       return Error(Code::not_found, "there is no extended attribute \"" + name + "\"");
   }
   for (const Xattr& xattr : change.xattrs) RETURN_IF_ERROR(set_xattr(attributes.xattrs, xattr, change));
-  return check_xattrs(attributes.xattrs);
-}
-
-// The attributes without which an object with SSE-C cannot be decrypted. Other files have none.
-std::vector<Xattr> decryption_xattrs(const Inode& file) {
-  std::vector<Xattr> needed;
-  if (!needs_customer_key(file)) return needed;
-  for (const Xattr& xattr : file.attributes.xattrs)
-    if (xattr.name == kEtagAttribute || xattr.name == kSseCAttribute) needed.push_back(xattr);
-  return needed;
-}
-
-// Programs such as `rsync -X` remove and copy attributes that they do not know.
-Status check_same_encryption(const Inode& before, const Inode& after) {
-  if (decryption_xattrs(before) == decryption_xattrs(after)) return Status();
-  return Error(
-      Code::permission_denied,
-      "the file would become unreadable: with SSE-C, user.s3.etag and user.s3.sse-c change only with the content");
+  return check_attributes(attributes);
 }
 
 Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header, NamespacePlan& plan, FileTime now) {
@@ -160,7 +143,6 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
     times.accessed = *attributes.accessed;
   } else if (!only_lease) {
     CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, change.time_of_change(inode, now)));
-    CO_RETURN_IF_ERROR(check_same_encryption(loaded->inode, inode));
     inode.version = next_version(inode.version, now);
   }
   NamespacePlan plan(at);
@@ -191,7 +173,11 @@ Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Chang
     const Id& id = at.directory.id;
     return set_directory_at(tx, at, id, {.directory = id, .partition_key = id}, change, attributes);
   };
-  co_return co_await run_with_retries(*this, at, change, attempt);
+  auto set = co_await run_with_retries(*this, at, change, attempt);
+  // Until all nodes know, whose clocks may run at different speeds.
+  if (set.ok() && std::ranges::count(attributes.xattrs, kVersioningAttribute, &Xattr::name) > 0)
+    (void)(co_await sleep_for(env_, BucketVersioning::kKnownFor * 5 / 4)).ok();
+  co_return set;
 }
 
 }  // namespace vnetfs::node

@@ -74,7 +74,7 @@ void Caller::hide_content(const Path& path, Inode& inode) const {
   inode.manifest.reset();
   inode.etag = chunker::Etag();
   inode.uploads.clear();
-  if (inode.lock) inode.lock->original = chunker::Etag();
+  inode.attributes.object.reset();
   std::erase_if(inode.attributes.xattrs, describes_content);
 }
 

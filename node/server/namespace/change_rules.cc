@@ -34,6 +34,7 @@ std::optional<ChangeKind> reported_kind(Action action) {
     case Action::create:
     case Action::restore:
     case Action::link:
+    case Action::keep:
     case Action::exchange:
       return ChangeKind::created;
     case Action::write:
@@ -41,6 +42,7 @@ std::optional<ChangeKind> reported_kind(Action action) {
       return ChangeKind::modified;
     case Action::attributes:
       return ChangeKind::attributes;
+    case Action::promote:
     case Action::rename:
       return ChangeKind::renamed;
     case Action::remove:
@@ -67,6 +69,7 @@ JournalRecord journal_of(const NamespacePlan& plan) {
     const std::optional<ChangeKind> kind = reported_kind(change.action);
     if (!kind) continue;
     reported.kind = *kind;
+    reported.file.stays = change.takes_name() && plan.fate_of(file.id) >= Fate::kept;
     reported.other_names = !change.takes_name() && (change.nameless || file.links > 1);
     if (change.nameless) reported.at.reset();
     if (change.action == Action::link) reported.from.reset();

@@ -30,4 +30,14 @@ Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, 
                              const std::optional<Id>& session, bool read_only = false);
 Task<Status> plan_content_move(TreeTransaction& tx, NamespacePlan& plan, const Inode& inode, Id from, Id to);
 
+// Adds that the upload is committed for this file, on condition that it is open.
+Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode);
+// The header of a new directory. `policy`: that of its parent.
+DirectoryHeader new_header(TreeTransaction& tx, const ChangeTarget& at, const EntryLocation& location,
+                           Attributes attributes, const Inheritance& inherited,
+                           const std::optional<FilePolicy>& policy);
+
+// Where the name goes if it is removed.
+Task<Result<Tree::Trash>> trash_for(Tree& tree, const ChangeTarget& at, Duration timeout);
+
 }  // namespace vnetfs::node

@@ -18,7 +18,7 @@ bool in_one_partition(const dht::Batch& batch, const TreeOptions& options) {
   auto here = [&](const auto& item) {
     // The trash for a name is in the partition of its entry.
     if (item.key.partition_key == first || name_in(item.key, RecordKind::trash)) return true;
-    const std::uint32_t count = options.partitions_near ? options.partitions_near(first) : 0;
+    const std::uint32_t count = options.trash.partitions ? options.trash.partitions() : 0;
     return count != 0 && dht::partition_of(item.key.partition_key, count) == dht::partition_of(first, count);
   };
   return std::ranges::all_of(batch.writes, here) && std::ranges::all_of(batch.conditions, here);
@@ -130,7 +130,8 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
     outcome.kind = CommitOutcome::Kind::committed;
     if (const auto& note = tree_.options().committed; note && !committed->versions.empty())
       note(outcome.first_written, committed->versions.front());
-    for (const dht::Key& release : plan.releases()) tree_.released(release);
+    if (tree_.contents.released) std::ranges::for_each(plan.releases(), tree_.contents.released);
+    if (tree_.contents.committed) std::ranges::for_each(plan.version_uploads, tree_.contents.committed);
     // Until no node takes the directory for one that is not audited.
     if (outcome.extends_audit) (void)(co_await sleep_for(tree_.env(), 2 * TrashPolicies::kUnauditedFor)).ok();
     co_return outcome;

@@ -8,12 +8,14 @@
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
+#include "node/model/schema/session.h"
 #include "node/model/schema/upload_series.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/trash_changes.h"
+#include "node/server/namespace/version_keeper.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -31,6 +33,9 @@ void stamp(Attributes& attributes, FileType type, const ChangeTarget& at, const 
   if (attributes.accessed == 0) attributes.accessed = attributes.modified;
   attributes.changed = attributes.born = now;
   attributes.mode &= kModeMask;
+  if (type == FileType::regular) return;
+  attributes.object.reset();
+  attributes.label.reset();
 }
 
 Status check_content(const NewContent& content) {
@@ -78,30 +83,28 @@ Status copy_description(std::vector<Xattr>& present, const std::vector<Xattr>& s
   return check_xattrs(present);
 }
 
+// Drops the description of another content than the file has.
+void verify_description(Inode& file) {
+  std::optional<ObjectInfo>& object = file.attributes.object;
+  if (object && std::exchange(object->only_for, std::nullopt).value_or(file.etag) != file.etag) object = ObjectInfo();
+}
+
 // For a file whose content, which had the ETag `before`, has just been replaced.
-Status update_xattrs(Inode& file, const chunker::Etag& before, bool copied, const std::vector<Xattr>& given) {
-  if (file.etag != before) forget_description(file.attributes.xattrs);
-  if (copied) RETURN_IF_ERROR(copy_description(file.attributes.xattrs, given));
-  if (!given.empty() && !copied) RETURN_IF_ERROR(replace_xattrs(file.attributes.xattrs, given));
-  attach_description(file);
-  return Status();
+Status update_description(Inode& file, const chunker::Etag& before, bool copied, const Attributes& given) {
+  Attributes& own = file.attributes;
+  if (file.etag != before || given.object) {
+    std::erase_if(own.xattrs, describes_content);
+    if (own.object || given.object) own.object = given.object.value_or(ObjectInfo());
+  }
+  if (copied) RETURN_IF_ERROR(copy_description(own.xattrs, given.xattrs));
+  if (!copied && (given.object || !given.xattrs.empty())) RETURN_IF_ERROR(replace_xattrs(own.xattrs, given.xattrs));
+  verify_description(file);
+  return check_attributes(own);
 }
 
 void write_content(NamespacePlan& plan, const Id& partition_key, const Inode& inode, const NewContent& content) {
   if (!inode.has_content_record()) return;
   plan.write_content(partition_key, inode, content.manifest ? content.patches : content.small);
-}
-
-// Adds to the plan that the upload is committed, on condition that it is open.
-Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode) {
-  CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(tx.records(), *content.upload, tx.left()));
-  upload.value.state = UploadState::committed;
-  upload.value.inode = inode.id;
-  upload.value.storage_class = own_class_of(inode);
-  upload.value.manifest = content.added ? content.added : content.manifest;
-  plan.require_version(upload_key(*content.upload), upload.version);
-  plan.write(upload_key(*content.upload), encode_record(upload.value));
-  co_return add_upload(inode.uploads, content.upload->id);
 }
 
 // Adds that the copied file is unchanged. `stale` when it is not.
@@ -126,31 +129,92 @@ Status check_replaceable(const Slot& slot, const Change& change) {
   return Status();
 }
 
-// For a file that gets a new content.
-Task<Status> plan_lock(TreeTransaction& tx, NamespacePlan& plan, const LockedAnew& file, const NewContent& content,
-                       Inode& inode) {
-  inode.lock = content.lock;
-  if (!content.lock || file.at.path.to_string() != content.place_of_version) {
+// The arguments of Tree::put().
+struct PutRequest {
+  const ChangeTarget& at;
+  const Change& change;
+  const NewContent& content;
+  const Attributes& attributes;
+
+  // Otherwise a new file takes the name, and those who have the old one open keep its content.
+  bool is_in_place() const {
+    return change.in_place || change.only_if.inode || change.lease || content.keeps_uploads || content.same;
+  }
+};
+
+// Gives a file that exists the times, the description and the lock of its new content.
+Task<Status> plan_new_attributes(TreeTransaction& tx, NamespacePlan& plan, const PutRequest& put, Slot& slot,
+                                 const Inode& before, Inode& inode) {
+  const FileTime now = tx.now();
+  inode.version = next_version(inode.version, now) + put.content.steps.size();
+  inode.attributes.changed = put.change.time_of_change(inode, now);
+  inode.attributes.modified = put.attributes.modified != 0 ? put.attributes.modified : now;
+  if (put.content.attributes) set_mode_owner_and_times(inode.attributes, *put.content.attributes);
+  if (put.at.caller.mirror_token != 0) inode.attributes.object.reset();
+  CO_RETURN_IF_ERROR(update_description(inode, before.etag, put.content.copied.has_value(), put.attributes));
+  if (!inode.lock && put.change.lock.empty() && tx.passes_nothing(slot.location)) co_return Status();
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
+  const LockedAnew file{put.at, inherited, put.change};
+  inode.lock.reset();
+  if (file.may_get_lock()) {
     CO_ASSIGN_OR_RETURN(inode.lock, co_await new_lock(tx, plan, file));
   }
   co_return Status();
 }
 
-Task<Status> plan_replaced_lock(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, Slot& slot,
-                                const Change& change, const NewContent& content, const Attributes& attributes,
-                                Inode& inode) {
-  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
-  const LockedAnew file{at, inherited, change};
-  inode.lock.reset();
-  if (content.lock || file.may_get_lock()) CO_RETURN_IF_ERROR(co_await plan_lock(tx, plan, file, content, inode));
-  // The label of a locked file cannot be replaced, so this one must not keep that of its former content.
-  if (inode.lock && std::ranges::count(attributes.xattrs, kVersionAttribute, &Xattr::name) == 0)
-    std::erase_if(inode.attributes.xattrs, [](const Xattr& xattr) { return xattr.name == kVersionAttribute; });
-  co_return Status();
+Task<Result<PlannedChange*>> plan_in_place(TreeTransaction& tx, NamespacePlan& plan, const PutRequest& put,
+                                           const Slot& slot, LoadedInode before, Inode& inode) {
+  const NewContent& content = put.content;
+  const ChangeInPlace file{put.at, slot, before, inode, put.change.interface != Interface::files || !put.is_in_place()};
+  if (!content.same) CO_RETURN_IF_ERROR(co_await keep_version(tx, plan, put.change, file));
+  std::optional<chunker::Manifest> kept;
+  if (content.keeps_uploads) kept = content.manifest;
+  plan.release_content(before.key.partition_key, before.inode, kept, tx.now(), tx.tree().env().random().id());
+  write_content(plan, before.key.partition_key, inode, content);
+  co_return &plan.update(content.same ? Action::upkeep : Action::write, put.at, slot, std::move(before), inode);
 }
 
-Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot, const Change& change,
-                          const NewContent& content, const Attributes& attributes) {
+Task<Result<PlannedChange*>> plan_replacement(TreeTransaction& tx, NamespacePlan& plan, const PutRequest& put,
+                                              const Slot& slot, LoadedInode before, Inode& inode) {
+  const Tree::Trash not_kept;
+  plan.in_part(slot.location);
+  plan.modified(slot.location, tx.now());
+  if (slot.entry.kind == EntryKind::linked) plan.require_version(before.key, before.version);
+  inode.attributes.label = put.attributes.label;
+  // A version is restored over itself, for example because it is damaged.
+  const bool same_version = inode.attributes.label && inode.attributes.label == before.inode.attributes.label &&
+                            inode.size == before.inode.size &&
+                            inode.attributes.modified == before.inode.attributes.modified &&
+                            put.at.caller.may(Permission::manage, put.at.path);
+  if (is_noncurrent(before.inode, put.at.name) && !same_version && put.at.caller.mirror_token == 0)
+    co_return Error(Code::permission_denied, "permission denied: a noncurrent version cannot be changed");
+  VersionKeeper keeper(tx, plan, put.change);
+  if (!same_version) CO_RETURN_IF_ERROR(co_await keeper.open(put.at, &before.inode));
+  if (keeper.has_versions() && !before.inode.attributes.label) CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());
+  CO_RETURN_IF_ERROR(co_await keeper.retire(Action::displace, put.at, slot, not_kept));
+  if (!same_version) CO_RETURN_IF_ERROR(co_await keeper.label(inode, EntryKind::inode));
+  write_content(plan, slot.location.partition_key, inode, put.content);
+  co_return &plan.add(Action::replace, put.at, slot.location, EntryKind::inode, inode);
+}
+
+Id id_of_new_file(Tree& tree, const EntryLocation& location, const PutRequest& put) {
+  const Id id = tree.env().random().id();
+  // Other small files are hardly ever changed in place, and the search would slow down storing them.
+  return put.change.lease || put.content.manifest ? tree.id_near(location, FileType::regular, id) : id;
+}
+
+// Whether the caller's key holds an exclusive advisory lock on the file. A new file would not be locked.
+Task<Result<bool>> is_locked_by_caller(TreeTransaction& tx, const PutRequest& put, Id file) {
+  CO_ASSIGN_OR_RETURN(const auto locks,
+                      co_await read_stored<FileLocks>(tx.records(), key_of(file, RecordKind::locks), tx.left()));
+  const KeyTag own = key_tag(put.at.caller.key);
+  co_return std::ranges::any_of(
+      locks.value.held, [own](const AdvisoryLock& lock) { return lock.exclusive && key_tag(lock.session) == own; });
+}
+
+Task<Attempt> try_replace(TreeTransaction& tx, const PutRequest& put, Slot slot) {
+  const Change& change = put.change;
+  const NewContent& content = put.content;
   CO_RETURN_IF_ERROR(check_replaceable(slot, change));
   auto loaded = co_await tx.load_inode(slot);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
@@ -158,53 +222,34 @@ Task<Attempt> try_replace(TreeTransaction& tx, const ChangeTarget& at, Slot slot
   CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
   if (content.replaces && (!loaded->inode.manifest || loaded->inode.manifest->etag != *content.replaces))
     co_return Error(Code::precondition_failed, "the file was compacted meanwhile");
-  FileTime now = tx.now();
   Inode inode = loaded->inode;
-  // The name gets a file of its own, which takes over the attributes.
-  const bool separates = change.only_this_name && inode.links > 1 && !change.only_if.inode && !content.keeps_uploads;
-  if (separates) {
-    inode.id = tx.tree().env().random().id();
+  bool in_place = put.is_in_place();
+  // A file that is locked has a record of its own.
+  if (!in_place && slot.entry.kind == EntryKind::linked && change.interface == Interface::files &&
+      put.at.caller.mirror_token == 0) {
+    CO_ASSIGN_OR_RETURN(in_place, co_await is_locked_by_caller(tx, put, inode.id));
+  }
+  if (!in_place) {
+    inode.id = id_of_new_file(tx.tree(), slot.location, put);
     inode.links = 1;
-    inode.version = tx.tree().first_version();
+    inode.version = std::max(inode.version, tx.tree().first_version());
+    inode.stored_whole = true;
   }
-  const Id partition_key = separates ? slot.location.partition_key : loaded->key.partition_key;
   fill(inode, content);
-  NamespacePlan plan(at);
-  if (!content.same) {
-    inode.version = next_version(inode.version, now) + content.steps.size();
-    inode.attributes.changed = change.time_of_change(inode, now);
-    inode.attributes.modified = attributes.modified != 0 ? attributes.modified : now;
-    if (content.attributes) set_mode_owner_and_times(inode.attributes, *content.attributes);
-    CO_RETURN_IF_ERROR(update_xattrs(inode, loaded->inode.etag, content.copied.has_value(), attributes.xattrs));
-    const bool plain = !inode.lock && !content.lock && change.lock.empty() && tx.passes_nothing(slot.location);
-    if (!plain) CO_RETURN_IF_ERROR(co_await plan_replaced_lock(tx, plan, at, slot, change, content, attributes, inode));
-  }
+  NamespacePlan plan(put.at);
+  if (!content.same) CO_RETURN_IF_ERROR(co_await plan_new_attributes(tx, plan, put, slot, loaded->inode, inode));
   // Changes that free space are possible on a full disk.
   if (content.upload || (content.size > 0 && content.size >= loaded->inode.size)) plan.adds_data();
   if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);
   if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
-  std::optional<chunker::Manifest> kept;
-  if (content.keeps_uploads) kept = content.manifest;
-  if (separates) {
-    const Precondition none;
-    const Tree::Trash not_kept;
-    plan.in_part(slot.location);
-    plan.require_version(loaded->key, loaded->version);
-    Status removed = co_await plan_removal(tx, plan, Action::displace, at, slot, none, not_kept);
-    if (!removed.ok()) co_return retry_if_stale(removed.error());
-    plan.modified(slot.location, now);
-  } else {
-    plan.release_content(partition_key, loaded->inode, kept, now, tx.tree().env().random().id());
-  }
-  write_content(plan, partition_key, inode, content);
-  PlannedChange& planned =
-      separates ? plan.add(Action::replace, at, slot.location, EntryKind::inode, inode)
-                : plan.update(content.same ? Action::upkeep : Action::write, at, slot, std::move(*loaded), inode);
-  planned.steps = content.steps;
-  if (content.attributes) planned.requested = &*content.attributes;
-  plan.operation(slot.location, change, inode, now);
-  plan.steps(slot.location, content.steps, inode, now);
+  const auto plan_change = in_place ? plan_in_place : plan_replacement;
+  const Result<PlannedChange*> planned = co_await plan_change(tx, plan, put, slot, std::move(*loaded), inode);
+  if (!planned.ok()) co_return retry_if_stale(planned.error());
+  (*planned)->steps = content.steps;
+  if (content.attributes) (*planned)->requested = &*content.attributes;
+  plan.operation(slot.location, change, inode, tx.now());
+  plan.steps(slot.location, content.steps, inode, tx.now());
   CO_ASSIGN_OR_RETURN(CommitOutcome outcome, co_await tx.commit(plan, change));
   if (outcome.step_known) co_return Error(Code::stale, "one of the changes was executed before");
   if (outcome.kind == CommitOutcome::Kind::already_executed) take_result(inode, outcome.operation);
@@ -225,8 +270,80 @@ Task<Attempt> try_make_unnamed(TreeTransaction& tx, NamespacePlan& plan, EntryLo
   co_return inode;
 }
 
-Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const NewContent& content,
-                      const Attributes& attributes) {
+// For a file whose name is free.
+Task<Status> plan_first_label(TreeTransaction& tx, NamespacePlan& plan, const Change& change, const ChangeTarget& at,
+                              Inode& inode) {
+  VersionKeeper keeper(tx, plan, change);
+  CO_RETURN_IF_ERROR(co_await keeper.open(at, nullptr));
+  if (!keeper.has_versions() && !inode.attributes.label) co_return Status();
+  CO_ASSIGN_OR_RETURN(const PlannedName escaped, co_await keeper.find_escaped(ImpliedDirectories::Missing::required));
+  if (escaped.has_file()) {
+    // Readers look at the natural path first, and would miss an object that moved there.
+    CO_ASSIGN_OR_RETURN(const Slot natural, co_await tx.find(at.directory.id, at.name));
+    if (natural.exists()) co_return Code::stale;
+    if (change.interface == Interface::objects) co_return Error(Code::is_directory, "the object has its escaped path");
+    CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());
+  }
+  co_return co_await keeper.label(inode, EntryKind::inode);
+}
+
+// `first`: that of the name of the target, which is free.
+Task<Attempt> try_create(TreeTransaction& tx, const PutRequest& put, EntryLocation first) {
+  const Change& change = put.change;
+  const NewContent& content = put.content;
+  NamespacePlan plan(put.at);
+  ImpliedDirectories directories(tx, plan);
+  PlannedName name{&put.at, {first}};
+  if (!put.at.below.empty()) {
+    CO_ASSIGN_OR_RETURN(name, co_await directories.find(put.at, put.at.below, ImpliedDirectories::Missing::created));
+    if (plan.new_directories.size() < put.at.below.size()) co_return Code::stale;
+    for (const PlannedChange& made : plan.changes()) plan.add_target(*made.at.target);
+    plan.add_target(*name.target);
+  }
+  const ChangeTarget& at = *name.target;
+  EntryLocation& location = name.slot.location;
+  Inode inode{.id = id_of_new_file(tx.tree(), location, put),
+              .version = tx.tree().first_version(),
+              .attributes = put.attributes};
+  Inheritance inherited;
+  if (!tx.passes_nothing(location)) {
+    CO_ASSIGN_OR_RETURN(inherited, co_await directories.inheritance(location));
+  }
+  stamp(inode.attributes, FileType::regular, at, inherited, tx.now());
+  fill(inode, content);
+  verify_description(inode);
+  const LockedAnew file{at, inherited, change};
+  if (file.may_get_lock()) {
+    CO_ASSIGN_OR_RETURN(inode.lock, co_await new_lock(tx, plan, file));
+  }
+  if (!change.only_if.other_name.empty() && put.at.below.empty()) {
+    Status planned = co_await plan_other_name(tx.tree(), plan, at.directory.id, change.only_if.other_name, tx.left());
+    if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
+    CO_RETURN_IF_ERROR(std::move(planned));
+  }
+  inode.stored_whole = !put.is_in_place() && !change.unnamed;
+  if (inode.stored_whole) {
+    const Status labelled = co_await plan_first_label(tx, plan, change, at, inode);
+    if (!labelled.ok()) co_return retry_if_stale(labelled.error());
+  } else {
+    inode.attributes.label.reset();
+  }
+  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
+  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
+  write_content(plan, location.partition_key, inode, content);
+  if (change.lease && change.lease->step != LeaseStep::take) co_return Code::not_found;
+  if (change.lease) inode.lease = change.lease->lease;
+  if (change.unnamed) co_return co_await try_make_unnamed(tx, plan, location, std::move(inode), change);
+  plan.add(Action::create, at, location, EntryKind::inode, inode);
+  // A retry looks for the operation at either name, depending on whether it resolves the path again.
+  if (!put.at.below.empty()) plan.operation(location, change, inode, tx.now());
+  const EntryLocation& free = put.at.below.empty() ? location : first;
+  co_return co_await try_make(tx, plan, free, std::move(inode), change);
+}
+
+Task<Attempt> try_put(TreeTransaction& tx, const PutRequest& put) {
+  const ChangeTarget& at = put.at;
+  const Change& change = put.change;
   Slot slot;
   bool may_be_new = !change.only_if.version && !change.only_if.etag && !change.only_if.inode;
   if (tx.seen) {
@@ -238,34 +355,10 @@ Task<Attempt> try_put(TreeTransaction& tx, const ChangeTarget& at, const Change&
   } else {
     CO_ASSIGN_OR_RETURN(slot, co_await tx.find_file_to_change(at.directory, at.name, change.only_if.inode));
   }
-  if (slot.exists()) co_return co_await try_replace(tx, at, std::move(slot), change, content, attributes);
+  if (slot.exists() && !at.below.empty()) co_return Error(Code::stale, "the directory was created meanwhile");
+  if (slot.exists()) co_return co_await try_replace(tx, put, std::move(slot));
   if (!may_be_new) co_return Code::not_found;
-  NamespacePlan plan(at);
-  Inode inode{.id = tx.tree().env().random().id(), .version = tx.tree().first_version(), .attributes = attributes};
-  // Other small files are hardly ever changed in place, and the search would slow down storing them.
-  if (change.lease || content.manifest) inode.id = tx.tree().id_near(slot.location, FileType::regular, inode.id);
-  Inheritance inherited;
-  if (!tx.passes_nothing(slot.location)) {
-    CO_ASSIGN_OR_RETURN(inherited, co_await tx.inheritance(slot.location));
-  }
-  stamp(inode.attributes, FileType::regular, at, inherited, tx.now());
-  fill(inode, content);
-  const LockedAnew file{at, inherited, change};
-  if (content.lock || file.may_get_lock()) CO_RETURN_IF_ERROR(co_await plan_lock(tx, plan, file, content, inode));
-  if (!change.only_if.other_name.empty()) {
-    Status planned = co_await plan_other_name(tx.tree(), plan, at.directory.id, change.only_if.other_name, tx.left());
-    if (planned.is(Code::not_found) || planned.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(planned));
-  }
-  attach_description(inode);
-  if (content.copied) CO_RETURN_IF_ERROR(co_await plan_copied(tx, plan, *content.copied));
-  if (content.upload) CO_RETURN_IF_ERROR(co_await plan_upload(tx, plan, content, inode));
-  write_content(plan, slot.location.partition_key, inode, content);
-  if (change.lease && change.lease->step != LeaseStep::take) co_return Code::not_found;
-  if (change.lease) inode.lease = change.lease->lease;
-  if (change.unnamed) co_return co_await try_make_unnamed(tx, plan, slot.location, std::move(inode), change);
-  plan.add(Action::create, at, slot.location, EntryKind::inode, inode);
-  co_return co_await try_make(tx, plan, slot.location, std::move(inode), change);
+  co_return co_await try_create(tx, put, std::move(slot.location));
 }
 
 // For a file that is all in its inode: a symbolic link or a special file.
@@ -293,20 +386,40 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   if (!parent.ok()) co_return parent.error();
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(location));
-  DirectoryHeader header{.id = tx.tree().id_near(location, FileType::directory, tx.tree().env().random().id()),
-                         .parent = at.directory.id,
-                         .version = tx.tree().first_version(),
-                         .attributes = attributes,
-                         .name = at.name};
-  stamp(header.attributes, FileType::directory, at, inherited, tx.now());
-  if (inherited.locking) header.locking.emplace();
-  header.policy = parent->header.policy;
+  DirectoryHeader header = new_header(tx, at, location, attributes, inherited, parent->header.policy);
   NamespacePlan plan(at);
   Inode inode = plan.add_directory(Action::create, at, location, std::move(header)).file();
   co_return co_await try_make(tx, plan, location, std::move(inode), change);
 }
 
 }  // namespace
+
+Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode) {
+  CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(tx.records(), *content.upload, tx.left()));
+  upload.value.state = UploadState::committed;
+  upload.value.inode = inode.id;
+  upload.value.storage_class = own_class_of(inode);
+  upload.value.manifest = content.added ? content.added : content.manifest;
+  plan.require_version(upload_key(*content.upload), upload.version);
+  plan.write(upload_key(*content.upload), encode_record(upload.value));
+  co_return add_upload(inode.uploads, content.upload->id);
+}
+
+DirectoryHeader new_header(TreeTransaction& tx, const ChangeTarget& at, const EntryLocation& location,
+                           Attributes attributes, const Inheritance& inherited,
+                           const std::optional<FilePolicy>& policy) {
+  // Versions stay in the partition of their objects, however busy that is: each change concerns both.
+  const FileType placed_like = is_among_versions(at.path) ? FileType::regular : FileType::directory;
+  DirectoryHeader header{.id = tx.tree().id_near(location, placed_like, tx.tree().env().random().id()),
+                         .parent = at.directory.id,
+                         .version = tx.tree().first_version(),
+                         .attributes = std::move(attributes),
+                         .policy = policy,
+                         .name = at.name};
+  stamp(header.attributes, FileType::directory, at, inherited, tx.now());
+  if (inherited.locking) header.locking.emplace();
+  return header;
+}
 
 Task<Attempt> try_make(TreeTransaction& tx, NamespacePlan& plan, const EntryLocation& location, Inode inode,
                        const Change& change) {
@@ -352,11 +465,12 @@ Id Tree::id_near(const EntryLocation& entry, FileType type, Id id) {
 
 Task<Result<Inode>> Tree::put(ChangeTarget at, const NewContent& content, Attributes attributes, Change change) {
   CO_RETURN_IF_ERROR(check_name(at.name));
-  CO_RETURN_IF_ERROR(check_xattrs(attributes.xattrs));
+  CO_RETURN_IF_ERROR(check_attributes(attributes));
   CO_RETURN_IF_ERROR(check_content(content));
   if (content.keeps_uploads && !change.only_if.etag)
     co_return Error(Code::invalid_argument, "an edit must name the ETag of the content that it changes");
-  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_put(tx, at, change, content, attributes); };
+  const PutRequest put{at, change, content, attributes};
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_put(tx, put); };
   co_return co_await run_with_retries(*this, at, change, attempt);
 }
 

@@ -36,6 +36,14 @@ struct ChangeTarget {
   std::string name;          // empty for `directory` itself: the root, or the directory of a handle
   std::vector<Id> above;     // from the root to `directory`; only for a change whose path began at the root
 
+  // Of an object whose directories are missing: `name` is the first of them, and these names lead on to the object.
+  std::vector<std::string> below;
+
+  // These require `above`. `id`: that of the directory which has the name.
+  ChangeTarget beside(std::string_view other) const;
+  ChangeTarget inside(const Id& id, std::string_view entry) const;
+  ChangeTarget parent() const;
+
   // For the member's own work, which knows no path.
   static ChangeTarget of_member(const FoundDirectory& in, std::string entry = std::string()) {
     return {Caller::root(), Path(), in, std::move(entry)};

@@ -99,6 +99,9 @@ const char* event_name_of(const PlannedChange& change) {
       return "write";
     case Action::attributes:
       return change.requested != nullptr ? "attributes" : nullptr;
+    case Action::keep:
+      return "create";
+    case Action::promote:
     case Action::rename:
       return "rename";
     case Action::exchange:

@@ -3,6 +3,7 @@
 #include "node/model/schema/path.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/version_keeper.h"
 
 namespace vnetfs::node {
 
@@ -36,6 +37,10 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   inode.version = next_version(inode.version, now);
   NamespacePlan plan(at);
   plan.add_target(source);
+  // It can be changed through its other name from now on.
+  const ChangeInPlace file{source, from, *loaded, inode};
+  const Status kept = co_await keep_version(tx, plan, change, file);
+  if (!kept.ok()) co_return retry_if_stale(kept.error());
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to.location));
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, at, inherited, inode));
   plan.unchanged(from);

@@ -35,7 +35,8 @@ struct Resolved : ChangeTarget {
 };
 
 enum class FollowSymlinks : std::uint8_t { no, yes };
-enum class UseTrash : std::uint8_t { no, yes };
+// Whether directories of a path in a bucket may be missing (ChangeTarget::below).
+enum class ImplyDirectories : std::uint8_t { no, yes };
 
 struct RemovedTree {
   std::uint64_t entries = 0;
@@ -59,13 +60,12 @@ class Namespace {
   // Resolves a path; the last component need not exist. `permission_denied` unless the caller has the permission both
   // on the path as given and on the resolved path, and the symbolic links on the way permit it (LinkRights).
   Task<Result<Resolved>> resolve(Caller caller, std::string path, Permission right, FollowSymlinks follow,
-                                 Duration timeout);
+                                 Duration timeout, ImplyDirectories imply = ImplyDirectories::no);
 
   // These require only the right to create. The commit decides whether the change needs more.
   // Resolves a name to be created, moved or removed: a trailing slash does not follow a symbolic link.
-  Task<Result<Resolved>> resolve_name(Caller caller, std::string path, Duration timeout);
-  // Where the name goes if it is removed.
-  Task<Result<Tree::Trash>> trash_for(const Resolved& at, Duration timeout);
+  Task<Result<Resolved>> resolve_name(Caller caller, std::string path, Duration timeout,
+                                      ImplyDirectories imply = ImplyDirectories::no);
   // Resolves the path of a file to be written.
   Task<Result<Resolved>> resolve_file(Caller caller, std::string path, FollowSymlinks follow, Duration timeout);
 
@@ -110,16 +110,17 @@ class Namespace {
   Task<Result<Inode>> link(Caller caller, std::string path, std::string to, Change change);
   Task<Result<Inode>> set(Caller caller, std::string path, FollowSymlinks follow, AttributeChange attributes,
                           Change change);
-  Task<Status> unlink(Caller caller, std::string path, Change change, UseTrash use = UseTrash::yes);
+  Task<Status> unlink(Caller caller, std::string path, Change change);
   Task<Status> rmdir(Caller caller, std::string path, Change change);
-  // The same, but `in_use` if the directory has a quota, or policies that it has not inherited.
-  Task<Status> rmdir_plain(Caller caller, std::string path, Change change);
+  Task<Result<Inode>> delete_object(Caller caller, std::string path, ObjectDeletion deletion, Change change);
+  // As RemoveWhat::implied_directories.
+  Task<Status> remove_implied(Caller caller, std::string path, Change change);
   Task<Status> rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change);
   // As op::Restore.
   Task<Result<Inode>> restore(Caller caller, TrashKey item, std::string path, Change change);
   // Removes a file, or a directory with its contents, about `max` entries in one call. Any caller can continue at any
   // time. The operation id stands for the whole removal: after it was completed, a retry does not remove what was
-  // created in its place.
+  // created in its place. In a bucket with versions, these stay, and so do the directories that lead to them.
   Task<Result<RemovedTree>> remove_tree(Caller caller, std::string path, std::uint64_t max, Change change);
 
  private:

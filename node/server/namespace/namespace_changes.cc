@@ -7,10 +7,10 @@
 #include "node/model/access/private_uploads.h"
 #include "node/model/schema/inheritance.h"
 #include "node/model/schema/object_names.h"
-#include "node/model/schema/posix_acl.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/bucket_policy_check.h"
+#include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/namespace.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/quota_checks.h"
@@ -35,33 +35,6 @@ std::invoke_result_t<Function, Namespace&, Caller&, std::string&, Change&, Args&
     if (backoff.expired()) co_return Error(Code::busy, "the directory is being renamed all the time");
     change.timeout = backoff.left();
   }
-}
-
-// The S3 gateway moves the versions of one key to and from these directories.
-bool is_place_of_gateway(const Path& path) {
-  auto reserved = [](const std::string& name) { return name == kVersionsDirectory || name == kEscapedDirectory; };
-  return std::ranges::any_of(path.names, reserved);
-}
-
-bool has_own_acl(const Inode& directory, const Inode& parent) {
-  Attributes inherited{.mode = 0755};
-  Inheritance::of(parent.attributes, std::nullopt).pass_on(FileType::directory, 0, inherited);
-  std::vector<Xattr> own = directory.attributes.xattrs;
-  std::erase_if(own, [](const Xattr& xattr) { return !is_acl_name(xattr.name); });
-  return !own.empty() && own != inherited.xattrs;
-}
-
-Task<Result<bool>> has_own_settings(Tree& tree, const Resolved& at, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
-  if (!entry || entry->kind != EntryKind::directory) co_return false;
-  const Id directory = entry->id;
-  CO_ASSIGN_OR_RETURN(const Inode own, co_await tree.directory(directory, timeout));
-  CO_ASSIGN_OR_RETURN(const Inode above, co_await tree.directory(at.directory.id, timeout));
-  if (own.policy != above.policy || (own.locking && own.locking->own) || has_own_acl(own, above)) co_return true;
-  CO_ASSIGN_OR_RETURN(const auto quota, co_await tree.records().get(quota_key(directory), timeout));
-  if (quota || tree.trash().bins().empty()) co_return quota.has_value();
-  CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tree.trash().read(directory, timeout));
-  co_return !retention.empty();
 }
 
 // For a name with a trailing slash.
@@ -139,26 +112,27 @@ Task<Result<Inode>> resolve_and_set(Namespace& names, const Caller& caller, std:
   co_return set;
 }
 
-Task<Status> resolve_and_unlink(Namespace& names, const Caller& caller, std::string path, const Change& change,
-                                UseTrash use) {
+Task<Status> resolve_and_unlink(Namespace& names, const Caller& caller, std::string path, const Change& change) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Code::is_directory;
   if (at.wants_directory) CO_RETURN_IF_ERROR(co_await require_directory(names.tree(), at, change.timeout));
-  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
-  if (use == UseTrash::no) trash.reset();
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(names.tree(), at, change.timeout));
   co_return co_await names.tree().unlink(std::move(at), change, std::move(trash));
 }
 
-Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change,
-                               bool only_plain) {
+Task<Result<Inode>> resolve_and_delete(Namespace& names, const Caller& caller, std::string path, const Change& change,
+                                       const ObjectDeletion& deletion) {
+  CO_ASSIGN_OR_RETURN(Resolved at,
+                      co_await names.resolve_name(caller, std::move(path), change.timeout, ImplyDirectories::yes));
+  if (at.root() || at.wants_directory) co_return Code::is_directory;
+  co_return co_await names.tree().delete_object(std::move(at), deletion, change);
+}
+
+Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::string path, const Change& change) {
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_name(caller, std::move(path), change.timeout));
   if (at.root()) co_return Error(Code::in_use, "the root directory cannot be removed");
-  if (only_plain) {
-    CO_ASSIGN_OR_RETURN(const bool own, co_await has_own_settings(names.tree(), at, change.timeout));
-    if (own) co_return Error(Code::in_use, "the directory has a quota or policies");
-  }
   CO_RETURN_IF_ERROR(co_await check_quota_stays(names.tree(), caller, at, change.timeout));
-  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await names.trash_for(at, change.timeout));
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(names.tree(), at, change.timeout));
   co_return co_await names.tree().rmdir(std::move(at), change, std::move(trash));
 }
 
@@ -204,7 +178,6 @@ Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::str
   CO_RETURN_IF_ERROR(co_await check_leaves_no_policy(names.tree(), from, change.timeout));
   if (options.exchange) CO_RETURN_IF_ERROR(co_await check_leaves_no_policy(names.tree(), at, change.timeout));
   options.mover = caller.rights;
-  options.keeps_version = is_place_of_gateway(from.path) || is_place_of_gateway(at.path);
   // Files that are open keep the permissions of the path where they were looked up, and for a moment so do the handles
   // of a directory. What others store in it after a move must not become readable through them.
   Status exposed = caller.check_exposure(at.path, from.path);
@@ -213,7 +186,6 @@ Task<Status> resolve_and_rename(Namespace& names, const Caller& caller, std::str
   if (reveals_past || is_partly_denied(caller, from.path) || is_partly_denied(caller, at.path))
     exposed = caller.denied("move", from.path);
   options.files_only = !exposed.ok();
-  if (permits_other_name(caller, at.path, change.only_if.other_name)) options.other_name = change.only_if.other_name;
   if (options.exchange) CO_RETURN_IF_ERROR(exposed);
   if (from.wants_directory || at.wants_directory)
     CO_RETURN_IF_ERROR(co_await require_directory(names.tree(), from, change.timeout));
@@ -238,7 +210,13 @@ Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, c
                                        const NewContent& content, const Attributes& attributes,
                                        std::optional<Resolved>& known) {
   std::optional<Resolved> at = std::exchange(known, std::nullopt);
-  if (!at) {
+  const bool is_object = change.interface == Interface::objects;
+  if (!at && is_object) {
+    CO_ASSIGN_OR_RETURN(at, co_await resolve_name(caller, path, change.timeout, ImplyDirectories::yes));
+    if (at->root() || at->wants_directory) co_return Code::is_directory;
+    // The other name of the object would be in a directory that exists.
+    if (!at->below.empty() && change.only_if.other_name.starts_with("../")) co_return Code::not_found;
+  } else if (!at) {
     CO_ASSIGN_OR_RETURN(at, co_await resolve_file(caller, path, FollowSymlinks::no, change.timeout));
   }
   Change same_file = change;
@@ -246,6 +224,14 @@ Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, c
   auto made = co_await put_at(std::move(*at), content, attributes, std::move(same_file));
   const bool is_link = made.is(Code::exists) && !change.only_if.absent;
   if (!is_link) co_return made;
+  if (is_object) {
+    // The version would be one of another key.
+    CO_ASSIGN_OR_RETURN(at, co_await resolve_name(caller, path, change.timeout));
+    CO_ASSIGN_OR_RETURN(const Versioning state,
+                        co_await tree_.versioning().at(*at, BucketVersioning::Source::cache, change.timeout));
+    if (state != Versioning::off && change.only_if.other_name.empty())
+      co_return Error(Code::invalid_path, path + " is a symbolic link");
+  }
   CO_ASSIGN_OR_RETURN(at, co_await resolve_file(caller, std::move(path), FollowSymlinks::yes, change.timeout));
   co_return co_await put_at(std::move(*at), content, attributes, change);
 }
@@ -304,15 +290,8 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
                                      follow, std::cref(attributes));
 }
 
-Task<Result<Tree::Trash>> Namespace::trash_for(const Resolved& at, Duration timeout) {
-  if (at.above.empty()) return tree_.trash().target_for(at.directory.id, std::nullopt, timeout);
-  Ancestors above{at.path, at.above};
-  above.path.names.pop_back();
-  return tree_.trash().target_for(at.directory.id, std::move(above), timeout);
-}
-
-Task<Status> Namespace::unlink(Caller caller, std::string path, Change change, UseTrash use) {
-  return repeat_if_moved(*this, resolve_and_unlink, std::move(caller), std::move(path), std::move(change), use);
+Task<Status> Namespace::unlink(Caller caller, std::string path, Change change) {
+  return repeat_if_moved(*this, resolve_and_unlink, std::move(caller), std::move(path), std::move(change));
 }
 
 Task<Result<Inode>> Namespace::restore(Caller caller, TrashKey item, std::string path, Change change) {
@@ -321,11 +300,20 @@ Task<Result<Inode>> Namespace::restore(Caller caller, TrashKey item, std::string
 }
 
 Task<Status> Namespace::rmdir(Caller caller, std::string path, Change change) {
-  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change), false);
+  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change));
 }
 
-Task<Status> Namespace::rmdir_plain(Caller caller, std::string path, Change change) {
-  return repeat_if_moved(*this, resolve_and_rmdir, std::move(caller), std::move(path), std::move(change), true);
+Task<Result<Inode>> Namespace::delete_object(Caller caller, std::string path, ObjectDeletion deletion, Change change) {
+  return repeat_if_moved(*this, resolve_and_delete, std::move(caller), std::move(path), std::move(change),
+                         std::move(deletion));
+}
+
+Task<Status> Namespace::remove_implied(Caller caller, std::string path, Change change) {
+  CO_ASSIGN_OR_RETURN(const Resolved at, co_await resolve_name(std::move(caller), std::move(path), change.timeout));
+  if (at.root() || at.above.empty()) co_return Status();
+  CO_ASSIGN_OR_RETURN(const auto entry, co_await tree_.entry(at.directory.id, at.name, change.timeout));
+  if (!entry || entry->kind != EntryKind::directory) co_return Status();
+  co_return co_await tree_.remove_implied(at.inside(entry->id, kEscapedDirectory), change.timeout);
 }
 
 Task<Status> Namespace::rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change) {

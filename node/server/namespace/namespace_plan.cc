@@ -30,7 +30,9 @@ PlannedChange& NamespacePlan::describe(Action action, ChangedName at, std::optio
                                        std::optional<Inode> after) {
   CHECK_MSG(!before || !after || (before->id == after->id && before->type == after->type),
             "a change concerns one file");
+  CHECK_MSG(!after || !after->attributes.label || after->links <= 1, "a version could be changed through another name");
   changes_.push_back({action, std::move(at), std::move(before), std::move(after)});
+  if (const NewDirectory* made = new_directory(changes_.back().at.directory)) changes_.back().charged_to = made->below;
   return changes_.back();
 }
 
@@ -136,11 +138,49 @@ void NamespacePlan::write_root(const DirectoryHeader& header) {
   write_directory(header);
 }
 
+void NamespacePlan::serialize_on(const LoadedHeader& directory) {
+  require_version(directory.key, directory.version);
+  BatchPlan::write(directory.key, encode_record(directory.header));
+}
+
+bool NamespacePlan::adds_to(const Id& directory) const {
+  return std::ranges::any_of(
+      changes_, [&](const PlannedChange& each) { return !each.takes_name() && each.at.directory == directory; });
+}
+
+const NamespacePlan::NewDirectory* NamespacePlan::new_directory(const Id& id) const {
+  for (const NewDirectory& each : new_directories)
+    if (each.header.id == id) return &each;
+  return nullptr;
+}
+
+Fate NamespacePlan::fate_of(const Id& file) const {
+  const auto found = std::ranges::find(fates_, file, &std::pair<Id, Fate>::first);
+  return found == fates_.end() ? Fate::deleted : found->second;
+}
+
+// Requires that there is nothing between the entries that the plan erases.
+void NamespacePlan::require_emptied(const Id& partition_key) {
+  std::vector<ByteVector> ends(1, end_of(RecordKind::entry));
+  for (const dht::Write& each : writes()) {
+    if (each.key.partition_key != partition_key || !name_in(each.key, RecordKind::entry)) continue;
+    CHECK_MSG(!each.value, "an entry would outlive its directory");
+    ends.push_back(each.key.name);
+  }
+  std::ranges::sort(ends);
+  dht::Key from = key_of(partition_key, RecordKind::entry);
+  for (ByteVector& end : ends) {
+    empty_.push_back(require_empty(from, end));
+    from.name = std::move(end);
+    from.name.push_back(0);
+  }
+}
+
 void NamespacePlan::in_part(const EntryLocation& location) {
   auto same = [&location](const auto& part) {
     return part.second.partition_key == location.partition_key && part.second.part_version == location.part_version;
   };
-  if (std::ranges::any_of(parts_, same)) return;
+  if (std::ranges::any_of(parts_, same) || new_directory(location.directory)) return;
   dht::Key header = key_of(location.partition_key, RecordKind::part);
   const std::size_t number = location.part_version == 0 ? require_exists(std::move(header))
                                                         : require_version(std::move(header), location.part_version);
@@ -171,6 +211,7 @@ std::size_t NamespacePlan::name_free(const EntryLocation& location) {
 }
 
 void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
+  if (new_directory(location.directory)) return;
   if (location.part.depth == 0) unleased(location.directory);
   write(key_of(location.partition_key, RecordKind::modified), encode_record(PartModified{now}));
 }
@@ -208,7 +249,8 @@ void NamespacePlan::operation(const EntryLocation& location, const Change& chang
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const Inode& result, FileTime now) {
-  operation(location, change, OperationRecord{now, result.id, result.version, result.size, result.etag});
+  operation(location, change,
+            OperationRecord{now, result.id, result.version, result.size, result.etag, result.attributes.label});
 }
 
 void NamespacePlan::operation(const EntryLocation& location, const Change& change, const OperationRecord& record) {
@@ -258,7 +300,7 @@ PlannedChange& NamespacePlan::remove_directory(Action action, const ChangeTarget
     if (open) require_exists(marker);
     erase(std::move(marker));
     const bool used = open || part.moving;
-    if (used) empty_.push_back(require_empty(key_of(part.partition_key, RecordKind::entry), end_of(RecordKind::entry)));
+    if (used) require_emptied(part.partition_key);
     if (used || part.modified) erase(key_of(part.partition_key, RecordKind::modified));
   }
   return describe(action, {by, slot.location}, to_inode(std::move(header)), std::nullopt);

@@ -1,11 +1,13 @@
 // Batches of changes to directories.
 #pragma once
 
+#include <list>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/inheritance.h"
 #include "node/server/namespace/entry_location.h"
 #include "node/server/namespace/file_events.h"
 #include "node/server/namespace/new_content.h"
@@ -18,7 +20,10 @@ class NamespacePlan : public BatchPlan {
   // Targets must outlive the plan. A change of several entries, or for several callers, adds the others.
   explicit NamespacePlan(const ChangeTarget& target) : targets_{&target} {}
   void add_target(const ChangeTarget& target) { targets_.push_back(&target); }
+  void replace_targets(const ChangeTarget& target) { targets_.assign(1, &target); }
   const std::vector<const ChangeTarget*>& targets() const { return targets_; }
+  // Keeps a target for a name that the node changes on its own, and for which the caller needs no rights.
+  const ChangeTarget& own(ChangeTarget target) { return owned_.emplace_back(std::move(target)); }
 
   // Only the following methods write entries, inodes and headers. Each requires the versions of the records that it is
   // given, and returns its description, which is valid until the next call.
@@ -32,7 +37,7 @@ class NamespacePlan : public BatchPlan {
   // `after`: the inode, if it stays in its own record.
   PlannedChange& remove(Action action, const ChangeTarget& by, const Slot& slot, LoadedInode before,
                         std::optional<Inode> after = std::nullopt);
-  // Removes a directory with all its parts, on condition that they are empty and that it has no snapshots.
+  // Removes a directory with all its parts, on condition that the plan empties them and that it has no snapshots.
   PlannedChange& remove_directory(Action action, const ChangeTarget& by, const Slot& slot, DirectoryHeader header,
                                   const std::vector<PartState>& parts);
   struct Move {
@@ -51,6 +56,24 @@ class NamespacePlan : public BatchPlan {
   void erase_inode(const Inode& file);
   void write_root(const DirectoryHeader& header);
   const std::vector<PlannedChange>& changes() const { return changes_; }
+
+  // Makes the plan conflict with all others that do this to the directory.
+  void serialize_on(const LoadedHeader& directory);
+  // Whether the plan gives something a name in this directory.
+  bool adds_to(const Id& directory) const;
+
+  // A directory that the plan creates and fills.
+  struct NewDirectory {
+    DirectoryHeader header;
+    Inheritance passes;
+    Id below;  // the nearest directory that exists
+  };
+  std::list<NewDirectory> new_directories;
+  const NewDirectory* new_directory(const Id& id) const;
+
+  void decide(const Id& file, Fate fate) { fates_.emplace_back(file, fate); }
+  Fate fate_of(const Id& file) const;
+  std::vector<UploadKey> version_uploads;  // that it commits for copies of files
 
   // For all other records.
   void write(dht::Key key, ByteVector value);
@@ -112,6 +135,7 @@ class NamespacePlan : public BatchPlan {
   void write_entry(const EntryLocation& location, const Entry& entry);
   void erase_entry(const Slot& slot);
   void vacate(const Move& move);
+  void require_emptied(const Id& partition_key);
   void write_inode(const Inode& file);
   void write_directory(const DirectoryHeader& header);
 
@@ -124,6 +148,8 @@ class NamespacePlan : public BatchPlan {
   std::vector<std::size_t> empty_;
   std::vector<std::size_t> steps_;
   std::vector<PlannedChange> changes_;
+  std::list<ChangeTarget> owned_;
+  std::vector<std::pair<Id, Fate>> fates_;
   const char* managed_action_ = nullptr;
 };
 

@@ -56,9 +56,6 @@ struct NewContent {
   std::optional<CopiedFile> copied;
   // If set, a file that is replaced also gets this mode, owner and these times.
   std::optional<AttributeChange> attributes;
-  // Of a locked file that is copied. It applies if the copy has this path: its place among the noncurrent versions.
-  std::optional<ObjectLock> lock;
-  std::string place_of_version;
 
   static NewContent in_chunks(chunker::Manifest manifest, std::optional<UploadKey> upload);
   static NewContent of(ByteVector bytes);

@@ -23,8 +23,19 @@ enum class Action : std::uint8_t {
   exchange,  // each of the two names has such a change
   remove,
   displace,  // the file loses its name to another one
+  keep,      // a noncurrent version or a delete marker is added
+  promote,   // a noncurrent version becomes current
   lease,     // a client may buffer writes from now on
   upkeep,    // nothing to report: a compaction, the end of a lease, a time of access
+};
+
+// What becomes of the content that a file had before a plan. Unless the plan says so, a version is deleted.
+enum class Fate : std::uint8_t {
+  deleted,
+  bypassed,     // the same, despite a retention in governance mode
+  unversioned,  // no versions are kept where it is
+  kept,         // it stays as a version
+  superseded,   // the same, and the client knows that, so a lock does not forbid it
 };
 
 // A name, and the target that tells who changes it.
@@ -48,6 +59,8 @@ struct PlannedChange {
   std::optional<Inode> before, after;
   std::optional<ChangedName> from;  // of a rename, an exchange or a link
   bool nameless = false;            // the file has lost the name `at`, which its handle still has
+
+  std::optional<Id> charged_to;  // for quotas, in place of the directory of `at`
 
   // For the ledger. What they point to must outlive the plan.
   const AttributeChange* requested = nullptr;

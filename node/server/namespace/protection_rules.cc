@@ -1,6 +1,7 @@
 #include "node/server/namespace/protection_rules.h"
 
 #include <algorithm>
+#include <set>
 
 #include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
@@ -14,12 +15,10 @@ namespace vnetfs::node {
 
 namespace {
 
-// A version keeps what identifies or describes its content, but a copy may still get its metadata. A lock also keeps
+// A version keeps what describes its content, but a copy may still get its metadata. A lock also keeps
 // the time of the file.
 bool keeps_description(const Inode& file, const Inode& changed) {
   const Attributes &before = file.attributes, &after = changed.attributes;
-  const bool labelled = !version_name_of(file).empty();
-  if (!has_same_xattr(before, after, kVersionAttribute) && (labelled || !is_labelled_as_version(changed))) return false;
   auto kept = [&](const Xattr& xattr) {
     return !describes_content(xattr) || has_same_xattr(before, after, xattr.name);
   };
@@ -32,7 +31,8 @@ bool keeps_description(const Inode& file, const Inode& changed) {
 
 // Whether the change concerns the content or a name of a file that exists.
 bool alters(const PlannedChange& change) {
-  if (!change.before || change.of_directory() || change.action == Action::upkeep) return false;
+  if (!change.before || change.of_directory() || change.action == Action::upkeep || change.action == Action::promote)
+    return false;
   return change.action != Action::attributes || !keeps_description(*change.before, *change.after);
 }
 
@@ -48,74 +48,15 @@ bool is_draft_of_all(const ObjectLock& lock, const NamespacePlan& plan, const Cl
   return lock.is_draft(now) && std::ranges::all_of(plan.targets(), writes_it);
 }
 
-// Nothing if there is no such entry.
-Task<Result<std::optional<Slot>>> slot_by_path(TreeTransaction& tx, std::string text) {
-  const Result<Path> path = Path::parse(text);
-  if (!path.ok()) co_return std::nullopt;
-  Result<Slot> slot = Slot{.entry = entry_of(EntryKind::directory, kRootDirectory, FileType::directory)};
-  for (const std::string& name : path->names) {
-    if (slot->entry.kind != EntryKind::directory) co_return std::nullopt;
-    const Id directory = slot->entry.id;
-    slot = co_await tx.find(directory, name);
-    if (slot.is(Code::not_found) || (slot.ok() && !slot->exists())) co_return std::nullopt;
-    if (!slot.ok()) co_return slot.error();
-  }
-  co_return std::move(*slot);
-}
-
-// Nothing if there is no such file.
-Task<Result<std::optional<LoadedInode>>> find_by_path(TreeTransaction& tx, std::string text) {
-  CO_ASSIGN_OR_RETURN(std::optional<Slot> slot, co_await slot_by_path(tx, std::move(text)));
-  if (!slot || slot->entry.type != FileType::regular) co_return std::nullopt;
-  auto loaded = co_await tx.load_inode(std::move(*slot));
-  if (loaded.is(Code::stale)) co_return std::nullopt;
-  CO_RETURN_IF_ERROR(loaded);
-  co_return std::move(*loaded);
-}
-
-// Elsewhere, no client would look for a file among the noncurrent versions.
-Task<Result<bool>> is_in_bucket_with_versions(TreeTransaction& tx, const Path& path) {
-  CO_ASSIGN_OR_RETURN(const auto bucket, co_await slot_by_path(tx, std::string(bucket_of_path(path.to_string()))));
-  if (!bucket || bucket->entry.kind != EntryKind::directory) co_return false;
-  CO_ASSIGN_OR_RETURN(const auto header, co_await read_directory_header(tx.records(), bucket->entry.id, tx.left()));
-  co_return std::ranges::count(header.value.attributes.xattrs, kVersioningAttribute, &Xattr::name) > 0;
-}
-
-// Whether the copy preserves the file for as long as its lock would. Its writer could still change a draft, and other
-// names are no versions.
-bool preserves(const Inode& copy, const Inode& file) {
-  if (copy.id == file.id || !copy.lock || copy.lock->draft_until != 0 || copy.links != 1) return false;
-  const bool same_content = copy.etag == file.etag || copy.lock->original == file.etag;
-  return same_content && have_same_description(file, copy) && copy.attributes.modified == file.attributes.modified &&
-         copy.lock->legal_hold >= file.lock->legal_hold && copy.lock->retention.covers(file.lock->retention);
-}
-
-// Whether the file has a copy among its noncurrent versions whose lock is as strong. The plan then depends on that.
-Task<Result<bool>> require_kept_version(TreeTransaction& tx, NamespacePlan& plan, const Inode& file) {
-  const Path& path = plan.targets().front()->path;
-  const std::string name(version_name_of(file));
-  if (file.links != 1 || is_among_versions(path)) co_return false;
-  CO_ASSIGN_OR_RETURN(const auto copy, co_await find_by_path(tx, versions_directory_of(path) + "/" + name));
-  if (!copy || !preserves(copy->inode, file)) co_return false;
-  plan.require_version(copy->key, copy->version);
-  co_return true;
-}
-
-// A locked object of S3 may become noncurrent, or current again.
-bool relocates(const PlannedChange& change) {
-  if (!change.from || change.action == Action::link) return false;
-  const Path &from = change.from->target->path, &to = change.at.target->path;
-  const bool stays_listed =
-      is_among_versions(to) ? version_name_of(*change.before) == change.at.name : is_among_versions(from);
-  return stays_listed && versions_directory_of(from) == versions_directory_of(to);
-}
-
-Task<Result<bool>> stays_as_version(TreeTransaction& tx, NamespacePlan& plan, const PlannedChange& change) {
-  const bool supersedes = change.action == Action::remove || change.action == Action::write;
-  if (!(supersedes || relocates(change)) || !is_labelled_as_version(*change.before)) co_return false;
-  CO_ASSIGN_OR_RETURN(const bool listed, co_await is_in_bucket_with_versions(tx, plan.targets().front()->path));
-  if (!listed || !supersedes) co_return listed;
-  co_return co_await require_kept_version(tx, plan, *change.before);
+// Whether the caller changes the very names that the plan needs for a version.
+bool collides_with_version(const NamespacePlan& plan) {
+  if (std::ranges::count(plan.changes(), Action::keep, &PlannedChange::action) == 0) return false;
+  using Names = std::set<std::pair<Id, std::string_view>>;
+  Names given, taken;
+  auto twice = [](Names& names, const ChangedName& at) { return !names.emplace(at.directory, at.name).second; };
+  return std::ranges::any_of(plan.changes(), [&](const PlannedChange& change) {
+    return twice(change.takes_name() ? taken : given, change.at) || (change.from && twice(taken, *change.from));
+  });
 }
 
 // The parts of uploads are removed again, and a noncurrent version has the lock of the file that it was.
@@ -143,8 +84,9 @@ Task<Result<bool>> check_locks(TreeTransaction& tx, NamespacePlan& plan) {
     if (is_draft_of_all(lock, plan, now)) continue;
     drafts = false;
     if (!alters(change) || !lock.in_force(now)) continue;
-    CO_ASSIGN_OR_RETURN(const bool stays, co_await stays_as_version(tx, plan, change));
-    if (stays) continue;
+    const Fate fate = plan.fate_of(change.before->id);
+    if (fate == Fate::superseded) continue;
+    if (fate == Fate::bypassed && !lock.legal_hold && lock.retention.mode == RetentionMode::governance) continue;
     tx.tree().lock_refusals().add();
     co_return file_is_locked(name_before(change), lock);
   }
@@ -166,10 +108,21 @@ Status check_rights(const NamespacePlan& plan, bool drafts) {
 }
 
 Status check_versions(NamespacePlan& plan) {
-  // Not by its path, which a handle or the id of a directory can hide.
-  for (const PlannedChange& change : plan.changes())
-    if (alters(change) && version_name_of(*change.before) == name_before(change))
-      plan.manages("change or delete versions of objects");
+  if (collides_with_version(plan)) return Error(Code::invalid_path, "the name is needed for a version of the file");
+  for (const PlannedChange& change : plan.changes()) {
+    if (!alters(change) || !change.before->attributes.label) continue;
+    const Fate fate = plan.fate_of(change.before->id);
+    // Not by its path, which a handle or the id of a directory can hide.
+    const bool noncurrent = is_noncurrent(*change.before, name_before(change));
+    const bool changes_content =
+        change.action == Action::write || change.action == Action::lease || change.action == Action::link;
+    if (noncurrent && changes_content)
+      return Error(Code::permission_denied, "permission denied: a noncurrent version cannot be changed");
+    CHECK_MSG(change.action != Action::write || change.after->attributes.label != change.before->attributes.label,
+              "a version id would return other bytes");
+    const bool keeps_content = change.action == Action::attributes || change.action == Action::lease;
+    if (fate <= Fate::bypassed && (noncurrent || !keeps_content)) plan.manages("change or delete versions of objects");
+  }
   return Status();
 }
 

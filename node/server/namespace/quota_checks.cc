@@ -6,6 +6,16 @@ namespace vnetfs::node {
 
 namespace {
 
+// A full quota must not prevent the deletion of an object or version, although that may add a marker and directories.
+bool is_deletion(const NamespacePlan& plan) {
+  auto belongs = [&plan](const PlannedChange& change) {
+    return change.takes_name() || change.action == Action::keep || change.action == Action::promote ||
+           plan.new_directory(change.file().id);
+  };
+  return std::ranges::all_of(plan.changes(), belongs) &&
+         std::ranges::count(plan.changes(), Action::remove, &PlannedChange::action) > 0;
+}
+
 // What a plan does to the usage of one directory.
 struct UsageBalance {
   TreeUsage added, freed;
@@ -19,6 +29,7 @@ struct UsageBalance {
       case Action::restore:
         has_new_name = true;
         [[fallthrough]];
+      case Action::keep:
       case Action::replace:
         added = added + TreeUsage{file.size, 1};
         break;
@@ -40,6 +51,7 @@ struct UsageBalance {
         break;
       case Action::attributes:
       case Action::remove:
+      case Action::promote:
       case Action::lease:
       case Action::upkeep:
         break;
@@ -50,6 +62,7 @@ struct UsageBalance {
 }  // namespace
 
 std::vector<Growth> growth_of(const NamespacePlan& plan) {
+  if (is_deletion(plan)) return {};
   std::map<Id, UsageBalance> balances;
   for (const PlannedChange& change : plan.changes()) {
     // Both halves of an exchange are one move.
@@ -58,7 +71,7 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
       first.replaced = NamedUsage::of(change.file());
       first.exchange = true;
     } else {
-      balances[change.at.directory].count(change);
+      balances[change.charged_to.value_or(change.at.directory)].count(change);
     }
   }
   std::vector<Growth> all;

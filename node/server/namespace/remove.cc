@@ -1,11 +1,26 @@
 // Removing names.
 #include "node/server/namespace/change_steps.h"
-#include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/trash_changes.h"
+#include "node/server/namespace/version_keeper.h"
 
 namespace vnetfs::node {
 
 namespace {
+
+Task<Status> plan_deletion(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, const Slot& slot,
+                           const Change& change, const Tree::Trash& trash) {
+  if (slot.entry.type != FileType::regular)
+    co_return co_await plan_removal(tx, plan, Action::remove, at, slot, change.only_if, trash);
+  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(slot));
+  CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
+  CO_RETURN_IF_ERROR(check(change.only_if, loaded.inode));
+  if (slot.entry.kind == EntryKind::linked) plan.require_version(loaded.key, loaded.version);
+  VersionKeeper keeper(tx, plan, change);
+  CO_RETURN_IF_ERROR(co_await keeper.open(at, &loaded.inode));
+  CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());
+  CO_RETURN_IF_ERROR(co_await keeper.retire(Action::remove, at, slot, trash));
+  co_return co_await keeper.mark_deleted();
+}
 
 Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Change& change, const Tree::Trash& trash,
                          bool is_rmdir) {
@@ -13,17 +28,9 @@ Task<Attempt> try_remove(TreeTransaction& tx, const ChangeTarget& at, const Chan
   if (!slot.exists()) co_return Code::not_found;
   if ((slot.entry.kind == EntryKind::directory) != is_rmdir)
     co_return is_rmdir ? Code::not_directory : Code::is_directory;
-  const std::string& other_name = change.only_if.other_name;
-  if (!other_name.empty() && permits_other_name(at.caller, at.path, other_name)) {
-    // As a condition, it would make a transaction of most removals in a directory that is split.
-    NamespacePlan unused(at);
-    Status free = co_await plan_other_name(tx.tree(), unused, at.directory.id, other_name, tx.left());
-    if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(free));
-  }
   NamespacePlan plan(at);
   plan.in_part(slot.location);
-  Status planned = co_await plan_removal(tx, plan, Action::remove, at, slot, change.only_if, trash);
+  Status planned = co_await plan_deletion(tx, plan, at, slot, change, trash);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   FileTime now = tx.now();
   plan.modified(slot.location, now);
@@ -49,6 +56,8 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
     CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await tx.load_header(slot.entry.id));
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
     if (loaded.header.locking && loaded.header.locking->own) plan.manages("remove a default retention");
+    // A new bucket with its name would have no versions.
+    if (versioning_of(loaded.header.attributes) != Versioning::off) plan.manages("remove a bucket with versions");
     plan.remove_directory(action, by, slot, loaded.header, parts);
     co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }
@@ -61,8 +70,10 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
   if (linked && !stays) {
     CO_ASSIGN_OR_RETURN(stays, co_await plan_open(tx, plan, inode.id, linked, std::nullopt));
   }
-  const bool trashed = inode.links > 1 ? trashing.keep_name(slot.location, slot.entry, trash)
-                                       : trashing.keep_file(slot.location, slot.entry, inode.size, trash);
+  // A marker that was restored would hide an object again.
+  const bool trashed = is_delete_marker(inode) ? false
+                       : inode.links > 1       ? trashing.keep_name(slot.location, slot.entry, trash)
+                                               : trashing.keep_file(slot.location, slot.entry, inode.size, trash);
   if (linked && (trashed || !stays)) {
     const int added = trashed ? 1 : 0;
     CO_ASSIGN_OR_RETURN(bool in_trash, co_await trashing.count_names(inode.id, added));
@@ -79,6 +90,13 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
   }
   plan.remove(action, by, slot, std::move(loaded), std::move(after));
   co_return Status();
+}
+
+Task<Result<Tree::Trash>> trash_for(Tree& tree, const ChangeTarget& at, Duration timeout) {
+  if (at.above.empty()) return tree.trash().target_for(at.directory.id, std::nullopt, timeout);
+  Ancestors above{at.path, at.above};
+  above.path.names.pop_back();
+  return tree.trash().target_for(at.directory.id, std::move(above), timeout);
 }
 
 Task<Status> Tree::unlink(ChangeTarget at, Change change, Trash trash) {

@@ -5,6 +5,8 @@
 #include "base/decrease.h"
 #include "base/join_or_cancel.h"
 #include "base/semaphore.h"
+#include "node/model/schema/object_places.h"
+#include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/namespace.h"
 #include "node/server/namespace/quota_checks.h"
 
@@ -18,11 +20,23 @@ constexpr std::size_t kRemovalsAtOnce = 128;
 constexpr std::size_t kBranchesAtOnce = 96;
 // Directories down to this depth are emptied recursively. Each level then holds a listing and copies of its path.
 constexpr std::size_t kRecursionDepthMax = 32;
+// The same where directories stay for their versions. No key of S3 has more.
+constexpr std::size_t kVersionedDepthMax = 520;
 // A request returns after this part of its timeout if it has removed so many entries. The client then sends another.
 constexpr int kStepsPerTimeout = 4;
 constexpr std::uint64_t kRemovedMin = 16;
 
 bool is_subdirectory(const Listed& listed) { return listed.entry.kind == EntryKind::directory; }
+
+// A directory that stays for its versions is no key any more, and goes with the last of them.
+Task<void> mark_implied(Tree& tree, ChangeTarget at, Duration timeout) {
+  AttributeChange implied;
+  implied.xattrs = implied_directory();
+  implied.xattrs_new = true;
+  Change change;
+  change.timeout = timeout;
+  (void)(co_await tree.set(std::move(at), std::move(implied), std::move(change))).ok();
+}
 
 // A position in a tree of any depth, in bounded memory. Renames can nest directories far deeper than a path can name.
 class Descent {
@@ -88,6 +102,12 @@ class TreeRemoval {
         removals_(tree.env().loop(), kRemovalsAtOnce),
         branches_(tree.env().loop(), kBranchesAtOnce) {}
 
+  // Either the versions of the objects stay, with the directories that lead to them, or the tree contains whole
+  // buckets.
+  bool keeps_versions = false, ends_buckets = false;
+  Interface interface = Interface::files;
+  bool is_complete() const { return goes_on(); }
+
   // `path` is that of the directory.
   Task<Status> run(Id directory, Path path) {
     Status emptied = co_await empty(directory, std::move(path));
@@ -133,12 +153,15 @@ Task<void> TreeRemoval::remove(Id directory, const Ancestors& in, const Listed& 
   if (!goes_on()) co_return;
   Change change;
   change.timeout = timeout_;
+  change.ends_bucket = ends_buckets;
+  change.interface = interface;
   ChangeTarget at{caller_, in.path, directory, listed.name, in.ids};
   at.path.names.push_back(listed.name);
   Status gone;
   ++removing_;
   if (is_subdirectory(listed)) {
-    gone = co_await tree_.rmdir(std::move(at), std::move(change), trash);
+    gone = co_await tree_.rmdir(at, change, trash);
+    if (gone.is(Code::not_empty) && keeps_versions && goes_on()) co_await mark_implied(tree_, std::move(at), timeout_);
   } else {
     gone = co_await tree_.unlink(std::move(at), std::move(change), trash);
   }
@@ -164,6 +187,7 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Ancestors& in, const 
   TaskGroup group(tree_.env().loop());
   for (const Listed& listed : listing.entries) {
     if (!goes_on()) break;
+    if (keeps_versions && listed.name == kVersionsDirectory) continue;
     if (!is_subdirectory(listed)) {
       auto permit = co_await removals_.acquire(1);
       if (!permit.ok()) note(permit.error());
@@ -204,7 +228,16 @@ Task<Result<Tree::Trash>> TreeRemoval::locate(Id directory, Ancestors& in) {
 
 Task<Status> TreeRemoval::empty(Id directory, Path path) {
   CO_RETURN_IF_ERROR(co_await check_no_snapshots(directory, path.names.back()));
-  if (path.names.size() >= kRecursionDepthMax) co_return co_await empty_deep(Descent(directory, std::move(path)));
+  if (path.names.size() == bucket_depth(path) && !caller_.may_all(Permission::manage, path)) {
+    const ChangeTarget inside{caller_, path, directory};
+    CO_ASSIGN_OR_RETURN(const Versioning state,
+                        co_await tree_.versioning().at(inside, BucketVersioning::Source::records, timeout_));
+    if (state != Versioning::off) co_return caller_.cannot_manage("remove a bucket with versions", path);
+  }
+  if (keeps_versions && path.names.size() > kVersionedDepthMax)
+    co_return Error(Code::too_large, "the tree is too deep; move its lower directories up first");
+  if (!keeps_versions && path.names.size() >= kRecursionDepthMax)
+    co_return co_await empty_deep(Descent(directory, std::move(path)));
   std::string after;
   while (goes_on()) {
     CO_ASSIGN_OR_RETURN(const Listing listing, co_await list(directory, after));
@@ -265,13 +298,23 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
     co_return caller.denied("remove everything in", at.path);
   // A slash behind a symbolic link must not remove the directory to which it leads.
   if (at.wants_directory && entry->kind != EntryKind::directory) co_return Code::not_directory;
-  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(at, timeout));
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(tree_, at, timeout));
   Status gone;
   if (entry->kind == EntryKind::directory) {
     TreeRemoval removal(tree_, caller, max, removed, timeout);
+    CO_ASSIGN_OR_RETURN(const Versioning state,
+                        co_await tree_.versioning().at(at, BucketVersioning::Source::cache, timeout));
+    removal.keeps_versions = state != Versioning::off && caller.mirror_token == 0;
+    removal.ends_buckets = !at.above.empty() && at.above.size() <= bucket_depth(at.path);
+    removal.interface = change.interface;
     CO_RETURN_IF_ERROR(co_await removal.run(entry->id, at.path));
     if (removed.entries >= max) co_return Status();
-    gone = co_await tree_.rmdir(std::move(at), change, trash);
+    const bool complete = removal.is_complete();
+    gone = co_await tree_.rmdir(at, change, trash);
+    if (gone.is(Code::not_empty) && removal.keeps_versions && complete) {
+      co_await mark_implied(tree_, std::move(at), timeout);
+      gone = Status();
+    }
   } else {
     gone = co_await tree_.unlink(std::move(at), change, trash);
   }

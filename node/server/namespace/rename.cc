@@ -8,9 +8,9 @@
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/path.h"
 #include "node/server/namespace/change_steps.h"
-#include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/trash_changes.h"
+#include "node/server/namespace/version_keeper.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -37,12 +37,6 @@ bool is_directory(const Slot& slot) { return slot.exists() && slot.entry.kind ==
 
 bool contains(const std::vector<Ancestor>& directories, const Id& id) {
   return std::ranges::find(directories, id, &Ancestor::id) != directories.end();
-}
-
-void adjust_to_new_name(Inode& inode, const RenameOptions& options) {
-  std::vector<Xattr>& xattrs = inode.attributes.xattrs;
-  if (options.mover && inode.type == FileType::symlink) narrow_link_rights(xattrs, *options.mover);
-  if (!options.keeps_version) std::erase_if(xattrs, [](const Xattr& xattr) { return xattr.name == kVersionAttribute; });
 }
 
 // Returns `from` and the directories above it, up to the root or to one in `below`, which are left out. `stale` when
@@ -115,6 +109,7 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, const
                     "permission denied: no directory can be moved into, out of or within a directory with object lock");
   auto among_versions = [](const ChangeTarget* each) { return is_among_versions(each->path); };
   if (std::ranges::any_of(plan.targets(), among_versions)) plan.manages("move versions of objects");
+  CO_RETURN_IF_ERROR(co_await check_stays_versioned(tx, move.source, target, loaded.header));
   // Its snapshots and versions could be deleted there, by the caller or together with an abandoned upload.
   if (target.caller.may(Permission::manage, target.path) ||
       std::ranges::count(target.path.names, kUploadsDirectory) > 0)
@@ -128,46 +123,91 @@ Task<Status> plan_directory_move(TreeTransaction& tx, NamespacePlan& plan, const
   co_return Status();
 }
 
-Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, Slot from, EntryLocation to,
-                       const ChangeTarget& target, const RenameOptions& options) {
-  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(to));
-  plan.in_part(to);
-  const ChangeTarget& source = *plan.targets()[plan.targets()[0] == &target ? 1 : 0];
-  const NamespacePlan::Move move{options.exchange ? Action::exchange : Action::rename, source, from, target, to};
-  if (is_directory(from))
-    co_return co_await plan_directory_move(tx, plan, move, options.mover, inherited.locking.has_value());
-  CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(from));
-  CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
-  TrashChanges(tx, plan).note_move(from.location.partition_key, from.location.name, from.entry.id, to);
-  Inode inode = loaded.inode;
-  const bool was_version = version_name_of(inode) == from.location.name;
-  adjust_to_new_name(inode, options);
-  // A version that becomes current again has had its retention.
-  if (!was_version) CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, target, inherited, inode));
-  inode.attributes.changed = tx.now();
-  plan.move(move, loaded, inode);
-  if (from.entry.kind != EntryKind::inode) co_return Status();
-  co_return co_await plan_content_move(tx, plan, inode, from.location.partition_key, to.partition_key);
+// One of the two names of a rename.
+struct RenamedName {
+  const ChangeTarget& at;
+  const Slot& slot;
+  VersionKeeper versions;
+  std::optional<LoadedInode> file;  // unless the name is free, or that of a directory
+
+  bool has_regular_file() const { return file && file->inode.type == FileType::regular; }
+};
+
+Task<Status> open_name(TreeTransaction& tx, NamespacePlan& plan, RenamedName& name, bool concerns_files) {
+  plan.in_part(name.slot.location);
+  if (name.slot.exists() && !is_directory(name.slot)) {
+    CO_ASSIGN_OR_RETURN(name.file, co_await tx.load_inode(name.slot));
+    CO_RETURN_IF_ERROR(co_await tx.require_unleased(*name.file));
+  }
+  const Inode* file = name.file ? &name.file->inode : nullptr;
+  if (concerns_files) co_return co_await name.versions.open(name.at, file);
+  co_return Status();
 }
 
-Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& from, const Slot& to,
-                         RenameOptions options) {
-  const ChangeTarget &source = *plan.targets()[0], &target = *plan.targets()[1];
-  plan.in_part(from.location);
-  plan.in_part(to.location);
+// A version belongs to its key, so a copy stays there. That is not needed for what a program has written under a
+// temporary name, if it gets a version under its new one.
+Task<Status> leave_version(NamespacePlan& plan, RenamedName& from, const RenamedName& to) {
+  if (!from.has_regular_file()) co_return Status();
+  const Inode& file = from.file->inode;
+  if (from.versions.is_same_object(to.versions)) {
+    plan.decide(file.id, Fate::kept);
+  } else if (file.attributes.label || file.stored_whole || !to.versions.has_versions()) {
+    co_return co_await from.versions.keep_copy(*from.file);
+  }
+  co_return Status();
+}
+
+Task<Status> plan_move(TreeTransaction& tx, NamespacePlan& plan, const RenamedName& from, RenamedName& to,
+                       const RenameOptions& options) {
+  EntryLocation place = to.slot.location;
+  CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(place));
+  plan.in_part(place);
+  const NamespacePlan::Move move{options.exchange ? Action::exchange : Action::rename, from.at, from.slot, to.at,
+                                 place};
+  if (!from.file) co_return co_await plan_directory_move(tx, plan, move, options.mover, inherited.locking.has_value());
+  const Id& partition_key = from.slot.location.partition_key;
+  Inode inode = from.file->inode;
+  TrashChanges(tx, plan).note_move(partition_key, from.at.name, inode.id, place);
+  if (options.mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *options.mover);
+  if (!from.versions.is_same_object(to.versions)) {
+    if (from.at.caller.mirror_token == 0) inode.attributes.label.reset();
+    CO_RETURN_IF_ERROR(co_await to.versions.label(inode, from.slot.entry.kind));
+  }
+  CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx, to.at, inherited, inode));
+  inode.attributes.changed = tx.now();
+  plan.move(move, *from.file, inode);
+  if (from.slot.entry.kind != EntryKind::inode) co_return Status();
+  co_return co_await plan_content_move(tx, plan, inode, partition_key, place.partition_key);
+}
+
+Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& source, const Slot& target,
+                         const Change& change, RenameOptions options) {
+  RenamedName from{*plan.targets()[0], source, {tx, plan, change}}, to{*plan.targets()[1], target, {tx, plan, change}};
+  const bool concerns_files = !is_directory(source) || (target.exists() && !is_directory(target));
+  CO_RETURN_IF_ERROR(co_await open_name(tx, plan, from, concerns_files));
+  CO_RETURN_IF_ERROR(co_await open_name(tx, plan, to, concerns_files));
+  // An object moves to its escaped path when a directory needs its name.
+  const bool same_object = from.versions.is_same_object(to.versions);
+  if (!same_object && from.has_regular_file()) {
+    CO_RETURN_IF_ERROR(co_await from.versions.retire_escaped());
+    CO_RETURN_IF_ERROR(co_await to.versions.retire_escaped());
+  }
+  CO_RETURN_IF_ERROR(co_await leave_version(plan, from, to));
   if (options.exchange) {
-    CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to.location, target, options));
-    co_return co_await plan_move(tx, plan, to, from.location, source, options);
-  }
-  if (to.exists()) {
-    Precondition only_if;
-    only_if.version = options.replaced_version;
+    CO_RETURN_IF_ERROR(co_await leave_version(plan, to, from));
+  } else if (target.exists()) {
     const Tree::Trash not_kept;
-    CO_RETURN_IF_ERROR(co_await plan_removal(tx, plan, Action::displace, target, to, only_if, not_kept));
+    CO_RETURN_IF_ERROR(co_await to.versions.retire(Action::displace, to.at, target, not_kept));
   } else {
-    plan.name_free(to.location);
+    plan.name_free(target.location);
   }
-  co_return co_await plan_move(tx, plan, from, to.location, target, options);
+  CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, from, to, options));
+  if (options.exchange) CO_RETURN_IF_ERROR(co_await plan_move(tx, plan, to, from, options));
+  if (same_object) co_return Status();
+  if (to.has_regular_file() && !from.has_regular_file()) co_return co_await to.versions.mark_deleted();
+  if (from.has_regular_file() && !(options.exchange && to.has_regular_file()))
+    co_return co_await from.versions.mark_deleted();
+  co_return Status();
 }
 
 // Takes the place of the entry that the plan erases.
@@ -190,12 +230,7 @@ Task<Attempt> commit_rename(TreeTransaction& tx, NamespacePlan plan, Slot from, 
     CO_RETURN_IF_ERROR(check(change.only_if, loaded->inode));
     if (from.entry.kind == EntryKind::linked) plan.require_version(loaded->key, loaded->version);
   }
-  if (!options.other_name.empty()) {
-    Status free = co_await plan_other_name(tx.tree(), plan, to.location.directory, options.other_name, tx.left());
-    if (free.is(Code::not_found) || free.is(Code::stale)) co_return std::nullopt;
-    CO_RETURN_IF_ERROR(std::move(free));
-  }
-  Status planned = co_await plan_rename(tx, plan, from, to, options);
+  Status planned = co_await plan_rename(tx, plan, from, to, change, options);
   if (!planned.ok()) co_return retry_if_stale(planned.error());
   const FileTime now = tx.now();
   for (const std::vector<Ancestor>* path : {&paths.from, &paths.to})

@@ -3,7 +3,9 @@
 
 #include "node/model/access/private_uploads.h"
 #include "node/model/protocol/directory_address.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/snapshot.h"
+#include "node/server/namespace/implied_directories.h"
 #include "node/server/namespace/namespace.h"
 
 namespace vnetfs::node {
@@ -44,6 +46,17 @@ struct Namespace::Walk {
   bool link_refuses = false;  // the reason for `permission_denied` is a link, not the caller
   std::vector<Slot> ahead;    // of the next names, in reverse order
   std::shared_ptr<const Rights> rights;
+  bool implies = false;
+  std::vector<std::string> below;  // the names behind `last`, if that is a missing directory
+
+  // Whether this missing directory, and those that follow, can be created together with an object.
+  bool may_imply(const std::string& name) const {
+    if (!implies || links > 0 || !base.root() || todo.size() > ImpliedDirectories::kLevelsMax) return false;
+    Path next = path();
+    next.names.push_back(name);
+    return next.names.size() > bucket_depth(next) && std::ranges::count(todo, kSnapshotsName) == 0 &&
+           rights->allow(Permission::create, next.to_string());
+  }
 
   // After a symbolic link, the path may lead anywhere. Whether names exist there must not be revealed.
   bool may_enter(const std::string& name) {
@@ -85,6 +98,7 @@ struct Namespace::Walk {
     Resolved out;
     out.wants_directory = wants_directory;
     out.slot = std::move(slot);
+    out.below = std::move(below);
     if (links > 0) out.links = std::move(link_rights);
     out.path = path();
     if (last) {
@@ -166,21 +180,24 @@ Task<Status> Namespace::step(Walk& walk, std::string name, bool last, FollowSyml
   const bool in_snapshot = !last && !slot.exists() && name == kSnapshotsName && !base_;
   if (in_snapshot && walk.links > 0) co_return Error(Code::unsupported, "symbolic links cannot lead into snapshots");
   if (in_snapshot) co_return snapshots_are_read_only();
-  if (!last && !slot.exists()) co_return Code::not_found;
-  if (!last) co_return Code::not_directory;
+  if (!last && slot.exists()) co_return Code::not_directory;
+  if (!last && !walk.may_imply(name)) co_return Code::not_found;
+  walk.below.assign(walk.todo.rbegin(), walk.todo.rend());
+  walk.todo.clear();
   walk.last = std::move(name);
   walk.slot = std::move(slot);
   co_return Status();
 }
 
 Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permission right, FollowSymlinks follow,
-                                          Duration timeout) {
+                                          Duration timeout, ImplyDirectories imply) {
   auto denied = [&caller, right](const Path& path) {
     return caller.denied(right == Permission::read ? "read" : "write", path);
   };
   std::int64_t expires = 0;
   Walk walk;
   walk.rights = caller.rights;
+  walk.implies = imply == ImplyDirectories::yes;
   walk.begin_at(kRootDirectory, Path());
   if (base_) walk.begin_at(base_->id, base_->path);
   std::string_view rest = text;
@@ -243,11 +260,12 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   co_return resolved;
 }
 
-Task<Result<Resolved>> Namespace::resolve_name(Caller caller, std::string path, Duration timeout) {
+Task<Result<Resolved>> Namespace::resolve_name(Caller caller, std::string path, Duration timeout,
+                                               ImplyDirectories imply) {
   bool slash = path.size() > 1 && path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   CO_ASSIGN_OR_RETURN(Resolved resolved, co_await resolve(std::move(caller), std::move(path), Permission::create,
-                                                          FollowSymlinks::no, timeout));
+                                                          FollowSymlinks::no, timeout, imply));
   if (resolved.file) co_return Error(Code::invalid_argument, "a file handle has no name that could be changed");
   CO_RETURN_IF_ERROR(co_await check_reserved(resolved, timeout));
   resolved.wants_directory = slash;

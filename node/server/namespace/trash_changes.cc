@@ -7,6 +7,7 @@
 #include "node/model/access/unfinished_uploads.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/version_keeper.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -184,6 +185,17 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, const Entry
   inode.version = next_version(inode.version, now);
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx_, at, inherited, inode));
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
+  // The id of a version that was deleted returns only in its former place.
+  if (!is_noncurrent(inode, to.name) || inode.links > (entry.inode ? 1u : 0u)) inode.attributes.label.reset();
+  if (inode.type == FileType::regular && (entry.inode || inode.attributes.label)) {
+    const Change change;
+    VersionKeeper keeper(tx_, plan_, change);
+    Status labelled = co_await keeper.open(at, nullptr);
+    if (labelled.ok()) labelled = co_await keeper.retire_escaped();
+    if (labelled.ok()) labelled = co_await keeper.label(inode, EntryKind::inode);
+    if (labelled.is(Code::stale)) co_return Error(Code::busy, "another client is changing the object; try again");
+    CO_RETURN_IF_ERROR(labelled);
+  }
   if (entry.kind == EntryKind::inode) {
     plan_.add(Action::restore, at, to, entry.kind, inode);
     CO_RETURN_IF_ERROR(co_await plan_content_move(tx_, plan_, inode, record.partition_key, to.partition_key));

@@ -39,6 +39,7 @@ Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, Operation
   inode.type = now->type;
   inode.links = now->links;
   inode.attributes = std::move(now->attributes);
+  if (operation.label) inode.attributes.label = operation.label;
   inode.target = std::move(now->target);
   inode.device = now->device;
   inode.policy = now->policy;
@@ -125,6 +126,7 @@ void take_result(Inode& inode, const OperationRecord& operation) {
   inode.version = operation.version;
   inode.size = operation.size;
   inode.etag = operation.etag;
+  inode.attributes.label = operation.label;
 }
 
 Task<Result<std::optional<Inode>>> Tree::result_of(Id directory, std::string name, Change change) {

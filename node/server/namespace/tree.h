@@ -14,6 +14,7 @@
 #include "base/task_group.h"
 #include "dht/records.h"
 #include "node/model/schema/upload.h"
+#include "node/server/namespace/bucket_versioning.h"
 #include "node/server/namespace/directory_parts.h"
 #include "node/server/namespace/namespace_plan.h"
 #include "node/server/namespace/new_content.h"
@@ -90,6 +91,10 @@ class Tree {
   using Trash = std::optional<TrashTarget>;  // none: the name is not kept in the trash
   Task<Status> unlink(ChangeTarget at, Change change, Trash trash = std::nullopt);
   Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt);
+  // For these two, the path of the target must have begun at the root.
+  Task<Result<Inode>> delete_object(ChangeTarget at, ObjectDeletion deletion, Change change);
+  // Removes the directory of the target and those above it, as far as they are implied and empty.
+  Task<Status> remove_implied(ChangeTarget inside, Duration timeout);
   // Gives what this record of the trash has a new name. `expired` when the record is gone.
   Task<Result<Inode>> restore(dht::Record trashed, ChangeTarget at, Change change);
   // Removes records of the trash for good, and returns how many were still there. `timeout` is for each batch.
@@ -113,9 +118,16 @@ class Tree {
     return parts_.locate(directory, name).partition_key;
   }
 
-  // Called with each release record that this object has written, so that it is processed soon.
-  void on_release(std::function<void(const dht::Key&)> observer) { on_release_ = std::move(observer); }
+  // What concerns the references to chunks. The functions may be empty.
+  struct Contents {
+    // Gets each release record that was written, so that it is processed soon.
+    std::function<void(const dht::Key&)> released;
+    // Returns an open upload that refers to all chunks of the file. `stale` if that has changed.
+    std::function<Task<Result<UploadKey>>(ChangeTarget, Inode, Duration)> refer;
+    std::function<void(const UploadKey&)> committed;  // such an upload
+  } contents;
 
+  BucketVersioning& versioning() { return versioning_; }
   DirectoryParts& parts() { return parts_; }
   TrashPolicies& trash() { return trash_; }
   KnownRules& rules() { return *rules_; }
@@ -128,9 +140,6 @@ class Tree {
   const TreeOptions& options() const { return options_; }
 
   // For the steps of operations (change_steps.h):
-  void released(const dht::Key& release) const {
-    if (on_release_) on_release_(release);
-  }
   // Changes the end of a random id, so that the records under it are in the partition of the entry if possible: those
   // of a directory, or those that a file gets when it stays open. Changing both then takes no transaction.
   Id id_near(const EntryLocation& entry, FileType type, Id id);
@@ -150,7 +159,7 @@ class Tree {
   DirectoryParts parts_;
   TrashPolicies trash_;
   const std::unique_ptr<KnownRules> rules_;
-  std::function<void(const dht::Key&)> on_release_;
+  BucketVersioning versioning_{*this};
   std::set<Id> maintained_;  // partition keys of parts that are being maintained
   Counter& lock_refusals_;
   TaskGroup group_;

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "base/bounded_tasks.h"
-#include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 
 namespace vnetfs::node {
 
@@ -16,10 +16,6 @@ constexpr std::size_t kDirectoriesAtOnce = 32, kEntriesAhead = 32;
 constexpr Duration kReadAheadTimeout = milliseconds(250);
 constexpr std::size_t kInodesAtOnce = 64;
 constexpr std::size_t kInodeBytes = 200;  // an estimate for an inode that was not read yet
-
-bool is_implied(const Inode& directory) {
-  return std::ranges::count(directory.attributes.xattrs, kImpliedAttribute, &Xattr::name) > 0;
-}
 
 class TreeLister {
  public:

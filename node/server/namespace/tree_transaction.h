@@ -2,6 +2,8 @@
 // with a condition on each of them, and commits it. If a condition fails, the next attempt reads again.
 #pragma once
 
+#include <map>
+
 #include "base/backoff.h"
 #include "node/model/schema/inheritance.h"
 #include "node/server/namespace/namespace_plan.h"
@@ -78,11 +80,13 @@ class TreeTransaction {
   // Every change of names, attributes and contents takes effect here (commit.cc). Uses up the plan.
   Task<Result<CommitOutcome>> commit(NamespacePlan& plan, const Change& change);
 
-  bool unknown = false;               // an earlier attempt may have been executed
-  bool directory_gone = false;        // it was removed, and its splits are not known any more
-  bool recalls = true;                // false: await_lease() fails at once
-  bool audits = false;                // TrashPolicies::auditing when this attempt began
-  std::optional<Slot> seen;           // the existing entry that made the last attempt fail
+  bool unknown = false;         // an earlier attempt may have been executed
+  bool directory_gone = false;  // it was removed, and its splits are not known any more
+  bool recalls = true;          // false: await_lease() fails at once
+  bool audits = false;          // TrashPolicies::auditing when this attempt began
+  std::optional<Slot> seen;     // the existing entry that made the last attempt fail
+  // The uploads for copies of files, by file and ETag of its manifest. Later attempts use them again.
+  std::map<std::pair<Id, chunker::Etag>, UploadKey> referred;
   std::optional<LeaseReader> reader;  // loading an inode waits for its write lease
 
  private:

@@ -39,10 +39,7 @@ struct RenameOptions {
   bool no_replace = false;
   bool exchange = false;               // the two names exchange their files
   bool files_only = false;             // the caller may not move a directory to this target
-  std::string other_name;              // no file may have it (Precondition::other_name); empty: no such condition
-  bool keeps_version = true;           // kVersionAttribute stays
   std::optional<Attributes> whiteout;  // as in op::Rename
-  std::optional<std::uint64_t> replaced_version;
   MoverRights mover;
   RenameOptions() {}
 };

@@ -42,6 +42,7 @@ class ChangeExecutor {
   Task<Status> operator()(op::ChangeEntries& entries);
   Task<Status> operator()(op::Restore& restore) { return take(names_.restore(caller_, restore.item, path_, options_)); }
   Task<Status> operator()(op::SetAttributes& set);
+  Task<Status> operator()(ObjectDeletion& what) { return take(names_.delete_object(caller_, path_, what, options_)); }
   Task<Status> operator()(CommitRequest& request) {
     return take(service_.commit(caller_, path_, std::move(request), options_));
   }
@@ -110,7 +111,6 @@ Task<Status> ChangeExecutor::operator()(op::Rename& rename) {
   RenameOptions how;
   how.no_replace = rename.mode == RenameMode::no_replace;
   how.exchange = rename.mode == RenameMode::exchange;
-  how.replaced_version = rename.replaced_version;
   how.whiteout = std::move(rename.whiteout);
   if (how.whiteout) caller_.own(*how.whiteout);
   return names_.rename(caller_, path_, rename.to, how, options_);
@@ -121,9 +121,8 @@ Task<Status> ChangeExecutor::operator()(op::Remove& removal) {
   CO_ASSIGN_OR_RETURN(const bool snapshot, co_await service_.remove_snapshot(caller_, path_, directory, options_));
   if (snapshot) co_return Status();
   if (directory) co_return co_await names_.rmdir(caller_, path_, options_);
-  if (removal.what == RemoveWhat::plain_directory) co_return co_await names_.rmdir_plain(caller_, path_, options_);
-  const UseTrash trash = removal.what == RemoveWhat::file ? UseTrash::yes : UseTrash::no;
-  co_return co_await names_.unlink(caller_, path_, options_, trash);
+  if (removal.what == RemoveWhat::file) co_return co_await names_.unlink(caller_, path_, options_);
+  co_return co_await names_.remove_implied(caller_, path_, options_);
 }
 
 Task<Status> ChangeExecutor::operator()(op::RemoveTree&) {
@@ -215,6 +214,7 @@ Task<Status> ChangeBatch::execute(FileChange& change, ChangeResult& result, std:
   if (service_.throttle()) service_.throttle()->clients().requests.record(service_.env().now() - begun);
   // A replaced file keeps its own, which might not fit the response.
   result.inode.attributes.xattrs.clear();
+  result.inode.attributes.object.reset();
   if (done.ok() || done.is(Code::cancelled)) co_return done;
   result.code = done.error().number();
   result.message = done.error().message().substr(0, kMessageBytesMax);
@@ -250,13 +250,6 @@ bool is_timed(const FileOperation& operation) {
 Task<void> add_directory(Namespace& names, const Caller& caller, const FileChange& change, ChangeResult& result) {
   std::string directory = directory_part(change.path);
   if (directory.size() > 1) directory.pop_back();
-  if (change.return_directory == ReturnDirectory::if_empty) {
-    auto listing = co_await names.list(caller, directory, std::string(), 1, kDirectoryAfterTimeout);
-    if (!listing.ok()) co_return;
-    result.more = !listing->entries.empty();
-    if (!result.more) result.directory = std::move(listing->directory);
-    co_return;
-  }
   auto after = co_await names.stat(caller, std::move(directory), FollowSymlinks::yes, kDirectoryAfterTimeout);
   if (after.ok()) result.directory = std::move(*after);
 }

@@ -2,7 +2,6 @@
 #include "base/backoff.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/content_attributes.h"
-#include "node/model/schema/object_places.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/server/namespace/snapshots.h"
@@ -13,29 +12,18 @@ namespace vnetfs::node {
 
 namespace {
 
-// Whether the S3 gateway keeps the file as a noncurrent version.
-bool is_its_version(const Inode& file, const std::string& to) {
-  const std::string_view name = version_name_of(file);
-  return !name.empty() && to.ends_with("/" + std::string(name));
-}
-
 Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool archive) {
   Attributes attributes = source.attributes;
-  attributes.xattrs = xattrs_for_copy(source);
+  attributes.xattrs = valid_xattrs(source);
   if (archive) return attributes;
   attributes.modified = attributes.accessed = 0;
+  attributes.label.reset();
   if (caller.uid != 0) {
     // A user's copy is a new file of that user.
     attributes.born = 0;
     std::erase_if(attributes.xattrs, [](const Xattr& xattr) { return is_acl_name(xattr.name); });
   }
   return attributes;
-}
-
-std::optional<ObjectLock> lock_of_version(const Inode& source) {
-  if (!source.lock) return std::nullopt;
-  return ObjectLock{
-      .retention = source.lock->retention, .legal_hold = source.lock->legal_hold, .original = source.etag};
 }
 
 }  // namespace
@@ -73,8 +61,6 @@ Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& ca
   if (source.inode.type != FileType::regular) co_return Error(Code::invalid_argument, "not a regular file");
   // It has been given a content record since.
   if (!small.ok() && source.inode.uses_content_record()) co_return Code::stale;
-  if (source.inode.lock && !place.snapshot)
-    source.place_of_version = versions_directory_of(at.path) + "/" + std::string(version_name_of(source.inode));
   if (!place.snapshot)
     source.copied = CopiedFile{at.directory.id, std::move(at.name), source.inode.id, source.inode.version};
   co_return source;
@@ -117,12 +103,10 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (patches.log) patches.log->id = env_.random().next();
     source.content = patches.encode();
   }
-  Attributes attributes = attributes_of_copy(caller, source.inode, archive || is_its_version(source.inode, to));
+  Attributes attributes = attributes_of_copy(caller, source.inode, archive);
   if (!source.inode.manifest) {
     NewContent small = NewContent::of(ByteView(source.content));
     small.copied = source.copied;
-    small.lock = lock_of_version(source.inode);
-    small.place_of_version = source.place_of_version;
     auto stored = co_await names_.put(caller, to, std::move(small), attributes, change);
     // Files in the other directory are not kept inline, or its metadata do not have enough replicas (yet).
     const bool in_chunks = stored.is(Code::too_large) && options_.holders != nullptr;
@@ -140,8 +124,6 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
       content.patches = std::move(source.content);
     }
     content.copied = std::move(source.copied);
-    content.lock = lock_of_version(source.inode);
-    content.place_of_version = std::move(source.place_of_version);
     copied = co_await commit_content(caller, std::move(to), std::move(content), std::move(attributes), change);
     if (copied.ok() || copied.is(Code::outcome_unknown)) co_return copied;
   } else {

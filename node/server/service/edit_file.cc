@@ -66,7 +66,8 @@ FileService::Edit::Edit(FileService& service, Caller caller, std::string path, E
       deadline_(env_.now() + change_.timeout),
       memory_(service.edit_memory_, caller_.share(), caller_.rights && caller_.rights->administrator()) {
   const bool little = !request_.manifest && !request_.bytes.empty() && request_.bytes.size() <= kPatchMax;
-  const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any() && !change_.lease;
+  const bool simple = !request_.size && request_.holes.empty() && !change_.only_if.any() && !change_.lease &&
+                      change_.interface == Interface::files;
   // A repeated request may have been executed already.
   if (!little || !simple || !change_.operation || change_.is_retry) return;
   small_ = std::make_shared<SmallEdit>(
@@ -357,6 +358,8 @@ Task<Result<NewContent>> FileService::Edit::apply_small(OpenedFile file, std::ui
 
 Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditRequest request, Change change) {
   CO_RETURN_IF_ERROR(validate(request));
+  // Consecutive appends make one version.
+  if (request.append) change.interface = Interface::files;
   Edit edit(*this, std::move(caller), std::move(path), std::move(request), std::move(change));
   auto stored = co_await edit.run();
   co_await edit.stop(stored.ok() || stored.is(Code::outcome_unknown));

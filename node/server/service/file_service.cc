@@ -49,7 +49,9 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
       follow_ups_(env.loop(), options_.follow_ups_max),
       group_(env.loop()) {
   names_.set_inline_limits(&inline_limits_);
-  names_.tree().on_release([this](const dht::Key& key) { follow(key); });
+  names_.tree().contents = {.released = [this](const dht::Key& release) { follow(release); },
+                            .refer = std::bind_front(&FileService::refer_for_version, this),
+                            .committed = [this](const UploadKey& upload) { follow(upload); }};
   for (unsigned i = 0; i < options_.follow_up_workers; ++i) group_.spawn(work());
 }
 
@@ -61,7 +63,7 @@ void FileService::serve(net::Dispatcher& dispatcher) {
 }
 
 Task<void> FileService::stop() {
-  names_.tree().on_release({});
+  names_.tree().contents = {};
   follow_ups_.close();
   co_await group_.stop();
 }

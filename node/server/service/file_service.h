@@ -112,6 +112,7 @@ class FileService {
   class Edit;
   class BackgroundJob;
   class Consolidation;
+  class VersionCopy;
   class Compaction;
   using BackgroundJobs = std::map<Id, std::shared_ptr<BackgroundJob>>;  // by file
   struct SmallEdit;
@@ -122,7 +123,6 @@ class FileService {
                                      Change change);
   struct CopySource {
     std::optional<CopiedFile> copied;  // not in a snapshot, where it cannot change
-    std::string place_of_version;
     Inode inode;
     ByteVector content;  // of a small file, or the patches of a file in chunks
   };
@@ -136,6 +136,8 @@ class FileService {
                                              const std::string& access_key);
   // The same if the file's list of uploads is nearly full.
   void consolidate_early(const Id& directory, std::string name, const Inode& file, const std::string& access_key);
+  // As Tree::Contents::refer.
+  Task<Result<UploadKey>> refer_for_version(ChangeTarget at, Inode file, Duration timeout);
   // Has the file's write log compacted when that is due. Null as for consolidate().
   std::shared_ptr<BackgroundJob> compact(const Id& directory, std::string name, const Id& file,
                                          const std::string& access_key);
@@ -165,7 +167,10 @@ class FileService {
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
   FileMutexes file_mutexes_;  // this member changes a file in one place at a time
   EditMemory edit_memory_;
-  BackgroundJobs consolidations_, compactions_;
+  BackgroundJobs consolidations_, compactions_, version_copies_;
+  // The results of the last ones that no request has taken yet, by file and ETag of its manifest.
+  static constexpr std::size_t kVersionCopiesMax = 256;
+  LruCache<std::pair<Id, chunker::Etag>, UploadKey> referred_{kVersionCopiesMax};
   Semaphore compacting_;  // limits the compactions that are at work
   BoundedQueue<FollowUp> follow_ups_;
   TaskGroup group_;

@@ -109,11 +109,12 @@ TEST_CASE("the checksums of an encrypted object need its key") {
   EXPECT(!ObjectCipher::open(SecretKey(), object.layout));
   node::Inode file;
   const ContentLabels labels{.checksum = ObjectChecksum{"crc32", "AAAAAA=="}, .parts = "5:AAAAAA=="};
-  set_labels(file.attributes.xattrs, file.etag, labels);
-  object.cipher.conceal_checksums(file.attributes.xattrs, object.random);
-  ObjectCipher::create(object.key, object.random).reveal_checksums(file.attributes.xattrs);
-  for (const node::Xattr& xattr : file.attributes.xattrs) EXPECT(!as_text(xattr.value).ends_with("AAAAAA=="));
-  object.cipher.reveal_checksums(file.attributes.xattrs);
+  set_labels(file.attributes, labels);
+  object.cipher.conceal_checksums(file.attributes, object.random);
+  ObjectCipher::create(object.key, object.random).reveal_checksums(file.attributes);
+  EXPECT(!file.attributes.object->checksum.ends_with("AAAAAA=="));
+  EXPECT(!file.attributes.object->parts.ends_with("AAAAAA=="));
+  object.cipher.reveal_checksums(file.attributes);
   EXPECT(checksum_of(file) == labels.checksum);
   EXPECT_EQ(labels_of(file).parts, labels.parts);
 }

@@ -45,17 +45,18 @@ TEST_CASE("the labels of versions do not change, and later ones come first") {
   later.null = later.marker = true;
   EXPECT_LE(later.name(), label.name());
   EXPECT_EQ(later.id(), "null");
-  EXPECT_EQ(as_text(later.attribute().value), "ffffffffffffffef00000000000000ab-null marker");
-  EXPECT((parse_version_label(as_text(later.attribute().value)) == later));
-  for (const std::string& wrong : {later.name(), label.id() + " marker", label.id() + "/..", std::string(129, 'F')})
+  EXPECT_EQ(later.name(), "ffffffffffffffef00000000000000ab-null");
+  EXPECT((node::parse_version_name(label.name()) == label));
+  EXPECT((later.has_id("null") && later.has_id(later.name()) && !later.has_id(label.id())));
+  for (const std::string& wrong : {label.id() + " marker", label.id() + "/..", std::string(129, 'F')})
     EXPECT(!is_version_id(wrong));
   later.imported_id = "0b7e4c1a-52d9-4f0e-9a55-3c1d2e6f7a88";
-  EXPECT(!parse_version_label(as_text(later.attribute().value)));
+  EXPECT(!later.is_valid());
   later.null = false;
-  EXPECT((parse_version_label(as_text(later.attribute().value)) == later));
+  EXPECT(later.is_valid());
   EXPECT((later.id() == later.imported_id && is_version_id(later.id())));
   later.imported_id = label.name();
-  EXPECT(!parse_version_label(as_text(later.attribute().value)));
+  EXPECT(!later.is_valid());
 }
 
 TEST_CASE("the parts of an object are kept as far as they fit") {

@@ -19,32 +19,34 @@ Task<Status> store_closed(FakeKernel& kernel, std::string path, std::string text
   co_return Status();
 }
 
-enum class Fate { moved_twice, exchanged, replaced, removed, trashed, purged, restored, linked_and_removed };
+enum class NameLoss { moved_twice, exchanged, replaced, removed, trashed, purged, restored, linked_and_removed };
 
-Task<Status> suffer(Env& env, FakeKernel& other, Fate fate) {
+Task<Status> suffer(Env& env, FakeKernel& other, NameLoss fate) {
   RemoteNamespace& names = other.client.names;
   RemoteTrash trash(env, other.client.files, names, kDepartureTimeout);
-  if (fate == Fate::moved_twice) {
+  if (fate == NameLoss::moved_twice) {
     CO_RETURN_IF_ERROR(co_await names.make_directory("/away", false, Attributes(), kDepartureTimeout));
     CO_RETURN_IF_ERROR(co_await names.rename("/file", "/away/one", false, kDepartureTimeout));
     CO_RETURN_IF_ERROR(co_await names.rename("/away/one", "/two", false, kDepartureTimeout));
     co_return co_await names.remove("/away", RemoveWhat::directory, kDepartureTimeout);
   }
   CO_RETURN_IF_ERROR(co_await store_closed(other, "/other", "other"));
-  if (fate == Fate::exchanged) co_return co_await names.exchange("/other", "/file", kDepartureTimeout);
-  if (fate == Fate::replaced) co_return co_await names.rename("/other", "/file", false, kDepartureTimeout);
-  if (fate == Fate::linked_and_removed) CO_RETURN_IF_ERROR(co_await names.link("/file", "/link", kDepartureTimeout));
+  if (fate == NameLoss::exchanged) co_return co_await names.exchange("/other", "/file", kDepartureTimeout);
+  if (fate == NameLoss::replaced) co_return co_await names.rename("/other", "/file", false, kDepartureTimeout);
+  if (fate == NameLoss::linked_and_removed)
+    CO_RETURN_IF_ERROR(co_await names.link("/file", "/link", kDepartureTimeout));
   CO_RETURN_IF_ERROR(co_await names.remove("/file", RemoveWhat::file, kDepartureTimeout));
-  if (fate == Fate::linked_and_removed) co_return co_await names.remove("/link", RemoveWhat::file, kDepartureTimeout);
-  if (fate == Fate::purged) CO_RETURN_IF_ERROR(co_await trash.empty("/"));
-  if (fate == Fate::restored) CO_RETURN_IF_ERROR(co_await trash.restore("/file", TrashFilter(), "/back"));
+  if (fate == NameLoss::linked_and_removed)
+    co_return co_await names.remove("/link", RemoveWhat::file, kDepartureTimeout);
+  if (fate == NameLoss::purged) CO_RETURN_IF_ERROR(co_await trash.empty("/"));
+  if (fate == NameLoss::restored) CO_RETURN_IF_ERROR(co_await trash.restore("/file", TrashFilter(), "/back"));
   CO_ASSIGN_OR_RETURN(const auto items, co_await trash.list("/", TrashFilter()));
-  EXPECT_EQ(items.size(), fate == Fate::trashed ? 1 : 0);
+  EXPECT_EQ(items.size(), fate == NameLoss::trashed ? 1 : 0);
   co_return Status();
 }
 
 struct UseAfter {
-  Fate fate;
+  NameLoss fate;
   std::size_t size;
 
   Task<Status> operator()(Env& env, FakeKernel& one, FakeKernel& two) const { return run(env, one, two, *this); }
@@ -58,7 +60,8 @@ struct UseAfter {
     CO_RETURN_IF_ERROR(co_await one.store(*file));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, 2 * kDepartedKept));
     CO_ASSIGN_OR_RETURN(const FileStatus status, co_await one.mount.status(file->inode()));
-    const bool named = how.fate == Fate::moved_twice || how.fate == Fate::exchanged || how.fate == Fate::restored;
+    const bool named =
+        how.fate == NameLoss::moved_twice || how.fate == NameLoss::exchanged || how.fate == NameLoss::restored;
     EXPECT_EQ(status.links, named ? 1 : 0);
     CO_ASSIGN_OR_RETURN(const std::string read, co_await one.read(*file, 0, UINT32_MAX));
     EXPECT(read == text + "b");
@@ -121,14 +124,15 @@ Task<Status> name_later(Env&, FakeKernel& one, FakeKernel& two) {
 }  // namespace
 
 TEST_CASE("a file that was just opened stays usable whatever another client does to its name") {
-  for (int number = 0; number <= static_cast<int>(Fate::linked_and_removed); ++number) {
+  for (int number = 0; number <= static_cast<int>(NameLoss::linked_and_removed); ++number) {
     CAPTURE(number);
-    const auto fate = static_cast<Fate>(number);
+    const auto fate = static_cast<NameLoss>(number);
     sim::ClusterPlan plan;
-    if (fate == Fate::trashed || fate == Fate::purged || fate == Fate::restored) plan.trash = std::chrono::hours(1);
+    if (fate == NameLoss::trashed || fate == NameLoss::purged || fate == NameLoss::restored)
+      plan.trash = std::chrono::hours(1);
     MountRig rig(1, plan);
     rig.run(UseAfter{fate, number % 2 == 0 ? std::size_t(10) : std::size_t(50'000)});
-    expect_sound(rig, fate == Fate::exchanged || fate == Fate::restored ? 2 : 1);
+    expect_sound(rig, fate == NameLoss::exchanged || fate == NameLoss::restored ? 2 : 1);
   }
 }
 

@@ -218,7 +218,7 @@ TEST_CASE("collecting very large files does not delay the collection of others, 
   // More than the collector works on at once.
   constexpr std::size_t kSlow = 20;
   FileRig rig;
-  rig.tree.on_release({});  // nothing is released right after the removal
+  rig.tree.contents.released = nullptr;  // nothing is released right after the removal
   for (std::size_t i = 0; i < kSlow; ++i) REQUIRE(rig.store("/l" + std::to_string(i), random_bytes(kLarge, i)).ok());
   REQUIRE(rig.store("/small", random_bytes(kSmall, 99)).ok());
   rig.run_background_jobs();

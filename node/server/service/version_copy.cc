@@ -1,0 +1,55 @@
+// References the chunks of a file once more, for the version that keeps its content while the file is changed in place.
+// This visits all its chunks, which may take longer than a request.
+#include "node/model/schema/manifest_walk.h"
+#include "node/server/service/background_job.h"
+
+namespace vnetfs::node {
+
+class FileService::VersionCopy final : public BackgroundJob {
+ public:
+  VersionCopy(FileService& service, const ChangeTarget& at, Inode file)
+      : BackgroundJob(service, at.directory.id, at.name, file.id, at.caller.key), inode_(std::move(file)) {}
+
+ private:
+  Task<Status> work() override;
+
+  const Inode inode_;
+};
+
+Task<Status> FileService::VersionCopy::work() {
+  const Id id = service_.env_.random().id();
+  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await service_.open_own_upload(directory_, name_, id, kStepTimeout));
+  upload.policy = service_.policy_of_file(inode_, upload.policy);
+  CopySource source;
+  source.inode = inode_;
+  const auto referred = co_await service_.upload_copied(upload, source, kStepTimeout);
+  if (referred.ok()) {
+    service_.referred_.put(std::pair(file_, inode_.manifest->etag), upload.upload);
+    co_return Status();
+  }
+  (void)(co_await service_.chunks_.abort_upload(upload.upload, kAbortTimeout)).ok();
+  if (!referred.is(Code::stale)) co_return referred.error();
+  const auto now = co_await read();
+  if (now.ok() && now->inode.manifest == inode_.manifest)
+    co_return Error(Code::damaged, "chunks of the file are missing");
+  co_return Code::stale;
+}
+
+Task<Result<UploadKey>> FileService::refer_for_version(ChangeTarget at, Inode file, Duration timeout) {
+  const auto content = std::pair(file.id, file.manifest->etag);
+  if (!referred_.contains(content)) {
+    const auto job = BackgroundJob::begin(std::make_shared<VersionCopy>(*this, at, std::move(file)), version_copies_,
+                                          kVersionCopiesMax);
+    Status done = Code::busy;
+    if (job) done = co_await job->wait(timeout);
+    if (done.is(Code::busy)) co_return Error(Code::busy, "the file is being kept as a version; try again");
+    CO_RETURN_IF_ERROR(done);
+  }
+  const UploadKey* found = referred_.find(content);
+  if (found == nullptr) co_return Code::stale;
+  const UploadKey upload = *found;
+  referred_.erase(content);
+  co_return upload;
+}
+
+}  // namespace vnetfs::node
