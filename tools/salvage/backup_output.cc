@@ -78,7 +78,8 @@ Status BackupOutput::take_setting(Metadata& metadata, const dht::Key& key, node:
   const Result<ByteVector> value = metadata.value(key);
   if (key.partition_key == access.key_of_counter().partition_key) {
     const Status added = value.ok() ? access.add({.key = key, .value = *value}) : value.error();
-    return added.ok() ? added : remote::about(std::string(as_text(key.name)), added.error());
+    const auto stored = node::TenantRecordName::parse(key.name);
+    return added.ok() ? added : remote::about(std::string(stored ? stored->name : as_text(key.name)), added.error());
   }
   if (key == node::NotificationTable::key()) {
     auto table = metadata.decoded<node::NotificationTable>(key);

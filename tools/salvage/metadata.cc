@@ -61,7 +61,10 @@ Index highest_version(const ScratchRecords& records) {
 
 bool is_setting(const dht::KeyView& key) {
   static const dht::Key kAccounts = node::AccessRecords::key_of_counter(), kRules = node::NotificationTable::key();
-  if (key.partition_key == kAccounts.partition_key) return !node::is_credential_id(as_text(key.name));
+  if (key.partition_key == kAccounts.partition_key) {
+    const auto stored = node::TenantRecordName::parse(key.name);
+    return stored ? !node::is_credential_id(stored->name) : key == kAccounts;
+  }
   if (key.partition_key == node::kRootDirectory && node::directory_of_quota(key.copy())) return true;
   return key == kRules || (key.name.size() == 1 + Id::kSize && node::name_in(key.name, node::RecordKind::retention));
 }

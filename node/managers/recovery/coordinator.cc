@@ -17,7 +17,7 @@ constexpr Duration kRecordWithin = seconds(20);
 // The whole partition is copied and written.
 constexpr Duration kRebuildWithin = std::chrono::minutes(10);
 constexpr std::size_t kKeyBytesRestored = 512 * kKiB;
-static_assert(kKeyBytesRestored < dht::kBatchBytesMax && kKnownKeysMax <= dht::kBatchItemsMax);
+static_assert(kKeyBytesRestored < dht::kBatchBytesMax);
 
 Error try_again(std::string why) { return Error(Code::busy, std::move(why)); }
 
@@ -184,8 +184,8 @@ Task<Status> RecoveryCoordinator::record_everywhere(const Survey& survey, Recove
 Task<Status> RecoveryCoordinator::rebuild(net::PartitionForecast forecast, net::Recovery recovery) {
   net::RebuildPartitionRequest request;
   if (!forecast.empty) request.generation = forecast.replicas.front().generation;
-  if (forecast.empty && recovery.partition == dht::partition_of(AccessRegistry::keys_partition_key(), partitions()))
-    request.commands = restore_keys(recovery.epoch);
+  if (recovery.partition == dht::partition_of(AccessRegistry::keys_partition_key(), partitions()))
+    request.commands = restore_keys(recovery.epoch, forecast.empty);
   for (const net::SurveyedReplica& replica : forecast.replicas)
     if (replica.node != forecast.node) request.others.push_back(replica.node);
   request.home = trash_bins(partitions())[recovery.partition];
@@ -197,15 +197,18 @@ Task<Status> RecoveryCoordinator::rebuild(net::PartitionForecast forecast, net::
 }
 
 // They are a part of the rebuild, since nodes forget the keys that they know as soon as they can read the partition.
-std::vector<ByteVector> RecoveryCoordinator::restore_keys(std::uint32_t epoch) {
+std::vector<ByteVector> RecoveryCoordinator::restore_keys(std::uint32_t epoch, bool empty) {
   dht::Command open, store;
   open.kind = dht::CommandKind::open_session;
   store.operation.session = dht::groups::start_of(epoch) + 1;
+  store.batch.writes.push_back({AccessRecords::key_of_recovery(), ByteVector()});
+  if (!empty) return {dht::encode_command(open), dht::encode_command(store)};
   std::size_t bytes = 0;
   auto add = [&](std::vector<dht::Write> writes) {
     for (dht::Write& write : writes) {
       bytes += encode(write).size();
-      if (bytes <= kKeyBytesRestored) store.batch.writes.push_back(std::move(write));
+      if (bytes <= kKeyBytesRestored && store.batch.writes.size() < dht::kBatchItemsMax)
+        store.batch.writes.push_back(std::move(write));
     }
   };
   for (const bool administration : {true, false}) {

@@ -47,8 +47,9 @@ class RecoveryCoordinator {
   Task<Status> record_on(NodeId node, Recoveries recoveries);
   Task<Status> record_everywhere(const Survey& survey, Recoveries recoveries);
   Task<Status> rebuild(net::PartitionForecast forecast, net::Recovery recovery);
-  // The commands that store the access keys again which this node knows.
-  std::vector<ByteVector> restore_keys(std::uint32_t epoch);
+  // The commands that make all nodes read the access records again. If the partition is `empty`, they also store
+  // those that this node knows.
+  std::vector<ByteVector> restore_keys(std::uint32_t epoch, bool empty);
   void note(const Recoveries& rebuilt);
   std::uint32_t partitions() const { return membership_.settings().partitions; }
 

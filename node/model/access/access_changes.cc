@@ -289,17 +289,8 @@ Status AccessChanges::apply(const net::ChangeAccountRequest& request, AccountRec
 }
 
 void AccessChanges::remove_account(net::AccountKind kind, const std::string& name) {
+  if (kind == net::AccountKind::tenant) return records_.erase_tenant(name);
   records_.accounts(kind).erase(name);
-  if (kind == net::AccountKind::tenant) {
-    auto belongs = [&name](const auto& account) { return tenant_of_account(account.first) == name; };
-    std::erase_if(records_.users, belongs);
-    std::erase_if(records_.groups, belongs);
-    std::erase_if(records_.keys, [&name](const auto& key) {
-      return tenant_of_account(key.second.user) == name || key.second.tenant == name;
-    });
-    std::erase_if(records_.buckets, [&name](const auto& bucket) { return tenant_of_path(bucket.first) == name; });
-    return;
-  }
   if (kind == net::AccountKind::user) {
     std::erase_if(records_.keys, [&name](const auto& key) { return key.second.user == name; });
     return;

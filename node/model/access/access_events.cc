@@ -9,7 +9,7 @@ namespace vnetfs::node {
 namespace {
 
 void describe_access(LedgerEvent& event, const std::string& id, const KeyRecord& key) {
-  event.tenant = key.user.empty() ? std::string_view(key.tenant) : tenant_of_account(key.user);
+  event.tenant = key.owning_tenant();
   if (key.password) event.action.replace(0, event.action.find(' '), "password");
   event.with("id", id);
   if (!key.user.empty()) event.with("user", key.user);

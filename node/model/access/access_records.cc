@@ -1,6 +1,7 @@
 #include "node/model/access/access_records.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/hash.h"
 #include "node/model/access/access_key.h"
@@ -13,6 +14,22 @@ namespace {
 constexpr std::string_view kLoginRecords = "login:";
 constexpr const char* kCounterRecord = "counter";
 constexpr std::string_view kBucketRecords = "bucket:";
+constexpr std::string_view kTenantRanges = "in:", kTenantCounters = "revision:";
+
+dht::Key access_record_key(std::string_view prefix, std::string_view name = "") {
+  static const Id kPartitionKey = sha256(as_bytes(std::string_view("vortex access keys")));
+  return {kPartitionKey, to_vector(as_bytes(std::string(prefix).append(name)))};
+}
+
+dht::Key key_in_tenant(std::string_view tenant, const std::string& name) {
+  return access_record_key(kTenantRanges, std::string(tenant) + "/" + name);
+}
+
+AccessRange range_with_prefix(const dht::Key& prefix) {
+  AccessRange range{prefix, prefix.name};
+  ++range.end.back();
+  return range;
+}
 
 struct CounterRecord {
   std::uint8_t format = kAccessRecordFormat;
@@ -41,25 +58,54 @@ bool is_credential_id(std::string_view name) {
   return name.size() == kCredentialIdSize && name.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
-dht::Key AccessRecords::key_of_id(const std::string& id) {
-  static const Id kPartitionKey = sha256(as_bytes(std::string_view("vortex access keys")));
-  return {kPartitionKey, to_vector(as_bytes(id))};
+std::optional<TenantRecordName> TenantRecordName::parse(ByteView stored) {
+  const std::string_view text = as_text(stored);
+  const std::size_t slash = text.find('/');
+  if (!text.starts_with(kTenantRanges) || slash == std::string_view::npos) return std::nullopt;
+  return TenantRecordName{text.substr(0, slash).substr(kTenantRanges.size()), text.substr(slash + 1)};
 }
 
-dht::Key AccessRecords::key_of_counter() { return key_of_id(kCounterRecord); }
+AccessRange AccessRange::of_counter_and_recovery() { return range_with_prefix(AccessRecords::key_of_counter()); }
 
-dht::Key AccessRecords::key_of_login(const std::string& name) { return key_of_id(std::string(kLoginRecords) + name); }
+AccessRange AccessRange::of_tenant_counters() { return range_with_prefix(access_record_key(kTenantCounters)); }
+
+AccessRange AccessRange::of_all_tenants() { return range_with_prefix(access_record_key(kTenantRanges)); }
+
+AccessRange AccessRange::of_tenant(std::string_view tenant) { return range_with_prefix(key_in_tenant(tenant, "")); }
+
+AccessRange AccessRange::of_buckets(const std::string& path) {
+  if (is_at_or_below(kTenantsDirectory, path)) return of_all_tenants();
+  return {AccessRecords::key_of_bucket(path), range_with_prefix(AccessRecords::key_of_bucket(path + "/")).end};
+}
+
+dht::Key AccessRecords::key_of_counter() { return access_record_key(kCounterRecord); }
+
+dht::Key AccessRecords::key_of_tenant_counter(std::string_view tenant) {
+  return access_record_key(kTenantCounters, tenant);
+}
+
+dht::Key AccessRecords::key_of_recovery() { return access_record_key(kCounterRecord, ":recovery"); }
+
+dht::Key AccessRecords::key_of_id(const std::string& id) { return access_record_key(id); }
+
+dht::Key AccessRecords::key_of_key(std::string_view tenant, const std::string& id) { return key_in_tenant(tenant, id); }
+
+dht::Key AccessRecords::key_of_login(const std::string& name) { return access_record_key(kLoginRecords, name); }
 
 dht::Key AccessRecords::key_of_account(net::AccountKind kind, const std::string& name) {
-  return key_of_id(std::string(name_of(kind)) + ":" + name);
+  const std::string_view tenant = kind == net::AccountKind::tenant ? std::string_view(name) : tenant_of_account(name);
+  return key_in_tenant(tenant, std::string(name_of(kind)) + ":" + name);
 }
 
-dht::Key AccessRecords::key_of_bucket(const std::string& path) { return key_of_id(std::string(kBucketRecords) + path); }
+dht::Key AccessRecords::key_of_bucket(const std::string& path) {
+  return key_in_tenant(tenant_of_path(path), std::string(kBucketRecords) + path);
+}
 
 std::vector<dht::Write> writes_of_key(const KeyRecord& record) {
   const std::string id = AccessKeyText::id_of(record.secret);
   std::vector<dht::Write> writes;
-  writes.push_back({AccessRecords::key_of_id(id), encode(record)});
+  writes.push_back({AccessRecords::key_of_key(record.owning_tenant(), id), encode(record)});
+  writes.push_back({AccessRecords::key_of_id(id), to_vector(as_bytes(record.owning_tenant()))});
   if (!record.login.name.empty())
     writes.push_back({AccessRecords::key_of_login(record.login.name), to_vector(as_bytes(id))});
   return writes;
@@ -67,21 +113,37 @@ std::vector<dht::Write> writes_of_key(const KeyRecord& record) {
 
 // The partition key is also a valid chunk id, with records of other kinds.
 Status AccessRecords::add(const dht::Record& record) {
-  const std::string name(as_text(record.key.name));
+  if (const auto stored = TenantRecordName::parse(record.key.name))
+    return add_named(std::string(stored->name), record.value);
+  if (record.key != key_of_counter()) return Status();
+  version = record.version;
+  return add_named(kCounterRecord, record.value);
+}
+
+Status AccessRecords::add_named(const std::string& name, ByteView value) {
   if (is_credential_id(name)) {
-    ASSIGN_OR_RETURN(keys[name], decode_access_record<KeyRecord>(record.value));
+    ASSIGN_OR_RETURN(keys[name], decode_access_record<KeyRecord>(value));
   } else if (name.starts_with(kBucketRecords)) {
-    ASSIGN_OR_RETURN(buckets[name.substr(kBucketRecords.size())], decode_access_record<BucketRecord>(record.value));
+    ASSIGN_OR_RETURN(buckets[name.substr(kBucketRecords.size())], decode_access_record<BucketRecord>(value));
   } else if (name == kCounterRecord) {
-    ASSIGN_OR_RETURN(const CounterRecord counter, decode_access_record<CounterRecord>(record.value));
+    ASSIGN_OR_RETURN(const CounterRecord counter, decode_access_record<CounterRecord>(value));
     ids_from = counter.ids_from;
   }
   for (const auto kind : {net::AccountKind::user, net::AccountKind::group, net::AccountKind::tenant}) {
     const std::string prefix = std::string(name_of(kind)) + ":";
     if (!name.starts_with(prefix)) continue;
-    ASSIGN_OR_RETURN(accounts(kind)[name.substr(prefix.size())], decode_access_record<AccountRecord>(record.value));
+    ASSIGN_OR_RETURN(accounts(kind)[name.substr(prefix.size())], decode_access_record<AccountRecord>(value));
   }
   return Status();
+}
+
+void AccessRecords::erase_tenant(std::string_view tenant) {
+  tenants.erase(std::string(tenant));
+  auto belongs = [tenant](const auto& account) { return tenant_of_account(account.first) == tenant; };
+  std::erase_if(users, belongs);
+  std::erase_if(groups, belongs);
+  std::erase_if(keys, [tenant](const auto& key) { return key.second.owning_tenant() == tenant; });
+  std::erase_if(buckets, [tenant](const auto& bucket) { return tenant_of_path(bucket.first) == tenant; });
 }
 
 dht::Batch AccessRecords::changes_since(const AccessRecords& before) const {
@@ -89,11 +151,19 @@ dht::Batch AccessRecords::changes_since(const AccessRecords& before) const {
   batch.conditions.push_back({.key = key_of_counter(), .version = before.version});
   batch.writes.push_back({key_of_counter(), encode(CounterRecord{.ids_from = ids_from})});
   std::map<dht::Key, ByteVector> old = encoded_records(before);
+  std::set<std::string> remaining, changed;  // tenants
   for (auto& [key, value] : encoded_records(*this)) {
+    if (const auto name = TenantRecordName::parse(key.name)) remaining.emplace(name->tenant);
     const auto same = old.extract(key);
     if (!same || same.mapped() != value) batch.writes.push_back({key, std::move(value)});
   }
   for (const auto& gone : old) batch.writes.push_back({.key = gone.first});
+  for (const dht::Write& write : batch.writes)
+    if (const auto name = TenantRecordName::parse(write.key.name)) changed.emplace(name->tenant);
+  for (const std::string& tenant : changed) {
+    batch.writes.push_back({.key = key_of_tenant_counter(tenant)});
+    if (remaining.contains(tenant)) batch.writes.back().value.emplace();
+  }
   return batch;
 }
 

@@ -1,4 +1,5 @@
 // The records of access keys, users and groups. All have one partition key, so that a change of several is atomic.
+// Each tenant has a range of names and a counter. What belongs to no tenant has those of the empty name.
 #pragma once
 
 #include <map>
@@ -10,6 +11,7 @@
 #include "net/credentials.h"
 #include "node/model/access/bucket_record.h"
 #include "node/model/access/rights.h"
+#include "node/model/access/tenant_names.h"
 
 namespace vnetfs::node {
 
@@ -29,6 +31,7 @@ struct KeyRecord {
   std::optional<WrappedKey> password;  // only of the key with which its user signs in
   std::string tenant;                  // only of the key of a public bucket
   SignOuts sign_outs;
+  std::string_view owning_tenant() const { return user.empty() ? std::string_view(tenant) : tenant_of_account(user); }
   VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login, holder, user, expires_ns,
                 password, tenant, sign_outs)
 };
@@ -68,6 +71,26 @@ Result<T> decode_access_record(ByteView bytes) {
   return value;
 }
 
+// The name of a record in the range of a tenant. It points into the parsed bytes.
+struct TenantRecordName {
+  std::string_view tenant, name;
+  static std::optional<TenantRecordName> parse(ByteView stored);
+};
+
+// The records with the partition key of `from` and a name in [from.name, end).
+struct AccessRange {
+  dht::Key from;
+  ByteVector end;
+
+  static AccessRange of_counter_and_recovery();
+  // The name of the tenant follows `from.name`.
+  static AccessRange of_tenant_counters();
+  static AccessRange of_all_tenants();
+  static AccessRange of_tenant(std::string_view tenant);
+  // Has the buckets at and below this path, and may have other records.
+  static AccessRange of_buckets(const std::string& path);
+};
+
 // Some or all of these records, decoded.
 struct AccessRecords {
   using Accounts = std::map<std::string, AccountRecord>;
@@ -77,8 +100,14 @@ struct AccessRecords {
   std::uint32_t ids_from = kFirstAccountId;     // ids are not used twice, since files keep them
   dht::Version version = 0;                     // of the record with `ids_from`, which each change replaces
 
-  static dht::Key key_of_id(const std::string& id);
   static dht::Key key_of_counter();
+  // Empty. Each change in the tenant's range gives it a new version.
+  static dht::Key key_of_tenant_counter(std::string_view tenant);
+  // Empty. Each disaster recovery gives it a new version, since records may then be lost without their counters.
+  static dht::Key key_of_recovery();
+  // Its value is the tenant of the key with this id.
+  static dht::Key key_of_id(const std::string& id);
+  static dht::Key key_of_key(std::string_view tenant, const std::string& id);
   // Its value is the id of the key with this login.
   static dht::Key key_of_login(const std::string& name);
   static dht::Key key_of_account(net::AccountKind kind, const std::string& name);
@@ -86,6 +115,10 @@ struct AccessRecords {
 
   // Ignores records of other kinds.
   Status add(const dht::Record& record);
+  // The same for a name without the prefix of a range, as backups have it.
+  Status add_named(const std::string& name, ByteView value);
+  // Erases all that is in the tenant's range.
+  void erase_tenant(std::string_view tenant);
   // The batch that turns `before` into these records, unless another one was committed since it was read.
   dht::Batch changes_since(const AccessRecords& before) const;
 
@@ -98,7 +131,7 @@ struct AccessRecords {
   net::AccessKey resolve(const KeyRecord& key, std::int64_t now_ns) const;
 };
 
-// The writes that store a key with its login.
+// The writes that store a key, and let its id and its login lead to it. They change no counter.
 std::vector<dht::Write> writes_of_key(const KeyRecord& record);
 
 }  // namespace vnetfs::node

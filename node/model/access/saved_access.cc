@@ -72,7 +72,11 @@ std::vector<net::SavedAccess> encode_saved_access(const AccessRecords& records) 
   CHECK(records.keys.empty());
   std::vector<net::SavedAccess> saved;
   dht::Batch all = records.changes_since(AccessRecords());
-  for (dht::Write& write : all.writes) saved.push_back({std::string(as_text(write.key.name)), std::move(*write.value)});
+  for (dht::Write& write : all.writes) {
+    const auto stored = TenantRecordName::parse(write.key.name);
+    if (stored || write.key == AccessRecords::key_of_counter())
+      saved.push_back({std::string(stored ? stored->name : as_text(write.key.name)), std::move(*write.value)});
+  }
   std::ranges::sort(saved, {}, &net::SavedAccess::name);
   return saved;
 }
@@ -81,7 +85,7 @@ Result<AccessRecords> decode_saved_access(const std::vector<net::SavedAccess>& s
   AccessRecords records;
   for (const net::SavedAccess& each : saved) {
     ASSIGN_OR_RETURN(ByteVector value, in_present_format(each));
-    RETURN_IF_ERROR(records.add({.key = AccessRecords::key_of_id(each.name), .value = std::move(value)}));
+    RETURN_IF_ERROR(records.add_named(each.name, value));
   }
   if (!records.keys.empty()) return Error(Code::damaged, "a backup cannot contain access keys");
   return records;

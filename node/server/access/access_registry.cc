@@ -93,17 +93,8 @@ bool AccessRegistry::keeps(const Id& partition_key) {
 
 std::int64_t AccessRegistry::wall_now() const { return env_.clock().wall_now().time_since_epoch().count(); }
 
-Task<Result<std::vector<dht::Record>>> AccessRegistry::all(Id partition_key, Duration timeout) {
-  std::vector<dht::Record> records;
-  ByteVector from;
-  Instant deadline = env_.now() + timeout;
-  do {
-    CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(partition_key, from, ByteVector(), dht::ScanLimits(),
-                                                               deadline - env_.now()));
-    std::ranges::move(page.records, std::back_inserter(records));
-    from = std::move(page.next);
-  } while (!from.empty());
-  co_return records;
+Task<Result<std::vector<dht::Record>>> AccessRegistry::token_records(Duration timeout) {
+  return read_access_range(env_, records_, {.from = join_token_key("")}, env_.now() + timeout);
 }
 
 Task<Status> AccessRegistry::add(dht::Key key, ByteVector value, Duration timeout) {
@@ -123,23 +114,21 @@ Task<Result<net::Secret>> AccessRegistry::create_key(std::vector<AccessRule> rul
 }
 
 Task<Result<net::Secret>> AccessRegistry::create_machine_key(NodeId holder, std::string label, Duration timeout) {
-  const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(AccessRecords replaced, co_await read_all(timeout));
+  const Rights author = Rights::everything();
   const KeyRecord record{.secret = net::Secret::random(env_.random()),
                          .label = std::move(label),
                          .rules = Rights::everything().rules(),
                          .created_ns = wall_now(),
                          .handle_secret = env_.random().id(),
                          .holder = holder};
-  dht::Batch batch{.writes = writes_of_key(record)};
-  std::erase_if(replaced.keys, [&holder](const auto& key) {
-    return key.second.holder != holder || key.second.label == kRootKeyLabel;
-  });
-  for (const auto& key : replaced.keys) batch.writes.push_back({.key = AccessRecords::key_of_id(key.first)});
-  AccessRecords after = replaced;
-  after.keys = {{AccessKeyText::id_of(record.secret), record}};
-  add_events(env_, batch, outbox_beside(keys_partition_key()), access_events(Rights::everything(), replaced, after));
-  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), deadline - env_.now()));
+  Edit replace = [&](AccessRecords& records, std::int64_t) {
+    std::erase_if(records.keys, [&holder](const auto& key) {
+      return key.second.holder == holder && key.second.label != kRootKeyLabel;
+    });
+    records.keys[AccessKeyText::id_of(record.secret)] = record;
+    return Status();
+  };
+  CO_RETURN_IF_ERROR(co_await commit_edit(&author, std::move(replace), timeout));
   co_return record.secret;
 }
 
@@ -147,9 +136,11 @@ Task<Status> AccessRegistry::add_root_key(net::Secret secret, net::Login login, 
                                           Duration timeout) {
   const KeyRecord record{kAccessRecordFormat, secret,           kRootKeyLabel, Rights::everything().rules(), wall_now(),
                          env_.random().id(),  std::move(login), holder};
-  dht::Batch batch{.writes = writes_of_key(record)};
-  batch.conditions.push_back({.key = batch.writes.front().key, .version = 0});
-  CO_RETURN_IF_ERROR(co_await records_.commit(std::move(batch), timeout));
+  Edit add_once = [&record](AccessRecords& records, std::int64_t) {
+    records.keys.emplace(AccessKeyText::id_of(record.secret), record);
+    return Status();
+  };
+  CO_RETURN_IF_ERROR(co_await commit_edit(nullptr, std::move(add_once), timeout));
   co_return Status();
 }
 
@@ -161,16 +152,7 @@ Task<Result<std::string>> AccessRegistry::id_for(std::string name, Duration time
   co_return name;
 }
 
-// The version of the counter is read first, so a batch that requires it depends on no outdated page.
-Task<Result<AccessRecords>> AccessRegistry::read_all(Duration timeout) {
-  const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(const auto counter, co_await records_.get(AccessRecords::key_of_counter(), timeout));
-  CO_ASSIGN_OR_RETURN(const auto records, co_await all(keys_partition_key(), deadline - env_.now()));
-  AccessRecords decoded;
-  for (const dht::Record& record : records) CO_RETURN_IF_ERROR(decoded.add(record));
-  decoded.version = counter ? counter->version : 0;
-  co_return decoded;
-}
+Task<Result<AccessRecords>> AccessRegistry::read_all(Duration timeout) { return cache_.read(env_.now() + timeout); }
 
 Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) {
   CO_ASSIGN_OR_RETURN(const AccessRecords records, co_await read_all(timeout));
@@ -180,18 +162,25 @@ Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) 
 }
 
 Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration timeout) {
+  Edit edit = [&](AccessRecords& records, std::int64_t now_ns) {
+    AccessChanges changes(records, caller, env_.random(), now_ns);
+    return apply(changes);
+  };
+  co_return co_await commit_edit(&caller, std::move(edit), timeout);
+}
+
+Task<Result<bool>> AccessRegistry::commit_edit(const Rights* author, Edit edit, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   for (int i = 0; i < kChangeTries && env_.now() < deadline; ++i) {
     CO_ASSIGN_OR_RETURN(const AccessRecords before, co_await read_all(deadline - env_.now()));
     const std::int64_t now = wall_now();
     AccessRecords after = before;
-    AccessChanges changes(after, caller, env_.random(), now);
-    CO_RETURN_IF_ERROR(apply(changes));
+    CO_RETURN_IF_ERROR(edit(after, now));
     if (administrators(after, now, true).empty() && !administrators(before, now, true).empty())
       co_return Error(Code::precondition_failed,
                       "no other key can administer the cluster; create one first: vortex key create rwa:/");
     dht::Batch batch = after.changes_since(before);
-    add_events(env_, batch, outbox_beside(keys_partition_key()), access_events(caller, before, after));
+    if (author) add_events(env_, batch, outbox_beside(keys_partition_key()), access_events(*author, before, after));
     if (batch.writes.size() >= dht::kBatchItemsMax)
       co_return Error(Code::too_large, "it has too many users; remove some of them first");
     CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));
@@ -249,15 +238,18 @@ Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {
 
 Task<Result<net::AccessKey>> AccessRegistry::read_key(std::string id, const ReadLocally& read) const {
   if (!is_credential_id(id)) co_return Code::not_found;
+  const dht::Key index = AccessRecords::key_of_id(id);
+  CO_ASSIGN_OR_RETURN(const std::optional<ByteVector> owner, co_await read(index));
+  if (!owner) co_return Code::not_found;
+  const std::string tenant(as_text(*owner));
   AccessRecords found;
-  CO_RETURN_IF_ERROR(co_await read_into(found, AccessRecords::key_of_id(id), read));
+  CO_RETURN_IF_ERROR(co_await read_into(found, AccessRecords::key_of_key(tenant, id), read));
   if (found.keys.empty()) co_return Code::not_found;
   const KeyRecord& key = found.keys.begin()->second;
   if (!key.user.empty())
     CO_RETURN_IF_ERROR(
         co_await read_into(found, AccessRecords::key_of_account(net::AccountKind::user, key.user), read));
-  if (const std::string tenant(key.user.empty() ? std::string_view(key.tenant) : tenant_of_account(key.user));
-      !tenant.empty())
+  if (!tenant.empty())
     CO_RETURN_IF_ERROR(
         co_await read_into(found, AccessRecords::key_of_account(net::AccountKind::tenant, tenant), read));
   for (const auto& user : found.users)
@@ -296,7 +288,7 @@ Task<Result<net::Secret>> AccessRegistry::add_machine_token(NodeId maker, std::o
                                                             Duration timeout) {
   constexpr std::size_t kRemovalsMax = 16;
   const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(join_token_key("").partition_key, timeout));
+  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await token_records(timeout));
   TokenRecord record{
       .secret = net::Secret::random(env_.random()), .created_ns = wall_now(), .uses_left = 1, .maker = maker};
   record.expires_ns = lifetime ? record.created_ns + lifetime->count() : INT64_MAX;
@@ -321,7 +313,7 @@ Task<Result<bool>> AccessRegistry::is_unused_spare(std::string id, NodeId maker,
 }
 
 Task<Result<std::vector<JoinTokenInfo>>> AccessRegistry::tokens(Duration timeout) {
-  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await all(join_token_key("").partition_key, timeout));
+  CO_ASSIGN_OR_RETURN(std::vector<dht::Record> records, co_await token_records(timeout));
   std::vector<JoinTokenInfo> tokens;
   for (const dht::Record& each : records) {
     // The partition key is also a valid chunk id, with records of other kinds.

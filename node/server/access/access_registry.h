@@ -14,6 +14,7 @@
 #include "net/join_token.h"
 #include "node/model/access/access_changes.h"
 #include "node/model/access/access_key.h"
+#include "node/server/access/access_cache.h"
 
 namespace vnetfs::node {
 
@@ -46,7 +47,7 @@ struct JoinTokenInfo {
 // An expired token stays until it is revoked, so that a node that presents it gets a specific error.
 class AccessRegistry {
  public:
-  AccessRegistry(Env& env, dht::Records& records) : env_(env), records_(records) {}
+  AccessRegistry(Env& env, dht::Records& records) : env_(env), records_(records), cache_(env, records) {}
 
   // Generates the secret. This is the only time that it is returned for display.
   Task<Result<net::Secret>> create_key(std::vector<AccessRule> rules, std::string label, Duration timeout);
@@ -57,6 +58,7 @@ class AccessRegistry {
   // The id of the key whose login has this name, or else the name itself, which may be an id.
   Task<Result<std::string>> id_for(std::string name, Duration timeout);
   Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);
+  // Reads only what has changed since the last call.
   Task<Result<AccessRecords>> read_all(Duration timeout);
   // Applies a change for this caller. `precondition_failed`: no key could administer the cluster any more, or only
   // until it expires. Returns whether some key has lost that right.
@@ -103,14 +105,18 @@ class AccessRegistry {
   std::int64_t wall_now() const;
 
  private:
-  // All records with this partition key.
-  Task<Result<std::vector<dht::Record>>> all(Id partition_key, Duration timeout);
+  // Like change(). All writes of access records take this way, which advances the counters. Without an `author`, the
+  // ledger gets no event.
+  using Edit = std::function<Status(AccessRecords&, std::int64_t now_ns)>;
+  Task<Result<bool>> commit_edit(const Rights* author, Edit edit, Duration timeout);
+  Task<Result<std::vector<dht::Record>>> token_records(Duration timeout);
   Task<Result<std::optional<ByteVector>>> value_of(Instant deadline, dht::Key key);
   Task<Status> add(dht::Key key, ByteVector value, Duration timeout);
 
   std::function<bool(const NodeId&)> is_member_ = [](const NodeId&) { return false; };
   Env& env_;
   dht::Records& records_;
+  AccessCache cache_;
   std::shared_ptr<const BucketPolicies> policies_;
 };
 

@@ -10,11 +10,10 @@ Task<Status> check_leaves_no_policy(Tree& tree, const Resolved& moved, Duration 
   if (!bucket_of_path(path).empty() && !is_bucket_path(path)) co_return Status();
   CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(moved.directory.id, moved.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
-  // '0' follows '/'. The range also has neighbours such as PATH-2.
-  const dht::Key end = AccessRecords::key_of_bucket(path + '0');
-  for (ByteVector from = AccessRecords::key_of_bucket(path).name; !from.empty();) {
-    CO_ASSIGN_OR_RETURN(dht::Page page,
-                        co_await tree.records().scan(end.partition_key, from, end.name, dht::ScanLimits(), timeout));
+  const AccessRange range = AccessRange::of_buckets(path);
+  for (ByteVector from = range.from.name; !from.empty();) {
+    CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree.records().scan(range.from.partition_key, from, range.end,
+                                                                     dht::ScanLimits(), timeout));
     AccessRecords found;
     for (const dht::Record& record : page.records) CO_RETURN_IF_ERROR(found.add(record));
     for (const auto& [bucket, record] : found.buckets)

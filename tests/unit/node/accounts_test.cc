@@ -93,8 +93,8 @@ TEST_CASE("removing a user erases its keys and logins in one batch, and its id i
     const AccessRecords before = book.records;
     REQUIRE(book.as(book.root).change_account({.action = net::AccountAction::remove, .name = "ada"}).ok());
     const dht::Batch batch = book.records.changes_since(before);
-    EXPECT_EQ(std::ranges::count_if(batch.writes, [](const dht::Write& write) { return !write.value; }), 3);
-    EXPECT_EQ(batch.writes.size(), 4);
+    EXPECT_EQ(std::ranges::count_if(batch.writes, [](const dht::Write& write) { return !write.value; }), 4);
+    EXPECT_EQ(batch.writes.size(), 6);
     REQUIRE(book.as(book.root).change_account({.action = net::AccountAction::create, .name = "ada"}).ok());
     EXPECT_GT(book.records.users.at("ada").id, before.users.at("ada").id);
   });
