@@ -101,7 +101,7 @@ Task<Status> Node::Parts::open() {
   manager_options.set_reclaim_grace(options.reclaim_grace);
   managers =
       std::make_unique<Managers>(env, dispatcher, *membership, *metadata, *chunks, *files, *sessions, manager_options);
-  retention = std::make_unique<Retention>(env, dispatcher, *metadata, *files, *managers);
+  trash = std::make_unique<TrashStack>(env, dispatcher, *metadata, *files, *managers);
   metadata->on_old_disk = [this](const std::string& replicas) { managers->restored(replicas); };
   open_recovery();
   administration = std::make_unique<Administration>(env, *membership, *metadata, registry->access());
@@ -285,7 +285,7 @@ void Node::Parts::serve_status() {
   status->provide(net::status::kJobs, [this](auto& report) { report.jobs = jobs.reports(membership->id()); });
   status->provide(net::status::kMaintenance,
                   [this](auto& report) { std::ranges::copy(jobs.problems(), std::back_inserter(report.problems)); });
-  status->provide(net::status::kTrash, [this](auto& report) { report.trash = retention->trash_totals(); });
+  status->provide(net::status::kTrash, [this](auto& report) { report.trash = trash->trash_totals(); });
   HistoryService::Sources sources{[this] { return reporter->report(); },
                                   [this] { return managers->scanner().counts().under; }};
   history = std::make_unique<HistoryService>(env, *status, std::move(sources));

@@ -7,7 +7,7 @@
 #include "node/managers/mirror/mirror_manager.h"
 #include "node/managers/notifications/notifier.h"
 #include "node/managers/recovery/recovery.h"
-#include "node/managers/trash/retention.h"
+#include "node/managers/trash/trash_stack.h"
 #include "node/node.h"
 #include "node/server/admin/access_service.h"
 #include "node/server/admin/administration.h"
@@ -100,7 +100,7 @@ struct Node::Parts {
   std::unique_ptr<MountReports> mount_reports;
   std::unique_ptr<ClientLeases> client_leases;
   std::unique_ptr<Managers> managers;
-  std::unique_ptr<Retention> retention;
+  std::unique_ptr<TrashStack> trash;
   std::unique_ptr<Recovery> recovery;
   std::unique_ptr<LedgerKeeper> ledger;
   std::unique_ptr<StatusService> status;

@@ -89,7 +89,7 @@ Task<Status> Node::Parts::begin() {
 void Node::Parts::start_jobs() {
   managers->start(jobs);
   notifier->start(jobs, membership->settings().partitions);
-  retention->start(jobs);
+  trash->start(jobs);
   journals->start(jobs);
   mirrors->start(jobs);
   ledger->start(jobs);

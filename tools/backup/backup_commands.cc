@@ -260,28 +260,28 @@ Task<Status> run_verify(Env& env, const cli::Invocation& invocation, cli::Output
                                      " cannot be restored completely");
 }
 
-Result<Retention> retention_of(const cli::Invocation& invocation) {
-  Retention retention;
-  for (const auto& [flag, count] : {std::pair("--keep-last", &retention.last),
-                                    {"--keep-daily", &retention.daily},
-                                    {"--keep-weekly", &retention.weekly},
-                                    {"--keep-monthly", &retention.monthly}}) {
+Result<KeptBackups> kept_backups_of(const cli::Invocation& invocation) {
+  KeptBackups wanted;
+  for (const auto& [flag, count] : {std::pair("--keep-last", &wanted.last),
+                                    {"--keep-daily", &wanted.daily},
+                                    {"--keep-weekly", &wanted.weekly},
+                                    {"--keep-monthly", &wanted.monthly}}) {
     ASSIGN_OR_RETURN(const std::optional<std::uint64_t> given, invocation.whole_number(flag));
     *count = given.value_or(0);
   }
-  if ((retention.last | retention.daily | retention.weekly | retention.monthly) != 0) return retention;
+  if ((wanted.last | wanted.daily | wanted.weekly | wanted.monthly) != 0) return wanted;
   return Error(Code::invalid_argument, "specify which backups to keep, for example with --keep-last 10");
 }
 
 Task<Status> run_prune(Env& env, const cli::Invocation& invocation, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(const Retention retention, retention_of(invocation));
+  CO_ASSIGN_OR_RETURN(const KeptBackups wanted, kept_backups_of(invocation));
   const bool dry_run = invocation.has("--dry-run");
   const std::string& directory = invocation.arguments[0];
   CO_ASSIGN_OR_RETURN(const auto repository,
                       open_repository(env, invocation, directory, dry_run ? Use::read : Use::remove));
   Problems damaged;
   CO_ASSIGN_OR_RETURN(const std::vector<Summary> backups, read_summaries(*repository, damaged));
-  const std::vector<std::uint32_t> expired = expired_backups(backups, retention);
+  const std::vector<std::uint32_t> expired = expired_backups(backups, wanted);
   auto prune = [&]() -> Result<Pruned> { return dry_run ? Pruned() : prune_backups(*repository, expired); };
   auto pruned = co_await env.pool().run(prune);
   if (pruned.is(Code::damaged)) out.hint("to give this backup up, remove its file in " + directory + "/backups");

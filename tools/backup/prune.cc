@@ -79,12 +79,12 @@ Status remove_unneeded(const Repository& repository, const std::vector<Id>& name
 
 }  // namespace
 
-std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const Retention& retention) {
+std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const KeptBackups& wanted) {
   std::set<std::uint32_t> kept;
-  keep_periods(backups, std::max<std::uint64_t>(retention.last, 1), number_of_backup, kept);
-  keep_periods(backups, retention.daily, number_of_day, kept);
-  keep_periods(backups, retention.weekly, number_of_week, kept);
-  keep_periods(backups, retention.monthly, number_of_month, kept);
+  keep_periods(backups, std::max<std::uint64_t>(wanted.last, 1), number_of_backup, kept);
+  keep_periods(backups, wanted.daily, number_of_day, kept);
+  keep_periods(backups, wanted.weekly, number_of_week, kept);
+  keep_periods(backups, wanted.monthly, number_of_month, kept);
   for (std::size_t i = 1; i < backups.size(); ++i) {
     const bool rolled_back = backups[i].administration.follows_rollback;
     if (rolled_back || backups[i].cluster != backups[i - 1].cluster)

@@ -11,7 +11,7 @@
 namespace vnetfs::backup {
 
 // Which backups to keep. Days, weeks and months are those of UTC; weeks begin on Monday.
-struct Retention {
+struct KeptBackups {
   std::uint64_t last = 0;
   // The latest backup of each of so many days, weeks and months that have one.
   std::uint64_t daily = 0, weekly = 0, monthly = 0;
@@ -20,7 +20,7 @@ struct Retention {
 // Takes the backups in the order of their numbers, and returns the numbers of those that no rule keeps. The latest one
 // is always kept. A backup with files left out does not take the place of a complete one. Nor does one of another
 // cluster, or one after a return to old disks, take the place of the last backup before it.
-std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const Retention& retention);
+std::vector<std::uint32_t> expired_backups(const std::vector<Summary>& backups, const KeptBackups& wanted);
 
 // The last nanosecond of "2026-12-22", "2026-12-22 02:08" or "2026-12-22 02:08:30". A T may replace the space.
 Result<node::FileTime> parse_time_limit(std::string text);

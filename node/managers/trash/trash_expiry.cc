@@ -85,9 +85,9 @@ Task<JobRun> TrashExpiry::run_once() {
 // the partition. For the rest, the time of the removal decides, too.
 bool TrashExpiry::is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const {
   // Mounts count on the shortest time, however scarce space is, and whatever the clocks say.
-  const Duration least = seconds(std::min(label.retention_s, tree_.trash().departed_s()));
+  const Duration least = seconds(std::min(label.kept_s, tree_.trash().departed_s()));
   if (least > Duration(0) && version > bin.history.unchanged_for(least, env_.now())) return false;
-  const Duration kept = Duration(seconds(label.retention_s)) / 1000 * kept_permille_;
+  const Duration kept = Duration(seconds(label.kept_s)) / 1000 * kept_permille_;
   if (version <= bin.history.unchanged_for(kept, env_.now())) return true;
   const bool young = version > bin.first && version > bin.history.unchanged_for(std::min(kept, kAgeKnown), env_.now());
   return !young && label.removed <= env_.clock().wall_at_least().time_since_epoch().count() - kept.count();
@@ -111,7 +111,7 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
     if (!label) return true;
     items += is_listed_in_trash(key.name);
     bytes += label->size;
-    auto& [version, earliest] = oldest.try_emplace(label->retention_s, record.version(), *label).first->second;
+    auto& [version, earliest] = oldest.try_emplace(label->kept_s, record.version(), *label).first->second;
     version = std::min(version, record.version());
     earliest.removed = std::min(earliest.removed, label->removed);
     if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin)) due.push_back(key.copy());

@@ -40,7 +40,7 @@ class TrashExpiry {
     VersionHistory history;
     dht::Version first = UINT64_MAX;  // in the history
     dht::Version walked = 0;          // the counts, and `oldest`, include all changes up to it
-    // For each retention time, the least version and the earliest removal: nothing else can be due before that.
+    // For each time to keep, the least version and the earliest removal: nothing else can be due before that.
     std::map<std::uint32_t, std::pair<dht::Version, TrashLabel>> oldest;
   };
   Task<JobRun> watch_space();

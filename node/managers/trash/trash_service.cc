@@ -32,7 +32,7 @@ std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record
                         .type = static_cast<std::uint8_t>(entry->type),
                         .size = label->size,
                         .removed = label->removed,
-                        .expires = label->removed + Duration(seconds(label->retention_s)).count(),
+                        .expires = label->removed + Duration(seconds(label->kept_s)).count(),
                         .id = label->id};
 }
 

@@ -36,10 +36,10 @@ struct TrashRecord {
 struct TrashLabel {
   static constexpr std::size_t kBytes = 28;
   FileTime removed = 0;
-  std::uint32_t retention_s = 0;
+  std::uint32_t kept_s = 0;
   std::uint64_t size = 0;  // of the file; 0 if it had other names
   std::uint64_t id = 0;    // random
-  VORTEX_FIELDS(removed, retention_s, size, id)
+  VORTEX_FIELDS(removed, kept_s, size, id)
 };
 
 dht::Key trash_key(const Id& bin, std::string_view path, const TrashLabel& label);

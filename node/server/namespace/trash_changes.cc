@@ -67,10 +67,10 @@ void TrashChanges::write(const TrashRecord& record, TrashLabel label, const Id& 
 bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id& file, std::uint64_t size,
                         const TrashTarget& target) {
   // A directory stays as long as what was in it.
-  const TrashLabel label{.retention_s = std::max(target.retention_s, record.trash_s.value_or(0)), .size = size};
+  const TrashLabel label{.kept_s = std::max(target.kept_s, record.trash_s.value_or(0)), .size = size};
   record.path = (target.directory.root() ? "" : target.directory.to_string()) + "/" + from.name;
   // No request could name a longer path.
-  if (label.retention_s == 0 || record.path.size() > kPathMax) return false;
+  if (label.kept_s == 0 || record.path.size() > kPathMax) return false;
   record.partition_key = from.partition_key;
   record.below_audit = target.audited;
   write(record, label, file);
@@ -78,8 +78,8 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id&
 }
 
 bool TrashChanges::keep_unlisted(TrashRecord record, const Id& file) {
-  const TrashLabel label{.retention_s = tree_.trash().departed_s()};
-  if (label.retention_s == 0) return false;
+  const TrashLabel label{.kept_s = tree_.trash().departed_s()};
+  if (label.kept_s == 0) return false;
   record.path = std::string(last_name_of(record));
   write(record, label, file);
   return true;

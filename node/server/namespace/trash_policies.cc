@@ -102,7 +102,7 @@ Task<Result<std::optional<TrashTarget>>> TrashPolicies::target_for(Id directory,
   // The S3 gateway removes the parts of an upload when it has joined them.
   if (std::ranges::count(above->path.names, kUploadsDirectory) > 0) co_return std::nullopt;
   TrashTarget target;
-  CO_ASSIGN_OR_RETURN(target.retention_s, co_await retention_of(*above, timeout));
+  CO_ASSIGN_OR_RETURN(target.kept_s, co_await retention_of(*above, timeout));
   CO_ASSIGN_OR_RETURN(target.audited, co_await audits_any(above->ids, timeout));
   target.directory = std::move(above->path);
   co_return target;

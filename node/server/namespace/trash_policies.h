@@ -26,7 +26,7 @@ struct TrashOptions {
 // For the names that are removed from one directory.
 struct TrashTarget {
   Path directory;
-  std::uint32_t retention_s = 0;
+  std::uint32_t kept_s = 0;
   bool audited = false;
 };
 

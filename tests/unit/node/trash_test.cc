@@ -208,7 +208,7 @@ TEST_CASE("the deep check reports a file in the trash whose content is missing")
 TEST_CASE("the trash has its specified keys, and scheduled snapshots their specified names") {
   TrashLabel label;
   label.removed = 1;
-  label.retention_s = 2;
+  label.kept_s = 2;
   label.size = 3;
   label.id = 4;
   EXPECT_EQ(to_hex(trash_key(Id(), "/a", label).name),

@@ -1,8 +1,8 @@
-#include "node/managers/trash/retention.h"
+#include "node/managers/trash/trash_stack.h"
 
 namespace vnetfs::node {
 
-Retention::Retention(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, FilesStack& files, Managers& managers)
+TrashStack::TrashStack(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, FilesStack& files, Managers& managers)
     : records_(metadata.host()),
       service_(files.service()),
       expiry_(env, records_, files.tree(), managers.free_space(), managers.events()),
@@ -10,7 +10,7 @@ Retention::Retention(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, 
   service_.serve(dispatcher);
 }
 
-void Retention::start(JobScheduler& jobs) {
+void TrashStack::start(JobScheduler& jobs) {
   expiry_.start(jobs);
   schedule_.start(jobs);
 }

@@ -9,10 +9,10 @@
 
 namespace vnetfs::node {
 
-class Retention {
+class TrashStack {
  public:
   // The arguments must outlive it. Registers message handlers, so the dispatcher must not be in use yet.
-  Retention(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, FilesStack& files, Managers& managers);
+  TrashStack(Env& env, net::Dispatcher& dispatcher, Metadata& metadata, FilesStack& files, Managers& managers);
   // Call it when the node takes part in its cluster.
   void start(JobScheduler& jobs);
   net::TrashTotals trash_totals() const { return expiry_.totals(); }
