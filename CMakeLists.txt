@@ -38,7 +38,7 @@ set_source_files_properties(chunker/galois.cc PROPERTIES COMPILE_OPTIONS "-O2;-f
 vortex_module(dht PUBLIC vortex_net vortex_wal PRIVATE PkgConfig::LZ4)
 vortex_module(node PUBLIC vortex_dht vortex_chunker PRIVATE OpenSSL::SSL nlohmann_json::nlohmann_json
               EXCEPT gateway
-              UNITS "api mount remote transfer" "namespace quotas references metadata scan" "tiering tiers"
+              UNITS "api mount remote transfer" "namespace settings quotas references metadata scan" "tiering tiers"
                     "service sessions leases throttle access protocol schema"
                     "node admin disks inventory maintenance recovery removal replication tenants trash")
 foreach(module wal dht node)

@@ -52,8 +52,7 @@
 #define VORTEX_TRASH_MESSAGES(X) \
   X(223, ListTrash, ListTrashRequest, ListTrashResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(225, EmptyTrash, EmptyTrashRequest, EmptyTrashResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
-  X(227, GetRetention, GetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
-  X(228, SetRetention, SetRetentionRequest, RetentionResponse, 64 * kKiB, 0, 0, frame, false, client, normal) \
+  X(227, GetSettings, GetSettingsRequest, GetSettingsResponse, 64 * kKiB, 0, 0, frame, true, client, normal) \
   X(256, ListPolicies, ListPoliciesRequest, ListPoliciesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal)
 
 #define VORTEX_CLIENT_LEASE_MESSAGES(X) \

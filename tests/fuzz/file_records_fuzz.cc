@@ -105,7 +105,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<IndexedUpload>(input);
   try_record<TrashRecord>(input);
   try_record<TrashedNames>(input);
-  try_record<RetentionPolicy>(input);
+  try_record<DirectorySettings>(input);
   try_record<JournalRecord>(input);
   try_trash(input);
   try_chunk(input);

@@ -10,8 +10,10 @@ bool is_audited_seed(const Run& run) { return run.seed() % 3 != 0; }
 }  // namespace
 
 Task<Status> start_auditing(Run& run, LibraryActor& admin) {
-  const node::RetentionPolicy policy{.audit = true};
-  if (is_audited_seed(run)) CO_RETURN_IF_ERROR(co_await admin.trash().set_policy("/", policy, false, false, true));
+  const node::DirectorySettings policy{.audit = true};
+  if (is_audited_seed(run))
+    CO_RETURN_IF_ERROR(
+        co_await admin.client().names.change_settings("/", node::SettingsChange::of(policy), kActorTimeout));
   co_return Status();
 }
 

@@ -39,10 +39,9 @@ Task<Status> Tenants::create(std::string name) {
   CO_ASSIGN_OR_RETURN(const auto key, co_await admin.session.ask<net::CreateKey>(request, kActorTimeout));
   Tenant& made = tenants_.emplace_back(admin.env, plan_, name, *node::AccessKeyText::parse(key.key));
   const node::Attributes usual;
-  CO_ASSIGN_OR_RETURN(const auto root, co_await admin.names.make_directory(made.root, true, usual, kActorTimeout));
+  CO_RETURN_IF_ERROR(co_await admin.names.make_directory(made.root, true, usual, kActorTimeout));
   node::AttributeChange change;
-  change.policy = root.policy;
-  change.policy->salt = 1 + dice_.below(UINT32_MAX);
+  change.salt = 1 + dice_.below(UINT32_MAX);
   CO_RETURN_IF_ERROR(co_await admin.names.set(made.root, false, std::move(change), kActorTimeout));
   CO_RETURN_IF_ERROR(co_await made.actor.client().session.connect(kActorTimeout));
   CO_RETURN_IF_ERROR(co_await made.actor.make_symlink("..", made.root + "/up"));

@@ -5,7 +5,6 @@
 #include "net/messages/access.h"
 #include "node/client/remote/remote_ledger.h"
 #include "node/client/remote/remote_quotas.h"
-#include "node/client/remote/remote_trash.h"
 #include "node/model/ledger/ledger_event.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -39,13 +38,12 @@ struct LedgerModel {
 };
 
 Task<Status> prepare_audits(FullClient& client, LedgerModel& model) {
-  node::RemoteTrash policies(client.env, client.files, client.names, kLedgerTimeout);
-  const node::RetentionPolicy policy{.audit = true};
+  const node::DirectorySettings policy{.audit = true};
   const node::Attributes usual;
   for (const std::string& top : kAuditedTops) {
     CO_RETURN_IF_ERROR(co_await client.names.make_directory(top, false, usual, kLedgerTimeout));
-    CO_RETURN_IF_ERROR(
-        co_await model.request("policy set " + top, policies.set_policy(top, policy, false, false, true)));
+    CO_RETURN_IF_ERROR(co_await model.request(
+        "policy set " + top, client.names.change_settings(top, node::SettingsChange::of(policy), kLedgerTimeout)));
   }
   co_return Status();
 }

@@ -140,13 +140,12 @@ Task<Status> prepare_dump(TrashClient& client, World*, Dump*) {
     CO_ASSIGN_OR_RETURN(node::Inode made,
                         co_await client.names.make_directory(place, true, node::Attributes(), kTrashTimeout));
     node::AttributeChange change;
-    change.policy = made.policy;
-    change.policy->inline_max = 1 * kKiB;
+    change.settings = node::SettingsChange::of({.inline_max = 1 * kKiB});
     CO_ASSIGN_OR_RETURN(made, co_await client.names.set(place, true, change, kTrashTimeout));
   }
-  node::RetentionPolicy policy;
+  node::DirectorySettings policy;
   policy.trash_s = 300 * 24 * 3600;  // longer than wall clocks jump
-  auto set = co_await client.trash.set_policy("/long", policy, true, false);
+  auto set = co_await client.names.change_settings("/long", node::SettingsChange::of(policy), seconds(30));
   if (!set.ok()) co_return set.error();
   co_return Status();
 }
@@ -261,12 +260,12 @@ constexpr std::uint32_t kScheduledEvery = 10, kScheduledKept = 3;
 constexpr const char* kManualSnapshot = "auto-10s-manual";
 
 Task<Status> schedule_snapshots(TrashClient& client, World*, Dump*) {
-  node::RetentionPolicy policy;
+  node::DirectorySettings policy;
   policy.snapshots.emplace_back().every_s = kScheduledEvery;
   policy.snapshots.back().kept = kScheduledKept;
   auto manual = co_await client.names.create_snapshot("/", kManualSnapshot, seconds(30));
   if (!manual.ok()) co_return manual.error();
-  auto set = co_await client.trash.set_policy("/", policy, false, true);
+  auto set = co_await client.names.change_settings("/", node::SettingsChange::of(policy), seconds(30));
   if (!set.ok()) co_return set.error();
   co_return Status();
 }
@@ -335,10 +334,10 @@ Task<Status> schedule_many(TrashClient& client, World*, Dump*) {
   for (std::size_t directory = 0; directory < kSharingDirectories; ++directory) {
     const std::string path = sharing_path(directory);
     CO_RETURN_IF_ERROR(co_await client.names.make_directory(path + "/before", true, attributes, kTrashTimeout));
-    node::RetentionPolicy policy;
+    node::DirectorySettings policy;
     policy.snapshots.emplace_back().every_s = kScheduledEvery;
     policy.snapshots.back().kept = kept_by(directory);
-    CO_RETURN_IF_ERROR(co_await client.trash.set_policy(path, policy, false, true));
+    CO_RETURN_IF_ERROR(co_await client.names.change_settings(path, node::SettingsChange::of(policy), seconds(30)));
   }
   co_return Status();
 }
@@ -422,12 +421,11 @@ Task<Status> store_crowding(TrashClient& client, std::size_t number, std::uint8_
 Task<Status> crowd_snapshots(TrashClient& client, World* world, Dump* dump) {
   Env& env = client.env;
   for (std::size_t i = 0; i < kCrowdingFiles; ++i) CO_RETURN_IF_ERROR(co_await store_crowding(client, i, 1));
-  node::RetentionPolicy policy;
+  node::DirectorySettings policy;
   policy.trash_s = 0;
   policy.snapshots.emplace_back().every_s = kScheduledEvery;
   policy.snapshots.back().kept = kScheduledKept;
-  CO_RETURN_IF_ERROR(co_await client.trash.set_policy("/", policy, true, false));
-  CO_RETURN_IF_ERROR(co_await client.trash.set_policy("/", policy, false, true));
+  CO_RETURN_IF_ERROR(co_await client.names.change_settings("/", node::SettingsChange::of(policy), seconds(30)));
   for (bool taken = false; !taken;) {
     CO_RETURN_IF_ERROR(co_await sleep_for(env, milliseconds(200)));
     CO_ASSIGN_OR_RETURN(const auto listing, co_await client.names.list("/.snapshots", std::string(), 1, kTrashTimeout));

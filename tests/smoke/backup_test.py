@@ -171,7 +171,7 @@ def policies(cluster, new):
     cluster.run("store", "-", "/ruled/in/usual", stdin=os.urandom(100_000))
     cluster.run("quota", "set", "/ruled/in", "--files", "1")
     cluster.run("policy", "set", "/ruled", "snapshots=365d:2")
-    cluster.run("policy", "set", "/ruled/in", "trash=7d")
+    cluster.run("policy", "set", "/ruled/in", "trash=7d", "compression=none")
     cluster.run("backup", "create", "--no-snapshot", "/ruled", there)
     cluster.run("restore", there, "/copies/ruled")
     for path in ("", "/in"):

@@ -402,24 +402,24 @@ def apply_policies(cluster):
     for path in ("/applied/file", "/applied/below/same"):
         cluster.run("store", "-", path, stdin=content)
     before = cluster.json("stat", "/applied/file")
+    cluster.run("policy", "set", "/applied/below", "code=none")
     for code in ("2+1", "none"):
         cluster.run("policy", "set", "/applied", f"code={code}")
         applied = cluster.json("policy", "apply", "/applied", "--wait")
-        expect(applied["converted"] and (applied["directories"], applied["files"]) == (1, 2), f"{code}: {applied}")
+        expect(applied["converted"] and (applied["directories"], applied["files"]) == (int(code == "2+1"), 2), f"{code}: {applied}")
         expect(cluster.run("cat", "/applied/below/same") == content, f"the content with code={code}")
     after = cluster.json("stat", "/applied/file")
     expect(all(before[name] == after[name] for name in ("version", "etag", "mtime")), f"the file has changed: {after}")
 
 
 def keeping(cluster):
-    cluster.run("mkdir", "/kept")
+    cluster.run("mkdir", "-p", "/kept/below")
     expect(cluster.json("policy", "get", "/kept")["replicas"] == 3, "three copies by default")
     with_warning = cluster.start("policy", "set", "/kept", "replicas=5")
     expect(b"only 3 nodes store data" in with_warning.communicate()[1], "a policy that the cluster cannot fulfil")
-    cluster.run("policy", "set", "/kept", "replicas=2", "min-replicas=1", "inline-max=0", "cut=content", "chunk=64KiB")
-    cluster.run("mkdir", "/kept/below")
+    cluster.run("policy", "set", "/kept", "replicas=2", "min-replicas=1", "inline-max=0", "cut=content", "chunk=64KiB", "trash=3d")
     policy = cluster.json("policy", "get", "/kept/below")
-    expect(policy["replicas"] == 2 and policy["inline_max"] == 0 and "cut=content" in policy["chunks"], f"inherited: {policy}")
+    expect((policy["replicas"], policy["inline_max"], policy["trash_s"]) == (2, 0, 259200) and "cut=content" in policy["chunks"], str(policy))
     cluster.run("store", "-", "/kept/below/small", stdin=b"small")
     cluster.wait_healthy()
     extents = cluster.json("where", "/kept/below/small")["extents"]

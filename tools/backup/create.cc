@@ -25,7 +25,7 @@ constexpr std::size_t kSavedAtOnce = 64;
 // Limits the size of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
 
-// The quotas and retention policies, which a listing does not contain, as they are now.
+// The quotas and the settings other than those for storage, as they are now.
 // By the ids of all directories that the access key may read.
 Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from, PreviousBackup* previous) {
   std::map<Id, DirectoryPolicies> all;
@@ -36,12 +36,24 @@ Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from
       DirectoryPolicies& own = all[listed.directory];
       if (previous) previous->revisit(listed.path);
       if (const auto* quota = std::get_if<node::QuotaRecord>(&listed.record)) own.quota = *quota;
-      if (const auto* retention = std::get_if<node::RetentionPolicy>(&listed.record)) own.retention = *retention;
+      if (const auto* settings = std::get_if<node::DirectorySettings>(&listed.record)) own.settings = *settings;
     }
     if (!page.next) co_return all;
     request.from = std::move(*page.next);
   }
 }
+
+// The settings of a directory that decide how many copies its chunks have.
+struct UsualCopies {
+  std::uint8_t replicas = node::FilePolicy().replicas;
+  chunker::CodePolicy code;
+
+  void take(const node::DirectorySettings& own) {
+    replicas = own.replicas.value_or(replicas);
+    code = own.code.value_or(code);
+  }
+  std::uint8_t count() const { return node::FilePolicy{.chunks = {.code = code}, .replicas = replicas}.copies(); }
+};
 
 // Gives the saved entry a policy if its first chunk is to have another number of copies than `usual`. Does nothing if
 // the cluster does not tell that, as for keys that may not read everything.
@@ -93,19 +105,19 @@ class TreeSaver {
 
   Task<Status> walk();
   Task<Status> save_administration();
-  Task<Result<Slot*>> add_slot(std::string address, std::uint32_t depth, std::string name, std::uint8_t replicas);
+  Task<Result<Slot*>> add_slot(std::string address, std::uint32_t depth, std::string name, UsualCopies usual);
   // `changed`: null unless it is a directory of the previous backup, whose entries come next there.
-  Task<Status> add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas,
+  Task<Status> add(std::string address, std::uint32_t depth, node::ListedInode named, UsualCopies usual,
                    const node::ChangedPaths* changed);
-  Task<Status> merge_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas,
+  Task<Status> merge_entries(std::string address, Id directory, std::uint32_t depth, UsualCopies usual,
                              const node::ChangedPaths& changed);
-  Task<Status> add_changed(std::string address, std::uint32_t depth, std::string name, std::uint8_t replicas,
+  Task<Status> add_changed(std::string address, std::uint32_t depth, std::string name, UsualCopies usual,
                            const node::ChangedPaths& changed);
   // Passes the previous entries of the directory with entries of this depth, up to a name or, if that is empty, all.
   enum class Previous { keep, drop };
   Task<Status> pass(Previous what, std::uint32_t depth, std::string name);
   Task<void> find_and_save(Slot& slot);
-  Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas);
+  Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, UsualCopies usual);
   Task<void> save(Slot& slot);
   Task<Status> write_first();
   // Fails unless the backup can continue without this file or directory.
@@ -164,9 +176,10 @@ Task<Status> TreeSaver::walk() {
   if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));
   if (policies.ok()) policies_ = std::move(*policies);
   CO_RETURN_IF_ERROR(co_await save_administration());
+  const UsualCopies defaults;
   node::ListedInode named{.inode = std::move(*top)};
   const node::ChangedPaths* changed = previous_ ? &previous_->changed() : nullptr;
-  CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), 0, changed));
+  CO_RETURN_IF_ERROR(co_await add(options_.read_at, 0, std::move(named), defaults, changed));
   while (!slots_.empty()) CO_RETURN_IF_ERROR(co_await write_first());
   // If the directory has disappeared, so have files that would be missed otherwise.
   top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
@@ -176,21 +189,21 @@ Task<Status> TreeSaver::walk() {
 }
 
 Task<Result<TreeSaver::Slot*>> TreeSaver::add_slot(std::string address, std::uint32_t depth, std::string name,
-                                                   std::uint8_t replicas) {
+                                                   UsualCopies usual) {
   if (slots_.size() == kSavedAtOnce) CO_RETURN_IF_ERROR(co_await write_first());
   Slot& slot = *slots_.emplace_back(std::make_unique<Slot>(from_.env.loop()));
   slot.path = path_;
   slot.address = std::move(address);
-  slot.usual_replicas = replicas;
+  slot.usual_replicas = usual.count();
   slot.entry.depth = depth;
   slot.entry.name = std::move(name);
   co_return slots_.back().get();
 }
 
-Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::ListedInode named, std::uint8_t replicas,
+Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::ListedInode named, UsualCopies usual,
                             const node::ChangedPaths* changed) {
   const node::FileType type = named.inode.type;
-  CO_ASSIGN_OR_RETURN(Slot* const added, co_await add_slot(address, depth, std::move(named.name), replicas));
+  CO_ASSIGN_OR_RETURN(Slot* const added, co_await add_slot(address, depth, std::move(named.name), usual));
   Slot& slot = *added;
   slot.entry.inode = std::move(named.inode);
   if (type == node::FileType::regular) {
@@ -199,15 +212,20 @@ Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::List
   }
   const Id id = slot.entry.inode.id;
   if (const auto own = policies_.find(id); own != policies_.end()) summary_.policies[path_] = own->second;
-  slot.entry.inode = portable(std::move(slot.entry.inode));
+  node::Inode& inode = slot.entry.inode;
+  // Only the top directory records what it inherits. For the root, that says all.
+  if (depth > 0) inode.policy.reset();
+  if (id == node::kRootDirectory && inode.policy) inode.settings.reset();
+  inode = portable(std::move(inode));
   slot.saved.set(Status());
   if (type != node::FileType::directory) co_return Status();
-  replicas = slot.entry.inode.policy.value_or(node::FilePolicy()).copies();
-  if (changed) co_return co_await merge_entries(std::move(address), id, depth + 1, replicas, *changed);
-  co_return co_await add_entries(std::move(address), id, depth + 1, replicas);
+  if (inode.policy) usual.take(node::DirectorySettings::of(*inode.policy));
+  if (inode.settings) usual.take(*inode.settings);
+  if (changed) co_return co_await merge_entries(std::move(address), id, depth + 1, usual, *changed);
+  co_return co_await add_entries(std::move(address), id, depth + 1, usual);
 }
 
-Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas) {
+Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint32_t depth, UsualCopies usual) {
   const std::size_t length = path_.size();
   for (std::optional<std::string> after = std::string(); after;) {
     auto page = co_await node::list_readable(from_.names, address, *after, from_.timeout);
@@ -221,14 +239,14 @@ Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint
       const std::string name = named.name;
       path_.append("/").append(name);
       CO_RETURN_IF_ERROR(
-          co_await add(node::address_below(address, directory, name), depth, std::move(named), replicas, nullptr));
+          co_await add(node::address_below(address, directory, name), depth, std::move(named), usual, nullptr));
       path_.resize(length);
     }
   }
   co_return Status();
 }
 
-Task<Status> TreeSaver::merge_entries(std::string address, Id directory, std::uint32_t depth, std::uint8_t replicas,
+Task<Status> TreeSaver::merge_entries(std::string address, Id directory, std::uint32_t depth, UsualCopies usual,
                                       const node::ChangedPaths& changed) {
   const std::size_t length = path_.size();
   for (const auto& entry : changed.entries) {
@@ -236,20 +254,20 @@ Task<Status> TreeSaver::merge_entries(std::string address, Id directory, std::ui
     CO_RETURN_IF_ERROR(co_await pass(Previous::keep, depth, name));
     path_.append("/").append(name);
     CO_RETURN_IF_ERROR(
-        co_await add_changed(node::address_below(address, directory, name), depth, name, replicas, entry.second));
+        co_await add_changed(node::address_below(address, directory, name), depth, name, usual, entry.second));
     path_.resize(length);
     CO_RETURN_IF_ERROR(co_await pass(Previous::drop, depth + 1, std::string()));
   }
   co_return co_await pass(Previous::keep, depth, std::string());
 }
 
-Task<Status> TreeSaver::add_changed(std::string address, std::uint32_t depth, std::string name, std::uint8_t replicas,
+Task<Status> TreeSaver::add_changed(std::string address, std::uint32_t depth, std::string name, UsualCopies usual,
                                     const node::ChangedPaths& changed) {
   const EncodedEntry* old = previous_->first();
   const bool was_directory =
       old && old->depth == depth && old->name == name && previous_->take().type == node::FileType::directory;
   if (!changed.directory && !was_directory) {
-    CO_ASSIGN_OR_RETURN(Slot* const slot, co_await add_slot(std::move(address), depth, std::move(name), replicas));
+    CO_ASSIGN_OR_RETURN(Slot* const slot, co_await add_slot(std::move(address), depth, std::move(name), usual));
     tasks_.spawn(find_and_save(*slot));
     co_return Status();
   }
@@ -258,7 +276,7 @@ Task<Status> TreeSaver::add_changed(std::string address, std::uint32_t depth, st
   if (!found.ok()) co_return found.is(Code::not_found) ? Status() : leave_out(path_, found.error());
   node::ListedInode named{std::move(name), std::move(*found)};
   const node::ChangedPaths* merged = was_directory && !changed.whole ? &changed : nullptr;
-  co_return co_await add(std::move(address), depth, std::move(named), replicas, merged);
+  co_return co_await add(std::move(address), depth, std::move(named), usual, merged);
 }
 
 Task<Status> TreeSaver::pass(Previous what, std::uint32_t depth, std::string name) {

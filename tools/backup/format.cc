@@ -18,7 +18,7 @@ namespace {
 constexpr FileFrame kSettingsFrame{"format", 0x46425856, 1, FileFrame::Layout::to_end, 0};  // "VXBF"
 constexpr FileFrame kObjectFrame{"object", 0x4f425856, 1, FileFrame::Layout::to_end, 0};    // "VXBO"
 constexpr std::string_view kNameLabel = "vortex backup name 1", kObjectLabel = "vortex backup object 1";
-constexpr std::uint8_t kQuotaPolicy = 0, kRetentionPolicy = 1, kAdministration = 2;
+constexpr std::uint8_t kQuotaPolicy = 0, kSettingsPolicy = 1, kAdministration = 2;
 
 struct ObjectHead {
   ObjectKind kind = ObjectKind::chunk;
@@ -73,7 +73,8 @@ struct SavedInode : node::Inode {
   node::ClassPolicy classes;
   VORTEX_FIELDS(id, type, version, links, attributes.mode, attributes.uid, attributes.gid, attributes.accessed,
                 attributes.modified, attributes.changed, attributes.born, attributes.xattrs, size, etag, target,
-                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking, classes.transitions)
+                manifest, uploads, saved_policy, device, patched, kExtensions, lock, locking, classes.transitions,
+                attributes.object, attributes.label, settings)
 };
 
 bool valid_extent(const Extent& extent) {
@@ -173,6 +174,7 @@ node::Inode portable(node::Inode inode) {
   if (inode.links <= 1) inode.id = Id();
   if (!inode.small()) inode.etag = chunker::Etag();
   inode.version = 0;
+  if (inode.settings) inode.settings = inode.settings->only_storage();
   inode.attributes.changed = inode.attributes.born = 0;
   inode.manifest.reset();
   inode.uploads.clear();
@@ -228,7 +230,7 @@ ByteVector encode_summary(const Summary& summary) {
   Encoder encoder(content);
   for (const auto& [path, policies] : summary.policies) {
     if (policies.quota) encoder(path, kQuotaPolicy, node::encode_record(*policies.quota));
-    if (policies.retention) encoder(path, kRetentionPolicy, node::encode_record(*policies.retention));
+    if (policies.settings) encoder(path, kSettingsPolicy, node::encode_record(*policies.settings));
   }
   const ByteVector administration = encode(summary.administration);
   if (administration != encode(SavedAdministration())) encoder(std::string(), kAdministration, administration);
@@ -263,7 +265,7 @@ Status DirectoryPolicies::take(bool is_quota, ByteView record) {
   if (is_quota) {
     ASSIGN_OR_RETURN(quota, node::decode_record<node::QuotaRecord>(record));
   } else {
-    ASSIGN_OR_RETURN(retention, node::decode_record<node::RetentionPolicy>(record));
+    ASSIGN_OR_RETURN(settings, node::decode_record<node::DirectorySettings>(record));
   }
   return Status();
 }

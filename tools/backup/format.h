@@ -111,10 +111,10 @@ class EntryOrder {
   bool begun_ = false, directory_ = false;
 };
 
-// What a directory has beside the policy in its inode.
+// What a directory has beside the storage settings in its inode. A restore sets these last.
 struct DirectoryPolicies {
   std::optional<node::QuotaRecord> quota;
-  std::optional<node::RetentionPolicy> retention;
+  std::optional<node::DirectorySettings> settings;
 
   // Decodes one of the two.
   Status take(bool is_quota, ByteView record);

@@ -1,6 +1,7 @@
 #include "tools/backup/restore.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 #include <vector>
@@ -9,7 +10,6 @@
 #include "base/semaphore.h"
 #include "node/client/remote/locking_tree.h"
 #include "node/client/remote/remote_quotas.h"
-#include "node/client/remote/remote_trash.h"
 #include "node/client/remote/store_with_retries.h"
 #include "node/client/remote/temporary_name.h"
 #include "node/client/transfer/storer.h"
@@ -518,11 +518,16 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   // Before its files are stored.
   CO_RETURN_IF_ERROR(co_await access_.restore_bucket(directory.path, directory.id, !directory.existed));
   node::AttributeChange change;
-  change.policy = inode.policy.value_or(node::FilePolicy());
-  if (made->policy) change.policy->salt = made->policy->salt;
-  if (change.policy->salt == 0 && remote::parent_of(directory.path) == node::kTenantsDirectory)
-    change.policy->salt = 1 + to_.env.random().below(UINT64_MAX);
-  if (change.policy == made->policy.value_or(node::FilePolicy())) co_return Status();
+  const node::DirectorySettings none;
+  // The top directory keeps its other settings, since it may be the root.
+  const node::DirectorySettings present = made->settings.value_or(none).only_storage();
+  node::DirectorySettings wanted = inode.settings.value_or(none);
+  if (open_.empty()) wanted.inherit(present);
+  change.settings = node::SettingsChange::between(present, wanted);
+  if (inode.policy != made->policy) change.policy = inode.policy;
+  if (!made->salt && remote::parent_of(directory.path) == node::kTenantsDirectory)
+    change.salt = 1 + to_.env.random().below(UINT64_MAX);
+  if (change.empty()) co_return Status();
   auto set = co_await to_.names.set(directory.path, false, std::move(change), to_.timeout);
   co_return note_refusal(set, directory.path, "policy", restored_.problems);
 }
@@ -565,25 +570,22 @@ Task<Status> TreeRestorer::finish_postponed() {
 
 }  // namespace
 
-Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems) {
+Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems,
+                              std::uint64_t mirror_token) {
   if (policies.quota) {
     const node::TreeUsage limit = policies.quota->limit;
     auto set = co_await node::set_quota(to.files, path, limit.bytes, limit.files, to.timeout);
     CO_RETURN_IF_ERROR(note_refusal(set, path, "quota", problems));
   }
+  if (!policies.settings) co_return Status();
   // Separately, since a schedule needs more rights, and the cluster may have no capacity for it.
-  node::RemoteTrash trash(to.env, to.files, to.names, to.timeout);
-  if (policies.retention && policies.retention->trash_s) {
-    auto set = co_await trash.set_policy(path, *policies.retention, true, false);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "time for the trash", problems));
-  }
-  if (policies.retention && policies.retention->audit) {
-    auto set = co_await trash.set_policy(path, *policies.retention, false, false, true);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "policy audit=on", problems));
-  }
-  if (policies.retention && !policies.retention->snapshots.empty()) {
-    auto set = co_await trash.set_policy(path, *policies.retention, false, true);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "schedule of snapshots", problems));
+  node::DirectorySettings schedule;
+  schedule.snapshots.swap(policies.settings->snapshots);
+  const std::array parts{std::pair(*policies.settings, "policy"), std::pair(schedule, "schedule of snapshots")};
+  for (const auto& part : parts) {
+    if (part.first.empty()) continue;
+    auto set = co_await to.names.change_settings(path, node::SettingsChange::of(part.first), to.timeout, mirror_token);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, part.second, problems));
   }
   co_return Status();
 }

@@ -3,12 +3,10 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "base/suggest.h"
 #include "base/units.h"
 #include "chunker/policy.h"
 #include "net/messages/tiers.h"
-#include "node/client/remote/remote_trash.h"
-#include "node/model/schema/trash.h"
+#include "node/model/protocol/trash_messages.h"
 #include "tools/cli/output.h"
 #include "tools/cli/text.h"
 #include "tools/cli/text_table.h"
@@ -25,105 +23,7 @@ using node::FilePolicy;
 using remote::Attempt;
 using remote::Remote;
 
-const std::vector<std::string> kSettingNames = {"replicas",  "min-replicas", "inline-max",  "cut",  "chunk",
-                                                "chunk-min", "chunk-max",    "compression", "code", "trash",
-                                                "snapshots", "audit",        "class",       "after"};
-
-// The settings `trash`, `snapshots` and `audit`.
-class RetentionSettings {
- public:
-  // Returns false if the NAME=VALUE argument is another setting.
-  Result<bool> take(const std::string& setting);
-  // Changes the settings that were taken, if any.
-  Task<Status> apply(remote::Remote& at, std::string path) const;
-  static Task<Status> show(remote::Remote& at, std::string path, cli::Output& out);
-
- private:
-  node::RetentionPolicy policy_;
-  bool trash_ = false, snapshots_ = false, audit_ = false;
-};
-
-Result<bool> RetentionSettings::take(const std::string& setting) {
-  const std::string value = setting.substr(setting.find('=') + 1);
-  if (setting.starts_with("trash=")) {
-    trash_ = true;
-    policy_.trash_s.reset();
-    if (value == "inherit") return true;
-    ASSIGN_OR_RETURN(policy_.trash_s, node::parse_seconds("trash", value, node::kTrashTimeMax));
-    return true;
-  }
-  if (setting.starts_with("audit=")) {
-    if (value != "on" && value != "off")
-      return Error(Code::bad_config, "invalid value '" + value + "' for audit: expected on or off");
-    audit_ = true;
-    policy_.audit = value == "on";
-    return true;
-  }
-  if (!setting.starts_with("snapshots=")) return false;
-  snapshots_ = true;
-  ASSIGN_OR_RETURN(policy_.snapshots, node::parse_snapshot_rules(value));
-  RETURN_IF_ERROR(validate(policy_));
-  return true;
-}
-
-Task<Status> RetentionSettings::apply(remote::Remote& at, std::string path) const {
-  if (!trash_ && !snapshots_ && !audit_) co_return Status();
-  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
-  auto set = co_await trash.set_policy(path, policy_, trash_, snapshots_, audit_);
-  if (!set.ok()) co_return at.failed(remote::Attempt::change, path, set.error());
-  co_return Status();
-}
-
-Task<Status> RetentionSettings::show(remote::Remote& at, std::string path, cli::Output& out) {
-  node::RemoteTrash trash(at.env, at.files, at.names, at.timeout);
-  auto policy = co_await trash.policy(path);
-  if (!policy.ok()) co_return at.failed(remote::Attempt::read, path, policy.error());
-  const std::string rules = node::format_snapshot_rules(policy->own.snapshots);
-  const std::string time = policy->trash_s == 0 ? "0" : format_duration(seconds(policy->trash_s));
-  out.put("trash_s", policy->trash_s);
-  out.put("trash_inherited", !policy->own.trash_s);
-  out.put("snapshots", rules);
-  out.put("audit", policy->audit);
-  out.put("audit_inherited", policy->audit && !policy->own.audit);
-  const char* audit = policy->own.audit ? " audit=on" : policy->audit ? " audit=on (inherited)" : "";
-  out.text("trash=" + time + (policy->own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + audit + "\n");
-  co_return Status();
-}
-
-Result<std::uint8_t> copies_in(const std::string& name, const std::string& value) {
-  if (const auto number = cli::number_in<std::uint8_t>(value)) return *number;
-  return Error(Code::bad_config, "invalid value '" + value + "' for " + name + ": expected a number of copies");
-}
-
-// Applies one NAME=VALUE argument.
-Status apply(FilePolicy& policy, const std::string& setting) {
-  std::size_t equals = setting.find('=');
-  if (equals == std::string::npos)
-    return Error(Code::invalid_argument, "invalid setting '" + setting + "': expected NAME=VALUE");
-  std::string name = setting.substr(0, equals), value = setting.substr(equals + 1);
-  if (std::ranges::find(kSettingNames, name) == kSettingNames.end()) {
-    auto suggestion = suggest(name, kSettingNames);
-    return Error(Code::bad_config,
-                 "unknown setting '" + name + "'" + (suggestion ? " (did you mean '" + *suggestion + "'?)" : ""));
-  }
-  if (name == "class") return policy.classes.set_class(value);
-  if (name == "after") return policy.classes.set_after(value);
-  if (name == "replicas") {
-    ASSIGN_OR_RETURN(policy.replicas, copies_in(name, value));
-  } else if (name == "min-replicas") {
-    ASSIGN_OR_RETURN(policy.replicas_min, copies_in(name, value));
-  } else if (name == "inline-max") {
-    ASSIGN_OR_RETURN(std::uint64_t bytes, parse_size(value));
-    if (bytes > kInlineMax)
-      return Error(Code::bad_config, "invalid value for inline-max: must be at most " + format_size(kInlineMax));
-    policy.inline_max = static_cast<std::uint32_t>(bytes);
-  } else {
-    ASSIGN_OR_RETURN(policy.chunks, chunker::with_setting(policy.chunks, name, value));
-  }
-  return Status();
-}
-
-void show(const std::string& path, const FilePolicy& policy, bool own, cli::Output& out) {
+void show_storage(const std::string& path, const FilePolicy& policy, bool own, cli::Output& out) {
   std::string chunks = chunker::to_string(policy.chunks);
   out.put("path", path);
   out.put("own", own);
@@ -138,6 +38,22 @@ void show(const std::string& path, const FilePolicy& policy, bool own, cli::Outp
   out.put("class", first);
   out.put("after", policy.classes.after_text());
   if (!policy.classes.transitions.empty()) out.text("class=" + first + " after=" + policy.classes.after_text() + "\n");
+}
+
+void show_settings(const std::string& path, const net::GetSettingsResponse& settings, cli::Output& out) {
+  const auto& [own, applied] = settings;
+  show_storage(path, applied.policy(), !own.only_storage().empty(), out);
+  const std::string rules = node::format_snapshot_rules(own.snapshots);
+  const std::uint32_t trash_s = applied.trash_s.value_or(0);
+  out.put("trash_s", trash_s);
+  out.put("trash_inherited", !own.trash_s);
+  out.put("snapshots", rules);
+  out.put("audit", applied.audit);
+  out.put("audit_inherited", applied.audit && !own.audit);
+  out.put("set_here", node::SettingsChange::of(own).names);
+  const std::string time = trash_s == 0 ? "0" : format_duration(seconds(trash_s));
+  const char* audit = own.audit ? " audit=on" : applied.audit ? " audit=on (inherited)" : "";
+  out.text("trash=" + time + (own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + audit + "\n");
 }
 
 Task<Status> check_new_classes(Remote& at, const FilePolicy& policy, cli::Output& out) {
@@ -201,53 +117,61 @@ Status check_new_code(const FilePolicy& policy, const net::ListMembersResponse& 
   return forecast.error();
 }
 
-Task<Result<node::Inode>> directory_at(Remote& at, std::string path) {
+Task<Result<net::GetSettingsResponse>> settings_at(Remote& at, std::string path) {
   CO_ASSIGN_OR_RETURN(node::Inode inode, co_await at.lookup(path));
   if (inode.type != node::FileType::directory)
     co_return Error(Code::not_directory,
                     remote::printable(path) + " is not a directory; only directories have policies");
-  co_return inode;
+  net::GetSettingsRequest request{.path = path};
+  auto settings = co_await at.files.call<net::GetSettings>(std::move(request), true, at.timeout);
+  if (!settings.ok()) co_return at.failed(Attempt::read, path, settings.error());
+  co_return settings;
 }
 
 Task<Status> policy_get(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await directory_at(at, invocation.arguments[0]));
-  show(invocation.arguments[0], inode.policy.value_or(FilePolicy()), inode.policy.has_value(), out);
-  co_return co_await RetentionSettings::show(at, invocation.arguments[0], out);
+  CO_ASSIGN_OR_RETURN(const auto settings, co_await settings_at(at, invocation.arguments[0]));
+  show_settings(invocation.arguments[0], settings, out);
+  co_return Status();
+}
+
+// Returns the policy with the new values. What is to be inherited has its present value in it.
+Result<FilePolicy> parse_assignments(const cli::Invocation& invocation, const node::DirectorySettings& applied,
+                                     node::SettingsChange& change) {
+  for (std::size_t i = 1; i < invocation.arguments.size(); ++i)
+    RETURN_IF_ERROR(change.add(invocation.arguments[i], applied));
+  node::DirectorySettings expected = change.values;
+  expected.inherit(applied);
+  RETURN_IF_ERROR(validate(expected));
+  FilePolicy policy = expected.policy();
+  // Fewer copies than are required for a store are more likely a mistake than a wish to require fewer.
+  if (change.values.replicas && !change.has("min-replicas")) policy.replicas_min = applied.policy().replicas_min;
+  RETURN_IF_ERROR(validate(policy));
+  return policy;
 }
 
 Task<Status> policy_set(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& path = invocation.arguments[0];
-  CO_ASSIGN_OR_RETURN(node::Inode inode, co_await directory_at(at, path));
-  FilePolicy policy = inode.policy.value_or(FilePolicy());
-  Status applied;
-  RetentionSettings retention;
-  bool others = false;
-  for (std::size_t i = 1; i < invocation.arguments.size() && applied.ok(); ++i) {
-    const Result<bool> taken = retention.take(invocation.arguments[i]);
-    if (taken.ok() && *taken) continue;
-    others = true;
-    applied = taken.ok() ? apply(policy, invocation.arguments[i]) : Status(taken.error());
-  }
-  if (applied.ok()) applied = validate(policy);
-  if (!applied.ok()) out.hint("'vortex help policy set' lists the settings");
-  CO_RETURN_IF_ERROR(applied);
-  const bool new_code = policy.chunks.code != inode.policy.value_or(FilePolicy()).chunks.code;
+  CO_ASSIGN_OR_RETURN(const auto before, co_await settings_at(at, path));
+  node::SettingsChange change;
+  Result<FilePolicy> parsed = parse_assignments(invocation, before.applied, change);
+  if (!parsed.ok()) out.hint("'vortex help policy set' lists the settings");
+  CO_ASSIGN_OR_RETURN(FilePolicy policy, std::move(parsed));
+  const bool new_code = policy.chunks.code != before.applied.policy().chunks.code;
   if (new_code) {
     CO_RETURN_IF_ERROR(co_await at.session.refresh(at.timeout));
     CO_RETURN_IF_ERROR(check_new_code(policy, at.session.members(), invocation.has("--force"), out));
   }
-  const bool new_classes = policy.classes != inode.policy.value_or(FilePolicy()).classes;
+  const bool new_classes = policy.classes != before.applied.policy().classes;
   if (new_classes && !invocation.has("--force")) CO_RETURN_IF_ERROR(co_await check_new_classes(at, policy, out));
-  CO_RETURN_IF_ERROR(co_await retention.apply(at, path));
-  if (!others) co_return co_await policy_get(at, invocation, out);
-  node::AttributeChange change;
-  change.policy = policy;
-  CO_RETURN_IF_ERROR(co_await at.change(path, true, change));
-  show(path, policy, true, out);
-  CO_RETURN_IF_ERROR(co_await RetentionSettings::show(at, path, out));
+  const auto set = co_await at.names.change_settings(path, change, at.timeout);
+  if (!set.ok()) co_return at.failed(Attempt::change, path, set.error());
+  CO_ASSIGN_OR_RETURN(const auto after, co_await settings_at(at, path));
+  show_settings(path, after, out);
+  if (change.values.only_storage().empty()) co_return Status();
+  policy = after.applied.policy();
   show_code(policy, at.session.members(), out);
   if (new_code || new_classes)
-    out.text("'vortex policy apply " + remote::printable(path) + "' converts existing files and subdirectories\n");
+    out.text("'vortex policy apply " + remote::printable(path) + "' converts existing files\n");
   const std::size_t nodes = node::ring_of(at.session.members()).size();
   out.put("nodes", nodes);
   if (policy.replicas > nodes)
@@ -300,7 +224,8 @@ std::vector<cli::Command> policy_commands() {
       "Administration", "policy set", "PATH NAME=VALUE...", "change the storage policy of a directory",
       remote::with_files(policy_set),
       {{"--force", "", "accept an unknown class, or a code that does not survive the failure of a zone"}},
-      "The policy applies to new files in the directory and is inherited by new subdirectories.\n"
+      "A setting applies to the directory and to all below it that have no value of their own. NAME=inherit removes\n"
+      "the value of the directory. These settings concern new files:\n"
       "\n"
       "replicas=3           number of copies\n"
       "min-replicas=2       durable copies required to acknowledge a store\n"
@@ -315,9 +240,9 @@ std::vector<cli::Command> policy_commands() {
       "chunk-max=SIZE       largest chunk with cut=content\n"
       "compression=lz4      none, lz4 or lz4-high"
       "\n\n"
-      "These apply to the directory with everything below it, also to existing subdirectories:\n"
+      "These concern existing files, too:\n"
       "\n"
-      "trash=1d             keep what is removed from now on for this time; 0: not at all; inherit: as above\n"
+      "trash=1d             keep what is removed from now on for this time; 0: not at all\n"
       "audit=off            on: record all changes in the ledger, whatever a subdirectory says\n"
       "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
       "                     Needs an administration key. Any number of directories can have the same intervals"));

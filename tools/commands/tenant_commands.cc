@@ -126,9 +126,8 @@ Task<Result<bool>> provide_tree(remote::Remote& at, std::string root) {
   if (made.ok() && made->type != node::FileType::directory) made = Error(Code::not_directory);
   if (!made.ok()) co_return at.failed(remote::Attempt::create, root, made.error());
   node::AttributeChange change;
-  change.policy = made->policy.value_or(node::FilePolicy());
-  if (!fresh && change.policy->salt != 0) co_return false;
-  change.policy->salt = 1 + at.env.random().below(UINT64_MAX);
+  if (!fresh && made->salt) co_return false;
+  change.salt = 1 + at.env.random().below(UINT64_MAX);
   CO_RETURN_IF_ERROR(co_await at.change(root, false, std::move(change)));
   co_return fresh;
 }

@@ -12,7 +12,7 @@ namespace vnetfs::remote {
 namespace {
 
 constexpr std::size_t kAppliedAtOnce = 16;
-// A directory that is created during a walk may inherit the old policy, so walks are repeated.
+// A directory that is created during a walk may get the old salt, so walks are repeated.
 constexpr int kDirectoryWalksMax = 8;
 // Changing a reference takes about so many times as long as adding one.
 constexpr int kRewriteCost = 4;
@@ -33,6 +33,8 @@ class PolicyWalk {
   }
 
  private:
+  // Removes the storage settings of a directory, and gives it the salt of the top one.
+  node::AttributeChange difference(const node::Inode& directory) const;
   Task<Status> visit(TreeEntries& entries, std::string address, Id directory, std::size_t depth);
   Task<Status> change(std::string path, std::string address, node::Inode inode);
 
@@ -44,6 +46,14 @@ class PolicyWalk {
   BoundedTasks tasks_;
 };
 
+node::AttributeChange PolicyWalk::difference(const node::Inode& directory) const {
+  node::AttributeChange result;
+  if (directory.settings)
+    result.settings = node::SettingsChange::between(*directory.settings, directory.settings->without_storage());
+  if (directory.salt != applied_.policy.salt) result.salt = applied_.policy.salt;
+  return result;
+}
+
 Task<Status> PolicyWalk::visit(TreeEntries& entries, std::string address, Id directory, std::size_t depth) {
   const std::size_t length = path_.size();
   while (tasks_.ok()) {
@@ -54,7 +64,7 @@ Task<Status> PolicyWalk::visit(TreeEntries& entries, std::string address, Id dir
     path_ = below(path_.substr(0, length), entry.name);
     const std::string at = node::address_below(address, directory, entry.name);
     const bool is_directory = inode.type == node::FileType::directory;
-    const bool due = is_directory ? inode.policy != applied_.policy : inode.manifest.has_value();
+    const bool due = is_directory ? !difference(inode).empty() : inode.manifest.has_value();
     if (due && inode.type == type_) co_await tasks_.start(change(path_, at, inode));
     if (!is_directory) continue;
     // The position in a listing is a path, too, so a new one begins where the addresses do.
@@ -72,7 +82,7 @@ Task<Status> PolicyWalk::change(std::string path, std::string address, node::Ino
   if (inode.manifest) request.options.timeout += kRewriteCost * node::time_to_refer(*inode.manifest);
   if (type_ == node::FileType::directory) {
     auto& set = request.operation.emplace<node::op::SetAttributes>();
-    set.attributes.policy = applied_.policy;
+    set.attributes = difference(inode);
     set.follow = false;
   }
   const auto changed = co_await at_.files.apply(std::move(request));
@@ -104,6 +114,7 @@ Task<Result<AppliedPolicy>> apply_policy(Remote& at, std::string path, OnPolicyP
     co_return Error(Code::not_directory, printable(path) + " is not a directory; only directories have policies");
   AppliedPolicy applied;
   applied.policy = top.policy.value_or(node::FilePolicy());
+  applied.policy.salt = top.salt.value_or(0);
   // Directories come first: a file that the last walk does not list is stored with the new policy.
   for (int walks = 0; walks < kDirectoryWalksMax; ++walks) {
     const std::uint64_t before = applied.directories;

@@ -66,7 +66,7 @@ bool is_setting(const dht::KeyView& key) {
     return stored ? !node::is_credential_id(stored->name) : key == kAccounts;
   }
   if (key.partition_key == node::kRootDirectory && node::directory_of_quota(key.copy())) return true;
-  return key == kRules || (key.name.size() == 1 + Id::kSize && node::name_in(key.name, node::RecordKind::retention));
+  return key == kRules || (key.name.size() == 1 + Id::kSize && node::name_in(key.name, node::RecordKind::settings));
 }
 
 Task<Status> Metadata::load(Env& env, const Sources& sources) {

@@ -126,7 +126,7 @@ std::vector<cli::Command> policy_apply_commands() {
   return {cli::declare(
       "Administration", "policy apply", "PATH", "apply the storage policy to existing files",
       remote::with_files(policy_apply), {{"--wait", "", "wait until the chunks are converted; needs the right r:/"}},
-      "All directories below PATH get its storage policy, and all files its code, classes and copies. Files remain\n"
+      "Directories below PATH lose their own storage settings; files get its code, classes and copies. Files remain\n"
       "in use, and keep their times, ETags, chunk sizes and compression. A chunk is coded only if all files that\n"
       "contain it ask for a code. What only snapshots or the trash contain stays as it is.\n"
       "\n"

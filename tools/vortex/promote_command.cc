@@ -30,7 +30,7 @@ class PromotedPolicies {
   Task<Status> read();
   // Why the target may permit more than the source, even after apply(), which replaces nothing.
   std::vector<std::string> more_open();
-  Task<Status> apply();
+  Task<Status> apply(std::uint64_t token);
   void report(cli::Output& out) const;
 
  private:
@@ -103,11 +103,11 @@ Task<Status> PromotedPolicies::apply_access() {
   co_return co_await access.finish();
 }
 
-Task<Status> PromotedPolicies::apply() {
+Task<Status> PromotedPolicies::apply(std::uint64_t token) {
   CO_RETURN_IF_ERROR(co_await apply_access());
   for (const auto& each : source_.policies)
     CO_RETURN_IF_ERROR(co_await backup::restore_policies(at_, node::absolute_path(target_, each.first), each.second,
-                                                         restored_.problems));
+                                                         restored_.problems, token));
   co_return Status();
 }
 
@@ -144,7 +144,7 @@ Task<Status> mirror_promote(remote::Remote& at, const cli::Invocation& invocatio
   if (!open.empty() && !invocation.has("--force"))
     co_return at.with_hint(Error(Code::precondition_failed, "the target may permit more than its source"),
                            "correct that in this cluster, or accept it with --force");
-  const std::function<Task<Status>()> apply = std::bind_front(&PromotedPolicies::apply, &policies);
+  const std::function<Task<Status>(std::uint64_t)> apply = std::bind_front(&PromotedPolicies::apply, &policies);
   auto reached = co_await node::promote_target(at.parts, mirror.target, to_point, apply);
   policies.report(out);
   if (!reached.ok()) co_return at.with_hint(reached.error(), "run the command again to continue");

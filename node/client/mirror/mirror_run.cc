@@ -249,7 +249,7 @@ Task<Status> MirrorRun::snapshot_target(FileTime at) {
 }
 
 Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string path, bool to_point,
-                                            std::function<Task<Status>()> prepare) {
+                                            std::function<Task<Status>(std::uint64_t token)> prepare) {
   MirrorLink link(client, client, std::move(path), 0);
   const Id any;
   CO_RETURN_IF_ERROR(co_await link.control(TargetAction::seize, any));
@@ -271,7 +271,7 @@ Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string pat
   const Status started = co_await start_locking(link, tasks);
   if (!started.ok()) tasks.fail(started.error());
   CO_RETURN_IF_ERROR(co_await tasks.join());
-  if (prepare) CO_RETURN_IF_ERROR(co_await prepare());
+  if (prepare) CO_RETURN_IF_ERROR(co_await prepare(link.token));
   CO_RETURN_IF_ERROR(co_await link.control(TargetAction::release, any));
   co_return std::move(link.progress);
 }

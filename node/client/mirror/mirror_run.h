@@ -62,8 +62,8 @@ inline std::string snapshot_after(const MirrorProgress& progress) { return "afte
 
 // Makes a target writable, with the object locks of its source. `to_point`: first takes it back to its latest
 // consistent point. Can be repeated after an interruption. Returns how far the mirror had come. `prepare`, if set,
-// runs last before the target becomes writable.
+// runs last before the target becomes writable, and gets the token for its changes.
 Task<Result<MirrorProgress>> promote_target(ClientParts& client, std::string path, bool to_point,
-                                            std::function<Task<Status>()> prepare);
+                                            std::function<Task<Status>(std::uint64_t token)> prepare);
 
 }  // namespace vnetfs::node

@@ -37,7 +37,7 @@ Task<Result<MirroredPolicies>> PolicyCopy::read_source() {
     CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
     for (const net::ListedPolicy& each : page.policies) {
       if (!is_within(source_, each.path)) continue;
-      const Kind kind = std::holds_alternative<QuotaRecord>(each.record) ? Kind::quota : Kind::retention;
+      const Kind kind = std::holds_alternative<QuotaRecord>(each.record) ? Kind::quota : Kind::settings;
       all[{kind, relative_path(source_, each.path)}] =
           std::visit([](const auto& record) { return encode_record(record); }, each.record);
     }

@@ -256,9 +256,7 @@ Task<Status> TreeSync::sync_file(Name& name) {
 Task<Status> TreeSync::sync_attributes(const Name& name) {
   AttributeChange change = attribute_difference(mirrored_attributes(*name.source, options_.is_copy), *name.copy);
   // The target has policies of its own, but a tenant must not share chunks with others there either.
-  const std::uint64_t salt = name.source->policy.value_or(FilePolicy()).salt;
-  if (salt != 0 && name.copy->policy && name.copy->policy->salt != salt)
-    change.policy.emplace(*name.copy->policy).salt = salt;
+  if (name.source->salt != name.copy->salt) change.salt = name.source->salt.value_or(0);
   if (change.empty()) co_return Status();
   FileOperation set = op::SetAttributes{std::move(change), false};
   co_return co_await without_response(link_.apply(name.to, std::move(set)));

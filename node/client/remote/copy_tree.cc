@@ -155,13 +155,11 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
   if (!made.ok()) co_return failed(from + " to " + to, made.error());
   if (!top_) top_ = made->id;
   if (!in_snapshot_ && (inode.id == *top_ || inode.id == made->id)) co_return failed(from + " to " + to, into_itself());
-  std::optional<FilePolicy> policy = inode.policy;
-  if (policy) policy->salt = made->policy.value_or(FilePolicy()).salt;
-  if (options_.archive && fresh && policy && policy != made->policy) {
-    AttributeChange change;
-    change.policy = policy;
-    auto set = co_await names_.set(to, false, std::move(change), options_.timeout);
-    if (!set.ok()) co_return failed(to, set.error());
+  // A schedule would spend the snapshots of the cluster on each copy. The settings of the root are the defaults.
+  if (inode.settings) inode.settings->snapshots.clear();
+  if (options_.archive && fresh && inode.settings && !inode.settings->empty() && inode.id != kRootDirectory) {
+    auto set = co_await names_.change_settings(to, SettingsChange::of(*inode.settings), options_.timeout);
+    if (!set.ok()) CO_RETURN_IF_ERROR(options_.omit(failed(to, set.error())));
   }
   for (std::optional<std::string> after = std::string(); after;) {
     auto page = co_await list_readable(names_, from, *after, options_.timeout);

@@ -114,6 +114,17 @@ Task<Result<Inode>> RemoteNamespace::set(std::string path, bool follow, Attribut
   return files_.apply_for_inode(std::move(path), op::SetAttributes{std::move(attributes), follow}, change(timeout));
 }
 
+Task<Result<Inode>> RemoteNamespace::change_settings(std::string directory, SettingsChange settings, Duration timeout,
+                                                     std::uint64_t mirror_token) {
+  constexpr Duration kAppliedWithin = seconds(3);
+  AttributeChange attributes;
+  attributes.settings = std::move(settings);
+  Change options = change(timeout + kAppliedWithin);
+  options.mirror_token = mirror_token;
+  return files_.apply_for_inode(std::move(directory), op::SetAttributes{std::move(attributes), true},
+                                std::move(options));
+}
+
 Task<Status> RemoteNamespace::remove(std::string path, RemoveWhat what, Duration timeout) {
   if (what == RemoveWhat::directory && is_snapshot(path)) co_return snapshots_are_read_only();
   FileOperation operation = op::Remove{what};

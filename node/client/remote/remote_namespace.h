@@ -35,6 +35,9 @@ class RemoteNamespace {
   Task<Status> exchange(std::string path, std::string to, Duration timeout);
   // `follow`: follow a symbolic link in the last component.
   Task<Result<Inode>> set(std::string path, bool follow, AttributeChange attributes, Duration timeout);
+  // Returns when all nodes apply the settings, which may take some seconds more than `timeout`.
+  Task<Result<Inode>> change_settings(std::string directory, SettingsChange settings, Duration timeout,
+                                      std::uint64_t mirror_token = 0);
   // Refuses the paths of snapshots, too.
   Task<Status> remove(std::string path, RemoveWhat what, Duration timeout);
   // Removes a directory with its contents, in steps; `timeout` applies to each step. Returns the number of removed

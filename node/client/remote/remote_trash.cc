@@ -19,11 +19,6 @@ bool is_trashed_directory(const net::TrashItem& item) {
 // For a directory of which the trash has no record.
 Attributes plain_directory() { return Attributes{.mode = 0755}; }
 
-Result<RemoteTrash::Policy> retention_in(Result<net::RetentionResponse> response) {
-  if (!response.ok()) return std::move(response).error();
-  return RemoteTrash::Policy{.own = response->policy, .trash_s = response->trash_s, .audit = response->audit};
-}
-
 }  // namespace
 
 Task<Result<std::vector<net::TrashItem>>> RemoteTrash::list(std::string path, TrashFilter filter) {
@@ -144,19 +139,6 @@ Task<Result<net::TrashTotals>> RemoteTrash::totals() {
   const net::ReportStatusRequest request(net::status::kTrash);
   CO_ASSIGN_OR_RETURN(const auto report, co_await files_.call<net::ReportStatus>(request, true, timeout_));
   co_return report.trash;
-}
-
-Task<Result<RemoteTrash::Policy>> RemoteTrash::policy(std::string path) {
-  net::GetRetentionRequest request{.path = std::move(path)};
-  co_return retention_in(co_await files_.call<net::GetRetention>(std::move(request), true, timeout_));
-}
-
-Task<Result<RemoteTrash::Policy>> RemoteTrash::set_policy(std::string path, RetentionPolicy policy, bool trash,
-                                                          bool snapshots, bool audit) {
-  net::SetRetentionRequest request{std::move(path), policy, trash, snapshots, audit};
-  // The node waits until all others apply the policy.
-  const Duration timeout = timeout_ + seconds(3);
-  co_return retention_in(co_await files_.call<net::SetRetention>(std::move(request), true, timeout));
 }
 
 }  // namespace vnetfs::node

@@ -1,4 +1,4 @@
-// The trash and the retention policies, over the network. Paths are those that the names had when they were removed;
+// The trash, over the network. Paths are those that the names had when they were removed;
 // symbolic links in them are not followed.
 #pragma once
 
@@ -52,16 +52,6 @@ class RemoteTrash {
   // Returns the number of purged items.
   Task<Result<std::uint64_t>> empty(std::string path);
   Task<Result<net::TrashTotals>> totals();
-
-  struct Policy {
-    RetentionPolicy own;
-    std::uint32_t trash_s = 0;  // what applies, possibly inherited
-    bool audit = false;         // the same
-  };
-  Task<Result<Policy>> policy(std::string path);
-  // Sets the time for the trash, the snapshots, or both.
-  Task<Result<Policy>> set_policy(std::string path, RetentionPolicy policy, bool trash, bool snapshots,
-                                  bool audit = false);
 
  private:
   Task<Status> restore_parents(Path path);

@@ -40,9 +40,9 @@ Task<Result<net::ListOutboxesResponse>> LedgerBacklog::survey() {
   Status status;
   for (const dht::PartitionNumber partition : led) {
     const dht::Partition* state = led_.state(partition);
-    if (state == nullptr || partition >= tree_.trash().bins().size()) continue;
+    if (state == nullptr || partition >= tree_.partition_keys().bins().size()) continue;
     // A transaction is acknowledged before its writes are among the records.
-    const Id& bin = tree_.trash().bins()[partition];
+    const Id& bin = tree_.partition_keys().bins()[partition];
     if (!state->intents().prepared().empty() &&
         !state->foreign_writers(bin, begin_of(kPending), end_of(kPending)).empty())
       response.outboxes.push_back(bin);
@@ -65,7 +65,7 @@ Task<Status> LedgerBacklog::limit() {
   for (const auto& [partition, known] : partitions_) {
     if (known.full == (known.bytes >= bytes_max_)) continue;
     dht::Write& write = changes.emplace_back().writes.emplace_back();
-    write.key = key_of(tree_.trash().bins()[partition], RecordKind::backlog_full);
+    write.key = key_of(tree_.partition_keys().bins()[partition], RecordKind::backlog_full);
     if (!known.full) write.value.emplace();
   }
   for (dht::Batch& batch : changes)

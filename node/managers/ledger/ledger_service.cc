@@ -52,7 +52,7 @@ Task<Status> attest_file(Namespace* names, Caller caller, net::AttestFileRequest
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names->resolve(caller, request.path, Permission::read, FollowSymlinks::yes, timeout));
   Tree& tree = names->tree();
-  if (tree.trash().bins().empty()) co_return Error(Code::busy, "the node is starting");
+  if (tree.partition_keys().bins().empty()) co_return Error(Code::busy, "the node is starting");
   CO_ASSIGN_OR_RETURN(const Inode file, co_await names->stat(caller, at.path.to_string(), FollowSymlinks::no, timeout));
   if (file.type != FileType::regular || file.etag != request.etag)
     co_return Error(Code::precondition_failed, "the file was changed while it was read");
@@ -60,7 +60,7 @@ Task<Status> attest_file(Namespace* names, Caller caller, net::AttestFileRequest
   event.with("inode", file.id.short_hex()).with("size", file.size).with("etag", to_hex(file.etag));
   event.content = content_digest(file.size, request.sha256.bytes);
   dht::Batch batch{.adds_data = true};
-  add_events(tree.env(), batch, tree.trash().bin_near(at.directory.id), {std::move(event)});
+  add_events(tree.env(), batch, tree.partition_keys().bin_near(at.directory.id), {std::move(event)});
   CO_RETURN_IF_ERROR(co_await tree.records().commit(std::move(batch), timeout));
   co_return Status();
 }

@@ -148,7 +148,7 @@ Task<Result<net::ControlMirrorResponse>> SourceService::answer(Caller caller, ne
   static constexpr const char* kActs[] = {"", "mirror create", "mirror pause", "mirror resume", "mirror remove"};
   LedgerEvent event = event_by(caller.rights.get(), kActs[static_cast<std::size_t>(request.action)], mirror->source);
   dht::Batch batch;
-  add_events(tree_.env(), batch, tree_.trash().bins().front(),
+  add_events(tree_.env(), batch, tree_.partition_keys().bins().front(),
              {event.with("name", mirror->name).with("target", mirror->report(0).target)});
   if (request.action == MirrorAction::remove) all.erase(mirror);
   CO_RETURN_IF_ERROR(co_await write_outgoing(tree_, std::move(stored), std::move(batch), timeout));

@@ -41,7 +41,7 @@ class TargetControl {
   Task<Status> release();
   // Writes the rules and the plan. `act`: for the ledger; may be null.
   Task<Status> publish(const char* act);
-  dht::Key key() { return IncomingMirror::key(tree_.trash().bins().front(), request_.path); }
+  dht::Key key() { return IncomingMirror::key(tree_.partition_keys().bins().front(), request_.path); }
 
   Namespace& names_;
   Tree& tree_;
@@ -59,7 +59,7 @@ Task<Status> TargetControl::publish(const char* act) {
   if (act) {
     LedgerEvent event = event_by(caller_.rights.get(), act, request_.path);
     event.with("name", incoming_.value.name).with("cluster", incoming_.value.cluster.short_hex());
-    add_events(tree_.env(), batch, tree_.trash().bins().front(), {std::move(event)});
+    add_events(tree_.env(), batch, tree_.partition_keys().bins().front(), {std::move(event)});
   }
   return write_rules(tree_, rules_, std::move(batch), timeout_);
 }
@@ -201,7 +201,7 @@ Task<Status> TargetControl::erase_policies() {
 }
 
 Task<Status> TargetControl::commit() {
-  plan_.require_version(ChangeRules::key(tree_.trash().bins().front()), rules_.version);
+  plan_.require_version(ChangeRules::key(tree_.partition_keys().bins().front()), rules_.version);
   CO_ASSIGN_OR_RETURN(const dht::Commit written, co_await tree_.records().commit(plan_.take(), timeout_));
   co_return written.done ? Status() : Code::busy;
 }

@@ -92,13 +92,14 @@ Task<Result<bool>> DirectoryRestorer::plan_part(BatchPlan& plan, Id directory, P
 
 Task<Status> DirectoryRestorer::create_directory(BatchPlan plan, Id id, Id parent, std::string name) {
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
-  DirectoryHeader header{.id = id, .parent = parent, .version = next_version(0, now), .policy = policy_, .name = name};
+  DirectoryHeader header{.id = id, .parent = parent, .version = next_version(0, now), .name = name};
+  if (id == kRootDirectory) header.settings = DirectorySettings::of(policy_);
   header.attributes.mode = id == kRootDirectory ? kRootMode : kRestoredMode;
   header.attributes.accessed = header.attributes.modified = header.attributes.changed = header.attributes.born = now;
   CO_ASSIGN_OR_RETURN(const auto above, co_await get(key_of(parent, RecordKind::header)));
   if (above) {
     CO_ASSIGN_OR_RETURN(const DirectoryHeader inherited, decode_record<DirectoryHeader>(above->value));
-    header.policy = inherited.policy;
+    header.salt = inherited.salt;
   }
   plan.require_absent(key_of(id, RecordKind::header));
   plan.write(key_of(id, RecordKind::header), encode_record(header));

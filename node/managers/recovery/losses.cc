@@ -76,7 +76,7 @@ std::vector<SharedRecords> shared_records(const Id& bin) {
           {key_of(ledger_home(), RecordKind::ledger_head), std::uint8_t(RecordKind::ledger_segment),
            "entries of the ledger"},
           of_kind(key_of(bin, RecordKind::trash), "files in the trash"),
-          of_kind(key_of(bin, RecordKind::retention), "policies for the trash, snapshots or auditing")};
+          of_kind(key_of(bin, RecordKind::settings), "policies for the trash, snapshots or auditing")};
 }
 
 }  // namespace

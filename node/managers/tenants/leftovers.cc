@@ -34,7 +34,7 @@ Task<Status> check_no_trash(dht::Records& records, Id bin, std::string root, Dur
 }  // namespace
 
 Task<Status> check_no_leftovers(Tree& tree, std::string tenant, Duration timeout) {
-  if (tree.trash().bins().empty()) co_return Error(Code::busy, "the node is starting");
+  if (tree.partition_keys().bins().empty()) co_return Error(Code::busy, "the node is starting");
   const std::string root = tenant_root(tenant);
   CO_ASSIGN_OR_RETURN(const auto table,
                       co_await read_stored<NotificationTable>(tree.records(), NotificationTable::key(), timeout));
@@ -46,7 +46,8 @@ Task<Status> check_no_leftovers(Tree& tree, std::string tenant, Duration timeout
     if (is_at_or_below(mirror.source, root))
       co_return would_inherit("the mirror " + mirror.name, "mirror remove " + mirror.name);
   BoundedTasks searches(tree.env().loop(), kBinsSearchedAtOnce);
-  for (const Id& bin : tree.trash().bins()) co_await searches.start(check_no_trash(tree.records(), bin, root, timeout));
+  for (const Id& bin : tree.partition_keys().bins())
+    co_await searches.start(check_no_trash(tree.records(), bin, root, timeout));
   co_return co_await searches.join();
 }
 

@@ -6,6 +6,7 @@
 #include <ctime>
 
 #include "base/units.h"
+#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -47,19 +48,19 @@ void SnapshotSchedule::start(JobScheduler& jobs) {
               .run_once = [this] { return run_once(); },
               .first_after = kScheduleEvery,
               .delay = kScheduleEvery,
-              .woken_by = {RecordKind::retention}});
+              .woken_by = {RecordKind::settings}});
 }
 
 Task<Status> SnapshotSchedule::find_schedules() {
   Status status;
   std::map<Id, Scheduled> found;
   for (dht::PartitionNumber partition : records_.led()) {
-    if (partition >= policies_.bins().size()) break;
-    const dht::RecordRange range = all_of_kind(policies_.bins()[partition], RecordKind::retention);
+    if (partition >= tree_.partition_keys().bins().size()) break;
+    const dht::RecordRange range = all_of_kind(tree_.partition_keys().bins()[partition], RecordKind::settings);
     VisitRecord visit = [&](const dht::PackedRecord& record) {
-      const std::optional<ByteView> id = name_in(record.key().name, RecordKind::retention);
+      const std::optional<ByteView> id = name_in(record.key().name, RecordKind::settings);
       if (id->size() != Id::kSize) return true;
-      auto policy = decode_record<RetentionPolicy>(record.value());
+      auto policy = decode_record<DirectorySettings>(record.value());
       if (!record.in_file() && (!policy.ok() || policy->snapshots.empty())) return true;
       Scheduled scheduled;
       std::ranges::copy(*id, scheduled.directory.bytes.begin());
@@ -103,12 +104,14 @@ Task<Status> SnapshotSchedule::follow(Scheduled& scheduled) {
   const FileTime now = env_.clock().wall_now().time_since_epoch().count();
   if (scheduled.idle_from <= now && now < scheduled.idle_until) co_return Status();
   // This node's replica may be outdated, and then ask for fewer snapshots than are wanted now.
-  CO_ASSIGN_OR_RETURN(RetentionPolicy policy, co_await policies_.read(scheduled.directory, kScheduleTimeout));
-  CO_RETURN_IF_ERROR(validate(policy));
+  const dht::Key key = tree_.partition_keys().settings_key(scheduled.directory);
+  CO_ASSIGN_OR_RETURN(const auto settings,
+                      co_await read_stored<DirectorySettings>(tree_.records(), key, kScheduleTimeout));
+  CO_RETURN_IF_ERROR(validate(settings.value));
   // Other leaders, whose clocks differ, may add snapshots without this node's knowledge.
   FileTime idle_until = now + kClocksDifferMax.count();
   Status last;
-  for (const SnapshotRule& rule : policy.snapshots) {
+  for (const SnapshotRule& rule : settings.value.snapshots) {
     auto idle = co_await follow_rule(scheduled, rule, now);
     if (idle.is(Code::cancelled)) co_return Code::cancelled;
     if (!idle.ok()) last = idle.error();
@@ -123,7 +126,7 @@ Task<Result<SnapshotRecord>> SnapshotSchedule::take(const Scheduled& scheduled, 
                                                     SnapshotRule rule, FileTime now, dht::SnapshotEpoch previous) {
   Change change;
   change.timeout = kScheduleTimeout;
-  const dht::Key policy = policies_.retention_key(scheduled.directory);
+  const dht::Key policy = tree_.partition_keys().settings_key(scheduled.directory);
   Result<SnapshotRecord> created = Code::stale;
   for (int tries = 0; tries < kShareTries && created.is(Code::stale); ++tries) {
     CO_ASSIGN_OR_RETURN(const dht::EpochHold latest, co_await snapshots_.latest(kScheduleTimeout));
@@ -155,7 +158,7 @@ Task<Result<bool>> SnapshotSchedule::follow_rule(const Scheduled& scheduled, Sna
   change.timeout = kScheduleTimeout;
   Snapshots::Location location;
   location.directory.id = directory;
-  auto above = co_await policies_.ascend(directory, kScheduleTimeout);
+  auto above = co_await tree_.ancestors().ascend(directory, kScheduleTimeout);
   if (!above.ok() && !above.is(Code::not_found)) co_return above.error();
   if (above.ok()) location.directory.path = std::move(above->path);
   CO_ASSIGN_OR_RETURN(std::vector<Snapshots::Named> taken, co_await snapshots_.list(directory, kScheduleTimeout));

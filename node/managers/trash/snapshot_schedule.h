@@ -1,4 +1,4 @@
-// Takes and deletes snapshots as the retention policies ask, for the directories in the partitions that this node
+// Takes and deletes snapshots as their settings ask, for the directories in the partitions that this node
 // leads. The name of a snapshot follows from its interval and the time, and a name is created only once, so it does not
 // matter if two nodes work on one directory, or if one fails at any step. Snapshots that are due together share one
 // epoch, so the pauses and the number of epochs do not grow with the number of directories.
@@ -21,15 +21,15 @@ std::string scheduled_snapshot_name(const SnapshotRule& rule, FileTime now);
 class SnapshotSchedule {
  public:
   // The arguments must outlive it.
-  SnapshotSchedule(Env& env, const LedRecords& records, TrashPolicies& policies, Snapshots& snapshots, EventLog& events)
-      : env_(env), records_(records), policies_(policies), snapshots_(snapshots), events_(events) {}
+  SnapshotSchedule(Env& env, const LedRecords& records, Tree& tree, Snapshots& snapshots, EventLog& events)
+      : env_(env), records_(records), tree_(tree), snapshots_(snapshots), events_(events) {}
   void start(JobScheduler& jobs);
 
  private:
   // A directory with a schedule.
   struct Scheduled {
     Id directory;
-    dht::Version version = 0;  // of its policy
+    dht::Version version = 0;  // of its record in the index of settings
     FileTime found = 0;        // when this node first saw that
                                // Between these times no snapshot is due, and none is to be deleted.
     FileTime idle_from = 0, idle_until = 0;
@@ -50,7 +50,7 @@ class SnapshotSchedule {
 
   Env& env_;
   const LedRecords& records_;
-  TrashPolicies& policies_;
+  Tree& tree_;
   Snapshots& snapshots_;
   EventLog& events_;
   std::map<Id, Scheduled> schedules_;  // of the last round

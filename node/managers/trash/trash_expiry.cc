@@ -66,7 +66,7 @@ Task<JobRun> TrashExpiry::run_once() {
   bool more = false;
   Status status;
   for (dht::PartitionNumber partition : led) {
-    if (partition >= tree_.trash().bins().size()) break;
+    if (partition >= tree_.partition_keys().bins().size()) break;
     // What fails is found again in the next round.
     auto left = co_await expire(partition);
     if (left.is(Code::cancelled)) co_return left.error();
@@ -102,7 +102,7 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
     co_return false;
   const dht::Version applied = state->applied();
   decltype(bin.oldest) oldest;
-  const dht::RecordRange range = all_of_kind(tree_.trash().bins()[partition], RecordKind::trash);
+  const dht::RecordRange range = all_of_kind(tree_.partition_keys().bins()[partition], RecordKind::trash);
   std::uint64_t items = 0, bytes = 0;
   std::vector<dht::Key> due;
   VisitRecord visit = [&](const dht::PackedRecord& record) {

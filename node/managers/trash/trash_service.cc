@@ -3,22 +3,17 @@
 #include <algorithm>
 
 #include "net/typed_handlers.h"
-#include "node/model/access/access_events.h"
-#include "node/model/ledger/outbox.h"
 #include "node/model/schema/quota.h"
 #include "node/model/schema/readable.h"
-#include "node/server/quotas/ancestry.h"
 #include "node/server/service/handlers.h"
 #include "node/server/service/response_memory.h"
+#include "node/server/settings/ancestors.h"
 
 namespace vnetfs::node {
 namespace {
 
 // A response ends when it has so many items, or after a page with which their records have so many bytes.
 constexpr std::uint32_t kTrashItemsAtOnce = 1000, kTrashBytesAtOnce = 256 * kKiB;
-// Allows for clocks that run at different speeds.
-constexpr Duration kPolicyKnownAfter = TrashPolicies::kCached * 5 / 4;
-constexpr Duration kAuditKnownAfter = kPolicyKnownAfter + 2 * TrashPolicies::kUnauditedFor;
 
 // Nothing if the record cannot be read.
 std::optional<net::TrashItem> item_of(std::uint32_t partition, const dht::Record& record) {
@@ -48,9 +43,10 @@ constexpr std::size_t kPolicyListingBytes = ResponseMemory::kKeyBytesMax / 4;
 
 // Moves the position behind the page.
 Task<Result<dht::Page>> read_policies(Tree& tree, net::PolicyPosition& at, Duration timeout) {
-  const bool quotas = at.range == tree.trash().bins().size();
-  const dht::Key first = quotas ? quota_key(Id()) : key_of(tree.trash().bins()[at.range], RecordKind::retention);
-  const ByteVector end = quotas ? quotas_changed_key().name : end_of(RecordKind::retention);
+  const bool quotas = at.range == tree.partition_keys().bins().size();
+  const dht::Key first =
+      quotas ? quota_key(Id()) : key_of(tree.partition_keys().bins()[at.range], RecordKind::settings);
+  const ByteVector end = quotas ? quotas_changed_key().name : end_of(RecordKind::settings);
   ByteVector from = std::clamp(at.name, first.name, end);
   const dht::ScanLimits limits{.records = kPoliciesAtOnce};
   CO_ASSIGN_OR_RETURN(dht::Page page,
@@ -61,15 +57,15 @@ Task<Result<dht::Page>> read_policies(Tree& tree, net::PolicyPosition& at, Durat
 }
 
 // Sets the path. Returns whether the caller may read it.
-Task<Result<bool>> locate_policy(const Caller& caller, Ancestry& ancestry, net::ListedPolicy& listed,
+Task<Result<bool>> locate_policy(const Caller& caller, Ancestors& ancestors, net::ListedPolicy& listed,
                                  Duration timeout) {
-  auto path = co_await ancestry.path_of(listed.directory, timeout);
+  auto path = co_await ancestors.present_path(listed.directory, timeout);
   if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
   if (path.ok() && path->to_string().size() <= kPathMax) listed.path = path->to_string();
   co_return caller.may(Permission::read, Path()) || (path.ok() && caller.may(Permission::read, *path));
 }
 
-// Lists the retention policies and the quotas of all directories, so that a backup needs no request for each.
+// Lists the indexed settings and the quotas of all directories, so that a backup needs no request for each.
 Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, ResponseMemory& memory,
                                                       net::RequestContext context, net::PolicyPosition at) {
   const Caller caller = files.caller_of(context);
@@ -77,10 +73,10 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.share(), kPolicyListingBytes));
   Env& env = files.env();
   Tree& tree = files.names().tree();
-  const std::size_t bins = tree.trash().bins().size();
+  const std::size_t bins = tree.partition_keys().bins().size();
   if (bins == 0) co_return Error(Code::busy, "the node is starting");
   const Instant enough = env.now() + time_left(env, context) / 4;
-  Ancestry ancestry(env, tree.records());
+  Ancestors& ancestors = tree.ancestors();
   net::ListPoliciesResponse response;
   while (at.range <= bins && !response.next) {
     const bool quota = at.range == bins;
@@ -89,12 +85,12 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
       if (record.key.name.size() != 1 + Id::kSize) continue;
       net::ListedPolicy listed;
       std::copy(record.key.name.begin() + 1, record.key.name.end(), listed.directory.bytes.begin());
-      CO_ASSIGN_OR_RETURN(const bool shown, co_await locate_policy(caller, ancestry, listed, time_left(env, context)));
+      CO_ASSIGN_OR_RETURN(const bool shown, co_await locate_policy(caller, ancestors, listed, time_left(env, context)));
       if (!shown) continue;
       if (quota) {
         CO_ASSIGN_OR_RETURN(listed.record, decode_record<QuotaRecord>(record.value));
       } else {
-        CO_ASSIGN_OR_RETURN(listed.record, decode_record<RetentionPolicy>(record.value));
+        CO_ASSIGN_OR_RETURN(listed.record, decode_record<DirectorySettings>(record.value));
       }
       response.policies.push_back(std::move(listed));
     }
@@ -108,11 +104,10 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
 void TrashService::serve(net::Dispatcher& dispatcher) {
   auto checked = [](TrashService* self, Caller caller, auto request,
                     Duration timeout) -> decltype(self->answer(caller, request, timeout)) {
-    if (self->policies_.bins().empty()) co_return Error(Code::busy, "the node is starting");
+    if (self->tree_.partition_keys().bins().empty()) co_return Error(Code::busy, "the node is starting");
     co_return co_await self->answer(std::move(caller), std::move(request), timeout);
   };
-  serve_callers<net::ListTrash, net::EmptyTrash, net::GetRetention, net::SetRetention>(dispatcher, files_,
-                                                                                       std::bind_front(checked, this));
+  serve_callers<net::ListTrash, net::EmptyTrash, net::GetSettings>(dispatcher, files_, std::bind_front(checked, this));
   auto memory = std::make_shared<ResponseMemory>(env_.loop());
   dispatcher.on<net::ListPolicies>([this, memory](net::RequestContext context, net::ListPoliciesRequest request) {
     return list_policies(files_, *memory, std::move(context), std::move(request.from));
@@ -125,7 +120,7 @@ Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, Tras
   const TrashRange range = trash_range(path.to_string(), below);
   Found found;
   std::size_t bytes = 0;
-  while (after.partition < policies_.bins().size()) {
+  while (after.partition < tree_.partition_keys().bins().size()) {
     const bool full = found.records.size() >= kTrashItemsAtOnce || bytes >= kTrashBytesAtOnce;
     if (full || env_.now() - begun > timeout / 4) {
       found.listed.next = std::move(after);
@@ -136,7 +131,7 @@ Task<Result<TrashService::Found>> TrashService::find(Path path, bool below, Tras
     from = std::clamp(from, range.begin, range.end);
     const dht::ScanLimits limits{kTrashItemsAtOnce - static_cast<std::uint32_t>(found.records.size()),
                                  kTrashBytesAtOnce};
-    const Id bin = policies_.bins()[after.partition];
+    const Id bin = tree_.partition_keys().bins()[after.partition];
     CO_ASSIGN_OR_RETURN(dht::Page page,
                         co_await tree_.records().scan(bin, std::move(from), range.end, limits, timeout * 3 / 4));
     for (dht::Record& record : page.records) {
@@ -190,104 +185,17 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
   co_return response;
 }
 
-Task<Result<net::RetentionResponse>> TrashService::describe(Id directory, Duration timeout) {
-  net::RetentionResponse response;
-  CO_ASSIGN_OR_RETURN(response.policy, co_await policies_.read(directory, timeout));
-  CO_ASSIGN_OR_RETURN(response.trash_s, co_await policies_.retention_in(directory, timeout));
-  CO_ASSIGN_OR_RETURN(const Ancestors above, co_await policies_.ascend(directory, timeout));
-  CO_ASSIGN_OR_RETURN(response.audit, co_await policies_.audits_any(above.ids, timeout));
-  co_return response;
-}
-
-Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::GetRetentionRequest request,
-                                                          Duration timeout) {
+Task<Result<net::GetSettingsResponse>> TrashService::answer(Caller caller, net::GetSettingsRequest request,
+                                                            Duration timeout) {
   CO_ASSIGN_OR_RETURN(Namespace::Base directory, co_await files_.names().find_directory(caller, std::move(request.path),
                                                                                         Permission::read, timeout));
-  co_return co_await describe(directory.id, timeout);
-}
-
-Task<Status> TrashService::check_schedules(Id directory, RetentionPolicy policy, Duration timeout) {
-  if (policy.snapshots.empty()) co_return Status();
-  const dht::Key own = policies_.retention_key(directory);
-  std::map<std::uint32_t, std::uint32_t> most_kept;  // by interval
-  auto count = [&most_kept](const RetentionPolicy& each) {
-    for (const SnapshotRule& rule : each.snapshots)
-      most_kept[rule.every_s] = std::max(most_kept[rule.every_s], rule.kept);
-  };
-  count(policy);
-  for (const Id& bin : policies_.bins()) {
-    ByteVector from = begin_of(RecordKind::retention);
-    while (!from.empty()) {
-      CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree_.records().scan(bin, from, end_of(RecordKind::retention),
-                                                                        dht::ScanLimits(), timeout));
-      for (const dht::Record& record : page.records) {
-        auto other = decode_record<RetentionPolicy>(record.value);
-        if (other.ok() && record.key != own) count(*other);
-      }
-      from = std::move(page.next);
-    }
-  }
-  std::uint64_t epochs = 0;
-  for (const auto& interval : most_kept) epochs += interval.second;
-  if (epochs <= kScheduledEpochsMax) co_return Status();
-  co_return Error(Code::bad_config, "snapshots: the schedules of all directories would keep " + std::to_string(epochs) +
-                                        " points in time, and the limit is " + std::to_string(kScheduledEpochsMax) +
-                                        "; keep fewer, or use an interval that other directories use");
-}
-
-Task<Status> TrashService::set_policy(Id directory, const net::SetRetentionRequest& request, LedgerEvent event,
-                                      Duration timeout) {
-  const dht::Key key = policies_.retention_key(directory);
-  CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree_.records().get(key, timeout));
-  RetentionPolicy policy;
-  if (record) {
-    CO_ASSIGN_OR_RETURN(policy, decode_record<RetentionPolicy>(record->value));
-  }
-  const ByteVector before = encode(policy);
-  if (request.audit) policy.audit = request.policy.audit;
-  if (request.trash) policy.trash_s = request.policy.trash_s;
-  if (request.snapshots) policy.snapshots = request.policy.snapshots;
-  CO_RETURN_IF_ERROR(validate(policy));
-  if (request.snapshots) CO_RETURN_IF_ERROR(co_await check_schedules(directory, policy, timeout));
-  if (request.audit && policy.audit)
-    CO_RETURN_IF_ERROR(co_await announce_auditing(env_, tree_.records(), policies_.bins(), timeout));
-  BatchPlan plan;
-  const std::size_t exists = plan.require_exists(key_of(directory, RecordKind::header));
-  plan.require_version(key, record ? record->version : 0);
-  if (!policy.empty()) {
-    plan.write(key, encode_record(policy));
-  } else {
-    plan.erase(key);
-  }
-  if (request.trash) event.with("trash", policy.trash_s ? std::to_string(*policy.trash_s) + "s" : "inherit");
-  if (request.snapshots) event.with("snapshots", format_snapshot_rules(policy.snapshots));
-  if (request.audit) event.with("audit", policy.audit ? "on" : "off");
-  if (policy.audit) event.reason = EventReason::audit;
-  dht::Batch batch = plan.take();
-  if (encode(policy) != before) add_events(env_, batch, key.partition_key, {std::move(event)});
-  CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await tree_.records().commit(std::move(batch), timeout));
-  if (!commit.done && commit.failed == exists) co_return Error(Code::not_found, "the directory has been removed");
-  if (!commit.done) co_return Error(Code::busy, "the policy was changed by another client meanwhile");
-  co_return Status();
-}
-
-Task<Result<net::RetentionResponse>> TrashService::answer(Caller caller, net::SetRetentionRequest request,
-                                                          Duration timeout) {
-  const Path everything;
-  for (Permission right : {Permission::read, Permission::write, Permission::admin})
-    if (request.snapshots && !caller.may(right, everything))
-      co_return Error(
-          Code::permission_denied,
-          "scheduling snapshots needs an administration key (rwa:/), because they concern the whole cluster");
-  CO_ASSIGN_OR_RETURN(Namespace::Base directory,
-                      co_await files_.names().find_directory(caller, request.path, Permission::write, timeout));
-  if (!caller.may(Permission::manage, directory.path))
-    co_return caller.cannot_manage("change a policy", directory.path);
-  LedgerEvent event = event_by(caller.rights.get(), "policy set", directory.path.to_string());
-  CO_RETURN_IF_ERROR(co_await set_policy(directory.id, request, std::move(event), timeout));
-  const Duration known_after = request.audit ? kAuditKnownAfter : kPolicyKnownAfter;
-  if (request.trash || request.audit) CO_RETURN_IF_ERROR(co_await sleep_for(env_, known_after));
-  co_return co_await describe(directory.id, timeout);
+  CO_ASSIGN_OR_RETURN(const Inode inode, co_await tree_.directory(directory.id, timeout));
+  net::GetSettingsResponse response;
+  if (inode.settings) response.own = *inode.settings;
+  CO_ASSIGN_OR_RETURN(response.applied,
+                      co_await tree_.ancestors().settings_in(directory.id, Ancestors::Source::records, timeout));
+  response.applied.trash_s = tree_.trash().kept_s(response.applied);
+  co_return response;
 }
 
 }  // namespace vnetfs::node

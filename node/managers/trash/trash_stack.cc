@@ -6,7 +6,7 @@ TrashStack::TrashStack(Env& env, net::Dispatcher& dispatcher, Metadata& metadata
     : records_(metadata.host()),
       service_(files.service()),
       expiry_(env, records_, files.tree(), managers.free_space(), managers.events()),
-      schedule_(env, records_, files.tree().trash(), files.snapshots(), managers.events()) {
+      schedule_(env, records_, files.tree(), files.snapshots(), managers.events()) {
   service_.serve(dispatcher);
 }
 

@@ -135,18 +135,22 @@ struct AttributeChange {
   std::vector<std::string> xattrs_gone;  // to be removed; `not_found` when one does not exist
   bool xattrs_new = false;               // `exists` when one of `xattrs` already exists
   bool xattrs_there = false;             // `not_found` when one of `xattrs` does not exist
-  std::optional<FilePolicy> policy;      // of directories
+  SettingsChange settings;               // of directories; the change returns when all nodes apply them
+  // Makes this policy apply in a directory, by setting only what differs. Its salt is ignored.
+  std::optional<FilePolicy> policy;
+  std::uint64_t salt = 0;                // of directories; 0 keeps the present one
   std::optional<DirectoryLock> locking;  // of directories
   LockChange lock;                       // of regular files
   bool imported_owner = false;  // `uid` and `gid` are those of a local file, and are ignored for the key of a user
 
   AttributeChange() {}
+  bool is_for_directory() const { return !settings.empty() || policy || salt != 0 || locking; }
   bool empty() const {
-    return !mode && !uid && !gid && !accessed && !modified && xattrs.empty() && xattrs_gone.empty() && !policy &&
-           !locking && lock.empty();
+    return !mode && !uid && !gid && !accessed && !modified && xattrs.empty() && xattrs_gone.empty() &&
+           !is_for_directory() && lock.empty();
   }
   VORTEX_FIELDS(mode, uid, gid, accessed, modified, xattrs, xattrs_gone, xattrs_new, xattrs_there, policy, kExtensions,
-                locking, lock, imported_owner)
+                locking, lock, imported_owner, settings, salt)
 };
 
 // Applies the mode, owner, group, access time and modification time of a change: the parts that cannot fail.

@@ -16,6 +16,7 @@ inline Inode without_content(Inode inode) {
   inode.manifest.reset();
   inode.uploads = std::vector<Id>();
   inode.policy.reset();
+  inode.settings.reset();
   return inode;
 }
 

@@ -1,4 +1,4 @@
-// The trash, and the policies for it and for scheduled snapshots.
+// The trash, and the settings of directories.
 #pragma once
 
 #include "net/messages/file_system.h"
@@ -43,29 +43,20 @@ struct EmptyTrashResponse {
   VORTEX_FIELDS(purged, next)
 };
 
-struct GetRetentionRequest {
+struct GetSettingsRequest {
   std::string path;
   VORTEX_FIELDS(path)
 };
-struct RetentionResponse {
-  node::RetentionPolicy policy;  // the directory's own
-  std::uint32_t trash_s = 0;     // what applies, possibly inherited
-  bool audit = false;            // the same
-  VORTEX_FIELDS(policy, trash_s, audit)
-};
-
-// Returns when all nodes apply the change. Changing the snapshots requires all rights.
-struct SetRetentionRequest {
-  std::string path;
-  node::RetentionPolicy policy;
-  bool trash = false, snapshots = false, audit = false;  // the parts of it that are set
-  VORTEX_FIELDS(path, policy, trash, snapshots, audit)
+struct GetSettingsResponse {
+  node::DirectorySettings own;
+  node::DirectorySettings applied;  // with what is inherited; `trash_s` is always set
+  VORTEX_FIELDS(own, applied)
 };
 
 // A directory with both kinds is listed twice.
 struct ListedPolicy {
   Id directory;
-  std::variant<node::QuotaRecord, node::RetentionPolicy> record;
+  std::variant<node::QuotaRecord, node::DirectorySettings> record;
   std::string path;  // empty if it is unknown or too long
   VORTEX_FIELDS(directory, record, path)
 };
@@ -75,7 +66,7 @@ struct PolicyPosition {
   VORTEX_FIELDS(range, name)
 };
 
-// For backups: lists the policies that are not a part of inodes, of all directories that the caller may read.
+// Lists the quotas and the settings other than those for storage, of all directories that the caller may read.
 struct ListPoliciesRequest {
   PolicyPosition from;
   VORTEX_FIELDS(from)

@@ -11,8 +11,9 @@ const Id kRootDirectory = [] {
 }();
 
 std::size_t estimated_size(const Inode& inode) {
-  constexpr std::size_t kFixedBytes = 204, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
+  constexpr std::size_t kFixedBytes = 214, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
+  if (inode.settings) bytes += encode(*inode.settings).size();
   if (inode.lease) bytes += kLeaseBytes;
   if (inode.attributes.object) bytes += kObjectBytes + inode.attributes.object->bytes();
   if (inode.attributes.label) bytes += kObjectBytes + inode.attributes.label->imported_id.size();
@@ -30,12 +31,14 @@ Entry entry_with(Inode inode) {
 Entry entry_of(EntryKind kind, const Id& id, FileType type) { return Entry{.kind = kind, .id = id, .type = type}; }
 
 Inode to_inode(DirectoryHeader header) {
-  return Inode{.id = header.id,
-               .type = FileType::directory,
-               .version = header.version,
-               .attributes = std::move(header.attributes),
-               .policy = std::move(header.policy),
-               .locking = header.locking};
+  Inode inode{.id = header.id,
+              .type = FileType::directory,
+              .version = header.version,
+              .attributes = std::move(header.attributes),
+              .locking = header.locking};
+  if (!header.settings.empty()) inode.settings = std::move(header.settings);
+  if (header.salt != 0) inode.salt = header.salt;
+  return inode;
 }
 
 Result<Entry> decode_entry(ByteView bytes) {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "chunker/manifest.h"
+#include "node/model/schema/directory_settings.h"
 #include "node/model/schema/object_info.h"
 #include "node/model/schema/object_lock.h"
-#include "node/model/schema/policy.h"
 #include "node/model/schema/record_codec.h"
 #include "node/model/schema/write_lease.h"
 
@@ -68,7 +68,7 @@ struct Inode {
   std::string target;                         // of a symbolic link
   std::optional<chunker::Manifest> manifest;  // none: the content, if any, is in a record of its own
   std::vector<Id> uploads;              // whose references hold the manifest's chunks; each chunk has at least one
-  std::optional<FilePolicy> policy;     // of a directory: inherited by what is created in it
+  std::optional<FilePolicy> policy;     // what applies in a directory, without the salt; only in the result of a lookup
   std::optional<std::uint64_t> device;  // number of a device file
   bool patched = false;  // the content record has small changes (node/model/schema/patches.h) on top of the manifest
   std::optional<WriteLease> lease;  // of a regular file; taking and ending it changes no version
@@ -76,13 +76,16 @@ struct Inode {
   std::optional<ObjectLock> lock;
   std::optional<DirectoryLock> locking;
   bool stored_whole = false;  // its content has come in one piece, and was not changed in place since
+  // As in the header of a directory; none if that has none.
+  std::optional<DirectorySettings> settings;
+  std::optional<std::uint64_t> salt;
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease, holes, lock, locking, stored_whole)
+                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt)
 };
 
 // About the size of its encoding, and not less.
@@ -112,15 +115,17 @@ Result<Entry> decode_entry(ByteView bytes);
 
 // Exists as long as the directory. Its id is the directory's inode id.
 struct DirectoryHeader {
-  static constexpr std::uint8_t kFormat = 2;
+  static constexpr std::uint8_t kFormat = 3;
   Id id;
   Id parent;                  // the root is its own parent
   std::uint64_t version = 0;  // of its attributes
   Attributes attributes;
-  std::optional<FilePolicy> policy;
+  // For the ids of new chunks; a secret of each tenant. New directories copy it, so that it depends on no cache.
+  std::uint64_t salt = 0;
   std::string name;  // in the parent
   std::optional<DirectoryLock> locking;
-  VORTEX_FIELDS(id, parent, version, attributes, policy, name, kExtensions, locking)
+  DirectorySettings settings;  // its own
+  VORTEX_FIELDS(id, parent, version, attributes, salt, settings, name, kExtensions, locking)
 };
 
 // The inode that clients see. Its modification time may have to be taken from the directory's parts.

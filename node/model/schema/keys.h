@@ -34,7 +34,7 @@ enum class RecordKind : std::uint8_t {
   index_by_directory = 0x51,  // + directory id and upload prefix
   // See trash.h:
   trash = 0x60,          // + path and label; the partition key is a bin
-  retention = 0x61,      // + directory id; the partition key is a bin
+  settings = 0x61,       // + directory id; the partition key is a bin
   trashed_names = 0x62,  // the partition key is the inode id
   trashed_quota = 0x63,  // + directory id; the partition key is a bin
 

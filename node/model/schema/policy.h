@@ -1,4 +1,4 @@
-// How the files of a directory are stored. New directories and files inherit the policy of their directory.
+// How the files of a directory are stored. It follows from the settings that apply there (directory_settings.h).
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ struct FilePolicy {
   std::uint8_t replicas = 3;      // the number of copies that the managers maintain
   std::uint8_t replicas_min = 2;  // durable copies before a store is acknowledged
   std::uint32_t inline_max = kInlineMax;
-  std::uint64_t salt = 0;  // for the ids of new chunks; a secret of each tenant. Setting 0 keeps the present one
+  std::uint64_t salt = 0;  // for the ids of new chunks; a secret of each tenant
   ClassPolicy classes;
 
   // The number of copies of chunks that are not coded, or not yet: they survive as many failures as the code.

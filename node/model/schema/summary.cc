@@ -52,8 +52,12 @@ dht::Summary of_header(const Id& id, ByteView value) {
   }
   const Result<DirectoryHeader> directory = decode_record<DirectoryHeader>(value);
   if (!directory.ok()) return with_branch(BranchKind::unreadable, {});
-  if (!directory->policy) return dht::Summary();
-  const std::uint8_t use[] = {directory->policy->copies(), directory->policy->replicas_min};
+  const DirectorySettings& own = directory->settings;
+  if (!own.replicas && !own.replicas_min && !own.code) return dht::Summary();
+  // What is inherited counts where it is set.
+  FilePolicy policy = own.policy();
+  policy.replicas = own.replicas.value_or(0);
+  const std::uint8_t use[] = {policy.copies(), own.replicas_min.value_or(0)};
   dht::Summary summary{.total = key_of(Id(), RecordKind::policy_use, use)};
   summary.adds.of[names] = 1;
   return summary;

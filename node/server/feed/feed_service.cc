@@ -89,8 +89,8 @@ net::GetJournalEndsResponse FeedService::led_ends() {
   dht::groups::Host& host = metadata_.host();
   for (const dht::PartitionNumber partition : host.led()) {
     const auto* machine = static_cast<const dht::PartitionMachine*>(host.machine(partition));
-    if (!machine || partition >= tree_.trash().bins().size() || !host.may_read_now(partition)) continue;
-    const dht::Key key = dht::journal_end_key(tree_.trash().bins()[partition]);
+    if (!machine || partition >= tree_.partition_keys().bins().size() || !host.may_read_now(partition)) continue;
+    const dht::Key key = dht::journal_end_key(tree_.partition_keys().bins()[partition]);
     const std::optional<dht::ReadResult> read = machine->state().get_cached(key);
     if (!read || (read->record && read->record->in_file())) continue;
     // A transaction is acknowledged before its writes are among the records.
@@ -102,7 +102,7 @@ net::GetJournalEndsResponse FeedService::led_ends() {
 }
 
 Task<Result<JournalPositions>> FeedService::find_ends(dht::Records& records, Duration timeout) {
-  const std::vector<Id>& bins = tree_.trash().bins();
+  const std::vector<Id>& bins = tree_.partition_keys().bins();
   JournalPositions ends(bins.size());
   std::vector<bool> known(bins.size());
   auto take = [&](const net::GetJournalEndsResponse& response) {
@@ -148,7 +148,7 @@ Task<Result<FeedPage>> FeedService::read(Caller caller, net::ReadChangesRequest 
   if (!sealed->empty()) {
     CO_ASSIGN_OR_RETURN(from, open_cursor(cipher, top.id, *sealed, ends.size()));
   }
-  JournalReader journal(env_, records, tree_.trash().bins(), timeout);
+  JournalReader journal(env_, records, tree_.partition_keys().bins(), timeout);
   CO_RETURN_IF_ERROR(co_await journal.open(std::move(from), std::move(ends)));
   ChangeFilter filter(records, caller, top, timeout);
   FeedPage page{.directory = top.path.to_string(), .partial = !caller.may_all(Permission::read, top.path)};

@@ -18,7 +18,7 @@ Task<Status> start_journals(Tree& tree, Duration timeout) {
     const dht::Batch nothing;
     CO_RETURN_IF_ERROR(co_await write_rules(tree, std::move(rules), nothing, timeout));
   }
-  const dht::Key key = key_of(tree.trash().bins().front(), RecordKind::cursor_key);
+  const dht::Key key = key_of(tree.partition_keys().bins().front(), RecordKind::cursor_key);
   BatchPlan plan;
   plan.require_absent(key);
   plan.write(key, encode_record(CursorKey{tree.env().random().id(), tree.wall_now()}));

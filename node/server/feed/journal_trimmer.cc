@@ -58,8 +58,8 @@ Task<JobRun> JournalTrimmer::run_once() {
 
 Task<Status> JournalTrimmer::survey(dht::PartitionNumber partition, std::vector<Journal>& journals) {
   const dht::Partition* state = led_->state(partition);
-  if (!state || partition >= tree_.trash().bins().size()) co_return Status();
-  const Id bin = tree_.trash().bins()[partition];
+  if (!state || partition >= tree_.partition_keys().bins().size()) co_return Status();
+  const Id bin = tree_.partition_keys().bins()[partition];
   CO_ASSIGN_OR_RETURN(const auto end, co_await dht::read_record(state->records().view(), dht::journal_end_key(bin)));
   if (!end) co_return Status();
   const dht::JournalPosition last = dht::journal_end_in(end->value());

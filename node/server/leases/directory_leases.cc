@@ -104,7 +104,7 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   if (!caller.may_all(Permission::read, found.path) || !caller.may_all(Permission::write, found.path))
     co_return not_leased("a bucket policy restricts the directory");
   if (is_among_versions(found.path)) co_return not_leased("the directory has versions of objects");
-  const dht::Key rules_key = ChangeRules::key(names.tree().trash().bin_near(found.id));
+  const dht::Key rules_key = ChangeRules::key(names.tree().partition_keys().bin_near(found.id));
   CO_ASSIGN_OR_RETURN(const auto rules, co_await read_stored<ChangeRules>(names.tree().records(), rules_key, timeout));
   if (!rules.value.check_writable(found.path.to_string(), false).ok())
     co_return not_leased("a mirror writes the directory");
@@ -130,8 +130,9 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_RETURN_IF_ERROR(co_await directory.list(std::move(request.after), response));
   if (env_.now() < directories_after_) co_return Error(Code::busy, "a quota is being set");
   client->answered = env_.now();
-  const FilePolicy policy = response.inode.policy.value_or(FilePolicy());
-  response.defaults.inline_max = std::min(response.defaults.inline_max, policy.inline_max);
+  // The listing has read the settings of the directory after the grant.
+  if (const auto& own = response.inode.settings; own && own->inline_max)
+    response.defaults.inline_max = std::min(response.defaults.inline_max, *own->inline_max);
   co_return response;
 }
 
@@ -158,7 +159,7 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   if (!caller.may_all(Permission::write, at.path)) co_return caller.denied("write", at.path);
   addition.directory = at;
   if (!addition.changes.empty()) {
-    const std::optional<Ancestors> unknown;
+    const std::optional<Lineage> unknown;
     // A key that may only write must not learn from the result which files there are.
     if (!caller.may(Permission::read, at.path)) co_return caller.denied("read", at.path);
     CO_ASSIGN_OR_RETURN(addition.trash, co_await names.tree().trash().target_for(at.directory.id, unknown, left()));
@@ -175,12 +176,15 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   }
   CO_ASSIGN_OR_RETURN(const LeasedDirectory::Added added, co_await directory.add(addition));
   AddedEntries response{.go_on = added.held && !added.recalled && !added.limited && has_space_(), .lost = added.lost};
-  // The metadata may have too few replicas for contents by now.
+  // The metadata may have too few replicas for contents by now, or a directory above a lower limit.
   if (std::ranges::any_of(addition.entries, [](const NewEntry& entry) {
         return entry.type == FileType::regular && !entry.content.empty();
       })) {
     auto inline_max = co_await files_->inline_limits().max(at.directory.id, std::string(), left());
-    response.go_on = response.go_on && inline_max.ok() && *inline_max > 0;
+    auto fits = [&inline_max](const NewEntry& entry) {
+      return entry.type != FileType::regular || entry.content.size() <= *inline_max;
+    };
+    response.go_on = response.go_on && inline_max.ok() && std::ranges::all_of(addition.entries, fits);
   }
   for (std::size_t i = 0; i < added.entries.size(); ++i) {
     AddedEntry& entry = response.entries.emplace_back();

@@ -168,7 +168,7 @@ LeasedDirectory::Made LeasedDirectory::plan_entry(NamespacePlan& plan, const Loa
     plan.add(Action::create, by, location, EntryKind::inode, std::move(inode));
     return made;
   }
-  DirectoryHeader header{made.id, id_, made.version, std::move(inode.attributes), parent.header.policy, entry.name};
+  DirectoryHeader header{made.id, id_, made.version, std::move(inode.attributes), parent.header.salt, entry.name};
   if (parent.header.locking) header.locking.emplace();
   plan.add_directory(Action::create, by, location, std::move(header));
   if (parent.root.lease) write_lease(plan, made.id, *inherited(parent.root.lease));
@@ -217,7 +217,8 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     if (applies) vacated.insert(change.name);
     added.lost += !applies;
   }
-  const std::size_t inline_max = loaded.header.policy.value_or(FilePolicy()).inline_max;
+  // A change above recalls no lease, so an inherited limit must not refuse what the client has acknowledged.
+  const std::size_t inline_max = loaded.header.settings.inline_max.value_or(kInlineMax);
   std::map<std::size_t, std::size_t> planned;  // entries, by the condition that their name is free
   for (std::size_t i = 0; i < addition.entries.size(); ++i) {
     const NewEntry& entry = addition.entries[i];

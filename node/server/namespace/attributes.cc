@@ -11,6 +11,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/file_events.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/settings_changes.h"
 
 namespace vnetfs::node {
 
@@ -51,16 +52,13 @@ Status apply(const AttributeChange& change, Attributes& attributes, FileTime now
 
 Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header, NamespacePlan& plan, FileTime now) {
   if (!change.lock.empty()) return Error(Code::is_directory, "a directory has only a default retention");
-  if (change.policy) RETURN_IF_ERROR(validate(*change.policy));
   if (change.locking) RETURN_IF_ERROR(validate(*change.locking));
   const DirectoryHeader before = header;
   header.version = next_version(header.version, now);
   RETURN_IF_ERROR(apply(change, header.attributes, now));
-  if (change.policy) header.policy = change.policy;
-  if (before.policy && header.policy->salt == 0) header.policy->salt = before.policy->salt;
   // A subdirectory of one that becomes locking keeps its own default.
   if (change.locking && (change.locking->own || !header.locking)) header.locking = change.locking;
-  if (header.policy != before.policy || header.locking != before.locking) plan.manages("change a policy");
+  if (header.locking != before.locking) plan.manages("change a policy");
   for (const std::string_view name : {kVersioningAttribute, kLifecycleAttribute})
     if (!has_same_xattr(before.attributes, header.attributes, name))
       plan.manages("change versioning or lifecycle rules");
@@ -78,7 +76,8 @@ bool changes_bucket_settings(const Path& directory, const AttributeChange& chang
 const char* administration_of(const NamespacePlan& plan, const AttributeChange& change) {
   if (plan.managed_action() == nullptr && !changes_bucket_settings(plan.targets().front()->path, change))
     return nullptr;
-  return change.locking ? "retention set" : change.policy ? "policy set" : "bucket set";
+  if (change.locking && change.settings.empty()) return "retention set";
+  return change.is_for_directory() ? "policy set" : "bucket set";
 }
 
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
@@ -99,6 +98,7 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   if (!attributes.xattrs.empty()) plan.adds_data();
   const Inheritance inherited = Inheritance::of(header);
   CO_RETURN_IF_ERROR(apply_to_directory(attributes, header, plan, now));
+  CO_RETURN_IF_ERROR(co_await plan_settings(tx, plan, attributes, header));
   const bool passes_other = Inheritance::of(header) != inherited;
   if (attributes.modified || passes_other) {
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
@@ -127,7 +127,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   if (!slot.exists()) co_return Code::not_found;
   if (slot.entry.kind == EntryKind::directory)
     co_return co_await set_directory_at(tx, at, slot.entry.id, std::move(slot.location), change, attributes);
-  if (attributes.policy || attributes.locking) co_return Error(Code::not_directory, "only directories have a policy");
+  if (attributes.is_for_directory()) co_return Error(Code::not_directory, "only directories have a policy");
   auto loaded = co_await tx.load_inode(slot);
   if (!loaded.ok()) co_return retry_if_stale(loaded.error());
   const bool read = is_access_by_reading(attributes) && attributes.lock.empty(),
@@ -174,6 +174,9 @@ Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Chang
     return set_directory_at(tx, at, id, {.directory = id, .partition_key = id}, change, attributes);
   };
   auto set = co_await run_with_retries(*this, at, change, attempt);
+  // Also if nothing has changed: the request that changed it may still be waiting. No node caches a schedule.
+  const bool is_cached = attributes.settings.names.size() > (attributes.settings.has("snapshots") ? 1u : 0u);
+  if (set.ok() && (is_cached || (attributes.policy && set->settings))) (void)(co_await await_settings(env_)).ok();
   // Until all nodes know, whose clocks may run at different speeds.
   if (set.ok() && std::ranges::count(attributes.xattrs, kVersioningAttribute, &Xattr::name) > 0)
     (void)(co_await sleep_for(env_, BucketVersioning::kKnownFor * 5 / 4)).ok();

@@ -111,8 +111,8 @@ Error mirror_superseded() {
 }
 
 Result<Id> first_bin(Tree& tree) {
-  if (tree.trash().bins().empty()) return Error(Code::busy, "the node is starting");
-  return tree.trash().bins().front();
+  if (tree.partition_keys().bins().empty()) return Error(Code::busy, "the node is starting");
+  return tree.partition_keys().bins().front();
 }
 
 Task<Result<StoredRecord<ChangeRules>>> read_rules(Tree& tree, Duration timeout) {
@@ -132,7 +132,7 @@ Task<Status> write_rules(Tree& tree, StoredRecord<ChangeRules> rules, dht::Batch
 }
 
 Task<Status> publish_rules(Tree& tree, Duration timeout) {
-  const std::vector<Id>& bins = tree.trash().bins();
+  const std::vector<Id>& bins = tree.partition_keys().bins();
   BoundedTasks tasks(tree.env().loop(), kRulesPublishedAtOnce);
   for (std::size_t i = 1; i < bins.size(); ++i) co_await tasks.start(publish_in(tree, bins[i], timeout));
   co_return co_await tasks.join();
@@ -164,7 +164,7 @@ Task<Result<std::string>> KnownRules::path_of(const NamespacePlan& plan, Id dire
     const std::string path = at.target->path.to_string();
     co_return path.substr(0, std::max<std::size_t>(path.rfind('/'), 1));
   }
-  const auto path = co_await paths_.path_of(directory, DirectoryPaths::Source::cache, timeout);
+  const auto path = co_await tree_.ancestors().path_of(directory, Ancestors::Source::cache, timeout);
   if (path.is(Code::not_found) || path.is(Code::stale)) co_return std::string();
   if (!path.ok()) co_return path.error();
   co_return path->to_string();
@@ -177,8 +177,6 @@ Task<Status> KnownRules::apply(const ChangeRules& rules, Id bin, const Namespace
     if (!rules.journal && rules.targets.empty()) break;
     CO_ASSIGN_OR_RETURN(directory.path, co_await path_of(plan, directory.id, timeout));
   }
-  for (const JournalChange& change : record.changes)
-    if (change.from) paths_.forget(change.file.id);
   CO_RETURN_IF_ERROR(check_mirror_targets(rules, record, plan.targets().front()->caller.mirror_token));
   if (!rules.journal || record.changes.empty()) co_return Status();
   for (JournalDirectory& directory : record.directories)

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "node/model/schema/journal_record.h"
-#include "node/server/namespace/directory_paths.h"
+#include "node/server/namespace/tree.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -44,7 +44,7 @@ Task<Status> publish_rules(Tree& tree, Duration timeout);
 // The rules as this node knows them.
 class KnownRules {
  public:
-  explicit KnownRules(Tree& tree) : tree_(tree), paths_(tree) {}
+  explicit KnownRules(Tree& tree) : tree_(tree) {}
 
   // Adds the condition on the rules in this bin to the batch, and returns them; null if there are none.
   std::shared_ptr<const ChangeRules> require(const Id& bin, dht::Batch& batch) const;
@@ -58,7 +58,6 @@ class KnownRules {
   Task<Result<std::string>> path_of(const NamespacePlan& plan, Id directory, Duration timeout);
 
   Tree& tree_;
-  DirectoryPaths paths_;
   // By bin. Shared with the commits that use them while they are replaced.
   std::map<Id, StoredRecord<std::shared_ptr<const ChangeRules>>> known_;
 };

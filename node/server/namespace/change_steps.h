@@ -32,10 +32,9 @@ Task<Status> plan_content_move(TreeTransaction& tx, NamespacePlan& plan, const I
 
 // Adds that the upload is committed for this file, on condition that it is open.
 Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewContent& content, Inode& inode);
-// The header of a new directory. `policy`: that of its parent.
+// The header of a new directory. `salt`: that of its parent.
 DirectoryHeader new_header(TreeTransaction& tx, const ChangeTarget& at, const EntryLocation& location,
-                           Attributes attributes, const Inheritance& inherited,
-                           const std::optional<FilePolicy>& policy);
+                           Attributes attributes, const Inheritance& inherited, std::uint64_t salt);
 
 // Where the name goes if it is removed.
 Task<Result<Tree::Trash>> trash_for(Tree& tree, const ChangeTarget& at, Duration timeout);

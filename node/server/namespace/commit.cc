@@ -6,6 +6,7 @@
 #include "node/server/namespace/change_rules.h"
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
+#include "node/server/namespace/settings_changes.h"
 
 namespace vnetfs::node {
 
@@ -56,8 +57,8 @@ Task<Result<dht::Commit>> refuse_if_current(dht::Records& records, dht::Batch ba
 // The events and their conditions are in a partition that the batch changes anyway.
 Status add_ledger_part(Tree& tree, bool omits_events, RecordedEvents recorded, dht::Batch& batch) {
   if (!tree.options().trash.partitions || (!omits_events && recorded.events.empty())) return Status();
-  if (tree.trash().bins().empty()) return Error(Code::busy, "the node is starting");
-  const Id& bin = tree.trash().bin_near(batch.writes.front().key.partition_key);
+  if (tree.partition_keys().bins().empty()) return Error(Code::busy, "the node is starting");
+  const Id& bin = tree.partition_keys().bin_near(batch.writes.front().key.partition_key);
   if (omits_events) batch.conditions.push_back({.key = key_of(bin, RecordKind::auditing)});
   if (recorded.may_wait) batch.conditions.push_back({.key = key_of(bin, RecordKind::backlog_full)});
   if (!recorded.events.empty()) add_events(tree.env(), batch, bin, std::move(recorded.events));
@@ -81,6 +82,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   }
   outcome.extends_audit = recorded.extends_audit;
   Status permitted = check_right_to_manage(plan);
+  plan_settings_index(tree_.partition_keys(), plan);
   dht::Batch batch = plan.take();
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
@@ -88,7 +90,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   auto is_visible = [](const PlannedChange& change) { return change.action != Action::upkeep; };
   if (permitted.ok() && std::ranges::any_of(plan.changes(), is_visible) && tree_.options().trash.partitions) {
     CO_RETURN_IF_ERROR(first_bin(tree_));
-    outcome.rules_bin = tree_.trash().bin_near(batch.writes.front().key.partition_key);
+    outcome.rules_bin = tree_.partition_keys().bin_near(batch.writes.front().key.partition_key);
     outcome.rules_condition = batch.conditions.size();
     const auto rules = tree_.rules().require(outcome.rules_bin, batch);
     if (rules) permitted = co_await tree_.rules().apply(*rules, outcome.rules_bin, plan, batch, left());
@@ -116,6 +118,7 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   CommitOutcome outcome;
   // After a split, the new part may not know about an operation that was recorded in the old one: look there first.
   if (asked_ && plan.operation_part().depth > asked_->depth) co_return outcome;
+  const Instant begun = tree_.env().now();
   auto committed = co_await commit_batch(plan, outcome);
   if (!committed.ok()) {
     if (!committed.is(Code::outcome_unknown)) {
@@ -128,19 +131,20 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   }
   if (committed->done) {
     outcome.kind = CommitOutcome::Kind::committed;
+    note_committed_headers(tree_.ancestors(), plan, begun);
     if (const auto& note = tree_.options().committed; note && !committed->versions.empty())
       note(outcome.first_written, committed->versions.front());
     if (tree_.contents.released) std::ranges::for_each(plan.releases(), tree_.contents.released);
     if (tree_.contents.committed) std::ranges::for_each(plan.version_uploads, tree_.contents.committed);
     // Until no node takes the directory for one that is not audited.
-    if (outcome.extends_audit) (void)(co_await sleep_for(tree_.env(), 2 * TrashPolicies::kUnauditedFor)).ok();
+    if (outcome.extends_audit) (void)(co_await sleep_for(tree_.env(), 2 * AuditCache::kUnauditedFor)).ok();
     co_return outcome;
   }
   outcome.failed = committed->failed;
   outcome.found = std::move(committed->found);
   if (outcome.failed == outcome.rules_condition)
     CO_RETURN_IF_ERROR(tree_.rules().learn(outcome.rules_bin, outcome.found));
-  if (outcome.found && name_in(outcome.found->key, RecordKind::auditing)) audits = tree_.trash().auditing = true;
+  if (outcome.found && name_in(outcome.found->key, RecordKind::auditing)) audits = tree_.audit().announced = true;
   if (outcome.found && name_in(outcome.found->key, RecordKind::backlog_full) && !unknown)
     co_return Error(Code::busy, "too many events are waiting for the ledger; see 'vortex doctor'");
   if (outcome.found && (name_in(outcome.found->key, RecordKind::write_lease) ||

@@ -249,8 +249,8 @@ void ConsistencyCheck::take_trash(const dht::Record& record) {
     if (!names.ok()) return report_.defect("a count of names in the trash cannot be read");
     trashed_names_[record.key.partition_key] = names->count;
   }
-  if (name_in(record.key, RecordKind::retention) && !decode_record<RetentionPolicy>(record.value).ok())
-    report_.defect("a retention policy cannot be read");
+  if (name_in(record.key, RecordKind::settings) && !decode_record<DirectorySettings>(record.value).ok())
+    report_.defect("a record of the index of settings cannot be read");
   if (!name_in(record.key, RecordKind::trash)) return;
   auto trashed = decode_record<TrashRecord>(record.value);
   auto entry = trashed.ok() ? decode_entry(trashed->entry) : Result<Entry>(trashed.error());

@@ -386,7 +386,7 @@ Task<Attempt> try_mkdir(TreeTransaction& tx, const ChangeTarget& at, const Chang
   if (!parent.ok()) co_return parent.error();
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(location));
-  DirectoryHeader header = new_header(tx, at, location, attributes, inherited, parent->header.policy);
+  DirectoryHeader header = new_header(tx, at, location, attributes, inherited, parent->header.salt);
   NamespacePlan plan(at);
   Inode inode = plan.add_directory(Action::create, at, location, std::move(header)).file();
   co_return co_await try_make(tx, plan, location, std::move(inode), change);
@@ -406,15 +406,14 @@ Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewCont
 }
 
 DirectoryHeader new_header(TreeTransaction& tx, const ChangeTarget& at, const EntryLocation& location,
-                           Attributes attributes, const Inheritance& inherited,
-                           const std::optional<FilePolicy>& policy) {
+                           Attributes attributes, const Inheritance& inherited, std::uint64_t salt) {
   // Versions stay in the partition of their objects, however busy that is: each change concerns both.
   const FileType placed_like = is_among_versions(at.path) ? FileType::regular : FileType::directory;
   DirectoryHeader header{.id = tx.tree().id_near(location, placed_like, tx.tree().env().random().id()),
                          .parent = at.directory.id,
                          .version = tx.tree().first_version(),
                          .attributes = std::move(attributes),
-                         .policy = policy,
+                         .salt = salt,
                          .name = at.name};
   stamp(header.attributes, FileType::directory, at, inherited, tx.now());
   if (inherited.locking) header.locking.emplace();

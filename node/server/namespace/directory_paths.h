@@ -4,18 +4,15 @@
 
 #include <string>
 
-#include "base/lru_cache.h"
 #include "node/model/access/file_handle.h"
 #include "node/server/namespace/caller.h"
 #include "node/server/namespace/tree.h"
 
 namespace vnetfs::node {
 
+// A move takes effect on handles after Ancestors::kKnownFor at the latest.
 class DirectoryPaths {
  public:
-  // A move takes effect on handles after this time at the latest.
-  static constexpr Duration kKnownFor = seconds(1);
-
   explicit DirectoryPaths(Tree& tree) : tree_(tree) {}
 
   // The path for which the permissions of a handle are checked: `issued`, which is the path in the handle, or the
@@ -25,21 +22,8 @@ class DirectoryPaths {
   // Whether the caller may read the name now, and with `right` also write it.
   Task<Result<bool>> in_reach(Caller caller, Permission right, Duration timeout, Id directory, std::string name);
 
-  enum class Source { cache, records };
-  // `not_found` if the directory has been removed, `stale` if the directories above it do not lead to the root.
-  Task<Result<Path>> path_of(Id directory, Source source, Duration timeout);
-  void forget(const Id& directory) { known_.erase(directory); }
-
  private:
-  struct Known {
-    Id parent;
-    std::string name;
-    Instant until;
-  };
-
   Tree& tree_;
-  static constexpr std::size_t kKnownDirectoriesMax = 16 * 1024;
-  LruCache<Id, Known> known_{kKnownDirectoriesMax};  // by directory
 };
 
 }  // namespace vnetfs::node

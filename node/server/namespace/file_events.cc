@@ -19,20 +19,20 @@ using ReasonToRecord = std::optional<EventReason>;
 // Finds out where the names of one plan are. The path in a handle does not tell: directories may have been moved.
 class EventLocator {
  public:
-  explicit EventLocator(TreeTransaction& tx) : tx_(tx), policies_(tx.tree().trash()) {}
+  explicit EventLocator(TreeTransaction& tx) : tx_(tx), tree_(tx.tree()) {}
 
   Task<Result<ReasonToRecord>> reason_at(const ChangedName& place) {
     const bool resolved = place.is_resolved();
     if (!resolved) {
-      if (policies_.is_unaudited(place.directory)) co_return ReasonToRecord();
+      if (tree_.audit().is_unaudited(place.directory, tree_.env().now())) co_return ReasonToRecord();
       CO_RETURN_IF_ERROR(co_await ascend(place.directory));
       // Otherwise a path that is too long would escape the audit.
       if (!above_) co_return ReasonToRecord(EventReason::precaution);
     }
     const std::vector<Id>& above = resolved ? place.target->above : above_->ids;
-    CO_ASSIGN_OR_RETURN(const bool audited, co_await policies_.audits_any(above, tx_.left()));
-    if (audited) co_return ReasonToRecord(EventReason::audit);
-    if (!resolved) policies_.note_unaudited(place.directory, begun_);
+    CO_ASSIGN_OR_RETURN(const DirectorySettings applied, co_await tree_.ancestors().settings_along(above, tx_.left()));
+    if (applied.audit) co_return ReasonToRecord(EventReason::audit);
+    if (!resolved) tree_.audit().note_unaudited(place.directory, begun_);
     co_return ReasonToRecord();
   }
 
@@ -47,7 +47,7 @@ class EventLocator {
  private:
   Task<Status> ascend(Id directory) {
     if (std::exchange(directory_, directory) == directory) co_return Status();
-    auto found = co_await policies_.ascend(directory, tx_.left());
+    auto found = co_await tree_.ancestors().ascend(directory, tx_.left());
     above_.reset();
     if (found.is(Code::not_found)) co_return Status();
     CO_ASSIGN_OR_RETURN(above_, std::move(found));
@@ -55,10 +55,10 @@ class EventLocator {
   }
 
   TreeTransaction& tx_;
-  TrashPolicies& policies_;
+  Tree& tree_;
   const Instant begun_ = tx_.tree().env().now();
   Id directory_;
-  std::optional<Ancestors> above_;  // of that directory; none if it was removed, or is too deep
+  std::optional<Lineage> above_;  // of that directory; none if it was removed, or is too deep
 };
 
 // Neither of two tenants learns the path of the other, nor whether that is audited.
@@ -167,6 +167,13 @@ FileEvent& FileEvent::of(const Entry& entry) {
 }
 
 FileEvent& FileEvent::sets(const AttributeChange& change) {
+  // Proofs rely on this one, so it comes first: a long detail is cut off.
+  if (change.settings.has("audit")) {
+    event.with("audit", change.settings.values.text_of("audit"));
+    if (change.settings.values.audit) event.reason = EventReason::audit;
+  }
+  for (const std::string& name : change.settings.names)
+    if (name != "audit") event.with(name, change.settings.values.text_of(name));
   if (change.mode) event.with("mode", mode_text(Inode{.attributes = {.mode = *change.mode}}).substr(1));
   if (change.uid) event.with("uid", *change.uid);
   if (change.gid) event.with("gid", *change.gid);
@@ -213,7 +220,7 @@ Task<Result<RecordedEvents>> select_events(TreeTransaction& tx, NamespacePlan& p
   RecordedEvents recorded;
   EventLocator locator(tx);
   for (FileEvent& noted : plan.events) {
-    ReasonToRecord here = EventReason::administration, before;
+    ReasonToRecord here = noted.event.reason, before;
     bool itself = false;
     if (!noted.administrative) {
       CO_ASSIGN_OR_RETURN(here, co_await locator.reason_at(noted.at));
@@ -223,7 +230,9 @@ Task<Result<RecordedEvents>> select_events(TreeTransaction& tx, NamespacePlan& p
     }
     if (noted.directory && !here) {
       const std::span<const Id> own(&*noted.directory, 1);
-      CO_ASSIGN_OR_RETURN(itself, co_await tx.tree().trash().audits_any(own, tx.left()));
+      CO_ASSIGN_OR_RETURN(const DirectorySettings settings,
+                          co_await tx.tree().ancestors().settings_along(own, tx.left()));
+      itself = settings.audit;
     }
     const bool audited = here || before || itself || noted.has_other_paths;
     // Any directory that is moved may have an audited one below it, whose paths then belong to other files.

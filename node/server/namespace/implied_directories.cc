@@ -70,7 +70,7 @@ Task<Result<Id>> ImpliedDirectories::create(const ChangeTarget& at, EntryLocatio
   }
   Attributes attributes{.mode = 0755, .xattrs = implied_directory()};
   at.caller.own(attributes);
-  made.header = new_header(tx_, at, location, std::move(attributes), inherited, made.header.policy);
+  made.header = new_header(tx_, at, location, std::move(attributes), inherited, made.header.salt);
   made.passes = Inheritance::of(made.header.attributes, inherited.locking);
   plan_.in_part(location);
   plan_.modified(location, tx_.now());
@@ -101,7 +101,7 @@ Task<Result<bool>> ImpliedDirectories::is_disposable(Id directory) {
   };
   if (!is_implied(to_inode(header)) || !std::ranges::all_of(header.attributes.xattrs, of_s3)) co_return false;
   CO_ASSIGN_OR_RETURN(const LoadedHeader above, co_await tx_.load_header(header.parent));
-  if (header.policy != above.header.policy || (header.locking && header.locking->own) ||
+  if (!header.settings.empty() || header.salt != above.header.salt || (header.locking && header.locking->own) ||
       has_own_acl(header, above.header))
     co_return false;
   const dht::ScanLimits one{.records = 1};
@@ -113,9 +113,7 @@ Task<Result<bool>> ImpliedDirectories::is_disposable(Id directory) {
     CO_ASSIGN_OR_RETURN(const dht::Version quota, co_await tx_.version_of(quota_key(directory)));
     if (quota != 0) co_return false;
   }
-  if (tx_.tree().trash().bins().empty()) co_return true;
-  CO_ASSIGN_OR_RETURN(const RetentionPolicy retention, co_await tx_.tree().trash().read(directory, tx_.left()));
-  co_return retention.empty();
+  co_return true;
 }
 
 Task<Result<const ChangeTarget*>> ImpliedDirectories::remove_emptied(const ChangeTarget& inside) {

@@ -1,22 +1,31 @@
 #include "node/server/namespace/inline_limits.h"
 
+#include "node/server/namespace/tree_transaction.h"
+
 namespace vnetfs::node {
 
 Task<Result<FilePolicy>> policy_in(Tree& tree, Id directory, Duration timeout) {
   auto inode = co_await tree.directory(directory, timeout);
   if (inode.is(Code::not_found)) inode = co_await tree.directory(kRootDirectory, timeout);
   if (!inode.ok()) co_return inode.error();
-  co_return inode->policy.value_or(FilePolicy());
+  CO_ASSIGN_OR_RETURN(const DirectorySettings applied,
+                      co_await tree.ancestors().settings_in(inode->id, Ancestors::Source::last_known, timeout));
+  FilePolicy policy = applied.policy();
+  policy.salt = inode->salt.value_or(0);
+  co_return policy;
 }
 
 Task<Result<std::uint32_t>> InlineLimits::max(Id directory, const std::string& name, Duration timeout) {
-  const Cached* cached = policies_.find(directory);
-  if (!cached || cached->until <= tree_.env().now()) {
-    CO_ASSIGN_OR_RETURN(const FilePolicy policy, co_await policy_in(tree_, directory, timeout));
-    cached = &policies_.put(directory, {policy, tree_.env().now() + kPolicyTtl});
+  // This read also tells the version of the directory's part, which the commit needs.
+  if (!tree_.ancestors().knows(directory)) {
+    TreeTransaction tx(tree_, timeout);
+    const auto loaded = co_await tx.load_header(directory);
+    if (!loaded.ok() && !loaded.is(Code::stale)) co_return loaded.error();
   }
+  CO_ASSIGN_OR_RETURN(const DirectorySettings applied,
+                      co_await tree_.ancestors().settings_in(directory, Ancestors::Source::last_known, timeout));
   // Small files must be as durable as the policy demands, but metadata may have fewer replicas than chunks.
-  const FilePolicy policy = cached->policy;
+  const FilePolicy policy = applied.policy();
   const Id partition_key = tree_.upload_partition_key(directory, name);
   // The members of a partition that this node has never used become known by a read.
   if (!is_durable_(partition_key, policy.replicas_min))

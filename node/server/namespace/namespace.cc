@@ -19,15 +19,27 @@ Task<Status> read_inode_of(Tree& tree, Id directory, Listed& listed, LeaseReader
   co_return inode.ok() || inode.is(Code::not_found) ? Status() : inode.error();
 }
 
+// A directory can be looked up even if those above it cannot be read. It has no policy then.
+Task<Status> add_applied_policy(Tree& tree, Inode& directory, Duration timeout) {
+  const auto applied = co_await tree.ancestors().settings_in(directory.id, Ancestors::Source::last_known, timeout / 4);
+  if (applied.ok()) directory.policy = applied->policy();
+  co_return applied.is(Code::cancelled) ? applied.error() : Status();
+}
+
 }  // namespace
 
 Task<Result<Inode>> Namespace::stat(Caller caller, std::string path, FollowSymlinks follow, Duration timeout) {
   CO_ASSIGN_OR_RETURN(Resolved at,
                       co_await resolve(std::move(caller), std::move(path), Permission::read, follow, timeout));
-  if (at.root()) co_return co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease));
-  CO_ASSIGN_OR_RETURN(Inode inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file,
-                                                         LeaseReader(at.caller.lease)));
-  CO_RETURN_IF_ERROR(check_found(at, inode));
+  Inode inode;
+  if (at.root()) {
+    CO_ASSIGN_OR_RETURN(inode, co_await tree_.directory(at.directory.id, timeout, LeaseReader(at.caller.lease)));
+  } else {
+    CO_ASSIGN_OR_RETURN(inode, co_await tree_.lookup(at.directory.id, at.name, timeout, std::move(at.slot), at.file,
+                                                     LeaseReader(at.caller.lease)));
+    CO_RETURN_IF_ERROR(check_found(at, inode));
+  }
+  if (inode.type == FileType::directory) CO_RETURN_IF_ERROR(co_await add_applied_policy(tree_, inode, timeout));
   co_return inode;
 }
 
@@ -46,6 +58,7 @@ Task<Result<Namespace::Found>> Namespace::look_up(Caller caller, std::string pat
   }
   handle.id = found.inode.id;
   handle.directory = found.inode.type == FileType::directory;
+  if (handle.directory) CO_RETURN_IF_ERROR(co_await add_applied_policy(tree_, found.inode, timeout));
   // Changes through a handle do not pass the links again.
   const bool gains =
       at.links && caller.may(Permission::create, at.path) && !at.links->permit(Permission::write, at.path);

@@ -139,14 +139,15 @@ Task<Status> resolve_and_rmdir(Namespace& names, const Caller& caller, std::stri
 Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, std::string path, const Change& change,
                                         const TrashKey& item) {
   Tree& tree = names.tree();
-  if (tree.trash().bins().empty()) co_return Error(Code::busy, "the node is starting");
+  if (tree.partition_keys().bins().empty()) co_return Error(Code::busy, "the node is starting");
   // The same error for what is missing and for what the caller may not know of.
   const Error missing(Code::expired, "it is not in the trash any more");
-  if (item.partition >= tree.trash().bins().size() || !trash_label_in(item.name) || !is_listed_in_trash(item.name))
+  if (item.partition >= tree.partition_keys().bins().size() || !trash_label_in(item.name) ||
+      !is_listed_in_trash(item.name))
     co_return missing;
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names.resolve_file(caller, path, FollowSymlinks::no, change.timeout));
   if (at.file) co_return Code::exists;
-  dht::Key key{.partition_key = tree.trash().bins()[item.partition], .name = item.name};
+  dht::Key key{.partition_key = tree.partition_keys().bins()[item.partition], .name = item.name};
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> record, co_await tree.records().get(key, change.timeout));
   if (!record) {
     CO_ASSIGN_OR_RETURN(std::optional<Inode> before, co_await tree.result_of(at.directory.id, at.name, change));
@@ -279,7 +280,6 @@ Task<Result<Inode>> Namespace::set(Caller caller, std::string path, FollowSymlin
   if (attributes.xattrs_gone.size() > kXattrsBytesMax / kXattrOverhead)
     co_return Error(Code::too_large, "no file has that many extended attributes");
   if (attributes.imported_owner && caller.uid != 0) attributes.uid = attributes.gid = std::nullopt;
-  if (attributes.policy) CO_RETURN_IF_ERROR(caller.check_replicas(attributes.policy->copies()));
   const Path everything;
   const bool unrestricted =
       caller.may_all(Permission::read, everything) && caller.may_all(Permission::write, everything);

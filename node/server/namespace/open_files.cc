@@ -49,7 +49,7 @@ Task<Result<FileToPin>> find_removed(TreeTransaction& tx, FoundDeparture found, 
   if (own.exists() && own.value.links > 0 && how.may_follow) co_return out_of_reach();
   if (own.exists()) co_return FileToPin{{.entry = entry_of(EntryKind::linked, file, own.value.type), .nameless = true}};
   if (found.departure.trashed.empty()) co_return out_of_reach();
-  dht::Key key{tx.tree().trash().bin_near(found.key.partition_key), std::move(found.departure.trashed)};
+  dht::Key key{tx.tree().partition_keys().bin_near(found.key.partition_key), std::move(found.departure.trashed)};
   CO_ASSIGN_OR_RETURN(std::optional<dht::Record> trashed, co_await tx.records().get(std::move(key), tx.left()));
   if (trashed) co_return FileToPin{Slot(), std::move(trashed)};
   CO_ASSIGN_OR_RETURN(const dht::Version now, co_await tx.version_of(found.key));

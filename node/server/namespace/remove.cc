@@ -94,7 +94,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
 
 Task<Result<Tree::Trash>> trash_for(Tree& tree, const ChangeTarget& at, Duration timeout) {
   if (at.above.empty()) return tree.trash().target_for(at.directory.id, std::nullopt, timeout);
-  Ancestors above{at.path, at.above};
+  Lineage above{at.path, at.above};
   above.path.names.pop_back();
   return tree.trash().target_for(at.directory.id, std::move(above), timeout);
 }

@@ -131,11 +131,11 @@ class TreeRemoval {
   // A directory that is gone has no entries.
   Task<Result<Listing>> list(Id directory, std::string after);
   // Returns the trash for the entries of the directory, and adds the ids to `in` if removals need them.
-  Task<Result<Tree::Trash>> locate(Id directory, Ancestors& in);
-  Task<void> remove_entries(Id directory, const Ancestors& in, const Listing& listing, const Tree::Trash& trash);
-  Task<void> remove_branch(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash, Permit);
+  Task<Result<Tree::Trash>> locate(Id directory, Lineage& in);
+  Task<void> remove_entries(Id directory, const Lineage& in, const Listing& listing, const Tree::Trash& trash);
+  Task<void> remove_branch(Id directory, const Lineage& in, const Listed& listed, const Tree::Trash& trash, Permit);
   // Removes a file, or an empty directory.
-  Task<void> remove(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash, Permit);
+  Task<void> remove(Id directory, const Lineage& in, const Listed& listed, const Tree::Trash& trash, Permit);
 
   Tree& tree_;
   const Caller& caller_;
@@ -148,7 +148,7 @@ class TreeRemoval {
   Semaphore removals_, branches_;
 };
 
-Task<void> TreeRemoval::remove(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash,
+Task<void> TreeRemoval::remove(Id directory, const Lineage& in, const Listed& listed, const Tree::Trash& trash,
                                Permit) {
   if (!goes_on()) co_return;
   Change change;
@@ -173,7 +173,7 @@ Task<void> TreeRemoval::remove(Id directory, const Ancestors& in, const Listed& 
   if (!changed) note(std::move(gone));
 }
 
-Task<void> TreeRemoval::remove_branch(Id directory, const Ancestors& in, const Listed& listed, const Tree::Trash& trash,
+Task<void> TreeRemoval::remove_branch(Id directory, const Lineage& in, const Listed& listed, const Tree::Trash& trash,
                                       Permit) {
   Path below = in.path;
   below.names.push_back(listed.name);
@@ -182,7 +182,7 @@ Task<void> TreeRemoval::remove_branch(Id directory, const Ancestors& in, const L
   co_await remove(directory, in, listed, trash, Permit());
 }
 
-Task<void> TreeRemoval::remove_entries(Id directory, const Ancestors& in, const Listing& listing,
+Task<void> TreeRemoval::remove_entries(Id directory, const Lineage& in, const Listing& listing,
                                        const Tree::Trash& trash) {
   TaskGroup group(tree_.env().loop());
   for (const Listed& listed : listing.entries) {
@@ -216,10 +216,10 @@ Task<Result<Listing>> TreeRemoval::list(Id directory, std::string after) {
   co_return listing;
 }
 
-Task<Result<Tree::Trash>> TreeRemoval::locate(Id directory, Ancestors& in) {
+Task<Result<Tree::Trash>> TreeRemoval::locate(Id directory, Lineage& in) {
   // Saves each removal from finding out whether it is audited.
-  if (tree_.trash().auditing) {
-    auto present = co_await tree_.trash().ascend(directory, timeout_);
+  if (tree_.audit().announced) {
+    auto present = co_await tree_.ancestors().ascend(directory, timeout_);
     if (present.is(Code::cancelled)) co_return Code::cancelled;
     if (present.ok() && present->path.names == in.path.names) in.ids = std::move(present->ids);
   }
@@ -242,7 +242,7 @@ Task<Status> TreeRemoval::empty(Id directory, Path path) {
   while (goes_on()) {
     CO_ASSIGN_OR_RETURN(const Listing listing, co_await list(directory, after));
     if (listing.entries.empty()) break;
-    Ancestors in{path};
+    Lineage in{path};
     CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await locate(directory, in));
     co_await remove_entries(directory, in, listing, trash);
     if (!listing.more) break;
@@ -264,7 +264,7 @@ Task<Status> TreeRemoval::empty_deep(Descent at) {
       emptied = at.leave();
       if (!emptied) break;
     }
-    Ancestors in{at.path()};
+    Lineage in{at.path()};
     Tree::Trash trash;
     if (at.has_full_path()) {
       CO_ASSIGN_OR_RETURN(trash, co_await locate(at.directory(), in));

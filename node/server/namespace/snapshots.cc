@@ -30,8 +30,8 @@ void add_snapshot_event(Tree& tree, dht::Batch& batch, const Snapshots::Location
   LedgerEvent event = event_by(place.client.get(), action, place.directory.path.to_string());
   if (place.directory.path.root() && place.directory.id != kRootDirectory)
     event.path = unknown_path(place.directory.id);
-  const Id outbox =
-      tree.trash().bins().empty() ? outbox_beside(place.directory.id) : tree.trash().bin_near(place.directory.id);
+  const Id outbox = tree.partition_keys().bins().empty() ? outbox_beside(place.directory.id)
+                                                         : tree.partition_keys().bin_near(place.directory.id);
   add_events(tree.env(), batch, outbox, {event.with("name", place.name)});
 }
 

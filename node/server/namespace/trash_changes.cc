@@ -17,7 +17,7 @@ constexpr std::size_t kPurgedInBatch = 64, kPurgedBytesInBatch = 256 * kKiB;
 
 // The QuotaRecord of a directory in the trash is in the bin of its TrashRecord.
 dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& directory) {
-  return key_of(tree.trash().bin_near(entry_partition_key), RecordKind::trashed_quota, directory.bytes);
+  return key_of(tree.partition_keys().bin_near(entry_partition_key), RecordKind::trashed_quota, directory.bytes);
 }
 
 std::string_view last_name_of(const TrashRecord& record) {
@@ -59,20 +59,19 @@ void TrashChanges::note_move(const Id& partition_key, std::string_view name, con
 void TrashChanges::write(const TrashRecord& record, TrashLabel label, const Id& file) {
   label.removed = tree_.wall_now();
   label.id = tree_.env().random().next();
-  dht::Key key = trash_key(tree_.trash().bin_near(record.partition_key), record.path, label);
+  dht::Key key = trash_key(tree_.partition_keys().bin_near(record.partition_key), record.path, label);
   if (!file.is_zero()) depart(record.partition_key, last_name_of(record), file, {.trashed = key.name});
   plan_.write(std::move(key), encode_record(record));
 }
 
 bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id& file, std::uint64_t size,
                         const TrashTarget& target) {
-  // A directory stays as long as what was in it.
-  const TrashLabel label{.kept_s = std::max(target.kept_s, record.trash_s.value_or(0)), .size = size};
+  const TrashLabel label{.kept_s = target.kept_s, .size = size};
   record.path = (target.directory.root() ? "" : target.directory.to_string()) + "/" + from.name;
   // No request could name a longer path.
   if (label.kept_s == 0 || record.path.size() > kPathMax) return false;
   record.partition_key = from.partition_key;
-  record.below_audit = target.audited;
+  record.audited = target.audited;
   write(record, label, file);
   return true;
 }
@@ -113,17 +112,16 @@ Task<Result<bool>> TrashChanges::separate_inode(const dht::Record& trashed) {
 }
 
 Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target) {
-  if (tree_.trash().bins().empty()) co_return Status();
-  plan_.erase(tree_.trash().retention_key(header.id));
+  if (tree_.partition_keys().bins().empty()) co_return Status();
   // Nothing in the directory of unfinished uploads is kept either.
   if (!target || from.name == kUploadsDirectory) co_return Status();
-  CO_ASSIGN_OR_RETURN(RetentionPolicy own, co_await tree_.trash().read(header.id, tx_.left()));
+  // A directory stays as long as what was in it.
+  const TrashTarget own{target->directory, std::max(target->kept_s, header.settings.trash_s.value_or(0)),
+                        target->audited || header.settings.audit};
   TrashRecord record{.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)),
-                     .header = encode_record(header),
-                     .trash_s = own.trash_s,
-                     .audit = own.audit};
+                     .header = encode_record(header)};
   QuotaGuard* quotas = tree_.quotas();
-  if (!keep(from, std::move(record), Id(), 0, *target) || quotas == nullptr) co_return Status();
+  if (!keep(from, std::move(record), Id(), 0, own) || quotas == nullptr) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
   if (!limited) co_return Status();
   CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(quota_key(header.id), tx_.left()));
@@ -132,7 +130,7 @@ Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader he
 }
 
 Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
-  if (tree_.trash().bins().empty()) co_return false;
+  if (tree_.partition_keys().bins().empty()) co_return false;
   const dht::Key key = key_of(file, RecordKind::trashed_names);
   CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<TrashedNames>(tree_.records(), key, tx_.left()));
   TrashedNames& names = stored.value;
@@ -156,9 +154,9 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, const E
   header.name = to.name;
   header.version = tree_.first_version();
   header.attributes.changed = tree_.wall_now();
-  plan_.add_directory(Action::restore, at, to, header).administration = record.audit ? "restore" : nullptr;
-  RetentionPolicy policy{.trash_s = record.trash_s, .audit = record.audit};
-  if (!policy.empty()) plan_.write(tree_.trash().retention_key(header.id), encode_record(policy));
+  // A schedule needs an administration key, and capacity that others may have taken since.
+  header.settings.snapshots.clear();
+  plan_.add_directory(Action::restore, at, to, header).administration = header.settings.audit ? "restore" : nullptr;
   return to_inode(std::move(header));
 }
 
@@ -216,7 +214,7 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   plan_.require_version(trashed.key, trashed.version);
   plan_.erase(trashed.key);
   const ChangeTarget& by = *plan_.targets().front();
-  if (by.caller.key.empty() && (record.audit || record.below_audit) && is_listed_in_trash(trashed.key.name))
+  if (by.caller.key.empty() && record.audited && is_listed_in_trash(trashed.key.name))
     note_administration(plan_, by, "trash expire").of(slot.entry).event.path = record.path;
   if (slot.entry.kind == EntryKind::directory)
     plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));

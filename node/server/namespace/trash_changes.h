@@ -21,7 +21,7 @@ class TrashChanges {
   void note_move(const Id& partition_key, std::string_view name, const Id& file, const EntryLocation& to);
   // Gives the file of this record an inode record of its own, and returns whether it had one.
   Task<Result<bool>> separate_inode(const dht::Record& trashed);
-  // The same for a directory. In any case, removes its retention policy.
+  // The same for a directory.
   Task<Status> keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target);
   // Requires that the number of names that an inode record has in the trash is unchanged, and adds -1, 0 or 1 to it.
   // Returns whether there are any then.

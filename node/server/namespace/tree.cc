@@ -42,7 +42,8 @@ Task<Inode> earlier_result(Tree& tree, Id directory, std::string name, Operation
   if (operation.label) inode.attributes.label = operation.label;
   inode.target = std::move(now->target);
   inode.device = now->device;
-  inode.policy = now->policy;
+  inode.settings = now->settings;
+  inode.salt = now->salt;
   inode.lock = now->lock;
   inode.locking = now->locking;
   co_return inode;
@@ -92,7 +93,9 @@ Tree::Tree(Env& env, dht::Records& records, TreeOptions options)
       records_(records),
       options_(options),
       parts_(env, records, options.parts),
-      trash_(env, records, options.trash),
+      ancestors_(env, records),
+      partition_keys_(options.trash.partitions),
+      trash_(ancestors_, partition_keys_, options.trash),
       rules_(std::make_unique<KnownRules>(*this)),
       lock_refusals_(env.metrics().counter("vortex_object_lock_refusals_total",
                                            "Changes that were refused because of a retention or a legal hold")),
@@ -148,7 +151,8 @@ Task<Result<bool>> Tree::was_executed(Id directory, std::string name, Change cha
 
 Task<Status> Tree::create_root(Attributes attributes, FilePolicy policy, Duration timeout) {
   CO_RETURN_IF_ERROR(validate(policy));
-  const DirectoryHeader header{kRootDirectory, kRootDirectory, first_version(), std::move(attributes), policy};
+  DirectoryHeader header{kRootDirectory, kRootDirectory, first_version(), std::move(attributes), policy.salt};
+  header.settings = DirectorySettings::of(policy);
   const ChangeTarget root = ChangeTarget::of_member(kRootDirectory);
   NamespacePlan plan(root);
   plan.write_root(header);

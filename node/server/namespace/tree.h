@@ -22,6 +22,7 @@
 #include "node/server/namespace/quota_guard.h"
 #include "node/server/namespace/trash_policies.h"
 #include "node/server/namespace/tree_types.h"
+#include "node/server/settings/audit_cache.h"
 
 namespace vnetfs::node {
 
@@ -129,6 +130,9 @@ class Tree {
 
   BucketVersioning& versioning() { return versioning_; }
   DirectoryParts& parts() { return parts_; }
+  Ancestors& ancestors() { return ancestors_; }
+  AuditCache& audit() { return audit_; }
+  PartitionKeys& partition_keys() { return partition_keys_; }
   TrashPolicies& trash() { return trash_; }
   KnownRules& rules() { return *rules_; }
   // Null if there are no quotas.
@@ -157,6 +161,9 @@ class Tree {
   dht::Records& records_;
   const TreeOptions options_;
   DirectoryParts parts_;
+  Ancestors ancestors_;
+  AuditCache audit_;
+  PartitionKeys partition_keys_;
   TrashPolicies trash_;
   const std::unique_ptr<KnownRules> rules_;
   BucketVersioning versioning_{*this};

@@ -14,7 +14,7 @@ constexpr Duration kConflictPauseMin = milliseconds(5), kConflictPauseMax = mill
 }  // namespace
 
 TreeTransaction::TreeTransaction(Tree& tree, Duration timeout)
-    : audits(tree.trash().auditing),
+    : audits(tree.audit().announced),
       tree_(tree),
       records_(tree.records()),
       parts_(tree.parts()),
@@ -178,12 +178,14 @@ Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
 
 Task<Result<LoadedHeader>> TreeTransaction::load_header(Id id) {
   LoadedHeader loaded{.key = key_of(id, RecordKind::header)};
+  const Instant since = tree_.env().now();
   CO_ASSIGN_OR_RETURN(dht::Page page, co_await records_.scan(id, begin_of(RecordKind::write_lease),
                                                              end_of(RecordKind::modified), dht::ScanLimits(), left()));
   const auto header = std::ranges::find(page.records, loaded.key, &dht::Record::key);
   if (header != page.records.end()) {
     loaded.version = header->version;
     CO_ASSIGN_OR_RETURN(loaded.header, decode_record<DirectoryHeader>(header->value));
+    tree_.ancestors().note(loaded.header, since);
   } else if (tree_.options().is_snapshot) {
     // Its owner is lost, but its entries can still be read.
     loaded.header = {.id = id, .attributes = {.mode = 0700}};

@@ -83,7 +83,7 @@ class TreeTransaction {
   bool unknown = false;         // an earlier attempt may have been executed
   bool directory_gone = false;  // it was removed, and its splits are not known any more
   bool recalls = true;          // false: await_lease() fails at once
-  bool audits = false;          // TrashPolicies::auditing when this attempt began
+  bool audits = false;          // AuditCache::announced when this attempt began
   std::optional<Slot> seen;     // the existing entry that made the last attempt fail
   // The uploads for copies of files, by file and ETag of its manifest. Later attempts use them again.
   std::map<std::pair<Id, chunker::Etag>, UploadKey> referred;

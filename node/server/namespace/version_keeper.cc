@@ -20,7 +20,7 @@ bool is_temporary_copy(const Path& path) {
 // deep.
 Task<Result<ChangeTarget>> with_present_path(TreeTransaction& tx, ChangeTarget at) {
   if (!at.above.empty()) co_return at;
-  CO_ASSIGN_OR_RETURN(Ancestors above, co_await tx.tree().trash().ascend(at.directory.id, tx.left()));
+  CO_ASSIGN_OR_RETURN(Lineage above, co_await tx.tree().ancestors().ascend(at.directory.id, tx.left()));
   at.path = std::move(above.path);
   at.path.names.push_back(at.name);
   at.above = std::move(above.ids);

@@ -41,7 +41,7 @@ Task<Status> QuotaService::check_may_set(const Caller& caller, const Namespace::
       std::min(kQuotasOfTenantMax, kQuotasOfTenantsMax - std::min(all.size(), kQuotasOfTenantsMax));
   std::size_t own = 0;
   for (const auto& quota : all) {
-    const auto path = co_await quotas_.ancestry().path_of(quota.first, left(deadline));
+    const auto path = co_await quotas_.ancestors().present_path(quota.first, left(deadline));
     if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
     if (path.ok() && caller.may(Permission::admin, *path) && ++own >= most)
       co_return Error(Code::too_large, "this tenant can have at most " + std::to_string(own) + " quotas");
@@ -77,7 +77,7 @@ Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext con
 Task<Result<std::optional<net::QuotaReport>>> QuotaService::report(const Caller& caller, Id directory, bool recent,
                                                                    Instant deadline) {
   std::optional<net::QuotaReport> quota;
-  auto path = co_await quotas_.ancestry().path_of(directory, left(deadline));
+  auto path = co_await quotas_.ancestors().present_path(directory, left(deadline));
   auto limit = quotas_.table().limits().find(directory);
   if (path.is(Code::not_found) || limit == quotas_.table().limits().end()) co_return quota;
   if (!path.ok()) co_return path.error();
@@ -109,7 +109,7 @@ Task<Result<net::GetQuotasResponse>> QuotaService::answer(net::RequestContext co
     if (entry->kind == EntryKind::directory) directory = entry->id;
   }
   if (!request.recent) CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(time_left(env_, context)));
-  const Ancestry::Read read = request.recent ? Ancestry::Read::cached : Ancestry::Read::now;
+  const Ancestors::Source read = request.recent ? Ancestors::Source::cache : Ancestors::Source::records;
   CO_ASSIGN_OR_RETURN(const std::vector<Id> above, co_await quotas_.above(directory, read, time_left(env_, context)));
   net::GetQuotasResponse response;
   for (const Id& id : above) {

@@ -60,7 +60,7 @@ Quotas::Quotas(Env& env, dht::Records& records, CountingLeaders* leaders, std::f
     : env_(env),
       nodes_(std::move(nodes)),
       table_(env, records),
-      ancestry_(env, records),
+      ancestors_(env, records),
       counter_(env, records, leaders),
       counts_(env.loop(), kCountsAtOnce),
       group_(env.loop()) {}
@@ -78,7 +78,7 @@ Task<Result<bool>> Quotas::has_quota(Id directory, Duration timeout) {
 }
 
 Task<Result<std::uint64_t>> Quotas::bytes_max(Id directory, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const std::vector<Id> limited, co_await above(directory, Ancestry::Read::cached, timeout));
+  CO_ASSIGN_OR_RETURN(const std::vector<Id> limited, co_await above(directory, Ancestors::Source::cache, timeout));
   std::uint64_t lowest = kUnlimited;
   for (const Id& id : limited)
     if (const auto quota = table_.limits().find(id); quota != table_.limits().end())
@@ -86,16 +86,16 @@ Task<Result<std::uint64_t>> Quotas::bytes_max(Id directory, Duration timeout) {
   co_return lowest;
 }
 
-Task<Result<std::vector<Id>>> Quotas::above(Id directory, Ancestry::Read read, Duration timeout) {
+Task<Result<std::vector<Id>>> Quotas::above(Id directory, Ancestors::Source read, Duration timeout) {
   CO_RETURN_IF_ERROR(co_await table_.open(timeout));
   std::vector<Id> found;
   if (table_.limits().empty()) co_return found;
-  CO_ASSIGN_OR_RETURN(found, co_await ancestry_.of(directory, read, timeout));
+  CO_ASSIGN_OR_RETURN(found, co_await ancestors_.ids_of(directory, read, timeout));
   std::erase_if(found, [this](const Id& id) { return !table_.limits().contains(id); });
   co_return found;
 }
 
-Task<Result<Quotas::Concerned>> Quotas::concerned_by(const Growth& growth, Ancestry::Read read, Instant deadline) {
+Task<Result<Quotas::Concerned>> Quotas::concerned_by(const Growth& growth, Ancestors::Source read, Instant deadline) {
   Concerned quotas;
   CO_ASSIGN_OR_RETURN(quotas.to, co_await above(growth.directory, read, left(deadline)));
   if (growth.move) {
@@ -106,12 +106,12 @@ Task<Result<Quotas::Concerned>> Quotas::concerned_by(const Growth& growth, Ances
 
 Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::reserve(Growth growth, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(const Concerned cached, co_await concerned_by(growth, Ancestry::Read::cached, deadline));
+  CO_ASSIGN_OR_RETURN(const Concerned cached, co_await concerned_by(growth, Ancestors::Source::cache, deadline));
   if (cached.to.empty() && cached.from.empty()) co_return std::unique_ptr<Reservation>();
   auto headroom = co_await find_headroom(growth, cached, deadline);
   if (headroom.ok() || !is_quota_exceeded(headroom.error())) co_return headroom;
   // The directory may have been moved.
-  CO_ASSIGN_OR_RETURN(const Concerned now, co_await concerned_by(growth, Ancestry::Read::now, deadline));
+  CO_ASSIGN_OR_RETURN(const Concerned now, co_await concerned_by(growth, Ancestors::Source::records, deadline));
   if (now == cached) co_return headroom;
   co_return co_await find_headroom(growth, now, deadline);
 }
@@ -175,7 +175,7 @@ Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_headroom(con
 Task<Error> Quotas::refusal(const Demand& demand, Instant deadline) {
   const TreeUsage limit = demand.request.limit;
   const bool bytes = (demand.account->state.least_usage() + demand.request.added).bytes > limit.bytes;
-  auto path = co_await ancestry_.path_of(demand.account->directory, left(deadline));
+  auto path = co_await ancestors_.present_path(demand.account->directory, left(deadline));
   if (path.is(Code::not_found)) co_return Error(Code::busy, "a directory above was removed meanwhile");
   if (!path.ok()) co_return path.error();
   co_return quota_exceeded(path->to_string(), limit, bytes);

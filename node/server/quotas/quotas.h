@@ -9,9 +9,9 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "node/server/namespace/quota_guard.h"
-#include "node/server/quotas/ancestry.h"
 #include "node/server/quotas/quota_account.h"
 #include "node/server/quotas/quota_table.h"
+#include "node/server/settings/ancestors.h"
 
 namespace vnetfs::node {
 
@@ -31,13 +31,13 @@ class Quotas final : public QuotaGuard {
   Task<Result<std::uint64_t>> bytes_max(Id directory, Duration timeout) override;
 
   // The directories whose quotas apply in this one, the nearest first.
-  Task<Result<std::vector<Id>>> above(Id directory, Ancestry::Read read, Duration timeout);
+  Task<Result<std::vector<Id>>> above(Id directory, Ancestors::Source read, Duration timeout);
   // The usage of a directory with a quota. `recent`: it may be some seconds old. `damaged` if a record in the
   // tree is unreadable.
   Task<Result<TreeUsage>> usage(Id directory, bool recent, Instant deadline);
 
   QuotaTable& table() { return table_; }
-  Ancestry& ancestry() { return ancestry_; }
+  Ancestors& ancestors() { return ancestors_; }
   UsageCounter& counter() { return counter_; }
 
  private:
@@ -49,7 +49,7 @@ class Quotas final : public QuotaGuard {
     std::vector<Id> to, from;
     bool operator==(const Concerned&) const = default;
   };
-  Task<Result<Concerned>> concerned_by(const Growth& growth, Ancestry::Read read, Instant deadline);
+  Task<Result<Concerned>> concerned_by(const Growth& growth, Ancestors::Source read, Instant deadline);
   Task<Result<std::vector<Demand>>> demands_of(const Growth& growth, const Concerned& quotas, Instant deadline);
   Task<Result<TreeUsage>> usage_of(NamedUsage named, Instant deadline);
   Task<Result<std::unique_ptr<Reservation>>> find_headroom(const Growth& growth, const Concerned& quotas,
@@ -66,7 +66,7 @@ class Quotas final : public QuotaGuard {
   Env& env_;
   const std::function<std::size_t()> nodes_;
   QuotaTable table_;
-  Ancestry ancestry_;
+  Ancestors ancestors_;
   UsageCounter counter_;
   std::map<Id, std::shared_ptr<Account>> accounts_;  // shared, since a quota may be removed while changes use it
   Semaphore counts_;

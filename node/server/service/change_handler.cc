@@ -81,7 +81,7 @@ Task<Status> ChangeExecutor::take(Task<Result<Inode>> change) {
 Task<Status> ChangeExecutor::operator()(op::Store& store, std::optional<Resolved> known) {
   if (store.content.size() > kInlineMax) co_return Code::too_large;
   if (store.replaced && (!store.replaced->xattrs.empty() || !store.replaced->xattrs_gone.empty() ||
-                         store.replaced->policy || store.replaced->locking || !store.replaced->lock.empty()))
+                         store.replaced->is_for_directory() || !store.replaced->lock.empty()))
     co_return Error(Code::invalid_argument, "only mode, owner and times can be changed with the content");
   if (service_.throttle()) service_.throttle()->clients().received.add(store.content.size());
   NewContent content = NewContent::of(std::move(store.content));

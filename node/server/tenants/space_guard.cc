@@ -46,7 +46,7 @@ Task<Status> SpaceGuard::count(const std::string& tenant, Account& account) {
   if (account.allowed == kUnlimited) co_return Status();
   const TrashRange range = trash_range(tenant_root(tenant), true);
   TreeUsage trash;
-  for (const Id& bin : tree_.trash().bins()) {
+  for (const Id& bin : tree_.partition_keys().bins()) {
     for (ByteVector from = range.begin; !from.empty() && trash.bytes <= account.allowed;) {
       CO_ASSIGN_OR_RETURN(dht::Page page,
                           co_await tree_.records().scan(bin, from, range.end, dht::ScanLimits(), kTrashCountTimeout));

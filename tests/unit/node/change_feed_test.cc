@@ -46,13 +46,13 @@ struct FeedRig {
   Task<Result<JournalPositions>> ends() {
     JournalPositions all(2);
     for (std::size_t i = 0; i < all.size(); ++i)
-      CO_RETURN_IF_ERROR(co_await read_journal_end(records, tree.trash().bins()[i], all[i], kFeedTestTimeout));
+      CO_RETURN_IF_ERROR(co_await read_journal_end(records, tree.partition_keys().bins()[i], all[i], kFeedTestTimeout));
     co_return all;
   }
   // The changes as text, or the name of the error.
   Task<std::string> since(JournalPositions from) {
     const auto to = co_await ends();
-    JournalReader reader(env, records, tree.trash().bins(), kFeedTestTimeout);
+    JournalReader reader(env, records, tree.partition_keys().bins(), kFeedTestTimeout);
     const Status opened = co_await reader.open(std::move(from), *to);
     if (!opened.ok()) co_return code_info(opened.error().code()).name;
     ChangeFilter filter(records, root, top, kFeedTestTimeout);
@@ -102,7 +102,7 @@ Task<Status> trim_journals(FeedRig& rig) {
   JournalRecord old{.time = rig.tree.wall_now() - (kJournalKept - seconds(10)).count()};
   old.changes.push_back({.at = old.name(kRootDirectory, "a")});
   rig.partitions.commit(
-      {.writes = {dht::journal_append(rig.tree.trash().bin_near(kRootDirectory), 1, encode_record(old))}});
+      {.writes = {dht::journal_append(rig.tree.partition_keys().bin_near(kRootDirectory), 1, encode_record(old))}});
   CO_ASSIGN_OR_RETURN(const JournalPositions second, co_await rig.ends());
   JournalTrimmer large(std::make_unique<BothPartitions>(rig.partitions), rig.tree, kGiB);
   CO_RETURN_IF_ERROR(co_await large.round());
@@ -156,7 +156,7 @@ Task<Status> lose_a_link(FeedRig& rig) {
 Task<Status> stop_reading(FeedRig& rig) {
   JournalTrimmer trimmer(std::make_unique<BothPartitions>(rig.partitions), rig.tree, kGiB);
   CO_RETURN_IF_ERROR(co_await start_journals(rig.tree, kFeedTestTimeout));
-  const dht::Key at = key_of(rig.tree.trash().bins().front(), RecordKind::cursor_key);
+  const dht::Key at = key_of(rig.tree.partition_keys().bins().front(), RecordKind::cursor_key);
   for (int readers = 1; readers >= 0; --readers) {
     rig.partitions.commit(
         {.writes = {{at, encode_record(CursorKey{.used = rig.tree.wall_now() - 2 * kJournalKept.count()})}}});

@@ -66,7 +66,8 @@ TEST_CASE("the deep check reports missing, unreadable and misplaced records of t
   expect_finding(rig, entry_key(kRootDirectory, "b"), {}, "has 1 names, but a link count of 2");
   expect_finding(rig, entry_key(directory, "f"), {}, "still exists, but the file does not");
   expect_finding(rig, key_of(directory, RecordKind::content, file.bytes), {}, "has no content record");
-  expect_finding(rig, rig.tree.trash().retention_key(directory), junk, "a retention policy cannot be read");
+  expect_finding(rig, rig.tree.partition_keys().settings_key(directory), junk,
+                 "a record of the index of settings cannot be read");
 
   REQUIRE(rig.run([&](Env&) { return rig.tree.parts().split(directory, Part(), seconds(10)); }).ok());
   const Id other_half = partition_key_of(directory, Part().child_of(hash_of("f") >> 31 == 0 ? 1 : 0));

@@ -3,7 +3,7 @@
 #include "node/client/remote/remote_quotas.h"
 #include "node/model/protocol/client_lease_messages.h"
 #include "node/model/schema/snapshot.h"
-#include "node/server/quotas/ancestry.h"
+#include "node/server/settings/ancestors.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/sim/fabric.h"
 #include "tests/unit/node/mount_rig.h"
@@ -334,7 +334,7 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_ASSIGN_OR_RETURN(MountedInode * file, co_await one.put(*moved, "new", std::string(800, 'n')));
   CO_RETURN_IF_ERROR(co_await two.client.names.rename("/outer", "/limited/outer", true, kTimeout));
   // The lease stays in use, and the file buffered, until the members have forgotten the former parents.
-  const Instant forgotten = env.now() + Ancestry::kParentValid * 3 / 2;
+  const Instant forgotten = env.now() + Ancestors::kKnownFor * 3 / 2;
   for (int number = 0; env.now() < forgotten; ++number) {
     auto made = co_await one.make(*moved, std::to_string(number), FileType::regular);
     if (!made.ok() && !is_quota_exceeded(made.error())) co_return made.error();

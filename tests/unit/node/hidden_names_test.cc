@@ -62,7 +62,7 @@ TEST_CASE("a handle has the permissions of the path to which its directory was m
   };
   auto move = [&](const std::string& from, const std::string& to) {
     REQUIRE(rig.rename(from, to).ok());
-    rig.world.run_for(DirectoryPaths::kKnownFor);
+    rig.world.run_for(Ancestors::kKnownFor);
   };
   const std::string directory = look_up("/pub/in/a/b")->handle, file = look_up("/pub/in/a/b/f")->handle;
   move("/pub/in/a", "/pub/in/c");
@@ -123,7 +123,7 @@ TEST_CASE("a key that may only write reads the parts of an upload, and nothing e
   EXPECT(rig.put(uploads + "/" + of_other + "/part", "s").is(Code::permission_denied));
   const std::string handle = look_up(upload)->handle;
   REQUIRE(rig.rename(upload, "/in/moved").ok());
-  rig.world.run_for(DirectoryPaths::kKnownFor);
+  rig.world.run_for(Ancestors::kKnownFor);
   EXPECT(!look_up(handle + "/part").ok());
 }
 

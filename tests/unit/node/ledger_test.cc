@@ -140,9 +140,10 @@ Task<Status> fill_backlog(Env& env) {
   const Attributes usual;
   const FilePolicy policy;
   CO_RETURN_IF_ERROR(co_await tree.create_root(usual, policy, kLedgerTestTimeout));
-  CO_RETURN_IF_ERROR(co_await announce_auditing(env, rig.records, rig.bins, kLedgerTestTimeout));
-  rig.partitions.commit(
-      {.writes = {{tree.trash().retention_key(kRootDirectory), encode_record(RetentionPolicy{.audit = true})}}});
+  AttributeChange audited;
+  audited.settings = SettingsChange::of({.audit = true});
+  const ChangeTarget root = ChangeTarget::of_member(kRootDirectory);
+  CO_RETURN_IF_ERROR(co_await tree.set(root, audited, Change()));
   const ChangeTarget link = ChangeTarget::of_member(kRootDirectory, "link");
   CO_RETURN_IF_ERROR(co_await tree.symlink(link, "x", usual, Change()));
   rig.add(0, {LedgerEvent()});
@@ -163,7 +164,7 @@ Task<Status> fill_backlog(Env& env) {
   EXPECT_GE(backlog.report().stalled_s, 40u);
   LedgerRound round(env, rig.records);
   CO_RETURN_IF_ERROR(co_await round.run(found.outboxes));
-  EXPECT_EQ(round.appended(), 6u);
+  EXPECT_EQ(round.appended(), 7u);
   CO_RETURN_IF_ERROR(co_await backlog.survey());
   CO_RETURN_IF_ERROR(co_await backlog.limit());
   CO_RETURN_IF_ERROR(co_await tree.symlink(link, "x", usual, Change()));

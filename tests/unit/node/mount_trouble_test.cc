@@ -11,11 +11,10 @@ namespace {
 
 constexpr Duration kTroubleTimeout = seconds(30);
 
-Task<Status> enable_trash(Env& env, FakeKernel& kernel) {
-  RemoteTrash trash(env, kernel.client.files, kernel.client.names, kTroubleTimeout);
-  RetentionPolicy policy;
+Task<Status> enable_trash(Env&, FakeKernel& kernel) {
+  DirectorySettings policy;
   policy.trash_s = 3600;
-  CO_RETURN_IF_ERROR(co_await trash.set_policy("/", policy, true, false));
+  CO_RETURN_IF_ERROR(co_await kernel.client.names.change_settings("/", SettingsChange::of(policy), kTroubleTimeout));
   co_return Status();
 }
 

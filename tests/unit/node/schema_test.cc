@@ -134,7 +134,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<LedgerSegment>("LedgerSegment");
   expect_golden<AppendedEvents>("AppendedEvents");
   expect_golden<TrashedNames>("TrashedNames");
-  expect_golden<RetentionPolicy>("RetentionPolicy");
+  expect_golden<DirectorySettings>("DirectorySettings");
 }
 
 TEST_CASE("file system records have their specified keys") {

@@ -23,7 +23,7 @@ struct TrashRig : TreeRig {
   std::vector<dht::Record> trashed(const std::string& path) {
     const TrashRange range = trash_range(path, true);
     std::vector<dht::Record> all;
-    for (const Id& bin : tree.trash().bins())
+    for (const Id& bin : tree.partition_keys().bins())
       for (dht::Record& record : partitions.scan(bin, range.begin, range.end, dht::ScanLimits()).records)
         all.push_back(std::move(record));
     return all;
@@ -95,11 +95,9 @@ TEST_CASE("a removal and its record in the trash are one commit") {
 TEST_CASE("a file follows the trash policy of the place to which another member has just moved its directory") {
   TrashRig rig;
   const Id scratch = rig.mkdir("/scratch")->id;
-  RetentionPolicy off;
-  off.trash_s = 0;
-  BatchPlan plan;
-  plan.write(rig.tree.trash().retention_key(scratch), encode_record(off));
-  REQUIRE(rig.run([&](Env&) { return rig.records.commit(plan.take(), seconds(1)); }).ok());
+  AttributeChange off;
+  off.settings = SettingsChange::of({.trash_s = 0});
+  REQUIRE(rig.run([&](Env&) { return rig.tree.set(ChangeTarget::of_member(scratch), off, Change()); }).ok());
   const Id moved = rig.mkdir("/scratch/d")->id;
   REQUIRE(
       (rig.put("/scratch/d/a", "one").ok() && rig.put("/scratch/d/b", "two").ok() && rig.unlink("/scratch/d/a").ok()));
@@ -279,7 +277,8 @@ Task<Status> respects_rights(sim::FullClient& root, RemoteTrash& trash, const si
   EXPECT((co_await own.totals()).is(Code::permission_denied));
   EXPECT((co_await own.restore_item(secret.at(0).key, mine + "/stolen")).is(Code::expired));
   EXPECT((co_await own.restore_item(listed->at(0).key, other + "/planted")).is(Code::permission_denied));
-  EXPECT((co_await own.set_policy(mine, RetentionPolicy(), false, true)).is(Code::permission_denied));
+  const SettingsChange no_schedule{.names = {"snapshots"}};
+  EXPECT((co_await client.names.change_settings(mine, no_schedule, kTrashTestTimeout)).is(Code::permission_denied));
   auto purged = co_await own.empty(mine);
   EXPECT((purged.ok() && *purged == 1));
   co_await client.session.stop();
@@ -315,20 +314,20 @@ Task<Status> outgrow_disks(sim::FullClient& client, RemoteTrash& trash, const si
   return outgrow_trash(client, trash, 2 * kMiB, 40, seconds(1));
 }
 
-Task<Status> schedule_one_by_one(sim::FullClient& client, RemoteTrash& trash, const sim::ClusterPlan&) {
+Task<Status> schedule_one_by_one(sim::FullClient& client, RemoteTrash&, const sim::ClusterPlan&) {
   constexpr int kDirectories = 70;
   constexpr Duration kEvery = std::chrono::minutes(10);
   auto next_interval = [&] {
     return sleep_for(client.env, kEvery - client.env.clock().wall_now().time_since_epoch() % kEvery + seconds(30));
   };
-  RetentionPolicy policy;
+  DirectorySettings policy;
   policy.snapshots.emplace_back().every_s = kEvery / seconds(1);
   policy.snapshots.back().kept = 2;
   CO_RETURN_IF_ERROR(co_await next_interval());
   for (int number = 0; number < kDirectories; ++number) {
     const std::string path = "/" + std::to_string(number);
     CO_RETURN_IF_ERROR(co_await client.names.make_directory(path, false, Attributes(), kTrashTestTimeout));
-    CO_RETURN_IF_ERROR(co_await trash.set_policy(path, policy, false, true));
+    CO_RETURN_IF_ERROR(co_await client.names.change_settings(path, SettingsChange::of(policy), kTrashTestTimeout));
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(5)));
   }
   CO_RETURN_IF_ERROR(co_await next_interval());

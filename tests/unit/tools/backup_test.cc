@@ -102,23 +102,24 @@ TEST_CASE("the policies of directories follow the fields of a summary") {
   Summary summary = decode_summary(without).value();
   EXPECT_EQ(encode_summary(summary), without);
   summary.policies["/a"].quota.emplace().limit = node::TreeUsage{1, 2};
-  summary.policies["/a"].retention.emplace().trash_s = 3;
+  summary.policies["/a"].settings.emplace().trash_s = 3;
   ByteVector content = encode_summary(summary);
   EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
-            "020000002f610012000000010100000000000000020000000000000000020000002f61010c000000020103000000000000000100");
+            "020000002f610012000000010100000000000000020000000000000000020000002f610113000000020103000000000000000800"
+            "00000000000000");
   const DirectoryPolicies read = decode_summary(content)->policies.at("/a");
-  EXPECT((read.quota->limit.files == 2 && read.retention->trash_s == 3U));
+  EXPECT((read.quota->limit.files == 2 && read.settings->trash_s == 3U));
   content.pop_back();
   EXPECT(decode_summary(content).is(Code::damaged));
 }
 
 TEST_CASE("a schedule of snapshots in the previous format is converted") {
   ByteVector bytes = golden_bytes("01010300000001000000100e0000180000000101");
-  const auto policy = node::decode_record<node::RetentionPolicy>(bytes).value();
+  const auto policy = node::decode_record<node::DirectorySettings>(bytes).value();
   EXPECT((policy.trash_s == 3U && policy.audit));
   EXPECT_EQ(node::format_snapshot_rules(policy.snapshots), "1h:24");
   bytes.pop_back();
-  EXPECT(node::decode_record<node::RetentionPolicy>(bytes).is(Code::damaged));
+  EXPECT(node::decode_record<node::DirectorySettings>(bytes).is(Code::damaged));
 }
 
 TEST_CASE("accounts and bucket policies in the previous format are converted") {

@@ -35,7 +35,7 @@ const maySetAudit = policy => may('a', policy.path) && !policy.audit_inherited;
 
 const changePolicy = (policy, changed) => dialog({
   title: `Policy of ${policy.path}`, action: 'Save',
-  body: () => html`<p>It applies to new files in this directory, and is inherited by new subdirectories.</p>
+  body: () => html`<p>It applies to new files in this directory and below it, unless a subdirectory has its own value.</p>
     <div class="row">
       <label>Copies<input name="replicas" type="number" min="1" value=${policy.replicas} required></label>
       <label>Durable before success
@@ -53,8 +53,9 @@ const changePolicy = (policy, changed) => dialog({
     // What is not changed stays inherited.
     const audit = data.has('audit');
     data.set('audit', !maySetAudit(policy) || audit === Boolean(policy.audit) ? '' : audit ? 'on' : 'off');
-    for (const name of ['snapshots', 'class', 'after']) if (data.get(name) === policy[name]) data.delete(name);
-    const settings = [...data].filter(([, value]) => value).map(pair => pair.join('='));
+    const shown = {...policy, 'min-replicas': policy.min_replicas, compression: setting(policy, 'compression')};
+    const settings = [...data].filter(([name, value]) => value && value !== `${shown[name]}`).map(pair => pair.join('='));
+    if (!settings.length) return;
     const now = await post('policy/set', {arg: [policy.path, ...settings]});
     await changed();
     if (now.code !== policy.code && now.chunks_tolerate) explainCode(now);

@@ -1,0 +1,289 @@
+#include "node/model/schema/directory_settings.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "base/suggest.h"
+#include "base/units.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+Result<SnapshotRule> parse_snapshot_rule(std::string_view text) {
+  SnapshotRule rule;
+  const std::size_t colon = std::min(text.find(':'), text.size());
+  const std::string_view count = text.substr(std::min(colon + 1, text.size()));
+  const auto [end, failure] = std::from_chars(count.data(), count.data() + count.size(), rule.kept);
+  if (failure != std::errc() || end != count.data() + count.size())
+    return Error(Code::bad_config, "invalid value '" + std::string(text) +
+                                       "' for snapshots: expected INTERVAL:NUMBER, such as 1h:24, or none");
+  ASSIGN_OR_RETURN(rule.every_s, parse_seconds("snapshots", text.substr(0, colon), kSnapshotIntervalMax));
+  return rule;
+}
+
+Error invalid_setting(const std::string& name, const std::string& value, const char* expected) {
+  return Error(Code::bad_config, "invalid value '" + value + "' for " + name + ": expected " + expected);
+}
+
+Status parse_audit_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
+  if (value != "on" && value != "off") return invalid_setting(name, value, "on or off");
+  into.audit = value == "on";
+  return Status();
+}
+
+Status parse_trash_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
+  ASSIGN_OR_RETURN(into.trash_s, parse_seconds(name, value, kTrashTimeMax));
+  return Status();
+}
+
+Status parse_snapshots_setting(const std::string&, const std::string& value, DirectorySettings& into) {
+  ASSIGN_OR_RETURN(into.snapshots, parse_snapshot_rules(value));
+  return Status();
+}
+
+Status parse_copies_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
+  std::uint8_t& copies = (name == "replicas" ? into.replicas : into.replicas_min).emplace();
+  const auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), copies);
+  if (failure != std::errc() || end != value.data() + value.size())
+    return invalid_setting(name, value, "a number of copies");
+  return Status();
+}
+
+Status parse_inline_setting(const std::string&, const std::string& value, DirectorySettings& into) {
+  ASSIGN_OR_RETURN(const std::uint64_t bytes, parse_size(value));
+  if (bytes > kInlineMax)
+    return Error(Code::bad_config, "invalid value for inline-max: must be at most " + format_size(kInlineMax));
+  into.inline_max = static_cast<std::uint32_t>(bytes);
+  return Status();
+}
+
+Status parse_chunks_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
+  ASSIGN_OR_RETURN(const chunker::Policy chunks, chunker::with_setting(into.policy().chunks, name, value));
+  into.cut = chunks.cut;
+  into.compression = chunks.compression;
+  into.code = chunks.code;
+  return Status();
+}
+
+Status parse_class_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
+  if (!into.classes) into.classes.emplace();
+  return name == "class" ? into.classes->set_class(value) : into.classes->set_after(value);
+}
+
+std::string setting_text(bool on) { return on ? "on" : "off"; }
+std::string setting_text(std::uint8_t number) { return std::to_string(number); }
+std::string setting_text(std::uint32_t number) { return std::to_string(number); }
+std::string setting_text(const std::vector<SnapshotRule>& rules) { return format_snapshot_rules(rules); }
+std::string setting_text(const chunker::CodePolicy& code) { return chunker::to_string(code); }
+std::string setting_text(chunker::Compression compression) { return std::string(chunker::name_of(compression)); }
+std::string setting_text(const chunker::CutPolicy& cut) {
+  if (cut.kind == chunker::Cutting::fixed) return "fixed," + format_size(cut.average);
+  return "content," + format_size(cut.minimum) + "," + format_size(cut.average) + "," + format_size(cut.maximum);
+}
+std::string setting_text(const ClassPolicy& classes) {
+  return (classes.at(0).empty() ? "any" : classes.at(0)) + (classes.next(0) ? "," + classes.after_text() : "");
+}
+template <class T>
+std::string setting_text(const std::optional<T>& value) {
+  return value ? setting_text(*value) : "inherit";
+}
+
+struct SettingRow {
+  enum Kind { storage, inherited, not_inherited };
+  using Names = std::array<std::string_view, 4>;
+  using Parse = Status (*)(const std::string& name, const std::string& value, DirectorySettings& into);
+
+  Names names;  // that of the setting, then those of its parts
+  Kind kind;
+  Parse parse;
+  const char* unit;
+  bool (*differs)(const DirectorySettings&, const DirectorySettings&);
+  void (*copy)(const DirectorySettings& from, DirectorySettings& to);
+  std::string (*text)(const DirectorySettings&);
+
+  bool is_set(const DirectorySettings& settings) const { return differs(settings, DirectorySettings()); }
+};
+
+template <auto kField>
+constexpr SettingRow setting_row(SettingRow::Names names, SettingRow::Kind kind, SettingRow::Parse parse,
+                                 const char* unit = "") {
+  return {names,
+          kind,
+          parse,
+          unit,
+          [](const DirectorySettings& a, const DirectorySettings& b) { return a.*kField != b.*kField; },
+          [](const DirectorySettings& from, DirectorySettings& to) { to.*kField = from.*kField; },
+          [](const DirectorySettings& settings) { return setting_text(settings.*kField); }};
+}
+
+constexpr std::array kSettingRows = {
+    setting_row<&DirectorySettings::replicas>({"replicas"}, SettingRow::storage, parse_copies_setting),
+    setting_row<&DirectorySettings::replicas_min>({"min-replicas"}, SettingRow::storage, parse_copies_setting),
+    setting_row<&DirectorySettings::inline_max>({"inline-max"}, SettingRow::storage, parse_inline_setting),
+    setting_row<&DirectorySettings::cut>({"cut", "chunk", "chunk-min", "chunk-max"}, SettingRow::storage,
+                                         parse_chunks_setting),
+    setting_row<&DirectorySettings::compression>({"compression"}, SettingRow::storage, parse_chunks_setting),
+    setting_row<&DirectorySettings::code>({"code"}, SettingRow::storage, parse_chunks_setting),
+    setting_row<&DirectorySettings::classes>({"class", "after"}, SettingRow::storage, parse_class_setting),
+    setting_row<&DirectorySettings::trash_s>({"trash"}, SettingRow::inherited, parse_trash_setting, "s"),
+    setting_row<&DirectorySettings::audit>({"audit"}, SettingRow::inherited, parse_audit_setting),
+    setting_row<&DirectorySettings::snapshots>({"snapshots"}, SettingRow::not_inherited, parse_snapshots_setting),
+};
+
+Result<const SettingRow*> find_setting_row(std::string_view name) {
+  std::vector<std::string> known;
+  for (const SettingRow& row : kSettingRows) {
+    for (const std::string_view each : row.names) {
+      if (each.empty()) break;
+      if (each == name) return &row;
+      known.emplace_back(each);
+    }
+  }
+  const std::string shown(name.substr(0, kNameMax));
+  const auto similar = suggest(shown, known);
+  return Error(Code::bad_config,
+               "unknown setting '" + shown + "'" + (similar ? " (did you mean '" + *similar + "'?)" : ""));
+}
+
+DirectorySettings select_settings(const DirectorySettings& all, bool storage) {
+  DirectorySettings selected;
+  for (const SettingRow& row : kSettingRows)
+    if ((row.kind == SettingRow::storage) == storage) row.copy(all, selected);
+  return selected;
+}
+
+}  // namespace
+
+DirectorySettings DirectorySettings::of(const FilePolicy& policy) {
+  return {.replicas = policy.replicas,
+          .replicas_min = policy.replicas_min,
+          .inline_max = policy.inline_max,
+          .cut = policy.chunks.cut,
+          .compression = policy.chunks.compression,
+          .code = policy.chunks.code,
+          .classes = policy.classes};
+}
+
+FilePolicy DirectorySettings::policy() const {
+  FilePolicy result;
+  if (replicas) result.replicas = *replicas;
+  // The two can come from different directories.
+  result.replicas_min = std::min(replicas_min.value_or(result.replicas_min), result.replicas);
+  if (inline_max) result.inline_max = *inline_max;
+  if (cut) result.chunks.cut = *cut;
+  if (compression) result.chunks.compression = *compression;
+  if (code) result.chunks.code = *code;
+  if (classes) result.classes = *classes;
+  return result;
+}
+
+bool DirectorySettings::empty() const { return *this == DirectorySettings(); }
+DirectorySettings DirectorySettings::only_storage() const { return select_settings(*this, true); }
+DirectorySettings DirectorySettings::without_storage() const { return select_settings(*this, false); }
+
+void DirectorySettings::inherit(const DirectorySettings& above) {
+  if (above.empty()) return;
+  for (const SettingRow& row : kSettingRows)
+    if (row.kind != SettingRow::not_inherited && !row.is_set(*this)) row.copy(above, *this);
+}
+
+std::string DirectorySettings::text_of(std::string_view name) const {
+  const SettingRow* row = find_setting_row(name).value();
+  return row->text(*this) + (row->is_set(*this) ? row->unit : "");
+}
+
+SettingsChange SettingsChange::between(const DirectorySettings& from, const DirectorySettings& to) {
+  SettingsChange change{.values = to};
+  for (const SettingRow& row : kSettingRows)
+    if (row.differs(from, to)) change.names.emplace_back(row.names.front());
+  return change;
+}
+
+SettingsChange SettingsChange::of(const DirectorySettings& settings) { return between(DirectorySettings(), settings); }
+
+bool SettingsChange::has(std::string_view name) const { return std::ranges::count(names, name) > 0; }
+
+Status SettingsChange::add(std::string_view assignment, const DirectorySettings& applied) {
+  const std::size_t equals = assignment.find('=');
+  if (equals == std::string_view::npos)
+    return Error(Code::invalid_argument, "invalid setting '" + std::string(assignment) + "': expected NAME=VALUE");
+  const std::string name(assignment.substr(0, equals)), value(assignment.substr(equals + 1));
+  ASSIGN_OR_RETURN(const SettingRow* row, find_setting_row(name));
+  const bool is_new = !has(row->names.front());
+  DirectorySettings parsed;
+  if (value != "inherit") {
+    parsed = is_new ? applied : values;
+    RETURN_IF_ERROR(row->parse(name, value, parsed));
+  }
+  row->copy(parsed, values);
+  if (is_new) names.emplace_back(row->names.front());
+  return Status();
+}
+
+Status SettingsChange::apply_to(DirectorySettings& settings) const {
+  for (const std::string& name : names) {
+    ASSIGN_OR_RETURN(const SettingRow* row, find_setting_row(name));
+    if (std::ranges::count(names, name) > 1) return Error(Code::bad_config, name + " is given twice");
+    row->copy(values, settings);
+  }
+  return validate(settings);
+}
+
+DirectorySettings DirectorySettings::Format1::upgraded() const {
+  DirectorySettings settings{.trash_s = trash_s, .audit = audit};
+  for (const auto& [every_s, kept] : snapshots) settings.snapshots.push_back({every_s, kept});
+  return settings;
+}
+
+std::uint64_t DirectorySettings::snapshots_kept() const {
+  std::uint64_t sum = 0;
+  for (const SnapshotRule& rule : snapshots) sum += rule.kept;
+  return sum;
+}
+
+Status validate(const DirectorySettings& settings) {
+  if (seconds(settings.trash_s.value_or(0)) > kTrashTimeMax)
+    return Error(Code::bad_config, "trash must be at most " + format_duration(kTrashTimeMax));
+  if (settings.snapshots_kept() > kScheduledEpochsMax)
+    return Error(Code::bad_config, "snapshots: at most " + std::to_string(kScheduledEpochsMax) + " can be kept");
+  for (const SnapshotRule& rule : settings.snapshots) {
+    if (rule.kept == 0) return Error(Code::bad_config, "snapshots: at least 1 must be kept for each interval");
+    if (seconds(rule.every_s) < kSnapshotIntervalMin || seconds(rule.every_s) > kSnapshotIntervalMax)
+      return Error(Code::bad_config, "snapshots: an interval must be from " + format_duration(kSnapshotIntervalMin) +
+                                         " to " + format_duration(kSnapshotIntervalMax));
+    if (std::ranges::count(settings.snapshots, rule.every_s, &SnapshotRule::every_s) > 1)
+      return Error(Code::bad_config, "snapshots: each interval can be given only once");
+  }
+  return validate(settings.policy());
+}
+
+Result<std::uint32_t> parse_seconds(std::string_view setting, std::string_view text, Duration most) {
+  auto time = parse_duration(text);
+  if (!time.ok() || *time > most)
+    return Error(Code::bad_config, "invalid value '" + std::string(text) + "' for " + std::string(setting) +
+                                       ": expected a time of at most " + format_duration(most) + ", such as 12h");
+  return static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::seconds>(*time).count());
+}
+
+Result<std::vector<SnapshotRule>> parse_snapshot_rules(std::string_view text) {
+  std::vector<SnapshotRule> rules;
+  if (text == "none") return rules;
+  while (true) {
+    const std::size_t comma = text.find(',');
+    ASSIGN_OR_RETURN(SnapshotRule rule, parse_snapshot_rule(text.substr(0, comma)));
+    rules.push_back(rule);
+    if (comma == std::string_view::npos) return rules;
+    text.remove_prefix(comma + 1);
+  }
+}
+
+std::string format_snapshot_rules(const std::vector<SnapshotRule>& rules) {
+  std::string text;
+  for (const SnapshotRule& rule : rules)
+    text += (text.empty() ? "" : ",") + format_duration(seconds(rule.every_s)) + ":" + std::to_string(rule.kept);
+  return text.empty() ? "none" : text;
+}
+
+}  // namespace vnetfs::node

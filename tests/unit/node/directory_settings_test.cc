@@ -1,0 +1,72 @@
+#include "tests/unit/node/tree_rig.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// With a second member, which has a cache of its own.
+struct DirectorySettingsRig : TreeRig {
+  static TreeOptions with_bins() {
+    TreeOptions options;
+    options.trash.partitions = [] { return 4u; };
+    return options;
+  }
+  DirectorySettingsRig() : TreeRig(with_bins()) {}
+
+  Result<Inode> assign(const std::string& path, const std::vector<std::string>& assignments) {
+    AttributeChange change;
+    for (const std::string& each : assignments) RETURN_IF_ERROR(change.settings.add(each, DirectorySettings()));
+    return run([&](Env&) { return names.set(root, path, FollowSymlinks::no, change, Change()); });
+  }
+  DirectorySettings seen_by_other(const Id& directory) {
+    return run([&](Env&) { return other.settings_in(directory, Ancestors::Source::cache, seconds(1)); }).value();
+  }
+  bool is_indexed(const Id& directory) {
+    return partitions.get(tree.partition_keys().settings_key(directory)).has_value();
+  }
+
+  Ancestors other{machine.env(), records};
+};
+
+}  // namespace
+
+TEST_CASE("directory settings: the nearest value of each applies on all members when the change returns") {
+  DirectorySettingsRig rig;
+  REQUIRE((rig.mkdir("/t").ok() && rig.mkdir("/t/a").ok()));
+  const Id below = rig.mkdir("/t/a/b")->id;
+  REQUIRE(rig.assign("/t/a", {"compression=none", "min-replicas=3"}).ok());
+  EXPECT_EQ(rig.seen_by_other(below).policy().replicas, 3);
+  REQUIRE(rig.assign("/t", {"replicas=2", "trash=3s", "compression=lz4-high", "snapshots=1h:2"}).ok());
+  const DirectorySettings applied = rig.seen_by_other(below);
+  EXPECT((applied.replicas == 2 && applied.trash_s == 3u && applied.snapshots.empty()));
+  EXPECT_EQ(applied.policy().replicas_min, 2);
+  EXPECT_EQ(applied.text_of("compression"), "none");
+  REQUIRE(rig.assign("/t/a", {"compression=inherit"}).ok());
+  EXPECT_EQ(rig.seen_by_other(below).text_of("compression"), "lz4-high");
+  EXPECT_EQ(rig.stat("/t/a/b")->policy->replicas, 2);
+  REQUIRE(rig.rename("/t/a", "/a").ok());
+  EXPECT_EQ(rig.stat("/a/b")->policy->replicas, 3);
+}
+
+TEST_CASE("directory settings: the index follows the header") {
+  DirectorySettingsRig rig;
+  const Id id = rig.mkdir("/t")->id;
+  REQUIRE(rig.assign("/t", {"replicas=2"}).ok());
+  EXPECT(!rig.is_indexed(id));
+  REQUIRE(rig.assign("/t", {"snapshots=1h:2"}).ok());
+  REQUIRE(rig.rename("/t", "/u").ok());
+  EXPECT(rig.is_indexed(id));
+  SUBCASE("when the setting is removed") { REQUIRE(rig.assign("/u", {"snapshots=none"}).ok()); }
+  SUBCASE("when the directory is removed") { REQUIRE(rig.rmdir("/u").ok()); }
+  EXPECT(!rig.is_indexed(id));
+}
+
+TEST_CASE("directory settings: a change with one invalid value changes nothing") {
+  DirectorySettingsRig rig;
+  REQUIRE(rig.mkdir("/t").ok());
+  for (const char* invalid : {"replicas=0", "replicas=17", "min-replicas=4", "snapshots=1s:1"})
+    EXPECT(rig.assign("/t", {"trash=1d", invalid}).is(Code::bad_config));
+  EXPECT(!rig.stat("/t")->settings);
+}
+
+}  // namespace vnetfs::node
