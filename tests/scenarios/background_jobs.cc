@@ -2,6 +2,7 @@
 // next leader, until the record is repaired. Restarts and a lost majority cause errors, but no job counts as failing.
 #include "node/model/schema/keys.h"
 #include "node/model/schema/trash.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "tests/scenarios/client_steps.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/sim/world.h"
@@ -31,6 +32,8 @@ class JobsStory {
 
  private:
   static constexpr Duration kTimeout = seconds(10);
+  // Ends between two fallback passes, so that only a wake-up lets a job run soon afterwards.
+  static constexpr Duration kSettleTime = node::JobScheduler::kFallbackEvery * 3 / 2;
   static constexpr const char *kFailing = "vortex_job_failing", *kLastError = "vortex_job_last_error_timestamp_seconds";
 
   node::Node& node_at(std::size_t number) { return *dynamic_cast<FullNode&>(*world_.machine(number).program()).node(); }
@@ -62,7 +65,7 @@ class JobsStory {
     if (!no_job_fails_for(seconds(200))) return false;
     const bool noticed = !nodes_with(kLastError, "repair-settings").empty();
     for (const std::size_t number : {first, first + 1}) restart_node(world_, plan_, number);
-    return run_.expect(noticed, FailureKind::safety, "the outage has left no error") && no_job_fails_for(seconds(60));
+    return run_.expect(noticed, FailureKind::safety, "the outage has left no error") && no_job_fails_for(kSettleTime);
   }
 
   bool write_mirrors(std::optional<ByteVector> value) {
