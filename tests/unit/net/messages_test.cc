@@ -107,8 +107,8 @@ void expect_round_trip() {
   ByteView required = bytes;
   while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
   for (std::size_t size = 0; size < required.size(); ++size) {
-    // So may the last extensions as a whole, which begin with their length.
-    Decoder rest(ByteView(bytes).subspan(size));
+    // So may the last extensions as a whole, which begin with their length, and the empty ones of the field before.
+    Decoder rest(ByteView(bytes).subspan(bytes[size] == 0 ? size + 1 : size));
     const bool before_extensions = rest.finish_extensible().ok();
     if (!before_extensions) EXPECT(!Decodable(*message).decode(required.first(size)).ok());
   }

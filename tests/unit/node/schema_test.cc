@@ -89,7 +89,8 @@ void expect_golden(const std::string& name) {
   const std::size_t end_of_field = name == "Entry" || name == "SnapshotRecord" ? bytes.size() - 1 : bytes.size();
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     const ByteView missing = ByteView(bytes).subspan(size);
-    if (!is_extensions(missing) && !is_extensions(missing.first(end_of_field - size)))
+    const bool ends_rule = name == "DirectorySettings" && missing.front() == 0 && is_extensions(missing.subspan(1));
+    if (!ends_rule && !is_extensions(missing) && !is_extensions(missing.first(end_of_field - size)))
       EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
   }
   bytes[0] = T::kFormat + 1;
@@ -102,7 +103,7 @@ TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  const std::size_t extensions = 4 + sizeof(inode.holes);
+  const std::size_t extensions = 7 + sizeof(inode.holes);  // their length, and six fields of one byte
   EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - extensions))), bytes);
 }
 
