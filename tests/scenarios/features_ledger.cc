@@ -30,6 +30,8 @@ Task<Status> check_ledger(Run& run, LibraryActor& admin, const Model& model) {
     ASSIGN_OR_RETURN(const node::LedgerEvent event, node::LedgerEvent::parse(entry));
     const std::string inode = event.detail.substr(0, event.detail.find(' '));
     if (event.action == "create" || event.action.starts_with("write")) written[inode] += entry;
+    // A version that has become current again can return to its place.
+    if (event.action == "rename") created.erase(inode + event.from);
     const bool twice = event.action == "create" && !created.insert(inode + event.path).second;
     return twice ? violation("the ledger has this twice: " + entry) : Status();
   };

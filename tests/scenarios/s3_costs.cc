@@ -31,26 +31,26 @@ struct CostedRequest {
 
 const std::vector<CostedRequest> kCostedRequests = {
     {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
-    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
-    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 24, 1700}},
-    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 9000}},
+    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 960}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 24, 1150}},
+    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2050}},
     {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {12, 64, 5, 193, 4050}},
     {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520}},
     {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510}},
     {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980}},
-    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 2050}},
-    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 9000}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 1550}},
+    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 5100}},
     {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 63'000}},
     {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 71'000}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
-    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 9000}},
-    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 9000}},
-    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 9000}},
-    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 9000}},
-    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 9000}},
-    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 9000}},
+    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 980}},
+    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1400}},
+    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1300}},
+    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2100}},
+    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 1320}},
+    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 1700}},
 };
 
 std::uint64_t allocations_so_far() {
@@ -94,7 +94,7 @@ Task<Result<Costs>> costs_of(Env& env, World& world, S3Client& s3, const CostedR
   co_return costs;
 }
 
-Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& kind) {
+Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& kind, std::string& exceeded) {
   World& world = run.world();
   std::vector<Costs> all;
   const std::size_t requests = kind.target.starts_with('?') ? 3 : kCostsRequests;
@@ -109,7 +109,7 @@ Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& 
     const std::string name = kind.name + ": " + kCostNames[i];
     run.measure(name, median);
     if (median > kind.max[i])
-      co_return features::violation(name + ": " + std::to_string(median) + ", not " + std::to_string(kind.max[i]));
+      exceeded += name + ": " + std::to_string(median) + ", not " + std::to_string(kind.max[i]) + ". ";
   }
   co_return Status();
 }
@@ -119,10 +119,13 @@ Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
     CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/listed/" + std::to_string(number) + "/data", ""));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/stays", ""));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/own/stays", ""));
-  for (const CostedRequest& kind : kCostedRequests) CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind));
+  std::string exceeded;
+  for (const CostedRequest& kind : kCostedRequests)
+    CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
   CO_RETURN_IF_ERROR(co_await s3.enable_versions("/bucket"));
-  for (const CostedRequest& kind : kCostedWithVersions) CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind));
-  co_return Status();
+  for (const CostedRequest& kind : kCostedWithVersions)
+    CO_RETURN_IF_ERROR(co_await check_costs(run, env, s3, kind, exceeded));
+  co_return exceeded.empty() ? Status() : features::violation(exceeded);
 }
 
 void s3_costs(Run& run) {

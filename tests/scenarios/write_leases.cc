@@ -196,8 +196,10 @@ Task<Status> replace_number(FullClient& client, LeaseHistory& history, std::size
   const std::size_t number = history.begin_write(file);
   const node::Attributes attributes;
   std::string path = "/" + leased_name(file);
-  CO_RETURN_IF_ERROR(co_await client.files.store_small(std::move(path), number_bytes(number), attributes,
-                                                       client.names.change(seconds(30))));
+  // The programs that have the file open would not see a new one.
+  node::Change change = client.names.change(seconds(30));
+  change.in_place = true;
+  CO_RETURN_IF_ERROR(co_await client.files.store_small(std::move(path), number_bytes(number), attributes, change));
   history.writes[number].returned = ++history.now;
   co_return Status();
 }

@@ -113,10 +113,11 @@ def interfaces(witness, ada):
     witness.sees("remove /books/old/a\n\n\t%", "remove /books/old", user="ada")
     ada.run("ln", "/books/s3", "/free/other-name")
     ada.run("chmod", "644", "/free/other-name")
-    ada.run("store", "-", "/free/other-name", stdin=b"three")
+    ada.run("store", "--offset", "0", "-", "/free/other-name", stdin=b"three")
     witness.sees("link /free/other-name", "attributes /free/other-name", "write /free/other-name", user="ada")
-    for name in ("older-name", "alone", "alone"):
-        ada.run("store", "-", "/free/" + name, stdin=b"new")
+    ada.run("store", "-", "/free/alone", stdin=b"old")
+    for name in ("older-name", "alone"):
+        ada.run("store", "--offset", "0", "-", "/free/" + name, stdin=b"new")
     witness.sees("write /free/older-name", user="ada")
     if not can_mount():
         return

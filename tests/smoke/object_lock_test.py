@@ -67,7 +67,7 @@ def right_to_manage(cluster, root):
     for words in (("snapshot", "delete", "/backups", "monday"), ("trash", "empty", "/backups"), ("policy", "set", "/backups", "trash=0"),
                   ("policy", "set", "/backups", "replicas=1", "min-replicas=1"), ("xattr", "remove", "/backups", "user.s3.versioning"),
                   ("rm", version), ("store", "-", version), ("ln", version, "/backups/link"), ("mv", version, "/backups/out"),
-                  ("xattr", "remove", version, "user.s3.version"), ("mv", "/backups/.vortex-versions", "/backups/plain"),
+                  ("mv", "/backups/.vortex-versions", "/backups/plain"),
                   ("rm", "-r", "/backups/.vortex-versions"), ("retention", "set", "/backups", "--mode", "compliance", "--for", "9000d"),
                   ("retention", "hold", "on", "/backups/a"), ("xattr", "set", version, "user.s3.content-encoding", "gzip")):
         client.refused(*words, because=MANAGE)
@@ -185,7 +185,6 @@ def forged_versions(client, directory, name, label):
         os.link(top + "/draft", f"{top}/{place}")
         client.refused("store", "-", path, because=LOCKED)
         client.refused("rm", path, because=LOCKED)
-        os.removexattr(top + "/draft", "user.s3.version")
         for leftover in ("draft", place):
             os.unlink(f"{top}/{leftover}")
 

@@ -12,7 +12,6 @@ import json
 import os
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 
 from cluster import WAIT_SECONDS, Cluster, CommandFailed
 from mounts import expect, read, write
@@ -176,8 +175,7 @@ def fill(root, bucket, names, content=SMALL, headers=None):
         return name, stored.headers.get("x-amz-version-id")
 
     root.s3.ask("PUT", bucket)
-    with ThreadPoolExecutor(4) as pool:
-        return dict(pool.map(fill_cell, names))
+    return dict(map(fill_cell, names))
 
 
 def cross(root, key, bucket, content=SMALL, versions=None, view=None):
@@ -213,6 +211,24 @@ def versions_hold(root, key):
     etag = root.s3.ask("HEAD", bucket + "/s3-put/f").headers["etag"]
     key.run("xattr", "set", bucket + "/s3-put/f", "user.s3.etag", key.json("stat", bucket + "/s3-put/f")["etag"] + " forged")
     expect(root.s3.ask("HEAD", bucket + "/s3-put/f").headers["etag"] == etag, "an ETag was forged")
+
+
+def programs_with_versions(cluster, root, key):
+    """Programs that clean up neither fail nor delete versions, even if their key could."""
+    before = history(root, "/versions")
+    root.run("fetch", "-r", "/versions/store", cluster.file("local"))
+    root.run("sync", "--delete", cluster.file("local"), "/versions/store")
+    key.run("cp", "-r", "/versions/store", "/scratch/copy")
+    expect(key.run("ls", "/scratch/copy").split() == [b"f", b"g"], "a copy without the right m has only the current versions")
+    if can_mount():
+        script = "rm -rf rm-tree; mkdir t && echo 1 >t/a && sync t/a && mv t/a t/b && rm -r t"
+        subprocess.run(script, shell=True, cwd=root.top + "/versions", check=True, stderr=subprocess.DEVNULL)
+    expect(history(root, "/versions") == before, "the versions have changed")
+    key.refused("xattr", "set", "/versions/store/f", "user.s3.content-encoding", "gzip", because="right m")
+    key.refused("store", "-", "/versions/.vortex-versions", because="right m")
+    key.run("mkdir", "/scratch/copy/.vortex-keys")
+    key.run("ln", "/scratch/copy/f", "/scratch/copy/.vortex-keys/=f")
+    key.s3.ask("DELETE", "/scratch/copy/f")  # the deep check counts its links
 
 
 def locks(root, key):
@@ -272,6 +288,7 @@ def main(programs):
         root.run("mkdir", "/scratch")
         snapshot(root, key)
         versions_hold(root, key)
+        programs_with_versions(cluster, root, key)
         locks(root, root)
         deny(root, key)
         fill(root, "/create-only", key.ways)

@@ -116,6 +116,7 @@ def over_http(cluster):
     expect(s3.ask("GET", "/team/kept", {"versionId": version}).body == content, "the version stays")
     for removed in (version, deleted.headers["x-amz-version-id"]):
         expect(s3.ask("DELETE", "/team/kept", {"versionId": removed}).status == 204, "remove a version")
+    expect(s3.ask("PUT", "/team", {"versioning": ""}, body=versioning.replace(b"Enabled", b"Suspended")).status == 200, "suspend versions")
 
 
 def in_a_mount(cluster):

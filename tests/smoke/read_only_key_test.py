@@ -49,7 +49,7 @@ OPERATIONS = {"store": b"\0" + sized("new") + ATTRIBUTES + b"\0",
 
 def changes(operation, *paths):
     """Without conditions and extensions."""
-    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(15) for path in paths)
+    return struct.pack("<I", len(paths)) + b"".join(sized(path) + operation + bytes(16) for path in paths)
 
 
 def open_upload(path):

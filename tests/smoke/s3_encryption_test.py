@@ -120,18 +120,14 @@ def other_interfaces(cluster, s3):
         return
     with mounted(cluster, cluster.file("mount")) as top:
         path = top + "/sse/one"
-        expect(checksum("sha256", MEDIUM)["x-amz-checksum-sha256"].encode() not in os.getxattr(path, "user.s3.checksum"), "no fingerprint")
+        expect(not os.listxattr(path), "no attribute has a fingerprint, or anything that decryption needs")
         fails(errno.EACCES, read, path)
         fails(errno.EACCES, write, path, b"more", "ab")
         write(path, b"replaced")
         expect_content(s3, "/sse/one", b"replaced", {})
         fails(errno.EACCES, os.truncate, top + "/sse/d/medium", 5)
-        for name in ("user.s3.etag", "user.s3.sse-c"):
-            fails(errno.EACCES, os.removexattr, top + "/sse/d/medium", name)
-            fails(errno.EACCES, os.setxattr, top + "/sse/d/medium", name, b"other")
         os.setxattr(top + "/sse/d/medium", "user.note", b"other attributes can change")
         put(s3, "/sse/clear", b"clear")
-        fails(errno.EACCES, os.setxattr, top + "/sse/clear", "user.s3.sse-c", b"other")
         with contextlib.suppress(OSError), open(top + "/sse/clear", "r+b") as earlier:
             put(s3, "/sse/clear", b"secret", **key("a"))
             fails(errno.EACCES, read, top + "/sse/clear")

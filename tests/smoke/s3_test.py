@@ -150,7 +150,8 @@ def versions_of_one_key(cluster, s3, other):
     put(s3, "/history/linked/o", b"secret")
     expect_refusal(s3.ask("PUT", "/history/linked/o"), "InvalidRequest", "versions do not go where a symbolic link leads")
     cluster.run("rm", "/history/linked/.vortex-versions")
-    cluster.run("rm", "-r", "/history/linked")
+    for key, version, *_ in versions(s3, "history", prefix="linked"):
+        s3.ask("DELETE", "/history/" + key, {"versionId": version})
 
 
 def racing_versions(cluster, clients):
@@ -282,18 +283,18 @@ def descriptions_of_content(cluster, s3):
         cluster.run("cp", path, "/described/existing")
         for copy in ("restored/" + key, "in-chunks/tree/" + key, "existing"):
             expect(described(copy) == before, f"{copy} is described like its source: {described(copy)}")
-        label = cluster.json("xattr", "list", path)["xattrs"]["user.s3.etag"]
+        label = cluster.json("xattr", "list", path)["xattrs"]["user.s3.described"]
         changed = content[:-3] + b"new"
         cluster.run("store", "-", path, stdin=changed)
         after = described("in/" + key)
         expect(list(after) == ["etag"] and after["etag"] != before["etag"], f"nothing describes the old content: {after}")
         left = cluster.json("xattr", "list", path)["xattrs"]
-        expect(left == {"user.s3.content-type": "text/plain", "user.s3.etag": ""}, f"nor in the attributes: {left}")
+        expect(left == {"user.s3.content-type": "text/plain"}, f"nor in the attributes: {left}")
         md5 = hashlib.md5(changed)
         expect(described("in/" + key, "rclone/v1")["x-amz-meta-md5chksum"] == base64.b64encode(md5.digest()).decode(), "the MD5 for rclone")
         expect(described("in/" + key, "")["x-amz-meta-s3cmd-attrs"] == "md5:" + md5.hexdigest(), "and for s3cmd")
         # As an editor does that saves to a new file.
-        cluster.run("xattr", "set", path, "user.s3.etag", label)
+        cluster.run("xattr", "set", path, "user.s3.described", label)
         cluster.run("xattr", "set", path, "user.s3.x-amz-meta-md5chksum", "old")
         put(s3, "/described/copy", **{"x-amz-copy-source": path})
         expect(described("in/" + key) == after == described("copy"), "attributes that were copied from another content do not count")

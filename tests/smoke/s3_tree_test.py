@@ -136,7 +136,7 @@ def versions_and_other_clients(cluster, s3):
     cluster.run("mv", "/mixed/early", "/mixed/o")
     put(s3, "/mixed/o", b"4")
     contents = [s3.ask("GET", "/mixed/o", {"versionId": one[1]}).body for one in versions(s3, "mixed", prefix="o")]
-    expect(contents == [b"4", b"3", b"2", b"1"], f"a renamed file is the latest version of its new key: {contents}")
+    expect(contents == [b"4", b"3", b"overwritten", b"2", b"1"], f"a renamed file is the latest version of its new key: {contents}")
     s3.ask("DELETE", "/mixed/deleted")
     s3.ask("DELETE", "/mixed/undeleted", {"versionId": s3.ask("DELETE", "/mixed/undeleted").headers["x-amz-version-id"]})
     before = versions(s3, "mixed")
@@ -165,40 +165,35 @@ def copies_of_versions(cluster, s3):
     set_versioning(s3, "copied", "Enabled")
     first = put(s3, "/copied/o", b"one", **{"x-amz-meta-n": "1"})
     second = put(s3, "/copied/o", b"two")
-    put(s3, "/copied/o", b"three")
+    third = put(s3, "/copied/o", b"three", **{"x-amz-meta-n": "3"})
+    cluster.run("cp", "-r", "/copied", "/twin")
+    expect(versions(s3, "twin") == versions(s3, "copied"), "cp -r keeps the versions")
+    expect(s3.ask("GET", "/twin/o", {"versionId": first}).headers.get("x-amz-meta-n") == "1", "and their metadata")
     if os.geteuid() == 0 and os.access("/dev/fuse", os.R_OK | os.W_OK):
         here = cluster.file("mount")
         with mounted(cluster, here):
-            subprocess.run(["cp", "-a", "--reflink=never", here + "/copied", here + "/twin"], check=True)
-        expect(versions(s3, "twin") == versions(s3, "copied"), "cp -a keeps the versions")
-        expect(s3.ask("GET", "/twin/o", {"versionId": first}).headers.get("x-amz-meta-n") == "1", "and their metadata")
-    cluster.run("rm", "/copied/o")
+            subprocess.run(["cp", "-a", "--reflink=never", here + "/copied/o", here + "/twin/p"], check=True)
+        expect(s3.ask("GET", "/twin/p").headers.get("x-amz-meta-n") == "3", "cp -a keeps the metadata")
     cluster.run("cp", f"/copied/.vortex-versions/=o/{first}", "/copied/o")
+    fourth = s3.ask("HEAD", "/copied/o").headers["x-amz-version-id"]
     cluster.run("store", "--offset", "3", "-", "/copied/o", stdin=b" more")
-    expect(s3.ask("GET", "/copied/o", {"versionId": first}).body == b"one", "a changed copy does not hide its version")
     for page in (1, 2, 1000):
-        listed = [(one[1], one[3]) for one in versions(s3, "copied", page)]
-        expect(listed == [("null", True), (second, False), (first, False)], f"it is listed as the null version: {listed}")
-    expect(s3.ask("GET", "/copied/o", {"versionId": "null"}).body == b"one more", "and can be fetched as that")
-    expect_status(s3.ask("DELETE", "/copied/o", {"versionId": first}), 204, "remove that version")
-    expect(s3.ask("GET", "/copied/o").body == b"one more", "the changed copy stays")
-    cluster.run("rm", "/copied/o")
-    cluster.run("cp", f"/copied/.vortex-versions/=o/{second}", "/copied/o")
-    cluster.run("store", "--offset", "3", "-", "/copied/o", stdin=b" more")
-    expect_status(s3.ask("DELETE", "/copied/o", {"versionId": "null"}), 204, "remove a changed copy")
-    expect(versions(s3, "copied") == [("o", second, False, True)], "its original is the only version")
-    expect(s3.ask("GET", "/copied/o").body == b"two", "and is current")
+        listed = [one[1] for one in versions(s3, "copied", page)]
+        expect(listed == ["null", fourth, third, second, first], f"a changed file is listed as the null version: {listed}")
+    contents = [s3.ask("GET", "/copied/o", {"versionId": each}).body for each in listed]
+    expect(contents == [b"one more", b"one", b"three", b"two", b"one"], f"each id has its content: {contents}")
+    expect_status(s3.ask("DELETE", "/copied/o", {"versionId": "null"}), 204, "remove the changed file")
+    expect(s3.ask("GET", "/copied/o").headers["x-amz-version-id"] == fourth, "its original is current again")
 
 
 def hidden_null_version(cluster, s3):
     put(s3, "/nulls")
-    put(s3, "/nulls/o", b"before versioning")
+    put(s3, "/nulls/o", b"old")
     set_versioning(s3, "nulls", "Enabled")
-    put(s3, "/nulls/o", b"labelled")
-    cluster.run("rm", "/nulls/o")
-    cluster.run("store", "-", "/nulls/o", stdin=b"unlabelled")
-    for content in (b"unlabelled", b"before versioning"):
-        expect(versions(s3, "nulls") == [("o", "null", False, True)], f"{content} is the null version")
+    cluster.run("store", "--offset", "0", "-", "/nulls/o", stdin=b"new")
+    contents = [s3.ask("GET", "/nulls/o", {"versionId": one[1]}).body for one in versions(s3, "nulls", 1)]
+    expect(contents == [b"new", b"old"], f"both null versions are listed: {contents}")
+    for content in contents:
         expect(s3.ask("GET", "/nulls/o").body == content, f"{content} is current")
         expect_status(s3.ask("DELETE", "/nulls/o", {"versionId": "null"}), 204, f"remove {content}")
     expect(versions(s3, "nulls") == [], "no version is left")

@@ -90,11 +90,10 @@ def refuses_changes_in_damaged_block(cluster, replica, filled):
         os.makedirs(cluster.file("0/" + directory))
         for name in cluster.run("ls", "/bench-fill/0/" + directory).decode().split():
             open(cluster.file(f"0/{directory}/{name}"), "w").close()
-    try:
-        cluster.run("store", "-r", cluster.file("0"), "/bench-fill")
-        expect(False, "contents in a damaged block were replaced")
-    except CommandFailed as failed:
-        expect(failed.status == 7, f"what needs the block is refused as damaged: {failed}")
+    # The replaced contents are removed when no mount can have them open any more.
+    cluster.run("store", "-r", cluster.file("0"), "/bench-fill")
+    until("what needs the block is not refused as damaged",
+          lambda: any("trash" in job["name"] and "damaged" in str(job["last_error"]) for job in cluster.json("jobs")["jobs"]))
     cluster.run("store", __file__, "/even-later")
 
 

@@ -164,13 +164,6 @@ class FileRestorer {
   Instant moved_{};  // when a small file was stored last
 };
 
-// A file without a version id stays the null version.
-node::Attributes attributes_to_restore(const node::Inode& file) {
-  node::Attributes attributes = file.attributes;
-  if (!attributes.label && file.links <= 1) attributes.label = node::VersionLabel{.sequence = 1, .null = true};
-  return attributes;
-}
-
 FileRestorer::FileRestorer(remote::Remote& to, const Repository& repository, Existing existing,
                            remote::Progress& progress, Restored& restored)
     : to_(to),
@@ -211,7 +204,8 @@ Task<Status> FileRestorer::restore(FileToRestore file) {
   }
   Status done;
   // A rename would take its version id.
-  if (there.ok() && there->type == node::FileType::regular && file.entry.inode.attributes.label) {
+  if (there.ok() && there->type == node::FileType::regular &&
+      file.entry.inode.attributes.label != node::VersionLabel()) {
     done = co_await store(file.entry, file.path, there->version);
   } else if (there.ok()) {
     done = co_await replace(file);
@@ -263,7 +257,7 @@ Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std:
   ContentSource content(to_.env, repository_, entry);
   remote::CountedSource counted(content, &progress_);
   node::StoreOptions options;
-  options.attributes = attributes_to_restore(entry.inode);
+  options.attributes = entry.inode.attributes;
   options.replicas = replicas;
   options.change = to_.names.change(to_.timeout);
   options.change.only_if.absent = !replaced;
@@ -289,7 +283,7 @@ Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
       CO_RETURN_IF_ERROR(failed(files[i].path, contents[i].error()));
       continue;
     }
-    node::op::Store operation{std::move(*contents[i]), attributes_to_restore(files[i].entry.inode), {}};
+    node::op::Store operation{std::move(*contents[i]), files[i].entry.inode.attributes, {}};
     request.emplace_back(files[i].path, std::move(operation), to_.names.change(to_.timeout));
     request.back().options.only_if.absent = true;
     sent.push_back(&files[i]);
@@ -325,6 +319,7 @@ Task<Status> restore_lock(remote::Remote& to, std::string path, node::AttributeC
 
 std::size_t request_bytes(const FileToRestore& file) {
   std::size_t bytes = kBytesPerFile + file.path.size() + file.entry.inode.size;
+  if (const auto& object = file.entry.inode.attributes.object) bytes += object->bytes();
   for (const node::Xattr& xattr : file.entry.inode.attributes.xattrs)
     bytes += 8 + xattr.name.size() + xattr.value.size();
   return bytes;
@@ -465,7 +460,8 @@ Task<Status> TreeRestorer::prepare_target(const Entry& entry) {
 Task<Status> TreeRestorer::add(std::string path, Entry entry) {
   const bool skipped = !open_.empty() && open_.back().failed;
   const node::FileTime now = to_.env.clock().wall_now().time_since_epoch().count();
-  entry.inode.attributes.born = now;  // it inherits nothing
+  entry.inode.attributes.born = now;                                          // it inherits nothing
+  if (!entry.inode.attributes.label) entry.inode.attributes.label.emplace();  // nor does it get a version id
   const std::optional<node::ObjectLock>& lock = entry.inode.lock;
   if (!skipped && lock && lock->retention.until > now) locks_[path].lock.retention = lock->retention;
   if (!skipped && lock && lock->legal_hold) locks_[path].lock.legal_hold = true;

@@ -6,6 +6,7 @@
 
 #include "node/client/remote/hard_links.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_names.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
@@ -88,6 +89,7 @@ Task<Result<bool>> FetchWalk::directory(std::string path, std::string target, no
     CO_ASSIGN_OR_RETURN(const TreeEntries::Entry* next, co_await entries_.peek(depth));
     if (!next) co_return true;
     TreeEntries::Entry each = entries_.take();
+    if (each.name == node::kVersionsDirectory) continue;
     std::string source = below(path, each.name), here = below(target, each.name);
     CO_ASSIGN_OR_RETURN(bool goes_on, co_await entry(std::move(source), std::move(here), std::move(each)));
     if (!goes_on) co_return false;

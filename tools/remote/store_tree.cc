@@ -15,6 +15,7 @@
 #include "node/client/remote/hard_links.h"
 #include "node/client/remote/store_with_retries.h"
 #include "node/model/protocol/change_messages.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/local_attributes.h"
@@ -366,7 +367,7 @@ Task<Status> StoreWalk::finish_directories() {
 }
 
 Task<Status> StoreWalk::remove(std::string path, FileType type) {
-  if (!parameters_.remove_others) co_return Status();
+  if (!parameters_.remove_others || path.ends_with("/" + std::string(node::kVersionsDirectory))) co_return Status();
   ++done_.removed;
   const bool tree = type == FileType::directory;
   if (parameters_.preview) {

@@ -3,11 +3,17 @@
 #include <algorithm>
 
 #include "node/client/mount/snapshot_inodes.h"
+#include "node/model/schema/object_names.h"
 
 namespace vnetfs::node {
 
 namespace {
 constexpr std::uint32_t kPage = 1000;
+
+// `rm -r` and `rsync --delete` would delete the versions, and other programs take them for their own files.
+bool is_unlisted(const ListedInode& entry) {
+  return entry.name == kVersionsDirectory && entry.inode.type == FileType::directory;
+}
 }  // namespace
 
 std::string DirectoryStream::name_before(std::uint64_t position) const {
@@ -26,6 +32,9 @@ Task<Status> DirectoryStream::fetch(std::uint64_t position) {
   if (directory_.lease) CO_RETURN_IF_ERROR(co_await entries_.store_in(directory_));
   CO_ASSIGN_OR_RETURN(page_, co_await client_.list(directory_, after, kPage));
   std::vector<ListedInode>& entries = page_.entries;
+  if (std::erase_if(entries, is_unlisted) > 0 && entries.empty() && page_.more) {
+    CO_ASSIGN_OR_RETURN(page_, co_await client_.list(directory_, std::string(kVersionsDirectory), kPage));
+  }
   std::size_t same = 0;
   while (same < entries.size() && position + same < ends_.size() &&
          entries[same].name == name_before(position + same + 1))
@@ -58,6 +67,7 @@ Task<Result<DirectoryStream::Listed>> DirectoryStream::read(std::uint64_t positi
   if (cached_) {
     if (position >= cached_->size()) co_return Listed();
     cached_entry_ = cached_->at(position);
+    if (is_unlisted(cached_entry_)) co_return co_await read(position + 1);
     co_return Listed{.entry = &cached_entry_, .next = position + 1, .cached = true};
   }
   while (position < page_at_ || position >= page_at_ + page_.entries.size()) {

@@ -149,6 +149,9 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, 
 
 Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode inode) {
   auto made = co_await names_.make_directory(to, false, inode.attributes, options_.timeout);
+  // Without the right to add versions, only the current ones are copied.
+  if (top_ && made.is(Code::permission_denied) && to.ends_with("/" + std::string(kVersionsDirectory)))
+    co_return Status();
   const bool fresh = made.ok();
   if (made.is(Code::exists)) made = co_await names_.stat(to, !top_, options_.timeout);
   if (made.ok() && made->type != FileType::directory) made = Error(Code::exists, "it is not a directory");

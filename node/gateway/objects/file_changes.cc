@@ -17,6 +17,7 @@ Task<Status> send_change(node::ClientParts& client, std::string path, node::File
 node::Change if_unchanged(node::ClientParts& client, const ObjectFile& file) {
   node::Change change = client.names.change(client.timeout);
   change.only_if.version = file.inode.version;
+  change.interface = node::Interface::versions;
   return change;
 }
 

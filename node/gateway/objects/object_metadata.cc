@@ -107,14 +107,14 @@ Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request) {
   return attributes;
 }
 
-void set_labels(node::Attributes& attributes, const ContentLabels& labels) {
+void set_labels(node::Attributes& attributes, const chunker::Etag& content, const ContentLabels& labels) {
   node::ObjectInfo& info = attributes.object ? *attributes.object : attributes.object.emplace();
   info.etag = labels.etag;
   info.checksum = labels.checksum ? labels.checksum->algorithm + " " + labels.checksum->value : std::string();
   info.parts = labels.parts;
   info.encryption = labels.encryption;
   if (std::ranges::any_of(attributes.xattrs, node::describes_content))
-    set_attribute(attributes.xattrs, text_attribute(node::kDescribedAttribute, labels.etag));
+    set_attribute(attributes.xattrs, text_attribute(node::kDescribedAttribute, to_hex(content) + " " + labels.etag));
 }
 
 std::string etag_of(const node::Inode& file) {

@@ -33,7 +33,8 @@ Task<Status> ObjectTarget::check() {
 
 void ObjectTarget::announce_version() {
   const auto now = static_cast<std::uint64_t>(client_.env.clock().wall_now().time_since_epoch().count());
-  label_ = VersionLabel{now, client_.env.random().next()};
+  // The nodes choose even numbers.
+  label_ = VersionLabel{now, client_.env.random().next() | 1};
 }
 
 // A file with the natural path may hide one with the escaped path, unless a condition has found that there is none.

@@ -40,7 +40,7 @@ Task<Result<Deletion>> ObjectVersions::send(node::ObjectDeletion deletion, node:
   for (ConflictLoop loop(client_.env, ConflictLoop::kBrief);;) {
     auto deleted = co_await client_.files.apply_for_inode(path, operation, change);
     if (deleted.is(Code::exists)) co_return Code::precondition_failed;
-    if (!deleted.ok() && !is_absent(deleted.error())) co_return deleted.error();
+    if (!deleted.ok() && !deleted.is(Code::not_found) && !deleted.is(Code::not_directory)) co_return deleted.error();
     // The node creates the directories for a marker, unless they are too many, or an object has the name of one.
     if (!deleted.ok() && versioning != Versioning::off && !deletion.version) {
       CO_RETURN_IF_ERROR(co_await make_directories_above(client_, path, &loop));

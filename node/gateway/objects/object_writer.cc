@@ -33,8 +33,8 @@ ContentLabels ObjectWriter::labels() const {
   return labels;
 }
 
-void ObjectWriter::label(node::Attributes& attributes) const {
-  set_labels(attributes, labels());
+void ObjectWriter::label(node::Attributes& attributes, const chunker::Etag& content) const {
+  set_labels(attributes, content, labels());
   if (cipher_) cipher_->conceal_checksums(attributes, client_.env.random());
 }
 
@@ -105,7 +105,7 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
 
 Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
                                                     node::Change change) {
-  label(attributes);
+  label(attributes, chunker::etag_of_inline(content));
   Send send = [this, &content, &attributes](const std::string& to, const node::Change& conditions) {
     return files_.store_small(to, content, attributes, conditions);
   };
@@ -127,7 +127,7 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
 }
 
 Task<Result<node::Inode>> ObjectWriter::commit(std::string path, node::CommitRequest request, node::Change change) {
-  label(request.attributes);
+  label(request.attributes, request.manifest.etag);
   Send send = [this, &request](const std::string& to, const node::Change& conditions) {
     return files_.commit(to, request, conditions);
   };

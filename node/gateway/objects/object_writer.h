@@ -69,7 +69,7 @@ class ObjectWriter final : public node::MetadataClient {
                                                                           Duration timeout) override;
 
  private:
-  void label(node::Attributes& attributes) const;
+  void label(node::Attributes& attributes, const chunker::Etag& content) const;
   // These repeat `send` while other clients interfere.
   using Send = std::function<Task<Result<node::Inode>>(const std::string& path, const node::Change&)>;
   Task<Result<node::Inode>> commit_with(std::string path, node::Change change, node::Attributes& attributes, Send send);

@@ -11,7 +11,7 @@
 
 namespace vnetfs::node {
 
-// The ETag for S3 of that content.
+// The inner ETag of that content, a space, and its ETag for S3. A copy keeps at least one of them.
 inline constexpr std::string_view kDescribedAttribute = "user.s3.described";
 // As S3 writes it. If the cluster has this class, it applies instead of those of the directory.
 inline constexpr std::string_view kStorageClassAttribute = "user.s3.x-amz-storage-class";
@@ -42,8 +42,8 @@ inline std::vector<Xattr> valid_xattrs(const Inode& file) {
   std::vector<Xattr> xattrs = file.attributes.xattrs;
   const auto named = std::ranges::find(xattrs, kDescribedAttribute, &Xattr::name);
   const std::optional<ObjectInfo>& object = file.attributes.object;
-  if (named != xattrs.end() && (!object || object->etag != as_text(named->value)))
-    std::erase_if(xattrs, describes_content);
+  if (named == xattrs.end() || as_text(named->value).starts_with(to_hex(file.etag))) return xattrs;
+  if (!object || !as_text(named->value).ends_with(" " + object->etag)) std::erase_if(xattrs, describes_content);
   return xattrs;
 }
 

@@ -102,14 +102,20 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   QuotaGuard* quotas = tree_.quotas();
   std::vector<Growth> growths;
   if (quotas != nullptr) growths = growth_of(plan);
-  std::vector<std::unique_ptr<QuotaGuard::Reservation>> reservations;
+  // A reservation may wait until others under its quota have ended. So only the last one is held: that of a move, or
+  // else of
+  // the most bytes.
+  std::ranges::stable_sort(growths, {},
+                           [](const Growth& each) { return std::pair(each.move.has_value(), each.added.bytes); });
+  std::unique_ptr<QuotaGuard::Reservation> reservation;
   for (Growth& growth : growths) {
+    reservation.reset();
     // Some time remains for the commit.
     auto reserved = co_await quotas->reserve(std::move(growth), left() * 3 / 4);
     if (reserved.is(Code::cancelled)) co_return reserved.error();
     if (!reserved.ok() || *reserved != nullptr) outcome.under_quota = true;
     if (!reserved.ok()) co_return co_await refuse_if_current(records_, std::move(batch), reserved.error(), left());
-    reservations.push_back(std::move(*reserved));
+    reservation = std::move(*reserved);
   }
   co_return co_await records_.commit(std::move(batch), left());
 }

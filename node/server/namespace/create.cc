@@ -183,11 +183,11 @@ Task<Result<PlannedChange*>> plan_replacement(TreeTransaction& tx, NamespacePlan
   inode.attributes.label = put.attributes.label;
   // A version is restored over itself, for example because it is damaged.
   const bool same_version = inode.attributes.label && inode.attributes.label == before.inode.attributes.label &&
-                            inode.size == before.inode.size &&
-                            inode.attributes.modified == before.inode.attributes.modified &&
+                            (inode.etag == before.inode.etag || put.change.only_if.version) &&
                             put.at.caller.may(Permission::manage, put.at.path);
   if (is_noncurrent(before.inode, put.at.name) && !same_version && put.at.caller.mirror_token == 0)
-    co_return Error(Code::permission_denied, "permission denied: a noncurrent version cannot be changed");
+    co_return Error(Code::permission_denied,
+                    "permission denied: a noncurrent version cannot be changed, only deleted with the right m");
   VersionKeeper keeper(tx, plan, put.change);
   if (!same_version) CO_RETURN_IF_ERROR(co_await keeper.open(put.at, &before.inode));
   if (keeper.has_versions() && !before.inode.attributes.label) CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());

@@ -99,7 +99,9 @@ Task<Status> ObjectRemoval::remove_version(const FoundVersion& version) {
   }
   Precondition only_if;
   if (emptied_.empty()) only_if = change_.only_if;
-  CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await trash_for(tx_.tree(), *version.target, tx_.left()));
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(tx_.tree(), *version.target, tx_.left()));
+  // A marker that was restored would hide the object again.
+  if (is_delete_marker(file)) trash.reset();
   plan_.add_target(*version.target);
   plan_.require_version(version.file.key, version.file.version);
   plan_.in_part(version.slot.location);
@@ -114,7 +116,8 @@ Task<Status> ObjectRemoval::promote(FoundVersion version, PlannedName place) {
   if (place.target == nullptr && !natural_.slot.exists()) place = natural_;
   if (place.target == nullptr) {
     CO_ASSIGN_OR_RETURN(place, co_await keeper_.find_escaped(Missing::created));
-    if (place.slot.exists()) co_return Error(Code::in_use, place.target->path.to_string() + " is not an object");
+    if (place.has_file()) co_return Code::stale;
+    if (place.slot.exists()) co_return Error(Code::invalid_path, place.target->path.to_string() + " is not an object");
   }
   CO_RETURN_IF_ERROR(co_await tx_.require_unleased(version.file));
   const EntryLocation &from = version.slot.location, &to = place.slot.location;
@@ -173,6 +176,10 @@ Task<Attempt> ObjectRemoval::run(std::optional<ChangeTarget>& stays) {
   if (planned.ok() && deletion_.version) planned = co_await plan_version();
   if (planned.ok() && !deletion_.version) planned = co_await plan_current();
   if (planned.ok()) planned = co_await remove_directories();
+  // The client would take these for the absence of the object.
+  if (planned.is(Code::not_found)) planned = Code::stale;
+  if (planned.is(Code::not_directory) && deletion_.version)
+    planned = Error(Code::invalid_path, std::string(planned.error().message()));
   // The path must be resolved again if its directory is gone.
   if (planned.is(Code::stale)) tx_.tree().parts().forget_parent(first.partition_key);
   if (!planned.ok()) co_return retry_if_stale(planned.error());

@@ -62,7 +62,8 @@ Task<Result<EntryLocation>> ObjectHistory::add(EntryKind kind, Inode file) {
   const ChangeTarget& first = directory_->target == nullptr ? top_ : *directory_->target;
   auto place = co_await directories_.find(first, names, ImpliedDirectories::Missing::created);
   if (place.is(Code::not_directory) || (place.ok() && place->slot.exists() && !place->has_file()))
-    co_return Error(Code::in_use, "cannot keep a version: something else has its place in " + top_.path.to_string());
+    co_return Error(Code::invalid_path,
+                    "cannot keep a version: something else has its place in " + top_.path.to_string());
   CO_RETURN_IF_ERROR(place);
   const EntryLocation& location = place->slot.location;
   if (place->has_file()) {

@@ -48,6 +48,15 @@ bool is_draft_of_all(const ObjectLock& lock, const NamespacePlan& plan, const Cl
   return lock.is_draft(now) && std::ranges::all_of(plan.targets(), writes_it);
 }
 
+// Each of the changes would count its links by itself.
+bool changes_two_names_of_one_file(const NamespacePlan& plan) {
+  std::set<Id> files;
+  return std::ranges::any_of(plan.changes(), [&files](const PlannedChange& change) {
+    return change.before && change.before->links > 1 && change.action != Action::lease &&
+           !files.insert(change.before->id).second;
+  });
+}
+
 // Whether the caller changes the very names that the plan needs for a version.
 bool collides_with_version(const NamespacePlan& plan) {
   if (std::ranges::count(plan.changes(), Action::keep, &PlannedChange::action) == 0) return false;
@@ -108,8 +117,15 @@ Status check_rights(const NamespacePlan& plan, bool drafts) {
 }
 
 Status check_versions(NamespacePlan& plan) {
+  if (changes_two_names_of_one_file(plan))
+    return Error(Code::invalid_path,
+                 "the file has another name in .vortex-keys or .vortex-versions; remove that first");
   if (collides_with_version(plan)) return Error(Code::invalid_path, "the name is needed for a version of the file");
   for (const PlannedChange& change : plan.changes()) {
+    // A file there would prevent all versions, and an implied directory comes with a copy of some.
+    if (change.at.name == kVersionsDirectory && !change.takes_name() && !plan.new_directory(change.file().id) &&
+        (!change.of_directory() || (change.action == Action::create && is_implied(change.file()))))
+      plan.manages("add versions of objects");
     if (!alters(change) || !change.before->attributes.label) continue;
     const Fate fate = plan.fate_of(change.before->id);
     // Not by its path, which a handle or the id of a directory can hide.
@@ -117,11 +133,11 @@ Status check_versions(NamespacePlan& plan) {
     const bool changes_content =
         change.action == Action::write || change.action == Action::lease || change.action == Action::link;
     if (noncurrent && changes_content)
-      return Error(Code::permission_denied, "permission denied: a noncurrent version cannot be changed");
+      return Error(Code::permission_denied,
+                   "permission denied: a noncurrent version cannot be changed, only deleted with the right m");
     CHECK_MSG(change.action != Action::write || change.after->attributes.label != change.before->attributes.label,
               "a version id would return other bytes");
-    const bool keeps_content = change.action == Action::attributes || change.action == Action::lease;
-    if (fate <= Fate::bypassed && (noncurrent || !keeps_content)) plan.manages("change or delete versions of objects");
+    if (fate <= Fate::bypassed && change.action != Action::lease) plan.manages("change or delete versions of objects");
   }
   return Status();
 }

@@ -16,6 +16,14 @@ bool is_deletion(const NamespacePlan& plan) {
          std::ranges::count(plan.changes(), Action::remove, &PlannedChange::action) > 0;
 }
 
+// The directories for a version count where the version does, which follows them in the plan.
+Id charged_directory(const NamespacePlan& plan, const PlannedChange& change) {
+  const PlannedChange* charged = &change;
+  while (charged != &plan.changes().back() && plan.new_directory(charged->file().id)) ++charged;
+  if (charged->action != Action::keep) charged = &change;
+  return charged->charged_to.value_or(charged->at.directory);
+}
+
 // What a plan does to the usage of one directory.
 struct UsageBalance {
   TreeUsage added, freed;
@@ -71,7 +79,7 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
       first.replaced = NamedUsage::of(change.file());
       first.exchange = true;
     } else {
-      balances[change.charged_to.value_or(change.at.directory)].count(change);
+      balances[charged_directory(plan, change)].count(change);
     }
   }
   std::vector<Growth> all;

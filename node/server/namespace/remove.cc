@@ -8,15 +8,18 @@ namespace vnetfs::node {
 namespace {
 
 Task<Status> plan_deletion(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& at, const Slot& slot,
-                           const Change& change, const Tree::Trash& trash) {
+                           const Change& change, Tree::Trash trash) {
   if (slot.entry.type != FileType::regular)
     co_return co_await plan_removal(tx, plan, Action::remove, at, slot, change.only_if, trash);
   CO_ASSIGN_OR_RETURN(const LoadedInode loaded, co_await tx.load_inode(slot));
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));
   CO_RETURN_IF_ERROR(check(change.only_if, loaded.inode));
   if (slot.entry.kind == EntryKind::linked) plan.require_version(loaded.key, loaded.version);
+  // A marker returns from the trash only together with the versions that it hides.
+  if (is_delete_marker(loaded.inode) && change.interface != Interface::files) trash.reset();
   VersionKeeper keeper(tx, plan, change);
   CO_RETURN_IF_ERROR(co_await keeper.open(at, &loaded.inode));
+  CO_RETURN_IF_ERROR(co_await keeper.exempt_program_file(at, &loaded.inode));
   CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());
   CO_RETURN_IF_ERROR(co_await keeper.retire(Action::remove, at, slot, trash));
   co_return co_await keeper.mark_deleted();
@@ -70,10 +73,8 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
   if (linked && !stays) {
     CO_ASSIGN_OR_RETURN(stays, co_await plan_open(tx, plan, inode.id, linked, std::nullopt));
   }
-  // A marker that was restored would hide an object again.
-  const bool trashed = is_delete_marker(inode) ? false
-                       : inode.links > 1       ? trashing.keep_name(slot.location, slot.entry, trash)
-                                               : trashing.keep_file(slot.location, slot.entry, inode.size, trash);
+  const bool trashed = inode.links > 1 ? trashing.keep_name(slot.location, slot.entry, trash)
+                                       : trashing.keep_file(slot.location, slot.entry, inode.size, trash);
   if (linked && (trashed || !stays)) {
     const int added = trashed ? 1 : 0;
     CO_ASSIGN_OR_RETURN(bool in_trash, co_await trashing.count_names(inode.id, added));

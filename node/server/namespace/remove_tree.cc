@@ -217,8 +217,8 @@ Task<Result<Listing>> TreeRemoval::list(Id directory, std::string after) {
 }
 
 Task<Result<Tree::Trash>> TreeRemoval::locate(Id directory, Lineage& in) {
-  // Saves each removal from finding out whether it is audited.
-  if (tree_.audit().announced) {
+  // Saves each removal from finding out whether it is audited, and where its versions go.
+  if (tree_.audit().announced || keeps_versions) {
     auto present = co_await tree_.ancestors().ascend(directory, timeout_);
     if (present.is(Code::cancelled)) co_return Code::cancelled;
     if (present.ok() && present->path.names == in.path.names) in.ids = std::move(present->ids);
@@ -313,7 +313,8 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
     gone = co_await tree_.rmdir(at, change, trash);
     if (gone.is(Code::not_empty) && removal.keeps_versions && complete) {
       co_await mark_implied(tree_, std::move(at), timeout);
-      gone = Status();
+      removed.done = true;
+      co_return Status();
     }
   } else {
     gone = co_await tree_.unlink(std::move(at), change, trash);

@@ -140,8 +140,9 @@ Task<Status> open_name(TreeTransaction& tx, NamespacePlan& plan, RenamedName& na
     CO_RETURN_IF_ERROR(co_await tx.require_unleased(*name.file));
   }
   const Inode* file = name.file ? &name.file->inode : nullptr;
-  if (concerns_files) co_return co_await name.versions.open(name.at, file);
-  co_return Status();
+  if (!concerns_files) co_return Status();
+  CO_RETURN_IF_ERROR(co_await name.versions.open(name.at, file));
+  co_return co_await name.versions.exempt_program_file(name.at, file);
 }
 
 // A version belongs to its key, so a copy stays there. That is not needed for what a program has written under a

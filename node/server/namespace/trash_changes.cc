@@ -183,9 +183,9 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, const Entry
   inode.version = next_version(inode.version, now);
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx_, at, inherited, inode));
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
-  // The id of a version that was deleted returns only in its former place.
-  if (!is_noncurrent(inode, to.name) || inode.links > (entry.inode ? 1u : 0u)) inode.attributes.label.reset();
-  if (inode.type == FileType::regular && (entry.inode || inode.attributes.label)) {
+  // It keeps its version id under its former name, if that is in order there.
+  if (to.name != last_name_of(record) || inode.links > (entry.inode ? 1u : 0u)) inode.attributes.label.reset();
+  if (inode.attributes.label) {
     const Change change;
     VersionKeeper keeper(tx_, plan_, change);
     Status labelled = co_await keeper.open(at, nullptr);

@@ -11,6 +11,9 @@ namespace {
 // A label that a client names may be so far ahead of the clock of this node.
 constexpr Duration kLabelAheadMax = std::chrono::hours(1);
 
+// It is even. A client that may not manage can name only odd ones, and so cannot repeat the id of such a version.
+std::uint64_t own_label_number(TreeTransaction& tx) { return tx.tree().env().random().next() << 1; }
+
 bool is_temporary_copy(const Path& path) {
   return std::ranges::any_of(path.names,
                              [](const std::string& name) { return name.starts_with(kTemporaryCopyPrefix); });
@@ -42,8 +45,6 @@ Task<Status> plan_own_references(TreeTransaction& tx, NamespacePlan& plan, const
   copy.uploads.clear();
   if (!copy.manifest) co_return Status();
   const NewContent content = NewContent::in_chunks(*copy.manifest, tx.referred[original]);
-  if (std::ranges::count(plan.version_uploads, *content.upload) > 0)
-    co_return Error(Code::in_use, "the file has two names of one object; remove one of them first");
   plan.version_uploads.push_back(*content.upload);
   const Status planned = co_await plan_upload(tx, plan, content, copy);
   if (!planned.is(Code::expired)) co_return planned;
@@ -133,6 +134,16 @@ void VersionKeeper::open(const ChangeTarget& home, ObjectPlaces places, Versioni
   history_.emplace(tx_, plan_, home, places_.emplace(std::move(places)));
 }
 
+Task<Status> VersionKeeper::exempt_program_file(const ChangeTarget& at, const Inode* file) {
+  const bool is_object = file != nullptr && (file->attributes.label || file->stored_whole);
+  if (!has_versions() || is_object || !at.above.empty() || change_.interface != Interface::files) co_return Status();
+  CO_ASSIGN_OR_RETURN(const auto latest, co_await history_->latest(std::string()));
+  if (latest) co_return Status();
+  state_ = Versioning::off;
+  places_.reset();
+  co_return Status();
+}
+
 bool VersionKeeper::is_same_object(const VersionKeeper& other) const {
   return places_ && other.places_ && home_->directory.id == other.home_->directory.id &&
          places_->escaped == other.places_->escaped;
@@ -186,7 +197,7 @@ Task<Result<Inode>> VersionKeeper::as_version(Inode file) {
   if (!label) {
     // It stays the null version only if it cannot hide another one.
     CO_ASSIGN_OR_RETURN(const std::uint64_t before, co_await latest_sequence());
-    label = VersionLabel{before + 1, tx_.tree().env().random().next(), before == 0};
+    label = VersionLabel{before + 1, own_label_number(tx_), before == 0};
   }
   latest_ = std::max(latest_.value_or(0), label->sequence);
   // Lifecycle rules count from this time.
@@ -236,10 +247,11 @@ Task<Status> VersionKeeper::retire(Action action, const ChangeTarget& by, const 
 Task<Status> VersionKeeper::remove_null_version() {
   if (replaces_null_) co_return Status();
   CO_ASSIGN_OR_RETURN(const auto earlier, co_await history_->find(std::string(kNullVersion)));
-  if (!earlier || earlier->file.inode.lock || !at_->caller.may(Permission::manage, earlier->target->path))
-    co_return Status();
+  if (!earlier || earlier->file.inode.lock) co_return Status();
+  if (!earlier->label().marker && !at_->caller.may(Permission::manage, earlier->target->path)) co_return Status();
   const Precondition none;
-  CO_ASSIGN_OR_RETURN(const Tree::Trash trash, co_await trash_for(tx_.tree(), *earlier->target, tx_.left()));
+  CO_ASSIGN_OR_RETURN(Tree::Trash trash, co_await trash_for(tx_.tree(), *earlier->target, tx_.left()));
+  if (earlier->label().marker) trash.reset();
   plan_.decide(earlier->file.inode.id, Fate::unversioned);
   plan_.in_part(earlier->slot.location);
   plan_.modified(earlier->slot.location, tx_.now());
@@ -254,18 +266,21 @@ Task<Result<VersionLabel>> VersionKeeper::next_label(std::optional<VersionLabel>
     const bool later = wanted->sequence > std::max(latest, noncurrent ? noncurrent->label().sequence : 0);
     const bool manages = at_->caller.may(Permission::manage, at_->path);
     // Any other id could be that of an earlier version.
-    const bool plain = !wanted->null && wanted->imported_id.empty() && wanted->sequence <= now + kLabelAheadMax.count();
+    const bool plain = change_.exact_label && wanted->random % 2 == 1 && !wanted->null && wanted->imported_id.empty() &&
+                       wanted->sequence <= now + kLabelAheadMax.count();
     if (manages ? later || change_.exact_label : later && plain) co_return *wanted;
     if (change_.exact_label && !plain) co_return at_->caller.cannot_manage("import versions", at_->path);
     if (change_.exact_label) co_return Error(Code::busy, "another client has changed the object meanwhile; try again");
   }
   if (state_ == Versioning::suspended) CO_RETURN_IF_ERROR(co_await remove_null_version());
-  co_return VersionLabel{std::max(now, latest + 1), tx_.tree().env().random().next(), state_ == Versioning::suspended};
+  co_return VersionLabel{std::max(now, latest + 1), own_label_number(tx_), state_ == Versioning::suspended};
 }
 
 Task<Status> VersionKeeper::label(Inode& file, EntryKind kind) {
   std::optional<VersionLabel> wanted = std::exchange(file.attributes.label, std::nullopt);
   if (file.type != FileType::regular || (!wanted && !has_versions())) co_return Status();
+  // With the label that no version has, a restore asks for none.
+  if (wanted == VersionLabel()) co_return Status();
   CO_ASSIGN_OR_RETURN(const bool shared, co_await is_shared(file, kind));
   if (shared) co_return Status();
   if (at_->caller.mirror_token != 0) {

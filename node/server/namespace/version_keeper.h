@@ -16,6 +16,9 @@ class VersionKeeper {
   Task<Status> open(const ChangeTarget& at, const Inode* file);
   // The same for a key. `home`: any name in the directory from which its places begin.
   void open(const ChangeTarget& home, ObjectPlaces places, Versioning state);
+  // For a removal or rename through a handle. Programs create and remove files all the time, and expect to remove their
+  // directories afterwards. So what they have written gets no versions, unless its key has some.
+  Task<Status> exempt_program_file(const ChangeTarget& at, const Inode* file);
   bool has_versions() const { return state_ != Versioning::off; }
   // Requires that, or the second open().
   ObjectHistory& history() { return *history_; }

@@ -109,7 +109,7 @@ TEST_CASE("the checksums of an encrypted object need its key") {
   EXPECT(!ObjectCipher::open(SecretKey(), object.layout));
   node::Inode file;
   const ContentLabels labels{.checksum = ObjectChecksum{"crc32", "AAAAAA=="}, .parts = "5:AAAAAA=="};
-  set_labels(file.attributes, labels);
+  set_labels(file.attributes, file.etag, labels);
   object.cipher.conceal_checksums(file.attributes, object.random);
   ObjectCipher::create(object.key, object.random).reveal_checksums(file.attributes);
   EXPECT(!file.attributes.object->checksum.ends_with("AAAAAA=="));

@@ -57,8 +57,10 @@ TEST_CASE("a handle has the permissions of the path to which its directory was m
     return rig.run([&](Env&) { return rig.names.look_up(caller, path, FollowSymlinks::no, seconds(1)); });
   };
   const NewContent content = NewContent::of(as_bytes("new"));
+  Change in_place;
+  in_place.in_place = true;
   auto put = [&](const std::string& path) {
-    return rig.run([&](Env&) { return rig.names.put(caller, path, content, Attributes(), Change()); });
+    return rig.run([&](Env&) { return rig.names.put(caller, path, content, Attributes(), in_place); });
   };
   auto move = [&](const std::string& from, const std::string& to) {
     REQUIRE(rig.rename(from, to).ok());

@@ -28,12 +28,12 @@ TEST_CASE("a stored file can be found, listed and read") {
   EXPECT(rig.put("/nowhere/x", "").is(Code::not_found));
 }
 
-TEST_CASE("storing again replaces the content and increases the version") {
+TEST_CASE("storing again gives the name a new file with a greater version") {
   TreeRig rig;
   auto first = rig.put("/a", "one");
   auto second = rig.put("/a", "two, longer");
   REQUIRE(second.ok());
-  EXPECT_EQ(second->id.hex(), first->id.hex());
+  EXPECT(second->id != first->id);
   EXPECT_GT(second->version, first->version);
   EXPECT_EQ(*rig.read("/a"), "two, longer");
   EXPECT_EQ(rig.stat("/a")->version, second->version);
@@ -210,7 +210,9 @@ TEST_CASE("a hard link shares the file until the last name is removed") {
   REQUIRE(linked.ok());
   EXPECT_EQ(linked->links, 2);
   EXPECT_EQ(*rig.read("/d/b"), "text");
-  REQUIRE(rig.put("/d/b", "changed").ok());
+  Change change;
+  change.in_place = true;
+  REQUIRE(rig.put("/d/b", "changed", change).ok());
   EXPECT_EQ(*rig.read("/a"), "changed");
   REQUIRE(rig.link("/d/b", "/c").ok());
   EXPECT_EQ(rig.stat("/a")->links, 3);

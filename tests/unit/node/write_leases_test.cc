@@ -135,7 +135,10 @@ Task<Status> read_open_entry(Env& env, MountedCluster cluster) {
 Task<Status> overwrite_later(Env& env, MountedCluster cluster) {
   FakeKernel kernel(env, cluster);
   CO_RETURN_IF_ERROR(co_await kernel.start());
-  CO_RETURN_IF_ERROR(co_await store_text(kernel, "/changed", "other"));
+  const Attributes usual;
+  Change change = kernel.client.names.change(seconds(30));
+  change.in_place = true;
+  CO_RETURN_IF_ERROR(co_await kernel.client.files.store_small("/changed", to_vector(as_bytes("other")), usual, change));
   CO_RETURN_IF_ERROR(co_await kernel.read_all("alone"));
   co_return co_await kernel.stop();
 }
