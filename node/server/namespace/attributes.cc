@@ -154,7 +154,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   // A client with a write lease would acknowledge changes that cannot be stored.
   if (change.lease && change.lease->step == LeaseStep::take) plan.update(Action::lease, at, slot, *loaded, inode);
   PlannedChange& planned =
-      plan.update(read || only_lease ? Action::upkeep : Action::attributes, at, slot, std::move(*loaded), inode);
+      plan.update(read || only_lease ? Action::internal : Action::attributes, at, slot, std::move(*loaded), inode);
   planned.requested = &attributes;
   if (!attributes.lock.empty()) planned.administration = "retention set";
   if (change.only_if.lock_hold) plan.locked_by(inode.id, *change.only_if.lock_hold);

@@ -49,7 +49,7 @@ std::optional<ChangeKind> reported_kind(Action action) {
       return ChangeKind::removed;
     case Action::displace:
     case Action::lease:
-    case Action::upkeep:
+    case Action::internal:
       break;
   }
   return std::nullopt;
@@ -60,7 +60,7 @@ JournalRecord journal_of(const NamespacePlan& plan) {
   JournalRecord record;
   for (const PlannedChange& change : plan.changes()) {
     const Inode& file = change.takes_name() ? *change.before : change.file();
-    if (change.action == Action::upkeep || file.links == 0) continue;
+    if (change.action == Action::internal || file.links == 0) continue;
     JournalChange reported{.file = ChangedFile::of(file), .at = record.name(change.at.directory, change.at.name)};
     if (change.from) reported.from = record.name(change.from->directory, change.from->name);
     if (change.takes_name() && file.links > 1 && change.after)

@@ -87,7 +87,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
   const bool is_transaction = !in_one_partition(batch, tree_.options());
-  auto is_visible = [](const PlannedChange& change) { return change.action != Action::upkeep; };
+  auto is_visible = [](const PlannedChange& change) { return change.action != Action::internal; };
   if (permitted.ok() && std::ranges::any_of(plan.changes(), is_visible) && tree_.options().trash.partitions) {
     CO_RETURN_IF_ERROR(first_bin(tree_));
     outcome.rules_bin = tree_.partition_keys().bin_near(batch.writes.front().key.partition_key);

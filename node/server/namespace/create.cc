@@ -171,7 +171,7 @@ Task<Result<PlannedChange*>> plan_in_place(TreeTransaction& tx, NamespacePlan& p
   if (content.keeps_uploads) kept = content.manifest;
   plan.release_content(before.key.partition_key, before.inode, kept, tx.now(), tx.tree().env().random().id());
   write_content(plan, before.key.partition_key, inode, content);
-  co_return &plan.update(content.same ? Action::upkeep : Action::write, put.at, slot, std::move(before), inode);
+  co_return &plan.update(content.same ? Action::internal : Action::write, put.at, slot, std::move(before), inode);
 }
 
 Task<Result<PlannedChange*>> plan_replacement(TreeTransaction& tx, NamespacePlan& plan, const PutRequest& put,

@@ -111,7 +111,7 @@ const char* event_name_of(const PlannedChange& change) {
     case Action::displace:
       return change.of_directory() ? "remove" : nullptr;
     case Action::lease:
-    case Action::upkeep:
+    case Action::internal:
       break;
   }
   return nullptr;

@@ -26,7 +26,7 @@ enum class Action : std::uint8_t {
   keep,      // a noncurrent version or a delete marker is added
   promote,   // a noncurrent version becomes current
   lease,     // a client may buffer writes from now on
-  upkeep,    // nothing to report: a compaction, the end of a lease, a time of access
+  internal,  // nothing to report: a compaction, the end of a lease, a time of access
 };
 
 // What becomes of the content that a file had before a plan. Unless the plan says so, a version is deleted.

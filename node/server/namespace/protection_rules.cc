@@ -31,7 +31,7 @@ bool keeps_description(const Inode& file, const Inode& changed) {
 
 // Whether the change concerns the content or a name of a file that exists.
 bool alters(const PlannedChange& change) {
-  if (!change.before || change.of_directory() || change.action == Action::upkeep || change.action == Action::promote)
+  if (!change.before || change.of_directory() || change.action == Action::internal || change.action == Action::promote)
     return false;
   return change.action != Action::attributes || !keeps_description(*change.before, *change.after);
 }

@@ -61,7 +61,7 @@ struct UsageBalance {
       case Action::remove:
       case Action::promote:
       case Action::lease:
-      case Action::upkeep:
+      case Action::internal:
         break;
     }
   }

@@ -85,8 +85,8 @@ Task<Status> detach_from_version(TreeTransaction& tx, NamespacePlan& plan, const
   --file.after.links;
   plan.decide(file.after.id, Fate::kept);
   plan.in_part(slot.location);
-  plan.remove(Action::upkeep, version, slot, file.before, file.after);
-  plan.add(Action::upkeep, version, slot.location, EntryKind::inode, std::move(copy));
+  plan.remove(Action::internal, version, slot, file.before, file.after);
+  plan.add(Action::internal, version, slot.location, EntryKind::inode, std::move(copy));
   co_return Status();
 }
 
