@@ -17,6 +17,13 @@ net::Recovery as_rebuilt(net::Recovery recovery) {
   return recovery;
 }
 
+// An old disk does not know of later rollbacks, and its clock may be old, too. The check of one of them does not cover
+// the rollback that this node has just made.
+bool hides_own_rollback(const net::Recovery& learned, const net::Recovery& own, const NodeId& self) {
+  return own.node == self && own.rollback != 0 && own.stage != net::RecoveryStage::checked &&
+         learned.epoch == own.epoch && learned.rollback > own.rollback && learned.stage == net::RecoveryStage::checked;
+}
+
 Base first_base_of(const net::RebuildPartitionRequest& request, Base base) {
   base.group_epoch = request.recovery.epoch;
   base.term = base.hard_state.term = start_of(base.group_epoch);
@@ -56,6 +63,12 @@ void GroupRecovery::loaded() {
 }
 
 void GroupRecovery::note(const net::Recovery& recovery) {
+  const auto own = known().all().find(recovery.partition);
+  if (own != known().all().end() && hides_own_rollback(recovery, own->second, context_.options.self)) {
+    net::Recovery renewed = own->second;
+    renewed.rollback = recovery.rollback + 1;
+    return note(renewed);
+  }
   if (!context_.recoveries.merge(recovery)) return;
   auto group = replicas_.find(recovery.partition);
   if (group && !group->fenced() && group->base().group_epoch < recovery.epoch) {
@@ -70,6 +83,22 @@ void GroupRecovery::note(const net::Recovery& recovery) {
 Task<Status> GroupRecovery::learn(std::vector<net::Recovery> recoveries) {
   for (const net::Recovery& recovery : recoveries) note(recovery);
   co_return co_await run_to_end(context_.env.loop(), tasks_, context_.recoveries.save());
+}
+
+Task<Status> GroupRecovery::note_rollback(const std::set<GroupId>& outdated) {
+  const std::int64_t now = std::max<std::int64_t>(context_.env.clock().wall_now().time_since_epoch().count(), 1);
+  std::vector<net::Recovery> rollbacks;
+  for (const auto& [id, group] : replicas_.all()) {
+    if (outdated.contains(id) || group->fenced()) continue;
+    const std::uint64_t before = known().all().contains(id) ? known().all().at(id).rollback : 0;
+    rollbacks.push_back({.partition = id,
+                         .epoch = group->base().group_epoch,
+                         .stage = net::RecoveryStage::rebuilt,
+                         .time_ns = now,
+                         .node = context_.options.self,
+                         .rollback = std::max(before + 1, static_cast<std::uint64_t>(now))});
+  }
+  return learn(std::move(rollbacks));
 }
 
 std::optional<net::SurveyedReplica> GroupRecovery::describe(GroupId id) const {

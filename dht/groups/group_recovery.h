@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "base/task_group.h"
@@ -32,6 +33,9 @@ class GroupRecovery {
   const Recoveries& known() const { return context_.recoveries; }
   // Fences the replicas of earlier epochs at once. Durable on return.
   Task<Status> learn(std::vector<net::Recovery> recoveries);
+  // Before the replicas on this node, except the `outdated` ones, continue with old data. Their partitions go back in
+  // time while others do not, so they need the same check as after a rebuild. Durable on return.
+  Task<Status> note_rollback(const std::set<GroupId>& outdated);
   // Called for each recovery that is learned.
   std::function<void(const net::Recovery&)> on_learned;
 

@@ -17,7 +17,7 @@ constexpr std::size_t kRecoveriesBytesMax = 16 * kMiB;
 std::uint64_t digest_of_recovery(const net::Recovery& recovery) {
   ByteVector bytes;
   Encoder encoder(bytes);
-  encoder(recovery.partition, recovery.epoch, recovery.stage);
+  encoder(recovery.partition, recovery.epoch, recovery.rollback, recovery.stage);
   return xxh3(bytes);
 }
 
@@ -52,7 +52,7 @@ Task<Status> Recoveries::load() {
 bool Recoveries::merge(const net::Recovery& recovery) {
   if (auto known = known_.find(recovery.partition); known != known_.end()) {
     const net::Recovery& before = known->second;
-    if (std::pair(recovery.epoch, recovery.stage) <= std::pair(before.epoch, before.stage)) return false;
+    if (recovery.rank() <= before.rank()) return false;
     digest_ -= digest_of_recovery(before);
     if (before.stage != net::RecoveryStage::checked) --unchecked_;
   }

@@ -45,7 +45,7 @@ class Recoveries {
   const std::map<raft::GroupId, net::Recovery>& all() const { return known_; }
   // Replicas of earlier epochs are fenced. 0 if the group was never recovered.
   std::uint32_t epoch_of(raft::GroupId group) const;
-  // Equal on nodes that know the same epochs and stages.
+  // Equal on nodes that know recoveries of the same ranks.
   std::uint64_t digest() const { return digest_; }
   // Has a recovery not reached the stage `checked`?
   bool unchecked() const { return unchecked_ > 0; }

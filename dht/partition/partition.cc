@@ -136,7 +136,7 @@ Outcome Partition::finish(const Command& command) {
 // `blocked` until the transactions that were prepared before the pause are resolved. From then on, nothing changes.
 Outcome Partition::pause(SnapshotEpoch epoch) {
   if (epochs_.full()) return outcome(OutcomeKind::busy);
-  if (!epochs_.pause(epoch)) return outcome(OutcomeKind::without_effect);
+  if (!epochs_.pause(epoch)) return Outcome{.kind = OutcomeKind::without_effect, .version = epochs_.latest()};
   if (intents_.empty()) return outcome(OutcomeKind::done);
   Outcome result = outcome(OutcomeKind::blocked);
   for (const auto& [transaction, prepared] : intents_.prepared()) {

@@ -36,6 +36,8 @@ class SnapshotEpochs {
   bool full() const;
   // The epoch for which changes are paused; 0 if there is none.
   SnapshotEpoch paused_for() const { return paused_for_; }
+  // No pause begins for this epoch or an earlier one.
+  SnapshotEpoch latest() const { return latest_; }
   const std::vector<RetainedEpoch>& retained() const { return retained_; }
   // Nothing if the epoch is not kept.
   std::optional<Version> position_of(SnapshotEpoch epoch) const;

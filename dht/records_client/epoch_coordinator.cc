@@ -133,19 +133,31 @@ Task<Result<SnapshotEpoch>> EpochCoordinator::begin(const std::vector<Condition>
         co_return Error(Code::failed,
                         "there are snapshots of " + std::to_string(kEpochsMax) +
                             " points in time already, which is the most that a cluster keeps; delete some");
+      if (!there.empty()) used_until_ = std::max(used_until_, *there.rbegin());
       Batch batch{.conditions = conditions};
       batch.conditions.push_back(is_pending(0));
       batch.writes.push_back({.key = pending_key(), .value = mine});
       auto begun = co_await records_.commit(std::move(batch), deadline - env_.now());
-      if (begun.ok() && begun->done) co_return begun->versions.front();
+      if (begun.ok() && begun->done) co_return co_await skip_used_ids(begun->versions.front(), mine, deadline);
       if (begun.ok() && begun->failed < conditions.size()) co_return Code::precondition_failed;
       if (!begun.ok() && !begun.is(Code::outcome_unknown)) co_return begun.error();
       CO_ASSIGN_OR_RETURN(std::optional<Record> found, co_await records_.get(pending_key(), deadline - env_.now()));
-      if (found && found->value == mine) co_return found->version;
+      if (found && found->value == mine) co_return co_await skip_used_ids(found->version, mine, deadline);
     }
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRegistryPollPeriod));
     if (env_.now() >= deadline) co_return Error(Code::busy, "other snapshots are being created; try again later");
   }
+}
+
+Task<Result<SnapshotEpoch>> EpochCoordinator::skip_used_ids(Version version, ByteVector value, Instant deadline) {
+  while (version <= used_until_) {
+    Batch batch{.conditions = {is_pending(version)}, .writes = {{pending_key(), value}}};
+    CO_ASSIGN_OR_RETURN(const Commit written, co_await records_.commit(std::move(batch), kRegistryTimeout));
+    if (!written.done || env_.now() >= deadline)
+      co_return Error(Code::busy, "the ids of snapshots are still catching up after --accept-old-data; try again");
+    version = written.versions.front();
+  }
+  co_return version;
 }
 
 // Returns false if a batch has confirmed the epoch.
@@ -233,6 +245,7 @@ Task<Status> EpochCoordinator::pause(PartitionNumber partition, SnapshotEpoch ep
   while (true) {
     CO_ASSIGN_OR_RETURN(Outcome outcome, co_await operations_.run(partition, command, deadline));
     if (outcome.kind == OutcomeKind::done) co_return Status();
+    if (outcome.kind == OutcomeKind::without_effect) used_until_ = std::max(used_until_, outcome.version);
     if (outcome.kind != OutcomeKind::blocked)
       co_return Error(Code::busy, "partition " + std::to_string(partition) + " has ended the pause");
     for (const TransactionId& transaction : outcome.transactions)

@@ -94,6 +94,9 @@ class EpochCoordinator {
   // Only one epoch is being kept at a time. Its id is the version of the record `pending`, which says so. When that
   // ends, the record becomes empty, and stays for `kEpochsApart`.
   Task<Result<SnapshotEpoch>> begin(const std::vector<Condition>& conditions, Instant deadline);
+  // A partition that continues with old data repeats its versions. So the record `pending`, which has this version
+  // and value, is written again until its version is no id of an earlier epoch.
+  Task<Result<SnapshotEpoch>> skip_used_ids(Version version, ByteVector value, Instant deadline);
   Task<Result<bool>> end(SnapshotEpoch epoch, Duration timeout);
   Task<void> forget(SnapshotEpoch epoch, Duration timeout);
   // The epoch that is being kept, or 0. Removes the record `pending` when its time is over.
@@ -106,6 +109,7 @@ class EpochCoordinator {
   // The version of the record `pending`, 0 if there is none, and since when this node has known it.
   SnapshotEpoch pending_ = 0;
   Instant pending_since_;
+  SnapshotEpoch used_until_ = 0;  // the highest id that a hold or a partition has shown to this node
 };
 
 }  // namespace vnetfs::dht

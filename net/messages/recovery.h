@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "base/codec.h"
@@ -23,7 +24,7 @@ enum class RecoveryStage : std::uint8_t {
 };
 constexpr RecoveryStage max_enum_value(RecoveryStage) { return RecoveryStage::checked; }
 
-// The latest recovery of a partition. Of two such records, the one with the higher epoch or else stage applies.
+// The latest recovery of a partition. Of two such records, the one with the higher rank applies.
 struct Recovery {
   std::uint32_t partition = 0;
   std::uint32_t epoch = 0;  // of the partition's group from now on
@@ -33,7 +34,11 @@ struct Recovery {
   NodeId node;                // where the group is rebuilt
   bool empty = false;         // no replica had survived
   std::uint64_t records = 0;  // of the survivor
-  VORTEX_FIELDS(partition, epoch, stage, time_ns, key, node, empty, records)
+  // Not 0 if the group has continued with an old disk, in the same epoch. It grows each time that happens.
+  std::uint64_t rollback = 0;
+
+  auto rank() const { return std::tuple(epoch, rollback, stage); }
+  VORTEX_FIELDS(partition, epoch, stage, time_ns, key, node, empty, records, rollback)
 };
 
 // Returns the recoveries that the receiver knows, from a partition on; none if their digest is the caller's.

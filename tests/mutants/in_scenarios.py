@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 # By folder. Cheap seeds first: the number of seeds of each scenario per round.
-SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old-disks", 4)],
+SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old-disks", 4), ("rollback", 2)],
              "metadata": [("damaged-metadata", 4)], "wal": [("wal", 10)], "jobs": [("background-jobs", 2)],
              "removal": [("eviction-after-restore", 2), ("evictions", 20), ("administrators", 4)],
              "access": [("chunk-access", 1)], "cipher": [("wal", 10)], "bootstrap": [("bootstrap", 20)],

@@ -6,6 +6,7 @@ data. A second process that runs on a copy of a node's directory is refused.
 usage: old_disk_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import json
 import os
 import shutil
 import signal
@@ -71,6 +72,11 @@ def start_with(cluster, programs, node, *flags):
     return process
 
 
+def rollback_is_checked(cluster):
+    recoveries = json.loads(cluster.run("recover", "--json"))["recoveries"]
+    return recoveries and all(one["old_data"] and one["stage"] == "checked" for one in recoveries)
+
+
 def health_at_3(cluster, node):
     return next(each["health"] for each in cluster.json("nodes", node=3)["nodes"] if each["address"] == cluster.address(node))
 
@@ -106,6 +112,8 @@ def restore_majority(cluster, programs):
     try:
         cluster.wait_healthy()
         must(cluster.run("cat", "/newest", node=1) == b"known to node 3", "the newest data was not used")
+        until("the files are not checked", lambda: rollback_is_checked(cluster))
+        must(b"continued with old data" in cluster.run("recover"), "recover does not show the rollback")
     finally:
         for process in direct:
             process.terminate()

@@ -76,6 +76,7 @@ nlohmann::json recoveries_json(const std::vector<net::Recovery>& recoveries) {
                     {"key", recovery.key},
                     {"node", recovery.node.hex()},
                     {"empty", recovery.empty},
+                    {"old_data", recovery.rollback != 0},
                     {"records", recovery.records}});
   return list;
 }
@@ -161,17 +162,19 @@ bool check_is_pending(const net::ReportRecoveryResponse& report) {
                              [](const auto& one) { return one.stage != net::RecoveryStage::checked; });
 }
 
+std::string outcome_text(const net::Recovery& recovery) {
+  if (recovery.rollback != 0) return "continued with old data (--accept-old-data)";
+  const char* what = recovery.stage == net::RecoveryStage::fenced ? "fenced, but not rebuilt," : "recovered";
+  return std::string(what) + " with key " + remote::printable(recovery.key.substr(0, 8));
+}
+
 // The recoveries that the cluster has recorded, and whether their check is complete.
 void show_recoveries(const net::ReportRecoveryResponse& report, cli::Output& out) {
   out.put("recoveries", recoveries_json(report.recoveries));
-  std::map<std::tuple<std::string, std::string, bool>, std::uint64_t> runs;
-  for (const net::Recovery& one : report.recoveries)
-    ++runs[{node::time_text(one.time_ns), one.key.substr(0, 8), one.stage == net::RecoveryStage::fenced}];
-  for (const auto& [run, count] : runs) {
-    const auto& [time, key, unfinished] = run;
-    out.text(time + ": " + counted(count, "partition", "partitions") +
-             (unfinished ? " fenced, but not rebuilt," : " recovered") + " with key " + remote::printable(key) + "\n");
-  }
+  std::map<std::pair<std::string, std::string>, std::uint64_t> runs;
+  for (const net::Recovery& one : report.recoveries) ++runs[{node::time_text(one.time_ns), outcome_text(one)}];
+  for (const auto& [run, count] : runs)
+    out.text(run.first + ": " + counted(count, "partition", "partitions") + " " + run.second + "\n");
   if (!check_is_pending(report)) return;
   out.text("references to chunks are not checked yet: deleted data is not erased until then\n");
   out.text("when the check is complete, 'vortex recover' lists what is lost\n");

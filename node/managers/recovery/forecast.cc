@@ -75,8 +75,7 @@ std::optional<net::Recovery> Survey::latest_recovery(std::uint32_t partition) co
   for (const auto& [node, response] : responses)
     for (const net::Recovery& recovery : response.recoveries) {
       if (recovery.partition != partition) continue;
-      if (!latest || std::tie(latest->epoch, latest->stage) < std::tie(recovery.epoch, recovery.stage))
-        latest = recovery;
+      if (!latest || latest->rank() < recovery.rank()) latest = recovery;
     }
   return latest;
 }

@@ -85,7 +85,10 @@ std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t fi
 Task<Status> record_recoveries(Env& env, dht::Records& records, std::vector<net::Recovery> recoveries,
                                std::vector<Id> bins) {
   for (const net::Recovery& recovery : recoveries) {
-    const dht::Key once = key_of(bins[recovery.partition], RecordKind::recorded_recovery, encode(recovery.epoch));
+    ByteVector name;
+    Encoder encoder(name);
+    encoder(recovery.epoch, recovery.rollback);
+    const dht::Key once = key_of(bins[recovery.partition], RecordKind::recorded_recovery, name);
     dht::Batch batch{.conditions = {{.key = once}}, .writes = {{once, ByteVector()}}};
     LedgerEvent event{.key = recovery.key, .action = "recover"};
     add_events(env, batch, once.partition_key, {event.with("partition", recovery.partition)});
@@ -135,7 +138,7 @@ class SnapshotRestorer {
     // Any key of a partition tells.
     const std::vector<Id> keys = trash_bins(static_cast<std::uint32_t>(snapshot_.lacking.size()));
     for (std::uint32_t partition = 0; partition < keys.size(); ++partition) {
-      if (metadata_.host().recovery().known().epoch_of(partition) == 0) continue;
+      if (!metadata_.host().recovery().known().all().contains(partition)) continue;
       auto read = co_await then_.get(key_of(keys[partition], RecordKind::header), kCheckTimeout);
       if (!read.ok() && !read.is(Code::expired)) co_return read.error();
       snapshot_.lacking[partition] = !read.ok();

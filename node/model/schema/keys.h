@@ -56,7 +56,7 @@ enum class RecordKind : std::uint8_t {
   ledger_head = 0xd0,        // + tenant
   ledger_segment = 0xd1,     // + ledger id and last index
   appended_events = 0xd2,    // + outbox
-  recorded_recovery = 0xd3,  // + epoch; the partition key is a bin
+  recorded_recovery = 0xd3,  // + epoch, rollback; the partition key is a bin
   // See docs/formats/change-feed.md. No client may read these either. The partition key is a bin:
   change_rules = 0xc3,
   cursor_key = 0xc4,

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/random.h"
+#include "dht/groups/group_recovery.h"
 #include "dht/groups/log_scrub.h"
 #include "dht/groups/old_disk_recovery.h"
 #include "dht/groups/term_exchange.h"
@@ -205,6 +206,7 @@ Task<Status> Metadata::give_up() {
 
 Task<Status> Metadata::accept_old_data(std::set<std::uint32_t> outdated, std::set<std::uint32_t> behind) {
   const std::size_t replaced = outdated.size(), kept = host_->groups().size() - replaced;
+  CO_RETURN_IF_ERROR(co_await host_->recovery().note_rollback(outdated));
   CO_RETURN_IF_ERROR(co_await host_->old_disk().accept_old_data(std::move(outdated), std::move(behind)));
   if (on_old_disk)
     on_old_disk(std::to_string(replaced) + " metadata replicas are replaced, and " + std::to_string(kept) +
