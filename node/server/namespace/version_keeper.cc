@@ -8,8 +8,8 @@ namespace vnetfs::node {
 
 namespace {
 
-// A label that a client names may be so far ahead of the clock of this node.
-constexpr Duration kLabelAheadMax = std::chrono::hours(1);
+// A label that a client names may be so far ahead of the clock of this node, or be so old after a long copy.
+constexpr Duration kLabelAheadMax = std::chrono::hours(1), kLabelAgeMax = std::chrono::hours(24);
 
 // It is even. A client that may not manage can name only odd ones, and so cannot repeat the id of such a version.
 std::uint64_t own_label_number(TreeTransaction& tx) { return tx.tree().env().random().next() << 1; }
@@ -267,7 +267,8 @@ Task<Result<VersionLabel>> VersionKeeper::next_label(std::optional<VersionLabel>
     const bool manages = at_->caller.may(Permission::manage, at_->path);
     // Any other id could be that of an earlier version.
     const bool plain = change_.exact_label && wanted->random % 2 == 1 && !wanted->null && wanted->imported_id.empty() &&
-                       wanted->sequence <= now + kLabelAheadMax.count();
+                       wanted->sequence <= now + kLabelAheadMax.count() &&
+                       wanted->sequence + kLabelAgeMax.count() >= now;
     if (manages ? later || change_.exact_label : later && plain) co_return *wanted;
     if (change_.exact_label && !plain) co_return at_->caller.cannot_manage("import versions", at_->path);
     if (change_.exact_label) co_return Error(Code::busy, "another client has changed the object meanwhile; try again");
