@@ -15,6 +15,7 @@
   X(169, ReadPath, ReadPathRequest, ReadPathResponse, 512 * kKiB, 0, 0, frame, true, member, normal) \
   X(250, ListTree, ListTreeRequest, node::TreePage, kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(283, ReadSmallFiles, ReadSmallFilesRequest, ReadSmallFilesResponse, kFrameBodyMax, 0, 0, frame, true, client, normal) \
+  X(285, FindObject, FindObjectRequest, FindObjectResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(284, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
 
 #define VORTEX_CHUNK_MESSAGES(X) \

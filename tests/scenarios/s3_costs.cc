@@ -27,6 +27,7 @@ struct CostedRequest {
   std::string target;  // '#' stands for the number of the request
   std::size_t size;
   Costs max;
+  bool finds_nothing = false;
 };
 
 const std::vector<CostedRequest> kCostedRequests = {
@@ -37,6 +38,7 @@ const std::vector<CostedRequest> kCostedRequests = {
     {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {12, 64, 5, 193, 4050}},
     {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520}},
     {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510}},
+    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 4, 800}, true},
     {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980}},
     {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 1550}},
     {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 5100}},
@@ -50,6 +52,7 @@ const std::vector<CostedRequest> kCostedWithVersions = {
     {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1300}},
     {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2100}},
     {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 1320}},
+    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 1000}, true},
     {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 1700}},
 };
 
@@ -82,7 +85,8 @@ Task<Result<Costs>> costs_of(Env& env, World& world, S3Client& s3, const CostedR
   env.random().fill(MutableBytes(reinterpret_cast<std::uint8_t*>(body.data()), body.size()));
   const Costs before = costs_so_far(world);
   const Instant begun = env.now();
-  CO_RETURN_IF_ERROR(co_await s3.ask(kind.method, std::move(target), std::move(body)));
+  const auto answered = co_await s3.ask(kind.method, std::move(target), std::move(body));
+  if (!kind.finds_nothing || !answered.is(Code::not_found)) CO_RETURN_IF_ERROR(answered);
   // That of the client takes no time, since it is on the machine of the gateway.
   const std::uint64_t round_trips = 1 + (env.now() - begun) / (2 * kCostsLatency);
   // What follows the response belongs to it.

@@ -40,6 +40,7 @@ std::string route_of(const net::ChangeFilesRequest& request) {
   return heavy ? std::string() : FileHandles::without_handle(change.path);
 }
 std::string route_of(const net::LookUpFileRequest& request) { return FileHandles::without_handle(request.path); }
+std::string route_of(const net::FindObjectRequest& request) { return request.path; }
 std::string route_of(const net::OpenUploadRequest& request) { return FileHandles::without_handle(request.path); }
 std::string route_of(const net::ListFilesRequest& request) { return directory_route(request.path); }
 std::string route_of(const net::ListTreeRequest& request) { return directory_route(request.path); }
@@ -126,6 +127,14 @@ Task<Result<net::LookUpFileResponse>> RemoteMetadataClient::look_up(net::LookUpF
                                                                     std::optional<net::Target>* member) {
   CO_ASSIGN_OR_RETURN(net::LookUpFileResponse response,
                       co_await call<net::LookUpFile>(std::move(request), true, timeout, member));
+  if (selector_.tokens()) selector_.tokens()->add(response.tokens);
+  co_return response;
+}
+
+Task<Result<net::FindObjectResponse>> RemoteMetadataClient::find_object(net::FindObjectRequest request,
+                                                                        Duration timeout) {
+  CO_ASSIGN_OR_RETURN(auto response, co_await call<net::FindObject>(std::move(request), true, timeout));
+  if (response.inode.manifest) CO_RETURN_IF_ERROR(chunker::validate(*response.inode.manifest));
   if (selector_.tokens()) selector_.tokens()->add(response.tokens);
   co_return response;
 }

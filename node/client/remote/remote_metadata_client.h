@@ -49,6 +49,7 @@ std::string route_of(const net::OpenUploadRequest& request);
 std::string route_of(const net::ListFilesRequest& request);
 std::string route_of(const net::ListTreeRequest& request);
 std::string route_of(const net::ReadSmallFilesRequest& request);
+std::string route_of(const net::FindObjectRequest& request);
 std::string route_of(const auto&) { return std::string(); }
 
 template <class T>
@@ -104,7 +105,8 @@ class RemoteMetadataClient final : public MetadataClient {
   Task<Result<std::vector<Result<Inode>>>> apply_batch(std::vector<FileChange> changes, Duration timeout);
   Task<Result<net::LocateFileResponse>> locate(std::string path, Duration timeout);
 
-  // Keeps the tokens of the response.
+  // These two keep the tokens of the response.
+  Task<Result<net::FindObjectResponse>> find_object(net::FindObjectRequest request, Duration timeout);
   Task<Result<net::LookUpFileResponse>> look_up(net::LookUpFileRequest request, Duration timeout,
                                                 std::optional<net::Target>* member = nullptr);
 

@@ -37,18 +37,6 @@ Task<Result<ObjectLocation>> locate_object(node::ClientParts& client, const KeyP
   co_return place;
 }
 
-Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyPaths& paths) {
-  if (!paths.natural.empty()) {
-    auto file = co_await client.files.open(paths.natural, client.timeout);
-    if (file.ok() && file->inode.type == node::FileType::regular) co_return file;
-    if (!file.ok() && !is_absent(file.error()) && !file.is(Code::is_directory)) co_return file;
-  }
-  auto file = co_await client.files.open(paths.escaped, client.timeout);
-  if (file.ok() && file->inode.type == node::FileType::regular) co_return file;
-  if (!file.ok() && !lacks_escaped(paths, file.error())) co_return file;
-  co_return Code::not_found;
-}
-
 Status ObjectConditions::check(const node::Inode& file) const {
   const std::string etag = etag_of(file);
   const bool holds = (match.empty() || lists_etag(match, etag)) &&

@@ -17,8 +17,6 @@ struct ObjectLocation {
 };
 // `invalid_path` if the natural path is a symbolic link that is refused, or a special file.
 Task<Result<ObjectLocation>> locate_object(node::ClientParts& client, const KeyPaths& paths, SymbolicLinks links);
-// `not_found` if there is no such file.
-Task<Result<node::OpenedFile>> open_object(node::ClientParts& client, const KeyPaths& paths);
 
 // What a request demands of the current version, or of the one that it names.
 struct ObjectConditions {

@@ -56,46 +56,64 @@ Task<Result<std::optional<ObjectFile>>> find_in_snapshot(S3Request& request, con
   co_return place.error();
 }
 
-// For a key without a file: its directory, if that was created on purpose, or what is missing.
-Task<Reply> find_without_file(S3Request& request, const NamedObject& name, const KeyPaths& paths, ObjectFile& into) {
-  if (!paths.directory.empty() && name.version.value_or(std::string(kNullVersion)) == kNullVersion) {
-    auto inode = co_await request.client.names.stat(paths.directory, true, request.client.timeout);
-    if (!inode.ok() && !is_absent(inode.error())) co_return explain(inode.error(), s3::kNoSuchKey);
-    if (inode.ok() && inode->type == node::FileType::directory && !is_implied(*inode)) {
-      into = ObjectFile(paths.directory, std::move(*inode));
-      into.inode.size = 0;
-      co_return Reply();
-    }
+// A key like "a/b/" without a file stands for its directory, if that was created on purpose.
+Task<Result<std::optional<ObjectFile>>> find_directory_object(S3Request& request, const KeyPaths& paths) {
+  if (paths.directory.empty()) co_return std::nullopt;
+  auto inode = co_await request.client.names.stat(paths.directory, true, request.client.timeout);
+  if (!inode.ok() && !is_absent(inode.error())) co_return inode.error();
+  if (!inode.ok() || inode->type != node::FileType::directory || is_implied(*inode)) co_return std::nullopt;
+  inode->size = 0;
+  co_return ObjectFile(paths.directory, std::move(*inode));
+}
+
+// The current version, which can be a directory.
+Task<Reply> find_current(S3Request& request, const KeyPaths& paths, bool with_content, node::OpenedFile& into) {
+  using State = net::ObjectState;
+  const std::string& path = paths.natural.empty() ? paths.escaped : paths.natural;
+  net::FindObjectRequest asked{.path = path, .content = with_content};
+  asked.marker = request.settings->versioning != Versioning::off && !request.anonymous;
+  CO_ASSIGN_OR_EXPLAIN(auto found, co_await request.client.files.find_object(std::move(asked), request.client.timeout),
+                       s3::kNoSuchKey);
+  if (found.state == State::at_path || found.state == State::escaped) {
+    into = {std::move(found.inode), std::move(found.content), found.state == State::escaped ? paths.escaped : path};
+    co_return Reply();
   }
   // The difference matters to clients that create missing buckets.
-  auto bucket = co_await request.client.names.stat(paths.bucket, true, request.client.timeout);
-  if (bucket.is(Code::not_found)) co_return refuse(s3::kNoSuchBucket);
-  if (name.version) co_return refuse(s3::kNoSuchVersion);
-  if (request.settings->versioning != Versioning::off && !request.anonymous) {
-    const NoncurrentVersions versions(request.client, paths.versions);
-    auto latest = co_await versions.latest();
-    if (latest.ok() && *latest && (*latest)->label.marker)
-      co_return refuse_marker(s3::kNoSuchKey, (*latest)->file.inode);
+  if (found.state == State::no_bucket) co_return refuse(s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(auto directory, co_await find_directory_object(request, paths), s3::kNoSuchKey);
+  if (directory) {
+    into = {.inode = std::move(directory->inode), .path = paths.directory};
+    co_return Reply();
   }
+  if (found.state == State::deleted) co_return refuse_marker(s3::kNoSuchKey, found.inode);
   Reply reply = refuse(s3::kNoSuchKey);
   reply.head.add("x-amz-delete-marker", "false");
   co_return reply;
 }
 
+Task<Reply> find_named_version(S3Request& request, const KeyPaths& paths, const std::string& id,
+                               std::optional<ObjectFile>& into) {
+  ObjectVersions versions(request.client, paths);
+  CO_ASSIGN_OR_EXPLAIN(into, co_await versions.find(id), s3::kNoSuchVersion);
+  if (!into && id == kNullVersion) {
+    CO_ASSIGN_OR_EXPLAIN(into, co_await find_directory_object(request, paths), s3::kNoSuchKey);
+  }
+  if (into) co_return is_delete_marker(into->inode) ? refuse_marker(s3::kMethodNotAllowed, into->inode) : Reply();
+  const auto bucket = co_await request.client.names.stat(paths.bucket, true, request.client.timeout);
+  co_return refuse(bucket.is(Code::not_found) ? s3::kNoSuchBucket : s3::kNoSuchVersion);
+}
+
 Task<Reply> open_file_of(S3Request& request, const NamedObject& name, node::OpenedFile& into) {
   const auto paths = paths_of(name.bucket, name.key);
   if (!paths.ok()) co_return refuse(s3::kNoSuchKey);
+  if (!name.version && !may_be_in_snapshot(request, name)) {
+    CO_RETURN_IF_REFUSED(co_await find_current(request, *paths, true, into));
+    into.inode.type = node::FileType::regular;
+    co_return Reply();
+  }
   for (ConflictLoop loop(request.client.env);;) {
     ObjectFile found;
-    if (name.version || may_be_in_snapshot(request, name)) {
-      CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
-    } else {
-      auto file = co_await open_object(request.client, *paths);
-      if (file.ok()) into = std::move(*file);
-      if (file.ok()) co_return Reply();
-      if (!file.is(Code::not_found)) co_return explain(file.error(), s3::kNoSuchKey);
-      CO_RETURN_IF_REFUSED(co_await find_without_file(request, name, *paths, found));
-    }
+    CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
     if (found.inode.type == node::FileType::directory) {
       into.inode = std::move(found.inode);
       into.inode.type = node::FileType::regular;
@@ -174,16 +192,13 @@ Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into) 
     CO_ASSIGN_OR_EXPLAIN(file, co_await find_in_snapshot(request, name), s3::kNoSuchKey);
   }
   if (name.version) {
-    ObjectVersions versions(request.client, *paths);
-    CO_ASSIGN_OR_EXPLAIN(file, co_await versions.find(*name.version), s3::kNoSuchVersion);
-    if (file && is_delete_marker(file->inode)) co_return refuse_marker(s3::kMethodNotAllowed, file->inode);
+    CO_RETURN_IF_REFUSED(co_await find_named_version(request, *paths, *name.version, file));
   } else if (!file) {
-    auto place = co_await locate_object(request.client, *paths, SymbolicLinks::follow);
-    if (!place.ok()) co_return explain(place.error(), s3::kNoSuchKey);
-    file = std::move(place->file);
+    node::OpenedFile current;
+    CO_RETURN_IF_REFUSED(co_await find_current(request, *paths, false, current));
+    file.emplace(std::move(current.path), std::move(current.inode));
   }
-  if (file) into = std::move(*file);
-  if (!file) CO_RETURN_IF_REFUSED(co_await find_without_file(request, name, *paths, into));
+  into = std::move(*file);
   co_return request.authorization.check_object(name.bucket, name.key, into.inode);
 }
 

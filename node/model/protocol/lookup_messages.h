@@ -25,6 +25,23 @@ struct LookUpFileResponse {
   VORTEX_FIELDS(inode, content, handle, tokens)
 };
 
+// Looks for the current version of an S3 object in all its places (node/model/schema/object_places.h).
+struct FindObjectRequest {
+  std::string path;      // the natural one, or the escaped one if the key has no other
+  bool content = false;  // as in LookUpFileRequest
+  bool marker = false;   // return the delete marker if that is the latest version
+  VORTEX_FIELDS(path, content, marker)
+};
+enum class ObjectState : std::uint8_t { at_path, escaped, deleted, no_object, no_bucket };
+constexpr ObjectState max_enum_value(ObjectState) { return ObjectState::no_bucket; }
+struct FindObjectResponse {
+  ObjectState state = ObjectState::at_path;
+  node::Inode inode;  // of the file or the delete marker
+  std::optional<ByteVector> content;
+  ChunkTokens tokens;
+  VORTEX_FIELDS(state, inode, content, tokens)
+};
+
 struct ListFilesRequest {
   std::string path;
   std::string after;  // return names after this one

@@ -34,15 +34,18 @@ ObjectPlaces::ObjectPlaces(const Path& object) {
 
 bool is_among_versions(const Path& path) { return std::ranges::count(path.names, kVersionsDirectory) > 0; }
 
-std::string versions_directory_of(const Path& object) {
+static std::string place_below(std::string_view reserved, const Path& object) {
   if (object.root()) return std::string();
   const ObjectPlaces places(object);
-  Path directory{object.names};
-  directory.names.resize(places.depth);
-  directory.names.emplace_back(kVersionsDirectory);
-  directory.names.insert(directory.names.end(), places.escaped.begin(), places.escaped.end());
-  return directory.to_string();
+  Path place{object.names};
+  place.names.resize(places.depth);
+  place.names.emplace_back(reserved);
+  place.names.insert(place.names.end(), places.escaped.begin(), places.escaped.end());
+  return place.to_string();
 }
+
+std::string versions_directory_of(const Path& object) { return place_below(kVersionsDirectory, object); }
+std::string escaped_place_of(const Path& object) { return place_below(kEscapedDirectory, object); }
 
 Versioning versioning_of(const Attributes& bucket) {
   const auto found = std::ranges::find(bucket.xattrs, kVersioningAttribute, &Xattr::name);

@@ -23,6 +23,8 @@ struct ObjectPlaces {
 bool is_among_versions(const Path& path);
 // The directory with the noncurrent versions of the object that has this path in any of its places.
 std::string versions_directory_of(const Path& object);
+// Its escaped path.
+std::string escaped_place_of(const Path& object);
 
 // Whether the file, which has this name, is a noncurrent version or a delete marker.
 inline bool is_noncurrent(const Inode& file, std::string_view name) {

@@ -6,6 +6,7 @@
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/protocol/lookup_messages.h"
+#include "node/model/schema/object_places.h"
 #include "node/server/namespace/tree_listing.h"
 #include "node/server/service/handlers.h"
 #include "node/server/service/response_memory.h"
@@ -20,6 +21,14 @@ net::ChunkTokens tokens_for(const ChunkTokenSealer& sealer, const OpenedFile& fi
   if (reads_everything(client)) return sealer.issue(*file.inode.manifest, client.credential);
   const std::optional<FileLayout> layout = FileLayout::of(file.inode, file.content);
   return layout ? sealer.issue(*layout, client.credential) : net::ChunkTokens();
+}
+
+// For a response with the content of the file. Returns the tokens for its chunks, if it has any.
+net::ChunkTokens prepare_reading(FileService& service, const OpenedFile& file, const net::PeerInfo& client,
+                                 CopyThrottle::ClientRequest& timed) {
+  kill_point(service.env(), kill_points::kFileOpened);
+  if (file.content) timed.sent(file.content->size());
+  return file.inode.manifest && service.tokens() ? tokens_for(*service.tokens(), file, client) : net::ChunkTokens();
 }
 
 Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::RequestContext context,
@@ -38,14 +47,56 @@ Task<Result<net::LookUpFileResponse>> look_up_file(FileService& service, net::Re
                                                           request.content, timeout));
   }
   net::LookUpFileResponse response;
-  const Inode& inode = found.file.inode;
-  if (request.content) kill_point(service.env(), kill_points::kFileOpened);
-  if (request.content && inode.manifest && service.tokens())
-    response.tokens = tokens_for(*service.tokens(), found.file, *context.peer);
+  if (request.content) response.tokens = prepare_reading(service, found.file, *context.peer, timed);
   response.inode = std::move(found.file.inode);
   response.content = std::move(found.file.content);
-  if (response.content) timed.sent(response.content->size());
   response.handle = std::move(found.handle);
+  co_return response;
+}
+
+bool holds_no_object(const Result<OpenedFile>& place) {
+  if (place.ok()) return place->inode.type != FileType::regular;
+  return place.is(Code::not_found) || place.is(Code::not_directory) || place.is(Code::invalid_path) ||
+         place.is(Code::is_directory);
+}
+
+// Tells what is missing, as far as the caller may know it.
+Task<Result<net::FindObjectResponse>> describe_missing(FileService& service, Caller caller, Path object, bool marker,
+                                                       Duration timeout) {
+  net::FindObjectResponse response{.state = net::ObjectState::no_object};
+  const auto bucket = co_await service.open(caller, "/" + object.names.front(), FollowSymlinks::yes, false, timeout);
+  if (bucket.is(Code::not_found)) response.state = net::ObjectState::no_bucket;
+  if (bucket.is(Code::not_found) || !marker) co_return response;
+  auto latest = co_await service.list_details(caller, versions_directory_of(object), std::string(), 1, timeout);
+  if (!latest.ok() || latest->entries.empty() || !is_delete_marker(latest->entries.front().inode)) co_return response;
+  response.state = net::ObjectState::deleted;
+  response.inode = std::move(latest->entries.front().inode);
+  co_return response;
+}
+
+// Files move from the natural path to the escaped one, and never back; so they are looked for in this order.
+Task<Result<net::FindObjectResponse>> find_object(FileService& service, net::RequestContext context,
+                                                  net::FindObjectRequest request) {
+  CopyThrottle::ClientRequest timed(service.throttle(), RequestKind::read_name, context);
+  auto left = [&] { return time_left(service.env(), context); };
+  net::FindObjectResponse response;
+  auto file =
+      co_await service.open(service.caller_of(context), request.path, FollowSymlinks::yes, request.content, left());
+  if (holds_no_object(file)) {
+    CO_ASSIGN_OR_RETURN(const Path object, Path::parse(request.path));
+    if (object.root()) co_return Error(Code::invalid_path, "not the path of an object");
+    const Caller caller = service.caller_of(context);
+    if (const std::string escaped = escaped_place_of(object); escaped != request.path)
+      file = co_await service.open(caller, escaped, FollowSymlinks::yes, request.content, left());
+    // A key with rights for one file cannot use its escaped path.
+    if (holds_no_object(file) || file.is(Code::permission_denied))
+      co_return co_await describe_missing(service, caller, object, request.marker, left());
+    response.state = net::ObjectState::escaped;
+  }
+  CO_RETURN_IF_ERROR(file);
+  if (request.content) response.tokens = prepare_reading(service, *file, *context.peer, timed);
+  response.inode = std::move(file->inode);
+  response.content = std::move(file->content);
   co_return response;
 }
 
@@ -161,6 +212,7 @@ void serve_lookups(net::Dispatcher& dispatcher, FileService& service) {
     };
   };
   dispatcher.on<net::LookUpFile>(look_up_file, std::ref(service));
+  dispatcher.on<net::FindObject>(find_object, std::ref(service));
   dispatcher.on<net::LocateFile>(locate_file, std::ref(service));
   dispatcher.on<net::ListFiles>(with_memory(serve_listing));
   dispatcher.on<net::ListTree>(with_memory(serve_tree_listing));
