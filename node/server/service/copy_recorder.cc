@@ -114,7 +114,9 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
   auto all_sealed = [&sealed](const StoredCopies& stored) { return std::ranges::all_of(stored.receipts, sealed); };
   // After a change of the cluster secret, a holder may use the new one before this node knows it.
   for (int tries = 0; !std::ranges::all_of(copies, all_sealed); ++tries) {
-    if (tries == kSealTries) co_return Error(Code::invalid_argument, "a receipt has an invalid signature");
+    // This node cannot tell that from a forgery, and another one may know the secret.
+    if (tries == kSealTries)
+      co_return Error(Code::busy, "cannot verify a receipt: the cluster secret may have changed; try again");
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kSealPause));
   }
   for (StoredCopies& stored : copies) {

@@ -99,7 +99,7 @@ TEST_CASE("a receipt authenticated with a newer secret is accepted as soon as th
     std::vector<StoredCopies> copies(1, stored);
     auto added = rig.run([&](Env&) { return rig.service.copies().add_copies(opened->upload, copies, seconds(5)); });
     EXPECT_EQ(added.ok(), ever);
-    if (!ever) EXPECT(added.is(Code::invalid_argument));
+    if (!ever) EXPECT(added.is(Code::busy));
   }
 }
 
