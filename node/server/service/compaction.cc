@@ -8,7 +8,7 @@
 #include "node/client/transfer/manifest_changes.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/schema/patches.h"
-#include "node/server/service/background_job.h"
+#include "node/server/service/file_task.h"
 #include "node/server/service/local_metadata_client.h"
 
 namespace vnetfs::node {
@@ -44,9 +44,9 @@ std::uint64_t log_fill(const WriteLog& log, const Inode& inode) {
   return std::max((inode.manifest->size - log.base) / (bytes_max / 100), 100 * log.entries() / kLogEntriesMax);
 }
 
-class FileService::Compaction final : public BackgroundJob {
+class FileService::Compaction final : public FileTask {
  public:
-  using BackgroundJob::BackgroundJob;
+  using FileTask::FileTask;
 
  private:
   // A state of a file whose log is not empty.
@@ -198,7 +198,7 @@ Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const 
   const std::uint64_t end = compacted.file.inode.manifest->size;
   if (log.id != compacted.patches.log->id || inode.manifest->size < end) co_return Code::stale;
   if (inode.uploads.size() >= service_.options_.uploads_max) {
-    std::shared_ptr<BackgroundJob> running = service_.consolidate(directory_, name_, file_, access_key);
+    std::shared_ptr<FileTask> running = service_.consolidate(directory_, name_, file_, access_key);
     if (!running) co_return Code::busy;
     co_return Code::in_use;
   }
@@ -287,10 +287,10 @@ Task<void> FileService::compact_later(Id directory, std::string name, Id file, s
   if (slept.ok()) (void)compact(directory, std::move(name), file, access_key);
 }
 
-std::shared_ptr<FileService::BackgroundJob> FileService::compact(const Id& directory, std::string name, const Id& file,
-                                                                 const std::string& access_key) {
+std::shared_ptr<FileService::FileTask> FileService::compact(const Id& directory, std::string name, const Id& file,
+                                                            const std::string& access_key) {
   auto work = std::make_shared<Compaction>(*this, directory, std::move(name), file, access_key);
-  return BackgroundJob::begin(std::move(work), compactions_, kCompactionsMax);
+  return FileTask::begin(std::move(work), compactions_, kCompactionsMax);
 }
 
 Task<void> FileService::compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file,

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "node/client/transfer/storer.h"
-#include "node/server/service/background_job.h"
+#include "node/server/service/file_task.h"
 
 namespace vnetfs::node {
 
@@ -17,9 +17,9 @@ constexpr Duration kTryAgain = milliseconds(100);
 
 }  // namespace
 
-class FileService::Consolidation final : public BackgroundJob {
+class FileService::Consolidation final : public FileTask {
  public:
-  using BackgroundJob::BackgroundJob;
+  using FileTask::FileTask;
 
  private:
   Task<Status> work() override;
@@ -97,10 +97,10 @@ Task<Status> FileService::Consolidation::work() {
   co_return done;
 }
 
-std::shared_ptr<FileService::BackgroundJob> FileService::consolidate(const Id& directory, std::string name,
-                                                                     const Id& file, const std::string& access_key) {
+std::shared_ptr<FileService::FileTask> FileService::consolidate(const Id& directory, std::string name, const Id& file,
+                                                                const std::string& access_key) {
   auto work = std::make_shared<Consolidation>(*this, directory, std::move(name), file, access_key);
-  return BackgroundJob::begin(std::move(work), consolidations_, kConsolidationsMax);
+  return FileTask::begin(std::move(work), consolidations_, kConsolidationsMax);
 }
 
 void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file,

@@ -6,8 +6,8 @@
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/content_attributes.h"
-#include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"
+#include "node/server/service/file_task.h"
 
 namespace vnetfs::node {
 
@@ -102,7 +102,7 @@ Task<Result<Inode>> FileService::Edit::run() {
     release_memory();
     const Wait waits = std::exchange(waits_, Wait::nothing);
     if (!stored.ok() && waits != Wait::nothing) {
-      std::shared_ptr<BackgroundJob> running =
+      std::shared_ptr<FileTask> running =
           waits == Wait::compaction ? service_.compact(target_.directory.id, target_.name, file_, caller_.key)
                                     : service_.consolidate(target_.directory.id, target_.name, file_, caller_.key);
       if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");

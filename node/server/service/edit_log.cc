@@ -1,7 +1,7 @@
 // Changing a file by appending to its write log.
 #include "node/model/schema/upload_series.h"
-#include "node/server/service/background_job.h"
 #include "node/server/service/file_edit.h"
+#include "node/server/service/file_task.h"
 
 namespace vnetfs::node {
 

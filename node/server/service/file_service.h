@@ -110,11 +110,11 @@ class FileService {
                                    bool content, Duration timeout);
 
   class Edit;
-  class BackgroundJob;
+  class FileTask;
   class Consolidation;
   class VersionCopy;
   class Compaction;
-  using BackgroundJobs = std::map<Id, std::shared_ptr<BackgroundJob>>;  // by file
+  using FileTasks = std::map<Id, std::shared_ptr<FileTask>>;  // by file
   struct SmallEdit;
   using NameInDirectory = FileMutexes::Name;
   bool is_durable(const Id& partition_key, std::size_t copies) const;
@@ -132,15 +132,15 @@ class FileService {
   Task<Result<chunker::Manifest>> upload_copied(const OpenedUpload& upload, CopySource& source, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
   // that were changed with this access key.
-  std::shared_ptr<BackgroundJob> consolidate(const Id& directory, std::string name, const Id& file,
-                                             const std::string& access_key);
+  std::shared_ptr<FileTask> consolidate(const Id& directory, std::string name, const Id& file,
+                                        const std::string& access_key);
   // The same if the file's list of uploads is nearly full.
   void consolidate_early(const Id& directory, std::string name, const Inode& file, const std::string& access_key);
   // As Tree::Contents::refer.
   Task<Result<UploadKey>> refer_for_version(ChangeTarget at, Inode file, Duration timeout);
   // Has the file's write log compacted when that is due. Null as for consolidate().
-  std::shared_ptr<BackgroundJob> compact(const Id& directory, std::string name, const Id& file,
-                                         const std::string& access_key);
+  std::shared_ptr<FileTask> compact(const Id& directory, std::string name, const Id& file,
+                                    const std::string& access_key);
   Task<void> compact_later(Id directory, std::string name, Id file, std::string access_key);
   // The same for a patched file that is being read: the member that changed it may have failed, or lost its name.
   Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
@@ -167,7 +167,7 @@ class FileService {
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
   FileMutexes file_mutexes_;  // this member changes a file in one place at a time
   EditMemory edit_memory_;
-  BackgroundJobs consolidations_, compactions_, version_copies_;
+  FileTasks consolidations_, compactions_, version_copies_;
   // The results of the last ones that no request has taken yet, by file and ETag of its manifest.
   static constexpr std::size_t kVersionCopiesMax = 256;
   LruCache<std::pair<Id, chunker::Etag>, UploadKey> referred_{kVersionCopiesMax};

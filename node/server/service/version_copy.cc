@@ -1,14 +1,14 @@
 // References the chunks of a file once more, for the version that keeps its content while the file is changed in place.
 // This visits all its chunks, which may take longer than a request.
 #include "node/model/schema/manifest_walk.h"
-#include "node/server/service/background_job.h"
+#include "node/server/service/file_task.h"
 
 namespace vnetfs::node {
 
-class FileService::VersionCopy final : public BackgroundJob {
+class FileService::VersionCopy final : public FileTask {
  public:
   VersionCopy(FileService& service, const ChangeTarget& at, Inode file)
-      : BackgroundJob(service, at.directory.id, at.name, file.id, at.caller.key), inode_(std::move(file)) {}
+      : FileTask(service, at.directory.id, at.name, file.id, at.caller.key), inode_(std::move(file)) {}
 
  private:
   Task<Status> work() override;
@@ -38,10 +38,10 @@ Task<Status> FileService::VersionCopy::work() {
 Task<Result<UploadKey>> FileService::refer_for_version(ChangeTarget at, Inode file, Duration timeout) {
   const auto content = std::pair(file.id, file.manifest->etag);
   if (!referred_.contains(content)) {
-    const auto job = BackgroundJob::begin(std::make_shared<VersionCopy>(*this, at, std::move(file)), version_copies_,
-                                          kVersionCopiesMax);
+    const auto task =
+        FileTask::begin(std::make_shared<VersionCopy>(*this, at, std::move(file)), version_copies_, kVersionCopiesMax);
     Status done = Code::busy;
-    if (job) done = co_await job->wait(timeout);
+    if (task) done = co_await task->wait(timeout);
     if (done.is(Code::busy)) co_return Error(Code::busy, "the file is being kept as a version; try again");
     CO_RETURN_IF_ERROR(done);
   }

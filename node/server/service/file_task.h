@@ -11,24 +11,23 @@ struct WriteLog;
 // How much of its limits a write log uses, in percent. Changes wait for a compaction from 100 on.
 std::uint64_t log_fill(const WriteLog& log, const Inode& inode);
 
-class FileService::BackgroundJob {
+class FileService::FileTask {
  public:
   static constexpr Duration kStepTimeout = seconds(30);
 
   // `name`: where the file was found in the directory.
-  BackgroundJob(FileService& service, const Id& directory, std::string name, const Id& file, std::string changed_with)
+  FileTask(FileService& service, const Id& directory, std::string name, const Id& file, std::string changed_with)
       : access_key(std::move(changed_with)),
         service_(service),
         directory_(directory),
         name_(std::move(name)),
         file_(file),
         ended_(service.env_.loop()) {}
-  virtual ~BackgroundJob() = default;
+  virtual ~FileTask() = default;
 
   // Runs the work, which is in `running` until it has ended, unless the file has such work already. Returns the work
   // that runs. Null if that of `max` files does, or of a quarter as many that were changed with this access key.
-  static std::shared_ptr<BackgroundJob> begin(std::shared_ptr<BackgroundJob> work, BackgroundJobs& running,
-                                              std::size_t max);
+  static std::shared_ptr<FileTask> begin(std::shared_ptr<FileTask> work, FileTasks& running, std::size_t max);
   // Returns the result of the work, or `busy` if that takes longer. `not_found` when the file has another name now.
   Task<Status> wait(Duration timeout);
 
@@ -48,7 +47,7 @@ class FileService::BackgroundJob {
   const Id file_;
 
  private:
-  static Task<void> run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running);
+  static Task<void> run(std::shared_ptr<FileTask> self, FileTasks& running);
   Task<Status> wait();
 
   std::optional<Status> result_;

@@ -1,4 +1,4 @@
-#include "node/server/service/background_job.h"
+#include "node/server/service/file_task.h"
 
 #include <algorithm>
 
@@ -17,7 +17,7 @@ Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::strin
   co_return opened;
 }
 
-Task<Result<OpenedFile>> FileService::BackgroundJob::read() {
+Task<Result<OpenedFile>> FileService::FileTask::read() {
   Tree& tree = service_.names_.tree();
   while (true) {
     OpenedFile file;
@@ -33,7 +33,7 @@ Task<Result<OpenedFile>> FileService::BackgroundJob::read() {
   }
 }
 
-Task<Result<Inode>> FileService::BackgroundJob::commit(const Inode& before, NewContent content) {
+Task<Result<Inode>> FileService::FileTask::commit(const Inode& before, NewContent content) {
   content.size = before.size;
   content.etag = before.etag;
   content.replaces = before.manifest->etag;
@@ -50,14 +50,14 @@ Task<Result<Inode>> FileService::BackgroundJob::commit(const Inode& before, NewC
   co_return stored;
 }
 
-Task<void> FileService::BackgroundJob::run(std::shared_ptr<BackgroundJob> self, BackgroundJobs& running) {
+Task<void> FileService::FileTask::run(std::shared_ptr<FileTask> self, FileTasks& running) {
   Status done = co_await self->work();
   running.erase(self->file_);
   self->result_ = std::move(done);
   self->ended_.notify_all();
 }
 
-Task<Status> FileService::BackgroundJob::wait() {
+Task<Status> FileService::FileTask::wait() {
   while (!result_) {
     bool woken = co_await ended_.wait();
     if (!woken) co_return Code::cancelled;
@@ -65,16 +65,15 @@ Task<Status> FileService::BackgroundJob::wait() {
   co_return *result_;
 }
 
-Task<Status> FileService::BackgroundJob::wait(Duration timeout) {
+Task<Status> FileService::FileTask::wait(Duration timeout) {
   auto ended = co_await with_timeout<void>(service_.env_, timeout, wait());
   if (ended.is(Code::timed_out))
     co_return Error(Code::busy, "the file has had many changes, and its chunks are being reorganized; try again");
   co_return ended;
 }
 
-std::shared_ptr<FileService::BackgroundJob> FileService::BackgroundJob::begin(std::shared_ptr<BackgroundJob> work,
-                                                                              BackgroundJobs& running,
-                                                                              std::size_t max) {
+std::shared_ptr<FileService::FileTask> FileService::FileTask::begin(std::shared_ptr<FileTask> work, FileTasks& running,
+                                                                    std::size_t max) {
   auto begun = running.find(work->file_);
   if (begun != running.end()) return begun->second;
   auto of_key = std::ranges::count_if(
