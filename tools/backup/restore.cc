@@ -11,7 +11,7 @@
 #include "node/client/remote/locking_tree.h"
 #include "node/client/remote/remote_quotas.h"
 #include "node/client/remote/store_with_retries.h"
-#include "node/client/remote/temporary_name.h"
+#include "node/client/remote/tree_writer.h"
 #include "node/client/transfer/storer.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/protocol/directory_address.h"
@@ -121,8 +121,10 @@ Result<ByteVector> small_content(const Repository& repository, const Entry& entr
 struct FileToRestore {
   std::string path;  // in the cluster
   Entry entry;
-  std::string same_as;     // if set, the file gets another name for this one
   bool may_exist = false;  // its directory is older than this command
+
+  // Such a file cannot replace another one by a rename, which would take its version id.
+  bool has_version_id() const { return entry.inode.attributes.label != node::VersionLabel(); }
 };
 
 // Creates single files of a backup in a cluster: everything but directories.
@@ -131,10 +133,12 @@ struct FileToRestore {
 class FileRestorer {
  public:
   // The arguments must outlive it.
-  FileRestorer(remote::Remote& to, const Repository& repository, Existing existing, remote::Progress& progress,
-               Restored& restored);
+  FileRestorer(remote::Remote& to, node::TreeWriter& writer, const Repository& repository, Existing existing,
+               remote::Progress& progress, Restored& restored);
 
   Task<Status> restore(FileToRestore file);
+  // Returns true if the file is another name of an earlier one, which the writer will link.
+  bool postpone_link(const FileToRestore& file);
   // Stores small files that do not exist yet with a single request.
   Task<Status> restore_small(std::vector<FileToRestore> files);
   // The result of the command if this file or directory has failed.
@@ -152,10 +156,10 @@ class FileRestorer {
   // `replicas`: 0 for those of the directory.
   Task<Status> store_with(const Entry& entry, std::string path, std::uint8_t replicas,
                           std::optional<std::uint64_t> replaced);
-  Task<Status> replace(const FileToRestore& file);
-  Status finished(const FileToRestore& file, const Status& status);
+  Status finished(const std::string& path, node::FileType type, std::uint64_t size, const Status& status);
 
   remote::Remote& to_;
+  node::TreeWriter& writer_;
   const Repository& repository_;
   const Existing existing_;
   remote::Progress& progress_;
@@ -164,9 +168,10 @@ class FileRestorer {
   Instant moved_{};  // when a small file was stored last
 };
 
-FileRestorer::FileRestorer(remote::Remote& to, const Repository& repository, Existing existing,
-                           remote::Progress& progress, Restored& restored)
+FileRestorer::FileRestorer(remote::Remote& to, node::TreeWriter& writer, const Repository& repository,
+                           Existing existing, remote::Progress& progress, Restored& restored)
     : to_(to),
+      writer_(writer),
       repository_(repository),
       existing_(existing),
       progress_(progress),
@@ -185,60 +190,49 @@ Status FileRestorer::failed(const std::string& path, const Error& error) {
   return to_.failed(remote::Attempt::create, path, error);
 }
 
-Status FileRestorer::finished(const FileToRestore& file, const Status& status) {
-  if (!status.ok()) return failed(file.path, status.error());
+Status FileRestorer::finished(const std::string& path, node::FileType type, std::uint64_t size, const Status& status) {
+  if (!status.ok()) return failed(path, status.error());
   ++restored_.files;
-  if (file.entry.inode.type == node::FileType::regular) restored_.bytes += file.entry.inode.size;
-  progress_.file(file.path, file.entry.inode.size);
+  if (type == node::FileType::regular) restored_.bytes += size;
+  progress_.file(path, size);
   return Status();
 }
 
+bool FileRestorer::postpone_link(const FileToRestore& file) {
+  const node::Inode& inode = file.entry.inode;
+  if (inode.links <= 1 || (file.may_exist && existing_ == Existing::replace && file.has_version_id())) return false;
+  auto on_linked = [this, type = inode.type, size = inode.size](const std::string& path, const Status& linked) {
+    if (!linked.is(Code::exists) || existing_ == Existing::replace) return finished(path, type, size, linked);
+    ++restored_.kept;
+    return Status();
+  };
+  return writer_.postpone_link(inode.id, file.path, on_linked);
+}
+
 Task<Status> FileRestorer::restore(FileToRestore file) {
-  Result<node::Inode> there = Code::not_found;
-  if (file.may_exist) there = co_await to_.names.stat(file.path, false, to_.timeout);
-  if (!there.ok() && !there.is(Code::not_found)) co_return failed(file.path, there.error());
-  if (there.ok() && there->type == node::FileType::directory) co_return failed(file.path, Code::is_directory);
-  if (there.ok() && existing_ != Existing::replace) {
+  Result<std::optional<node::Inode>> found = std::optional<node::Inode>();
+  if (file.may_exist) found = co_await writer_.existing_file(file.path);
+  if (!found.ok()) co_return failed(file.path, found.error());
+  const std::optional<node::Inode>& there = *found;
+  if (there && existing_ != Existing::replace) {
     ++restored_.kept;
     co_return Status();
   }
+  const node::TreeWriter::Create create = [this, &file](std::string at) { return make(file, std::move(at)); };
   Status done;
-  // A rename would take its version id.
-  if (there.ok() && there->type == node::FileType::regular &&
-      file.entry.inode.attributes.label != node::VersionLabel()) {
+  if (there && there->type == node::FileType::regular && file.has_version_id()) {
     done = co_await store(file.entry, file.path, there->version);
-  } else if (there.ok()) {
-    done = co_await replace(file);
+  } else if (there) {
+    done = co_await writer_.replace(file.path, create);
   } else {
-    done = co_await make(file, file.path);
+    done = co_await create(file.path);
   }
-  co_return finished(file, done);
-}
-
-// Renaming replaces any kind of file at once, follows no link, and leaves its other names as they are.
-Task<Status> FileRestorer::replace(const FileToRestore& file) {
-  const std::string temporary = node::temporary_beside(to_.env.random(), file.path);
-  CO_RETURN_IF_ERROR(co_await make(file, temporary));
-  const Status renamed = co_await to_.names.rename(temporary, file.path, false, to_.timeout);
-  // Renaming also leaves both names if they belong to the same file.
-  if (!renamed.ok() || !file.same_as.empty())
-    (void)(co_await to_.names.remove(temporary, node::RemoveWhat::file, to_.timeout)).ok();
-  co_return renamed;
+  co_return finished(file.path, file.entry.inode.type, file.entry.inode.size, done);
 }
 
 Task<Status> FileRestorer::make(const FileToRestore& file, std::string path) {
-  const node::Inode& inode = file.entry.inode;
-  if (!file.same_as.empty()) {
-    CO_RETURN_IF_ERROR(co_await to_.names.link_or_copy(file.same_as, std::move(path), to_.timeout));
-  } else if (inode.type == node::FileType::regular) {
-    CO_RETURN_IF_ERROR(co_await store(file.entry, std::move(path)));
-  } else if (inode.type == node::FileType::symlink) {
-    CO_RETURN_IF_ERROR(co_await to_.names.make_symlink(inode.target, std::move(path), inode.attributes, to_.timeout));
-  } else {
-    CO_RETURN_IF_ERROR(
-        co_await to_.names.make_special(std::move(path), inode.type, inode.device, inode.attributes, to_.timeout));
-  }
-  co_return Status();
+  if (file.entry.inode.type == node::FileType::regular) return store(file.entry, std::move(path));
+  return writer_.create_special(file.entry.inode, std::move(path));
 }
 
 Task<Status> FileRestorer::store(const Entry& entry, std::string path, std::optional<std::uint64_t> replaced) {
@@ -297,7 +291,7 @@ Task<Status> FileRestorer::restore_small(std::vector<FileToRestore> files) {
     if (!results[i].ok()) stored = results[i].error();
     // The policy of the directory demands chunks.
     if (stored.is(Code::too_large)) stored = co_await store(sent[i]->entry, sent[i]->path);
-    CO_RETURN_IF_ERROR(finished(*sent[i], stored));
+    CO_RETURN_IF_ERROR(finished(sent[i]->path, node::FileType::regular, sent[i]->entry.inode.size, stored));
   }
   co_return Status();
 }
@@ -332,7 +326,8 @@ class TreeRestorer {
       : to_(to),
         options_(std::move(options)),
         restored_(restored),
-        files_(to, repository, options_.existing, progress, restored),
+        writer_(to.env, to.names, {.timeout = to.timeout, .links_replace = options_.existing == Existing::replace}),
+        files_(to, writer_, repository, options_.existing, progress, restored),
         access_(to, restored),
         transfers_(to.env) {}
 
@@ -351,7 +346,6 @@ class TreeRestorer {
   Task<Status> prepare_target(const Entry& entry);
   Task<Status> add(std::string path, Entry entry);
   Task<Status> make_directory(Directory& directory, const node::Inode& inode);
-  Task<Status> set_attributes(Directory directory);
   Task<Status> send_small_files();
   // Leaves all directories but the first `depth`.
   void leave_directories(std::size_t depth);
@@ -362,13 +356,12 @@ class TreeRestorer {
   remote::Remote& to_;
   const RestoreOptions options_;
   Restored& restored_;
+  node::TreeWriter writer_;
   FileRestorer files_;
   AccessRestorer access_;
   std::vector<Directory> open_;  // the path of the current entry
-  std::vector<Directory> left_;  // their attributes are not set yet
-  std::vector<FileToRestore> small_files_, links_;
+  std::vector<FileToRestore> small_files_;
   std::size_t small_bytes_ = 0;
-  std::map<Id, std::string> first_names_;               // of files that have several
   std::map<std::string, DirectoryPolicies> policies_;   // by path in the cluster
   std::map<std::string, node::AttributeChange> locks_;  // the same
   remote::ParallelTransfers transfers_;
@@ -419,7 +412,7 @@ Task<Status> TreeRestorer::walk(EntryReader& entries) {
     CO_RETURN_IF_ERROR(co_await add(std::move(path), std::move(found->entry)));
     if (directory && !open_.back().failed && policies != entries.summary().policies.end())
       policies_[open_.back().path] = policies->second;
-    if (left_.size() + links_.size() >= kPostponedMax) CO_RETURN_IF_ERROR(co_await finish_postponed());
+    if (writer_.postponed() >= kPostponedMax) CO_RETURN_IF_ERROR(co_await finish_postponed());
   }
   if (top) co_return Status();
   const std::string source = path_below(entries.summary().path, options_.part);
@@ -479,14 +472,7 @@ Task<Status> TreeRestorer::add(std::string path, Entry entry) {
   FileToRestore file{.path = std::move(path), .entry = std::move(entry)};
   file.may_exist = open_.empty() || open_.back().existed;
   const node::Inode& inode = file.entry.inode;
-  if (inode.links > 1) {
-    const auto [first, fresh] = first_names_.emplace(inode.id, file.path);
-    if (!fresh) {
-      file.same_as = first->second;
-      links_.push_back(std::move(file));
-      co_return Status();
-    }
-  }
+  if (files_.postpone_link(file)) co_return Status();
   if (!file.may_exist && inode.type == node::FileType::regular && (inode.size == 0 || file.entry.small())) {
     small_bytes_ += request_bytes(file);
     small_files_.push_back(std::move(file));
@@ -528,19 +514,6 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   co_return note_refusal(set, directory.path, "policy", restored_.problems);
 }
 
-Task<Status> TreeRestorer::set_attributes(Directory directory) {
-  node::AttributeChange change;
-  change.mode = directory.attributes.mode;
-  change.uid = directory.attributes.uid;
-  change.gid = directory.attributes.gid;
-  change.accessed = directory.attributes.accessed;
-  change.modified = directory.attributes.modified;
-  if (directory.existed) change.xattrs = std::move(directory.attributes.xattrs);
-  auto set = co_await to_.names.set(directory.path, false, std::move(change), to_.timeout);
-  if (!set.ok()) co_return files_.failed(directory.path, set.error());
-  co_return Status();
-}
-
 Task<Status> TreeRestorer::send_small_files() {
   small_bytes_ = 0;
   if (small_files_.empty()) co_return Status();
@@ -548,20 +521,21 @@ Task<Status> TreeRestorer::send_small_files() {
 }
 
 void TreeRestorer::leave_directories(std::size_t depth) {
-  for (; open_.size() > depth; open_.pop_back())
-    if (!open_.back().failed) left_.push_back(std::move(open_.back()));
+  auto on_set = [this](const std::string& path, const Status& set) {
+    return set.ok() ? set : files_.failed(path, set.error());
+  };
+  for (; open_.size() > depth; open_.pop_back()) {
+    Directory& left = open_.back();
+    if (left.failed) continue;
+    if (!left.existed) left.attributes.xattrs.clear();  // it was created with them
+    writer_.postpone_attributes(std::move(left.path), node::change_to_attributes(std::move(left.attributes)), on_set);
+  }
 }
 
-// In this order, since a link needs its file, and each new entry changes the time of its directory.
 Task<Status> TreeRestorer::finish_postponed() {
   CO_RETURN_IF_ERROR(co_await send_small_files());
   CO_RETURN_IF_ERROR(co_await transfers_.join());
-  for (FileToRestore& file : links_) CO_RETURN_IF_ERROR(co_await start(files_.restore(std::move(file))));
-  links_.clear();
-  CO_RETURN_IF_ERROR(co_await transfers_.join());
-  for (Directory& directory : left_) CO_RETURN_IF_ERROR(co_await start(set_attributes(std::move(directory))));
-  left_.clear();
-  co_return co_await transfers_.join();
+  co_return co_await writer_.finish();
 }
 
 }  // namespace

@@ -4,10 +4,10 @@
 #include <filesystem>
 #include <set>
 
-#include "node/client/remote/hard_links.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
 #include "tools/remote/file_text.h"
+#include "tools/remote/hard_links.h"
 #include "tools/remote/local_attributes.h"
 #include "tools/remote/local_io.h"
 #include "tools/remote/local_tree.h"
@@ -49,7 +49,7 @@ class FetchWalk {
   Transfer& done_;
   TreeEntries entries_;
   ParallelTransfers transfers_;
-  node::HardLinks<Id> links_;
+  HardLinks links_;
   std::set<std::string> omitted_;           // first names of files with several
   std::vector<TreeDirectory> directories_;  // parents first
 };

@@ -14,17 +14,25 @@ namespace vnetfs::remote {
 
 namespace {
 
-Task<Status> make(Remote& to, struct stat about, std::string path) {
-  node::op::MakeSpecial file{*type_of(about), device_of(about), attributes_of(about)};
-  return to.files.apply_for_status(std::move(path), std::move(file), to.names.change(to.timeout));
+// `target`: of a symbolic link. Returns false if the cluster has the same file already.
+Task<Result<bool>> store_without_content(node::TreeWriter& writer, struct stat about, std::string target,
+                                         std::string path, bool if_absent) {
+  node::Inode inode;
+  inode.type = *type_of(about);
+  inode.device = device_of(about);
+  inode.attributes = attributes_of(about);
+  inode.target = target;
+  const node::TreeWriter::Create create = std::bind_front(&node::TreeWriter::create_special, &writer, inode);
+  const Status made = co_await create(path);
+  if (made.ok()) co_return true;
+  if (if_absent || !made.is(Code::exists)) co_return made.error();
+  CO_ASSIGN_OR_RETURN(const std::optional<node::Inode> there, co_await writer.existing_file(path));
+  if (there && unchanged(*there, about, target)) co_return false;
+  CO_RETURN_IF_ERROR(co_await writer.replace(std::move(path), create));
+  co_return true;
 }
 
-Task<Status> rename_over(Remote& to, Attempt attempt, std::string temporary, std::string path) {
-  Status renamed = co_await to.names.rename_temporary(temporary, path, to.timeout);
-  co_return renamed.ok() ? renamed : to.failed(attempt, path, renamed.error());
-}
-
-// The same for a local entry, unless it could not be prepared.
+// Moves a temporary local entry into place. Removes it if that fails, or if it could not be prepared.
 Status rename_local(const char* kind, const std::string& temporary, const std::string& here, Status prepared) {
   if (prepared.ok() && ::rename(temporary.c_str(), here.c_str()) != 0)
     prepared = local_error(errno, "create", kind + (" " + here));
@@ -34,17 +42,11 @@ Status rename_local(const char* kind, const std::string& temporary, const std::s
 
 }  // namespace
 
-Task<Status> store_special(Remote& to, struct stat about, std::string path, bool if_absent, Transfer& done) {
-  Status made = co_await make(to, about, path);
-  if (made.is(Code::exists) && !if_absent) {
-    auto there = co_await to.names.stat(path, false, to.timeout);
-    if (there.ok() && unchanged(*there, about, std::string())) co_return Status();
-    std::string temporary = node::temporary_beside(to.env.random(), path);
-    made = co_await make(to, about, temporary);
-    if (made.ok()) CO_RETURN_IF_ERROR(co_await rename_over(to, Attempt::create, temporary, path));
-  }
-  if (!made.ok()) co_return to.failed(Attempt::create, path, made.error());
-  ++done.files;
+Task<Status> store_special(Remote& to, node::TreeWriter& writer, struct stat about, std::string path, bool if_absent,
+                           Transfer& done) {
+  const auto stored = co_await store_without_content(writer, about, std::string(), path, if_absent);
+  if (!stored.ok()) co_return to.failed(Attempt::create, path, stored.error());
+  if (*stored) ++done.files;
   co_return Status();
 }
 
@@ -64,23 +66,16 @@ Status fetch_special(Random& random, const node::Inode& inode, const std::string
   return Status();
 }
 
-Task<Status> store_link(Remote& to, std::string source, std::string path, bool if_absent, Transfer& done) {
+Task<Status> store_link(Remote& to, node::TreeWriter& writer, std::string source, std::string path, bool if_absent,
+                        Transfer& done) {
   std::error_code error;
   std::string target = std::filesystem::read_symlink(source, error).string();
   if (error) co_return done.unreadable(local_error(error.value(), "read", local_file(source)));
   struct stat about {};
   if (::lstat(source.c_str(), &about) != 0) co_return done.unreadable(local_error(errno, "read", local_file(source)));
-  const node::Attributes attributes = attributes_of(about);
-  auto made = co_await to.names.make_symlink(target, path, attributes, to.timeout);
-  if (made.ok()) co_return Status();
-  if (if_absent || !made.is(Code::exists)) co_return to.failed(Attempt::create, path, made.error());
-  auto existing = co_await to.names.stat(path, false, to.timeout);
-  bool same = existing.ok() && existing->type == node::FileType::symlink && existing->target == target;
-  if (same) co_return Status();
-  std::string temporary = node::temporary_beside(to.env.random(), path);
-  made = co_await to.names.make_symlink(target, temporary, attributes, to.timeout);
-  if (!made.ok()) co_return to.failed(Attempt::create, path, made.error());
-  co_return co_await rename_over(to, Attempt::create, temporary, path);
+  const auto stored = co_await store_without_content(writer, about, std::move(target), path, if_absent);
+  if (!stored.ok()) co_return to.failed(Attempt::create, path, stored.error());
+  co_return Status();
 }
 
 Status fetch_link(Random& random, const node::Inode& inode, const std::string& here) {
@@ -90,19 +85,6 @@ Status fetch_link(Random& random, const node::Inode& inode, const std::string& h
   if (::symlink(inode.target.c_str(), temporary.c_str()) != 0)
     return local_error(errno, "create", "local link " + here);
   return rename_local("local link", temporary, here, set_owner(temporary, inode.attributes));
-}
-
-Task<Status> store_hard_link(Remote& to, std::string existing, std::string path, bool if_absent) {
-  auto linked = co_await to.names.link_or_copy(existing, path, to.timeout);
-  if (linked.ok()) co_return Status();
-  if (if_absent || !linked.is(Code::exists)) co_return to.failed(Attempt::link, path, linked.error());
-  auto file = co_await to.names.stat(existing, false, to.timeout);
-  auto there = co_await to.names.stat(path, false, to.timeout);
-  if (file.ok() && there.ok() && file->id == there->id) co_return Status();
-  std::string temporary = node::temporary_beside(to.env.random(), path);
-  linked = co_await to.names.link(existing, temporary, to.timeout);
-  if (!linked.ok()) co_return to.failed(Attempt::link, path, linked.error());
-  co_return co_await rename_over(to, Attempt::link, temporary, path);
 }
 
 Status fetch_hard_link(Random& random, const std::string& existing, const std::string& here) {

@@ -12,8 +12,8 @@
 #include "base/event.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
-#include "node/client/remote/hard_links.h"
 #include "node/client/remote/store_with_retries.h"
+#include "node/client/remote/tree_writer.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/schema/object_names.h"
 #include "node/model/schema/snapshot.h"
@@ -255,6 +255,20 @@ Task<Status> SmallFiles::store(Pending files, Permit) {
   co_return Status();
 }
 
+Id local_file_id(const struct stat& about) {
+  Id id;
+  store_be64(id.bytes.data(), about.st_dev);
+  store_be64(id.bytes.data() + sizeof(std::uint64_t), about.st_ino);
+  return id;
+}
+
+node::AttributeChange change_to_local(const struct stat& about) {
+  node::AttributeChange change = node::change_to_attributes(attributes_of(about));
+  change.accessed.reset();
+  change.imported_owner = true;
+  return change;
+}
+
 // Stores one local directory tree.
 class StoreWalk {
  public:
@@ -265,7 +279,8 @@ class StoreWalk {
         there_(to, path),
         new_directories_(to),
         transfers_(to.env),
-        small_(to, parameters, done, transfers_, new_directories_) {}
+        small_(to, parameters, done, transfers_, new_directories_),
+        writer_(to.env, to.names, {.timeout = to.timeout, .links_replace = !parameters.if_absent}) {}
 
   Task<Status> run(std::string source, std::string path);
 
@@ -281,9 +296,7 @@ class StoreWalk {
   // Removes the entries before this name, or all that are left without a name, and returns the one with the name.
   Task<Result<Known>> match(std::string path, std::string name, std::size_t depth);
   Task<Status> remove(std::string path, FileType type);
-  // Attributes are set at the end, since each new entry changes the time.
-  Task<Status> finish_directories();
-  Task<Status> set_attributes(std::string path, node::Attributes attributes, bool directory);
+  void postpone_attributes(const std::string& source, const std::string& path, const struct stat& about, bool exists);
   // Gives a stored file or directory, which has `present`, the extended attributes of the local one.
   Task<Status> update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present);
 
@@ -294,8 +307,7 @@ class StoreWalk {
   NewDirectories new_directories_;
   ParallelTransfers transfers_;
   SmallFiles small_;
-  node::HardLinks<std::pair<dev_t, ino_t>> links_;
-  std::vector<TreeDirectory> directories_;  // parents first
+  node::TreeWriter writer_;
 };
 
 Task<Status> StoreWalk::run(std::string source, std::string path) {
@@ -318,9 +330,7 @@ Task<Status> StoreWalk::run(std::string source, std::string path) {
   if (stored.ok()) stored = co_await new_directories_.wait_for(new_directories_.added());
   co_await new_directories_.stop();
   CO_RETURN_IF_ERROR(std::move(stored));
-  for (const auto& link : links_.take())
-    CO_RETURN_IF_ERROR(co_await store_hard_link(to_, link.existing, link.path, parameters_.if_absent));
-  co_return co_await finish_directories();
+  co_return co_await writer_.finish();
 }
 
 Task<Status> StoreWalk::after_directories(Task<Status> task) {
@@ -328,18 +338,16 @@ Task<Status> StoreWalk::after_directories(Task<Status> task) {
   co_return co_await std::move(task);
 }
 
-Task<Status> StoreWalk::set_attributes(std::string path, node::Attributes attributes, bool directory) {
-  node::AttributeChange change;
-  change.mode = attributes.mode;
-  change.uid = attributes.uid;
-  change.gid = attributes.gid;
-  change.imported_owner = true;
-  change.modified = attributes.modified;
-  change.xattrs = std::move(attributes.xattrs);
-  const auto set = co_await to_.names.set(path, false, std::move(change), to_.timeout);
-  // A key that may only create leaves directories as it has created them.
-  if (set.ok() || (directory && set.is(Code::permission_denied))) co_return Status();
-  co_return to_.failed(Attempt::change, path, set.error());
+void StoreWalk::postpone_attributes(const std::string& source, const std::string& path, const struct stat& about,
+                                    bool exists) {
+  node::AttributeChange change = change_to_local(about);
+  // The walk reports a directory that cannot be read.
+  if (auto xattrs = xattrs_of(source); xattrs.ok() && !exists) change.xattrs = std::move(*xattrs);
+  writer_.postpone_attributes(path, std::move(change), [this](const std::string& at, const Status& set) -> Status {
+    // A key that may only create leaves directories as it has created them.
+    if (set.ok() || set.is(Code::permission_denied)) return Status();
+    return to_.failed(Attempt::change, at, set.error());
+  });
 }
 
 Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std::vector<node::Xattr> present) {
@@ -355,15 +363,6 @@ Task<Status> StoreWalk::update_xattrs(std::string source, std::string path, std:
   }
   if (change.xattrs.empty() && change.xattrs_gone.empty()) co_return Status();
   co_return co_await to_.change(path, false, std::move(change));
-}
-
-Task<Status> StoreWalk::finish_directories() {
-  ParallelTransfers finishing(to_.env);
-  for (; !directories_.empty(); directories_.pop_back()) {
-    TreeDirectory& last = directories_.back();
-    co_await finishing.start(set_attributes(std::move(last.path), std::move(last.attributes), true));
-  }
-  co_return co_await finishing.join();
 }
 
 Task<Status> StoreWalk::remove(std::string path, FileType type) {
@@ -401,9 +400,7 @@ Task<Result<bool>> StoreWalk::directory(std::string source, std::string path, st
     if (!exists) parameters_.preview("store", path + "/");
   } else {
     if (!exists) CO_RETURN_IF_ERROR(co_await new_directories_.add(path, attributes_of(about)));
-    TreeDirectory& one = directories_.emplace_back(TreeDirectory{path, attributes_of(about)});
-    // A directory that cannot be read is reported below.
-    if (auto xattrs = xattrs_of(source); xattrs.ok() && !exists) one.attributes.xattrs = std::move(*xattrs);
+    postpone_attributes(source, path, about, exists);
     ++done_.directories;
   }
   auto names = names_in(source);
@@ -461,7 +458,7 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
   if (known && unchanged(*known, about, link)) {
     ++done_.skipped;
     const bool same = S_ISLNK(about.st_mode) || same_owner_and_mode(known->attributes, attributes_of(about));
-    if (!same && !parameters_.preview) CO_RETURN_IF_ERROR(co_await set_attributes(path, attributes_of(about), false));
+    if (!same && !parameters_.preview) CO_RETURN_IF_ERROR(co_await to_.change(path, false, change_to_local(about)));
     co_return true;
   }
   if (parameters_.preview) {
@@ -474,15 +471,18 @@ Task<Result<bool>> StoreWalk::entry(std::string source, std::string path, Known 
 
 Task<Result<bool>> StoreWalk::transfer(std::string source, std::string path, struct stat about) {
   if (S_ISLNK(about.st_mode)) {
-    Task<Status> link = store_link(to_, std::move(source), std::move(path), parameters_.if_absent, done_);
+    Task<Status> link = store_link(to_, writer_, std::move(source), std::move(path), parameters_.if_absent, done_);
     co_return co_await transfers_.start(after_directories(std::move(link)));
   }
   if (!S_ISREG(about.st_mode)) {
     CO_RETURN_IF_ERROR(co_await new_directories_.wait_for(new_directories_.added()));
-    CO_RETURN_IF_ERROR(co_await store_special(to_, about, path, parameters_.if_absent, done_));
+    CO_RETURN_IF_ERROR(co_await store_special(to_, writer_, about, path, parameters_.if_absent, done_));
     co_return true;
   }
-  if (about.st_nlink > 1 && links_.add(std::pair(about.st_dev, about.st_ino), path)) co_return true;
+  auto on_linked = [this](const std::string& at, const Status& linked) {
+    return linked.ok() ? linked : Status(to_.failed(Attempt::link, at, linked.error()));
+  };
+  if (about.st_nlink > 1 && writer_.postpone_link(local_file_id(about), path, on_linked)) co_return true;
   if (small_.fits(static_cast<std::uint64_t>(about.st_size)))
     co_return co_await small_.add(std::move(source), std::move(path), about);
   StoreParameters parameters = parameters_;

@@ -1,13 +1,12 @@
 #include "node/client/remote/copy_tree.h"
 
 #include <algorithm>
-#include <set>
 
 #include "base/bounded_tasks.h"
-#include "node/client/remote/hard_links.h"
 #include "node/client/remote/readable_entries.h"
-#include "node/client/remote/temporary_name.h"
+#include "node/client/remote/tree_writer.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/object_names.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/model/schema/snapshot.h"
@@ -35,6 +34,12 @@ bool has_attributes_of(const Attributes& target, const Attributes& source) {
          std::ranges::all_of(source.xattrs, has) && acls_to_remove(target, source).empty();
 }
 
+AttributeChange change_for_copy(const Attributes& target, const Attributes& source) {
+  AttributeChange change = change_to_attributes(source);
+  change.xattrs_gone = acls_to_remove(target, source);
+  return change;
+}
+
 std::string child_path(const std::string& directory, const std::string& name) {
   return directory + (directory.ends_with('/') ? "" : "/") + name;
 }
@@ -47,104 +52,68 @@ class TreeCopy {
  public:
   // `in_snapshot`: the source cannot contain the target, although it may contain a directory with its id.
   TreeCopy(Env& env, RemoteNamespace& names, CopyTreeOptions options, bool in_snapshot)
-      : random_(env.random()),
-        names_(names),
+      : names_(names),
         options_(std::move(options)),
         in_snapshot_(in_snapshot),
+        writer_(env, names, {.timeout = options_.timeout, .at_once = options_.at_once}),
         files_(env.loop(), options_.at_once) {}
   Task<Result<std::uint64_t>> run(std::string from, std::string to, Inode inode);
 
  private:
-  struct Directory {
-    std::string path;
-    Attributes attributes;
-    std::vector<std::string> xattrs_gone;
-    bool fresh = false;
-  };
   // `fresh`: the directory of the target was created by this copy.
   Task<Status> copy(std::string from, std::string to, Inode inode, bool fresh);
   Task<Status> copy_directory(std::string from, std::string to, Inode inode);
   Task<Status> copy_file(std::string from, std::string to, Inode inode, bool fresh);
-  Task<Result<Inode>> make(std::string from, std::string to, const Inode& inode);
-  // Where to create a file: at `to`, or beside a file there that cannot be overwritten, so that a failure leaves it.
-  Task<Result<std::string>> staging_path(std::string to, bool regular);
-  Task<Status> move_into_place(std::string staged, std::string to);
-  Task<Status> set_attributes(std::string path, Attributes attributes, std::vector<std::string> xattrs_gone);
-  Task<Status> finish();
+  // `copied` receives the attributes that a regular file has got.
+  Task<Status> make(std::string from, std::string to, const Inode& inode, Attributes& copied);
   Error failed(const std::string& paths, const Error& error) const {
     return options_.explain ? options_.explain(paths, error) : error;
   }
 
-  Random& random_;
   RemoteNamespace& names_;
   const CopyTreeOptions options_;
   const bool in_snapshot_;
   std::optional<Id> top_;  // the first directory of the target
   std::uint64_t entries_ = 0;
-  HardLinks<Id> links_;
-  std::set<std::string> omitted_;       // first names of files with several
-  std::vector<Directory> directories_;  // their times are set when nothing changes in them any more
+  TreeWriter writer_;
   BoundedTasks files_;
 };
 
-Task<Status> TreeCopy::set_attributes(std::string path, Attributes attributes, std::vector<std::string> xattrs_gone) {
-  AttributeChange change;
-  change.mode = attributes.mode;
-  change.uid = attributes.uid;
-  change.gid = attributes.gid;
-  change.accessed = attributes.accessed;
-  change.modified = attributes.modified;
-  change.xattrs = std::move(attributes.xattrs);
-  change.xattrs_gone = std::move(xattrs_gone);
-  auto set = co_await names_.set(path, false, std::move(change), options_.timeout);
-  if (!set.ok()) co_return failed(path, set.error());
-  co_return Status();
-}
-
-Task<Result<std::string>> TreeCopy::staging_path(std::string to, bool regular) {
-  auto there = co_await names_.stat(to, false, options_.timeout);
-  if (there.is(Code::not_found) || there.is(Code::permission_denied)) co_return to;
-  if (there.ok() && there->type == FileType::directory) there = Error(Code::is_directory);
-  if (!there.ok()) co_return failed(to, there.error());
-  if (regular && there->type == FileType::regular) co_return to;
-  co_return temporary_beside(random_, to);
-}
-
-Task<Status> TreeCopy::move_into_place(std::string staged, std::string to) {
-  if (staged == to) co_return Status();
-  Status moved = co_await names_.rename_temporary(staged, to, options_.timeout);
-  if (!moved.ok()) co_return failed(to, moved.error());
-  co_return Status();
-}
-
-Task<Result<Inode>> TreeCopy::make(std::string from, std::string to, const Inode& inode) {
+Task<Status> TreeCopy::make(std::string from, std::string to, const Inode& inode, Attributes& copied) {
   if (inode.type == FileType::regular) {
     op::Copy how{.to = std::move(to), .archive = options_.archive};
-    co_return co_await names_.copy(std::move(from), std::move(how), names_.change(options_.timeout));
+    CO_ASSIGN_OR_RETURN(Inode made,
+                        co_await names_.copy(std::move(from), std::move(how), names_.change(options_.timeout)));
+    copied = std::move(made.attributes);
+    co_return Status();
   }
-  if (inode.type == FileType::symlink)
-    co_return co_await names_.make_symlink(inode.target, to, inode.attributes, options_.timeout);
-  if (!options_.archive) co_return Error(Code::invalid_argument, from + " is a special file, which cannot be copied");
-  co_return co_await names_.make_special(to, inode.type, inode.device, inode.attributes, options_.timeout);
+  if (inode.type != FileType::symlink && !options_.archive)
+    co_return Error(Code::invalid_argument, from + " is a special file, which cannot be copied");
+  co_return co_await writer_.create_special(inode, std::move(to));
 }
 
 Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, bool fresh) {
   const bool regular = inode.type == FileType::regular;
-  Result<std::string> staged = to;
-  if (!fresh) staged = co_await staging_path(to, regular);
-  if (!staged.ok()) co_return staged.error();
-  auto made = co_await make(from, *staged, inode);
+  Result<std::optional<Inode>> there = std::optional<Inode>();
+  if (!fresh) there = co_await writer_.existing_file(to);
+  if (!there.ok()) co_return failed(to, there.error());
+  Attributes copied;
+  const TreeWriter::Create create = [&](std::string at) { return make(from, std::move(at), inode, copied); };
+  // The node itself replaces one regular file with another.
+  const bool direct = !*there || (regular && (*there)->type == FileType::regular);
+  Task<Status> writing = direct ? create(to) : writer_.replace(to, create);
+  const Status made = co_await std::move(writing);
   if (!made.ok()) {
     --entries_;
-    if (inode.links > 1) omitted_.insert(to);
+    writer_.omit_links(inode.id);
     co_return options_.omit(failed(from + " to " + to, made.error()));
   }
-  CO_RETURN_IF_ERROR(co_await move_into_place(*staged, to));
-  if (!regular || !options_.archive || has_attributes_of(made->attributes, inode.attributes)) co_return Status();
+  if (!regular || !options_.archive || has_attributes_of(copied, inode.attributes)) co_return Status();
   // They were copied together with the content, which may be a newer one.
   std::erase_if(inode.attributes.xattrs, describes_content);
-  std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
-  co_return co_await set_attributes(std::move(to), std::move(inode.attributes), std::move(gone));
+  const auto set = co_await names_.set(to, false, change_for_copy(copied, inode.attributes), options_.timeout);
+  if (!set.ok()) co_return failed(to, set.error());
+  co_return Status();
 }
 
 Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode inode) {
@@ -176,8 +145,12 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
           co_await copy(child_path(from, entry.name), child_path(to, entry.name), std::move(entry.inode), fresh));
   }
   if (!options_.archive) co_return Status();
-  std::vector<std::string> gone = acls_to_remove(made->attributes, inode.attributes);
-  directories_.push_back(Directory{child_path(to, "."), std::move(inode.attributes), std::move(gone), fresh});
+  auto on_set = [this, fresh](const std::string& path, const Status& set) -> Status {
+    // A key that may only create leaves directories as it has created them.
+    if (set.ok() || (fresh && set.is(Code::permission_denied))) return Status();
+    return failed(path, set.error());
+  };
+  writer_.postpone_attributes(child_path(to, "."), change_for_copy(made->attributes, inode.attributes), on_set);
   co_return Status();
 }
 
@@ -185,27 +158,14 @@ Task<Status> TreeCopy::copy(std::string from, std::string to, Inode inode, bool 
   ++entries_;
   if (inode.type == FileType::directory)
     co_return co_await copy_directory(std::move(from), std::move(to), std::move(inode));
-  if (options_.archive && inode.links > 1 && links_.add(inode.id, to)) co_return Status();
+  if (options_.archive && inode.links > 1) {
+    auto on_linked = [this, from](const std::string& path, const Status& linked) {
+      return linked.ok() ? linked : Status(failed(from + " to " + path, linked.error()));
+    };
+    if (writer_.postpone_link(inode.id, to, on_linked)) co_return Status();
+  }
   const bool begun = co_await files_.start(copy_file(std::move(from), std::move(to), std::move(inode), fresh));
   if (!begun) co_return Code::cancelled;  // run() returns the error of the transfer that has failed
-  co_return Status();
-}
-
-Task<Status> TreeCopy::finish() {
-  const std::vector<HardLinks<Id>::Link> links = links_.take();
-  for (const HardLinks<Id>::Link& link : links) {
-    if (omitted_.contains(link.existing)) continue;
-    CO_ASSIGN_OR_RETURN(const std::string staged, co_await staging_path(link.path, false));
-    auto linked = co_await names_.link_or_copy(link.existing, staged, options_.timeout);
-    if (!linked.ok()) co_return failed(link.existing + " to " + link.path, linked.error());
-    CO_RETURN_IF_ERROR(co_await move_into_place(staged, link.path));
-  }
-  for (Directory& directory : directories_) {
-    const Status set = co_await set_attributes(std::move(directory.path), std::move(directory.attributes),
-                                               std::move(directory.xattrs_gone));
-    // A key that may only create leaves directories as it has created them.
-    if (!directory.fresh || !set.is(Code::permission_denied)) CO_RETURN_IF_ERROR(set);
-  }
   co_return Status();
 }
 
@@ -219,7 +179,7 @@ Task<Result<std::uint64_t>> TreeCopy::run(std::string from, std::string to, Inod
   Status walked = co_await copy(std::move(from), std::move(to), std::move(inode), there.is(Code::not_found));
   if (!walked.ok()) files_.fail(walked.error());
   CO_RETURN_IF_ERROR(co_await files_.join());
-  CO_RETURN_IF_ERROR(co_await finish());
+  CO_RETURN_IF_ERROR(co_await writer_.finish());
   co_return entries_;
 }
 

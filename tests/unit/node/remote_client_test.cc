@@ -180,8 +180,35 @@ Task<Status> copy_device_file(Env& env, FakeKernel& kernel) {
   co_return Status();
 }
 
+Task<Status> copy_links_twice(Env& env, FakeKernel& kernel) {
+  RemoteNamespace& names = kernel.client.names;
+  const Attributes attributes;
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/from", false, attributes, kRemoteTimeout));
+  CO_RETURN_IF_ERROR(co_await names.make_directory("/to", false, attributes, kRemoteTimeout));
+  op::Store empty;
+  CO_RETURN_IF_ERROR(co_await kernel.client.files.apply_for_status("/from/a", empty, names.change(kRemoteTimeout)));
+  CO_RETURN_IF_ERROR(co_await names.link("/from/a", "/from/b", kRemoteTimeout));
+  CO_RETURN_IF_ERROR(co_await names.link("/from/a", "/from/c", kRemoteTimeout));
+  CO_RETURN_IF_ERROR(co_await names.make_symlink("/outside", "/to/b", attributes, kRemoteTimeout));
+  CO_ASSIGN_OR_RETURN(const Inode from, co_await names.stat("/from", false, kRemoteTimeout));
+  CopyTreeOptions options;
+  options.timeout = kRemoteTimeout;
+  for (int round = 0; round < 2; ++round) {
+    CO_RETURN_IF_ERROR(co_await copy_tree(env, names, "/from", from, "/to", options));
+    CO_ASSIGN_OR_RETURN(const DetailedListing copy, co_await names.list("/to", "", 10, kRemoteTimeout));
+    EXPECT_EQ(copy.entries.size(), 3);
+    for (const ListedInode& entry : copy.entries) EXPECT_EQ(entry.inode.links, 3);
+    CO_ASSIGN_OR_RETURN(const Inode to, co_await names.stat("/to", false, kRemoteTimeout));
+    EXPECT_EQ(to.attributes.modified, from.attributes.modified);
+  }
+  co_return Status();
+}
+
 }  // namespace
 
+TEST_CASE("a copy over an existing tree keeps hard links and times, and leaves no other name") {
+  MountRig().run(copy_links_twice);
+}
 TEST_CASE("an upload continues after its source has paused for minutes") { MountRig().run(upload_with_pause); }
 TEST_CASE("a client loses its connections when its key is revoked") { MountRig().run(revoke_connected_key); }
 TEST_CASE("a batch without an answer is repeated, and creates each file once") {

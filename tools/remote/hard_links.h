@@ -1,4 +1,4 @@
-// Finds files with several names in a tree, so that they keep them when the tree is transferred.
+// Finds files with several names in a tree, so that they keep them when the tree is fetched.
 #pragma once
 
 #include <map>
@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-namespace vnetfs::node {
+#include "base/id.h"
 
-// `Id` identifies a file on the side that is read.
-template <class Id>
+namespace vnetfs::remote {
+
 class HardLinks {
  public:
   struct Link {
@@ -29,4 +29,4 @@ class HardLinks {
   std::vector<Link> links_;
 };
 
-}  // namespace vnetfs::node
+}  // namespace vnetfs::remote
