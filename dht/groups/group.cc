@@ -108,7 +108,7 @@ void Group::work(Instant now) {
 
 void Group::fence() {
   fenced_ = true;
-  context_.rest.disturb(context_.env.now());
+  context_.idle_tracker.note_change(context_.env.now());
   raft_.step_down(context_.env.now());
   context_.schedule(*this);
 }
@@ -137,7 +137,7 @@ void Group::dismiss_removed(const raft::Replica& replica) {
 void Group::note_lost(const raft::Replica& replica) {
   if (std::find(lost_members.begin(), lost_members.end(), replica) == lost_members.end())
     lost_members.push_back(replica);
-  context_.rest.disturb(context_.env.now());
+  context_.idle_tracker.note_change(context_.env.now());
 }
 
 void Group::take_output() {
@@ -260,7 +260,7 @@ Index Group::spared_by(const raft::Replica& member) const {
 }
 
 void Group::checkpointed(const Base& base, wal::Lsn lsn) {
-  context_.rest.disturb(context_.env.now());
+  context_.idle_tracker.note_change(context_.env.now());
   base_ = base;
   base_lsn_ = lsn;
   writes_.positions().forget_to(base.index);
@@ -284,7 +284,7 @@ bool Group::installed(const Base& base, std::shared_ptr<Instance> instance, cons
 
 void Group::abandon() {
   gone = true;
-  context_.rest.disturb(context_.env.now());
+  context_.idle_tracker.note_change(context_.env.now());
   callers_.fail(Error(Code::not_found, "the replica was removed"));
   writes_.clear();
 }
@@ -299,7 +299,7 @@ void Group::schedule_next(Instant now) {
 void Group::note_unrest(Instant now) {
   const bool applied = std::exchange(rested_at_, raft_.applied_index()) != raft_.applied_index();
   if (applied || (!raft_.leader() && !fenced_) || raft_.applied_index() < raft_.log().last_index())
-    context_.rest.disturb(now);
+    context_.idle_tracker.note_change(now);
 }
 
 void Group::note_leadership(Instant now) {

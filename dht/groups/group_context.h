@@ -124,7 +124,7 @@ class GroupContext {
   // The disk is nearly full: checkpoints are written sooner, so that the log takes up less of it.
   bool short_of_disk = false;
   WriteActivity activity;  // in all groups
-  Rest rest;
+  IdleTracker idle_tracker;
 };
 
 }  // namespace vnetfs::dht::groups

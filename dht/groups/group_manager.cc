@@ -23,7 +23,7 @@ Task<void> GroupManager::run() {
     if (!slept.ok()) break;
     if (options_.cut_off) cut_off_ = options_.cut_off();
     host_.avoid_leaderships(!cut_off_.empty());
-    if (may_rest()) continue;
+    if (is_idle()) continue;
     looked_at_ = env_.now();
     misplaced_ = 0;
     waiting_.clear();
@@ -37,9 +37,10 @@ Task<void> GroupManager::run() {
   }
 }
 
-bool GroupManager::may_rest() {
-  if (std::exchange(placement_changes_, placement_.changes()) != placement_.changes()) host_.rest().disturb(env_.now());
-  return misplaced_ == 0 && cut_off_.empty() && host_.rest().excuses(looked_at_, env_.now());
+bool GroupManager::is_idle() {
+  if (std::exchange(placement_changes_, placement_.changes()) != placement_.changes())
+    host_.idle_tracker().note_change(env_.now());
+  return misplaced_ == 0 && cut_off_.empty() && env_.now() < host_.idle_tracker().next_check(looked_at_);
 }
 
 void GroupManager::check_placement(const GroupView& view) {

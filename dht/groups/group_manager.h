@@ -52,7 +52,7 @@ class GroupManager {
 
  private:
   Task<void> run();
-  bool may_rest();
+  bool is_idle();
   void check_placement(const GroupView& view);
   void check_leaderless(const GroupView& view);
   Step next(const GroupView& view) const;

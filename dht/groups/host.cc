@@ -238,8 +238,8 @@ Task<void> Host::Impl::run_housekeeping() {
     if (!slept.ok()) break;
     if (log->end() == log_end) log->confirm();
     snapshot_sender.check(env.now());
-    if (log->congested() || short_of_disk != disk_nearly_full()) rest.disturb(env.now());
-    if (rest.excuses(looked_at, env.now())) continue;
+    if (log->congested() || short_of_disk != disk_nearly_full()) idle_tracker.note_change(env.now());
+    if (env.now() < idle_tracker.next_check(looked_at)) continue;
     looked_at = env.now();
     const ReplicaTotals totals = count_replicas(replicas);
     apply_limits(totals);
@@ -428,7 +428,7 @@ Task<Result<std::unique_ptr<Host>>> Host::open(Env& env, HostOptions options, St
 OldDiskRecovery& Host::old_disk() { return impl_->old_disk; }
 GroupRecovery& Host::recovery() { return impl_->recovery; }
 TermExchange& Host::terms() { return impl_->terms; }
-Rest& Host::rest() { return impl_->rest; }
+IdleTracker& Host::idle_tracker() { return impl_->idle_tracker; }
 
 void Host::start(GroupListener* listener) { impl_->start(listener); }
 Task<void> Host::hand_over(Duration timeout) { return impl_->leaderships.hand_over(timeout); }

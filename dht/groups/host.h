@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/env.h"
-#include "dht/groups/rest.h"
+#include "dht/groups/idle_tracker.h"
 #include "dht/groups/state_machine.h"
 #include "dht/raft/raft.h"
 #include "net/dispatcher.h"
@@ -96,7 +96,7 @@ class Host {
   GroupRecovery& recovery();
   // For the failure detector.
   TermExchange& terms();
-  Rest& rest();
+  IdleTracker& idle_tracker();
 
   // Starts elections, messages and timers. The listener may be null; it must outlive the host.
   void start(GroupListener* listener);

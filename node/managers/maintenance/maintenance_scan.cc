@@ -28,14 +28,20 @@ MaintenanceScanner::MaintenanceScanner(Env& env, const LedRecords& records, Plac
       tasks_(env.loop()) {}
 
 void MaintenanceScanner::start(JobScheduler& jobs) {
-  jobs.start({.name = "maintenance-scan", .run_once = [this] { return scan_due(); }, .first_after = options_.quiet});
+  scan_ = jobs.start(
+      {.name = "maintenance-scan", .run_once = [this] { return scan_due(); }, .first_after = options_.quiet});
   collection_ = jobs.start({.name = "garbage-collection", .run_once = [this] { return collect_garbage(); }});
+}
+
+void MaintenanceScanner::wake() {
+  if (std::exchange(sleeping_, false)) scan_.wake(rounded_up(env_.now(), kTick) - env_.now());
 }
 
 void MaintenanceScanner::prioritize(dht::PartitionNumber partition) {
   auto watched = watched_.find(partition);
   if (watched != watched_.end()) watched->second.prioritize = true;
   awake_until_ = std::max(env_.now(), all_idle_until_) + kAwakeFor;
+  wake();
 }
 
 PartitionScanOptions MaintenanceScanner::scan_options(dht::PartitionNumber partition) const {
@@ -130,11 +136,11 @@ Task<Status> MaintenanceScanner::scan(std::vector<dht::PartitionNumber> partitio
   co_return Status();
 }
 
-bool MaintenanceScanner::may_rest() {
+Instant MaintenanceScanner::next_check() {
   const Instant now = env_.now();
   if (std::exchange(placement_changes_, placement_.changes()) != placement_.changes())
     awake_until_ = std::max(now, all_idle_until_) + kAwakeFor;
-  return now >= awake_until_ && now < looked_at_ + options_.period && records_.resting(looked_at_, now);
+  return now < awake_until_ ? now : std::min<Instant>(looked_at_ + options_.period, records_.next_check(looked_at_));
 }
 
 Status MaintenanceScanner::first_error(Status Watched::*result) const {
@@ -144,9 +150,11 @@ Status MaintenanceScanner::first_error(Status Watched::*result) const {
 }
 
 Task<JobRun> MaintenanceScanner::scan_due() {
+  const Instant check_at = next_check();
+  sleeping_ = env_.now() < check_at;
+  if (sleeping_) co_return JobRun::skipped(rounded_up(check_at, kTick));
   // Together with the timers of the groups.
   const Instant next_tick = rounded_up(env_.now() + kTick / 2, kTick);
-  if (may_rest()) co_return JobRun::skipped(next_tick);
   looked_at_ = env_.now();
   follow_leaderships();
   record_versions();

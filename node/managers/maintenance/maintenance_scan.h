@@ -35,6 +35,8 @@ class MaintenanceScanner {
   // Stop the scheduler before this object.
   void start(JobScheduler& jobs);
   Task<void> stop() { return tasks_.stop(); }
+  // Call it when a member changes, or a replica after an idle time.
+  void wake();
   // Scans the partition soon, if this node leads it.
   void prioritize(dht::PartitionNumber partition);
   // Scans the partitions that have changed since their last scan. Returns when that is done, or after this time.
@@ -73,7 +75,8 @@ class MaintenanceScanner {
   Task<void> collect(dht::PartitionNumber partition, Garbage garbage);
   // The first error among the partitions that this node leads.
   Status first_error(Status Watched::*result) const;
-  bool may_rest();
+  // When partitions may be due again, unless wake() is called.
+  Instant next_check();
   void follow_leaderships();
   bool current(const Watched& watched) const;
   // The partitions to scan now, most urgent first. `urgent`: only those that are marked or whose counts are outdated.
@@ -98,7 +101,8 @@ class MaintenanceScanner {
   std::map<dht::PartitionNumber, Garbage> garbage_;  // findings that the garbage collector has not processed yet
   std::set<dht::PartitionNumber> collecting_;        // partitions that it is processing
   dht::PartitionNumber collected_last_ = 0;
-  JobHandle collection_;
+  JobHandle scan_, collection_;
+  bool sleeping_ = false;  // the job waits for next_check()
   std::uint64_t placement_changes_ = 0;
   Instant looked_at_{};
   Instant awake_until_{};     // since there may be urgent or unfinished scans

@@ -257,6 +257,7 @@ void Managers::start(JobScheduler& jobs) {
                                (ranges == 1 ? " place" : " places") + " when the node started");
   disk_reporter_.start(jobs);
   scanner_.start(jobs);
+  metadata_.host().idle_tracker().on_resume = [this] { scanner_.wake(); };
   session_watch_.start();
   tiering_.start(jobs);
   repair_.start();
@@ -305,6 +306,7 @@ void Managers::start_block_repair() {
 Task<void> Managers::stop() {
   if (observer_ != 0) membership_.directory().unobserve(observer_);
   observer_ = 0;
+  metadata_.host().idle_tracker().on_resume = nullptr;
   co_await tasks_.stop();
   files_.chunk_service().on_durable = nullptr;
   co_await inventory_.stop();
@@ -341,6 +343,7 @@ void Managers::readable(const Id& value) {
 }
 
 void Managers::member_changed(const dht::Member& now, const dht::MemberChange& change) {
+  scanner_.wake();
   std::string who = "node " + placement_.name(now.id) + " at " + now.address.to_string();
   if (change.added) events_.add("member", who + " joined");
   if (change.health) events_.add("health", who + " is " + std::string(dht::to_string(now.health)));

@@ -268,7 +268,7 @@ net::MetadataUsage Metadata::usage() const {
 void Metadata::scrub() {
   machines_.scrub();
   host_->log_scrub().request();
-  host_->rest().disturb(env_.now());
+  host_->idle_tracker().note_change(env_.now());
 }
 
 net::ScrubWork Metadata::with_tables(net::ScrubWork chunks) const {

@@ -24,8 +24,8 @@ class LedRecords {
   // All partitions of which this node has a replica, leading or not, with the latest version in each.
   using Newest = std::pair<dht::PartitionNumber, dht::Version>;
   virtual std::vector<Newest> held() const = 0;
-  // Whether none of this has changed for a while, and the caller has looked a short time ago.
-  virtual bool resting(Instant /*looked_at*/, Instant /*now*/) const { return false; }
+  // When to read all this again. It is later than `checked_at` only if nothing has changed for a while.
+  virtual Instant next_check(Instant checked_at) const { return checked_at; }
 };
 
 class HostRecords : public LedRecords {
@@ -35,7 +35,7 @@ class HostRecords : public LedRecords {
   const dht::Partition* state(dht::PartitionNumber partition) const override;
   const dht::Partition* followed(dht::PartitionNumber partition) const override;
   std::vector<Newest> held() const override;
-  bool resting(Instant looked_at, Instant now) const override { return host_.rest().excuses(looked_at, now); }
+  Instant next_check(Instant checked_at) const override { return host_.idle_tracker().next_check(checked_at); }
 
  private:
   dht::groups::Host& host_;

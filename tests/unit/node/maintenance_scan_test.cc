@@ -25,8 +25,14 @@ class SomeLed final : public LedRecords {
     for (dht::PartitionNumber partition : led()) held.emplace_back(partition, partitions_.newest(partition));
     return held;
   }
+  Instant next_check(Instant checked_at) const override {
+    ++checks;
+    return idle_tracker ? idle_tracker->next_check(checked_at) : checked_at;
+  }
 
   std::set<dht::PartitionNumber> here;
+  std::optional<dht::groups::IdleTracker> idle_tracker;
+  mutable int checks = 0;
   bool unready = false;
   mutable std::size_t looks = 0;
 
@@ -96,6 +102,26 @@ TEST_CASE("a partition that was just taken over is scanned immediately, independ
   EXPECT_EQ(all.uncounted(), 1);
   all.rig.world.run_for(milliseconds(300));
   EXPECT_EQ(all.uncounted(), 0);
+}
+
+TEST_CASE("the scanner sleeps while the replicas are idle, and their first change wakes it") {
+  const MaintenanceScanOptions options;
+  MaintenanceRig all(options);
+  all.led.idle_tracker.emplace().on_resume = [&all] { all.maintenance.wake(); };
+  auto change = [](Env& env, SomeLed* led) -> Task<Status> {
+    led->idle_tracker->note_change(env.now());
+    co_return Status();
+  };
+  for (dht::PartitionNumber taken = 0; taken < 4; ++taken) {
+    all.rig.world.run_for(seconds(10) + taken * milliseconds(500));
+    all.led.checks = 0;
+    all.rig.world.run_for(seconds(10));
+    EXPECT_LT(all.led.checks, 20);
+    all.led.here.insert(taken);
+    REQUIRE(all.rig.world.run(all.rig.machine, change, &all.led).ok());
+    all.rig.world.run_for(milliseconds(300));
+    EXPECT_EQ(all.uncounted(), 0);
+  }
 }
 
 TEST_CASE("a partition that cannot be scanned yet is retried soon, but not continuously") {
