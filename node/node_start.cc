@@ -151,8 +151,7 @@ Task<Status> Node::Parts::create_root_key() {
 
 void Node::Parts::maintain_machine_keys() {
   auto in_charge = [this] { return metadata->duty() != dht::DecisionDuty::none; };
-  jobs.start(
-      revoke_keys_of_former_members(env, *membership, registry->access(), in_charge, status->problems_of("keys")));
+  revoke_keys_of_former_members(env, jobs, *membership, registry->access(), in_charge, status->problems_of("keys"));
   if (!options.keeps_root_key() || options.new_root_key) return;
   const MachineKeyFile file{[this] { return read_credential(kRootKey); },
                             [this](std::string text) { return write_credential(kRootKey, std::move(text)); }};

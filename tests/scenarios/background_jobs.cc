@@ -81,7 +81,7 @@ class JobsStory {
     CO_ASSIGN_OR_RETURN(const auto after, co_await client.session.report(net::status::kJobs, kTimeout));
     for (const net::JobReport& job : after.jobs) names_.insert(job.name);
     for (const std::string name : {"mirrors", "notifications", "snapshot-schedule", "trash-expiry", "ledger-backlog",
-                                   "tier-probe", "recovery-check"}) {
+                                   "tier-probe", "recovery-check", "trash-space", "former-member-keys"}) {
       auto successes = [&name](const net::StatusReport& report) {
         std::set<std::int64_t> times;
         for (const net::JobReport& job : report.jobs)

@@ -17,8 +17,6 @@ constexpr Duration kChangesCollectedFor = milliseconds(200);
 constexpr Duration kTryAgain = seconds(2);
 // Stores record their copies within a minute. A slower one has to send the chunk again.
 constexpr Duration kOrphanGraceMin = std::chrono::minutes(2);
-// The time of the next inventory is determined again after this time, since the period may become shorter.
-constexpr Duration kPeriodChecked = seconds(10);
 constexpr Duration kConfirmationChecked = milliseconds(100);
 constexpr Duration kBetweenPieces = milliseconds(5);
 // So an idle node does the same work with any number of chunks.
@@ -121,14 +119,23 @@ void Inventory::changed(const ChunkId& chunk) {
   more_changed_.notify_all();
 }
 
+void Inventory::schedule() {
+  scheduled_ = env_.now() + options_.first;
+  reschedule();
+}
+
+// The first pass keeps its time.
+void Inventory::reschedule() {
+  if (stats_.passes > 0) job_.wake();
+}
+
 Instant Inventory::next_pass() const {
   const Duration rest = std::max<Duration>(period() / 2, ended_ - begun_);
   return std::min(scheduled_, std::max<Instant>(begun_ + period(), ended_ + rest));
 }
 
 Task<JobRun> Inventory::run_once() {
-  auto next_check = [this] { return std::min<Instant>(next_pass(), env_.now() + kPeriodChecked); };
-  if (stats_.passes > 0 && !requested_ && env_.now() < next_pass()) co_return JobRun::skipped(next_check());
+  if (stats_.passes > 0 && !requested_ && env_.now() < next_pass()) co_return JobRun::skipped(next_pass());
   begun_ = env_.now();
   if (scheduled_ <= begun_) scheduled_ = Instant::max();
   failure_ = Status();
@@ -137,7 +144,7 @@ Task<JobRun> Inventory::run_once() {
   requested_ = false;
   if (failure_.ok() && !uncompared_.empty())
     failure_ = Error(Code::unreachable, "the leaders of some partitions have not compared their records");
-  co_return JobRun(next_check(), failure_);
+  co_return JobRun(next_pass(), failure_);
 }
 
 void Inventory::request() {

@@ -80,7 +80,9 @@ class Inventory {
   // The copy or shard with this value id was lost or quarantined, or is intact again: reports it soon.
   void changed(const ChunkId& chunk);
   // The records may have lost copies of this node: has an inventory begin as soon as after a start.
-  void schedule() { scheduled_ = env_.now() + options_.first; }
+  void schedule();
+  // Call it when the results of InventoryOptions::shorten may have become shorter.
+  void reschedule();
   // Has an inventory begin now.
   void request();
   // A requested inventory has not ended, or there was no attempt yet to report a change.

@@ -263,6 +263,7 @@ void Managers::start(JobScheduler& jobs) {
   repair_.start();
   files_.chunk_service().on_durable = [this](const ChunkId& chunk) { inventory_.expected(chunk); };
   inventory_.start(jobs);
+  free_space_.on_scarce([this] { inventory_.reschedule(); });
   start_scrub(jobs);
   start_block_repair();
   jobs.start({.name = "repair-settings", .run_once = [this] { return follow_settings(); }});

@@ -68,7 +68,7 @@ class Managers {
 
   MaintenanceScanner& scanner() { return scanner_; }
   Inventory& inventory() { return inventory_; }
-  const FreeSpace& free_space() const { return free_space_; }
+  FreeSpace& free_space() { return free_space_; }
   Placement& placement() { return placement_; }
   RepairPort& copies() { return repair_client_; }
   Tiering& tiering() { return tiering_; }

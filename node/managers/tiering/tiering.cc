@@ -100,6 +100,7 @@ void Tiering::note_counts(const net::ChunkCounts& counts) {
   if (std::exchange(lost_, counts.lost) < counts.lost) {
     search_pause_ = kSearchPauseMin;
     next_search_ = std::min(next_search_, env_.now() + kSearchPauseMin);
+    scrub_.wake(kTierTick);
   }
   for (const Tier& tier : registry_.list().tiers) {
     const auto own = std::ranges::find(counts.tiers, tier.name, &net::TierCounts::tier);
@@ -118,27 +119,31 @@ void Tiering::add_to(net::MaintenanceReport& report) const {
 }
 
 void Tiering::scrub(TierScrub::Depth depth) {
-  if (!registry_.stores().empty()) asked_ = std::max(asked_.value_or(depth), depth);
+  if (registry_.stores().empty()) return;
+  asked_ = std::max(asked_.value_or(depth), depth);
+  scrub_.wake(kTierTick);
 }
+
+Instant Tiering::next_scrub() const { return lost_ > 0 ? std::min(next_regular_, next_search_) : next_regular_; }
 
 Task<JobRun> Tiering::scrub_if_due() {
   if (!asked_ && registry_.stores().empty()) co_return kWhenWoken;
   if (env_.now() >= next_regular_) scrub(TierScrub::Depth::regular);
   if (lost_ > 0 && env_.now() >= next_search_) scrub(TierScrub::Depth::lost);
-  if (!asked_) co_return JobRun::skipped(env_.now() + kTierTick);
+  if (!asked_) co_return JobRun::skipped(next_scrub());
   scrubbing_ = asked_ != TierScrub::Depth::lost;
   TierScrub pass(scrub_context_, *std::exchange(asked_, std::nullopt));
   const Status done = co_await pass.run();
   if (done.is(Code::cancelled)) co_return done.error();
   next_search_ = env_.now() + search_pause_;
   search_pause_ = std::min(2 * search_pause_, kSearchPauseMax);
-  if (!std::exchange(scrubbing_, false)) co_return JobRun(env_.now() + kTierTick, done);
+  if (!std::exchange(scrubbing_, false)) co_return JobRun(next_scrub(), done);
   next_regular_ = env_.now() + (done.ok() ? kTierScrubEvery : kFirstTierScrub);
   scrubbed_ = pass.counts();
   if (!done.ok()) on_event("scrub", "not all objects in tiers were checked: " + std::string(done.error().message()));
   if (scrubbed_.damaged > 0)
     on_event("scrub", std::to_string(scrubbed_.damaged) + " objects in tiers are missing or damaged");
-  co_return JobRun(env_.now() + kTierTick, done);
+  co_return JobRun(next_scrub(), done);
 }
 
 }  // namespace vnetfs::node

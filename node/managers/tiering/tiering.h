@@ -31,6 +31,7 @@ class Tiering {
   Task<JobRun> follow_list();
   Task<JobRun> watch_stores();
   Task<JobRun> scrub_if_due();
+  Instant next_scrub() const;
   void publish();
 
   Env& env_;

@@ -30,11 +30,12 @@ Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vect
 
 }  // namespace
 
-TrashExpiry::TrashExpiry(Env& env, const LedRecords& records, Tree& tree, const FreeSpace& disks, EventLog& events)
+TrashExpiry::TrashExpiry(Env& env, const LedRecords& records, Tree& tree, FreeSpace& disks, EventLog& events)
     : env_(env), records_(records), tree_(tree), disks_(disks), events_(events) {}
 
 void TrashExpiry::start(JobScheduler& jobs) {
-  jobs.start({.name = "trash-space", .run_once = [this] { return watch_space(); }});
+  const JobHandle space = jobs.start({.name = "trash-space", .run_once = [this] { return watch_space(); }});
+  disks_.on_scarce([space] { space.wake(); });
   jobs.start({.name = "trash-expiry",
               .run_once = [this] { return run_once(); },
               .delay = kExpiryPauseMin,
@@ -48,7 +49,7 @@ Task<JobRun> TrashExpiry::watch_space() {
     events_.add("trash", "disk space is scarce on a node: the trash is emptied early");
   kept_permille_ = kept;
   tree_.trash().suspend(kept == 0);
-  co_return env_.now() + kWatchSpaceEvery;
+  co_return kept == 1000 ? kWhenWoken : env_.now() + kWatchSpaceEvery;
 }
 
 Task<JobRun> TrashExpiry::run_once() {

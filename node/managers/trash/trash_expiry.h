@@ -29,7 +29,7 @@ constexpr std::uint32_t trash_kept_permille(std::uint32_t free_permille) {
 class TrashExpiry {
  public:
   // The arguments must outlive it.
-  TrashExpiry(Env& env, const LedRecords& records, Tree& tree, const FreeSpace& disks, EventLog& events);
+  TrashExpiry(Env& env, const LedRecords& records, Tree& tree, FreeSpace& disks, EventLog& events);
   // Of the partitions that this node leads, as last counted.
   net::TrashTotals totals() const;
   void start(JobScheduler& jobs);
@@ -53,7 +53,7 @@ class TrashExpiry {
   Env& env_;
   const LedRecords& records_;
   Tree& tree_;
-  const FreeSpace& disks_;
+  FreeSpace& disks_;
   EventLog& events_;
   std::uint32_t kept_permille_ = 1000;
   std::map<dht::PartitionNumber, Bin> bins_;  // of the partitions that this node leads; removed only between rounds

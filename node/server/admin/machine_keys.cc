@@ -83,10 +83,11 @@ Task<JobRun> check_former_members(Env& env, dht::Membership& membership, AccessR
   const dht::MemberDirectory& nodes = membership.directory();
   std::vector<net::Problem> spared;
   Status status;
-  if (membership.takes_part() && nodes.size() > nodes.member_count() && in_charge())
+  const bool has_former = nodes.size() > nodes.member_count();
+  if (has_former && membership.takes_part() && in_charge())
     status = co_await revoke_abandoned_keys(env, membership, registry, spared);
   report(std::move(spared));
-  co_return JobRun(env.now() + kFormerMembersCheckEvery, status);
+  co_return JobRun(has_former ? env.now() + kFormerMembersCheckEvery : kWhenWoken, status);
 }
 
 }  // namespace
@@ -97,10 +98,13 @@ Job keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapte
   return {.name = "machine-key", .run_once = run_once};
 }
 
-Job revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
-                                  std::function<bool()> in_charge, net::ReportProblems report) {
+void revoke_keys_of_former_members(Env& env, JobScheduler& jobs, dht::Membership& membership, AccessRegistry& registry,
+                                   std::function<bool()> in_charge, net::ReportProblems report) {
   auto run_once = [&, in_charge, report] { return check_former_members(env, membership, registry, in_charge, report); };
-  return {.name = "former-member-keys", .run_once = run_once};
+  const JobHandle job = jobs.start({.name = "former-member-keys", .run_once = run_once});
+  membership.directory().observe([job](const dht::Member& member, const dht::MemberChange&) {
+    if (!dht::is_member(member.state)) job.wake(kFormerMembersCheckEvery);
+  });
 }
 
 }  // namespace vnetfs::node

@@ -9,7 +9,7 @@
 #include "dht/cluster/membership.h"
 #include "net/messages/problem.h"
 #include "node/server/access/access_registry_adapter.h"
-#include "node/server/jobs/job.h"
+#include "node/server/jobs/job_scheduler.h"
 
 namespace vnetfs::node {
 
@@ -24,9 +24,9 @@ struct MachineKeyFile {
 Job keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
                      MachineKeyFile file);
 
-// Revokes the keys of nodes that have left or were evicted. Those that administrators may depend on are reported
-// instead. `in_charge` selects one node to do so; it is harmless if there are several.
-Job revoke_keys_of_former_members(Env& env, dht::Membership& membership, AccessRegistry& registry,
-                                  std::function<bool()> in_charge, net::ReportProblems report);
+// Starts a job that revokes the keys of nodes that have left or were evicted. Those that administrators may depend on
+// are reported instead. `in_charge` selects one node to do so; it is harmless if there are several.
+void revoke_keys_of_former_members(Env& env, JobScheduler& jobs, dht::Membership& membership, AccessRegistry& registry,
+                                   std::function<bool()> in_charge, net::ReportProblems report);
 
 }  // namespace vnetfs::node

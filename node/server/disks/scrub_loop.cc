@@ -18,10 +18,8 @@ constexpr double kScrubRateRequested = 64.0 * kMiB;
 
 void ScrubLoop::start(JobScheduler& jobs) {
   job_ = jobs.start({.name = "scrub", .run_once = [this] { return run_once(); }});
-  jobs.start({.name = "scrub-position",
-              .run_once = [this] { return save_progress(); },
-              .first_after = kSavePositionEvery,
-              .delay = kSavePositionEvery});
+  saving_ = jobs.start(
+      {.name = "scrub-position", .run_once = [this] { return save_progress(); }, .delay = kSavePositionEvery});
 }
 
 void ScrubLoop::ask() {
@@ -40,18 +38,23 @@ Task<wal::values::ScrubPosition> ScrubLoop::load_position() {
   co_return position.ok() ? *position : wal::values::ScrubPosition();
 }
 
+void ScrubLoop::note_unsaved() {
+  moved_ = true;
+  saving_.wake(kSavePositionEvery);
+}
+
 Task<Status> ScrubLoop::save_position() {
   moved_ = false;
   ByteVector bytes = encode(position_);
   if (cipher_) bytes = cipher_->seal(as_bytes(kPositionContext), bytes);
   const Status saved = co_await replace_file(env_.disk(), file_, std::move(bytes));
-  if (!saved.ok()) moved_ = true;
+  if (!saved.ok()) note_unsaved();
   co_return saved;
 }
 
 Task<JobRun> ScrubLoop::save_progress() {
   if (moved_) CO_RETURN_IF_ERROR(co_await save_position());
-  co_return env_.now() + kSavePositionEvery;
+  co_return kWhenWoken;
 }
 
 Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
@@ -62,7 +65,7 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   if (asked) options.bytes_per_second = kScrubRateRequested;
   options.on_position = [this](wal::values::ScrubPosition position) {
     position_ = position;
-    moved_ = true;
+    note_unsaved();
   };
   options.matches_id = is_chunk;
   options.cross_check = check_stripe;

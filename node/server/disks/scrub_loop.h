@@ -30,6 +30,7 @@ class ScrubLoop {
   Task<JobRun> save_progress();
   Task<Status> pass(wal::values::ScrubPosition from, bool asked);
   Task<wal::values::ScrubPosition> load_position();
+  void note_unsaved();
   Task<Status> save_position();
 
   Env& env_;
@@ -43,7 +44,7 @@ class ScrubLoop {
   bool asked_pass_ = false;  // the current pass was requested
   Event changed_;
   std::optional<Instant> next_pass_;  // none before the first one, which continues at the stored position
-  JobHandle job_;
+  JobHandle job_, saving_;
 };
 
 }  // namespace vnetfs::node

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <vector>
 
@@ -33,8 +34,12 @@ class FreeSpace {
   explicit FreeSpace(const Clock& clock) : clock_(clock) {}
   void note(const NodeId& node, std::uint32_t free_permille) {
     nodes_.erase(node);
-    if (free_permille < kScarcePermille) nodes_[node] = Announced{free_permille, clock_.now() + kValid};
+    if (free_permille >= kScarcePermille) return;
+    nodes_[node] = Announced{free_permille, clock_.now() + kValid};
+    for (const auto& observer : observers_) observer();
   }
+  // Calls the observer for each announcement of scarce space. The end of scarcity is not announced.
+  void on_scarce(std::function<void()> observer) { observers_.push_back(std::move(observer)); }
   // The grace period of a deleted chunk: that of the holder with the least free space.
   Duration grace(const std::vector<Holder>& holders, Duration full) const {
     std::uint32_t least = kScarcePermille;
@@ -60,6 +65,7 @@ class FreeSpace {
   };
   const Clock& clock_;
   std::map<NodeId, Announced> nodes_;
+  std::vector<std::function<void()>> observers_;
 };
 
 }  // namespace vnetfs::node
