@@ -18,7 +18,8 @@ struct JobReport {
   std::string error;                          // stays after a success
   std::uint64_t failures = 0;                 // failed runs since the last success
   bool failing = false;                       // for so long that an administrator should look at it
-  VORTEX_FIELDS(name, node, success_ns, error_ns, error, failures, failing, kExtensions)
+  bool stalled = false;                       // the current run has made no progress for too long
+  VORTEX_FIELDS(name, node, success_ns, error_ns, error, failures, failing, stalled, kExtensions)
 };
 
 }  // namespace vnetfs::net

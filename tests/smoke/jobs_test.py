@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`vortex jobs`, `doctor` and the metrics show a background job that fails, and its recovery.
+"""`vortex jobs`, `doctor` and the metrics show a background job that fails or hangs, and its recovery.
 
 usage: jobs_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
@@ -37,25 +37,30 @@ def reports_failure(cluster):
     def states():
         return [job["state"] for job in jobs(cluster, "machine-key")]
 
-    def metric(name):
-        text = cluster.run("metrics", node=2).decode()
+    def metric(name, node=2):
+        text = cluster.run("metrics", node=node).decode()
         return float(re.search(rf'(?m)^vortex_job_{name}{{.*"machine-key".*}} (.*)$', text)[1])
 
-    def doctor_warns():
-        return b"the background job machine-key keeps failing" in cluster.start("doctor").communicate()[0]
+    def doctor_warns(what=b""):
+        return b"the background job machine-key " + what in cluster.start("doctor").communicate()[0]
 
     until("the machines have no keys", lambda: states() == ["ok"] * 3)
-    key = pathlib.Path(cluster.json("dev", "status")["nodes"][1]["data"], "root.key")
+    key, unwritable = (pathlib.Path(node["data"], "root.key") for node in cluster.json("dev", "status")["nodes"][1:])
+    # A run does not end before it has written the new key.
+    obstacle = unwritable.with_name("root.key.new")
+    (obstacle / "entry").mkdir(parents=True)
+    unwritable.unlink()
     key.unlink()
     key.mkdir()
     until("the error is not shown", lambda: states()[0] == "retrying")
     assert not doctor_warns()
-    until("doctor does not warn", doctor_warns)
-    assert states() == ["failing", "ok", "ok"] and metric("failing") == 1
+    until("doctor does not warn", lambda: doctor_warns(b"keeps failing") and doctor_warns(b"makes no progress"))
+    assert states() == ["failing", "stalled", "ok"] and metric("failing") == metric("stalled", 3) == 1
     assert re.match(rb"machine-key .* failing .*root\.key", cluster.run("jobs").splitlines()[1])
     key.rmdir()
+    obstacle.rename(cluster.file("obstacle"))
     until("the job does not recover", lambda: states() == ["ok"] * 3)
-    assert not doctor_warns() and metric("failing") == 0
+    assert not doctor_warns() and metric("failing") == metric("stalled", 3) == 0
     assert metric("last_success_timestamp_seconds") > metric("last_error_timestamp_seconds") > 0
     assert "root.key" in jobs(cluster, "machine-key")[1]["last_error"]["message"]
 

@@ -13,6 +13,7 @@ namespace vnetfs {
 namespace {
 
 std::string job_state(const net::JobReport& job) {
+  if (job.stalled) return "stalled";
   if (job.failures > 0) return job.failing ? "failing" : "retrying";
   return job.success_ns == 0 ? "pending" : "ok";
 }
@@ -31,7 +32,7 @@ Task<Status> show_jobs(remote::Remote& from, const cli::Invocation&, cli::Output
   CO_ASSIGN_OR_RETURN(net::StatusReport all, co_await from.session.ask<net::ReportStatus>(request, from.timeout));
   const node::NodeNames names(from.session.members().members);
   std::ranges::sort(all.jobs, {}, [&names](const net::JobReport& job) {
-    return std::tuple(!job.failing, job.failures == 0, job.name, names(job.node));
+    return std::tuple(!job.failing, !job.stalled, job.failures == 0, job.name, names(job.node));
   });
   TextTable table({"JOB", "NODE", "STATE", "LAST SUCCESS", "LAST ERROR"});
   nlohmann::json list = nlohmann::json::array();
@@ -52,7 +53,8 @@ cli::Command jobs_command() {
                       remote::with_cluster(show_jobs), {},
                       "Lists up to " + std::to_string(net::kJobReportsMax) +
                           " jobs of the nodes that respond, those with errors first. A job is 'retrying' after an "
-                          "error, and 'failing' if the errors continue. Requires a key that may read everything.");
+                          "error, 'failing' if the errors continue, and 'stalled' if a run makes no progress. "
+                          "Requires a key that may read everything.");
 }
 
 }  // namespace vnetfs

@@ -321,7 +321,10 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   CO_RETURN_IF_ERROR(co_await record_pass(visit, directory));
   // The wait begins now: the time of change of a busy bucket never gets old.
   if (!due) co_return Status();
-  auto confirmed = [this, &visit] { return confirm(visit); };
+  auto confirmed = [this, &visit] {
+    job_.note_progress();
+    return confirm(visit);
+  };
   LifecyclePass pass(visit.client->parts, visit.bucket, visit.settings->lifecycle, day_, confirmed);
   Status passed = co_await pass.run();
   expired("object").add(pass.counts().objects);
@@ -340,6 +343,7 @@ Task<Status> LifecycleManager::visit_all(std::string directory) {
       const bool of_tenants = !node::is_bucket_path(path);
       Task<Status> step = of_tenants ? visit_all(path + "/") : visit(bucket);
       Status visited = co_await std::move(step);
+      job_.note_progress();
       if (of_tenants && visited.is(Code::not_directory)) continue;
       if (visited.is(Code::cancelled)) co_return visited;
       // Another gateway was first, or the rules have changed.
@@ -365,7 +369,7 @@ Duration LifecycleManager::random_pause() {
 
 void LifecycleManager::start(node::JobScheduler& jobs, net::ReportProblems report) {
   if (day_ != kDay) env_.log().warn("http", "lifecycle rules expire objects early", Field("day", day_));
-  jobs.start(
+  job_ = jobs.start(
       {.name = "lifecycle", .run_once = [this, report] { return run_once(report); }, .first_after = random_pause()});
 }
 

@@ -40,6 +40,7 @@ class LifecycleManager {
   const ListNames list_;
   const Duration day_, period_;
   Counter& failures_;
+  node::JobHandle job_;
   std::vector<net::Problem> problems_;  // of the present round
   Status failure_;                      // of a bucket in the present round
 };

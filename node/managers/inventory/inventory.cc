@@ -194,6 +194,7 @@ Task<Status> Inventory::pass() {
     if (intact.size() < held.size()) CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(intact)));
     CO_RETURN_IF_ERROR(co_await report_range(from, to, std::move(held)));
     from = next_id(to);
+    job_.note_progress();
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBetweenPieces));
   }
   listed_ = uncompared_.empty() && stats_.gone == gone_before ? stats_.chunks - chunks_before : 0;

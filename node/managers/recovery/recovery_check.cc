@@ -291,7 +291,10 @@ Task<Result<typename Method::Response>> RecoveryCheck::ask_until_done(typename M
   auto here = [this](typename Method::Request own) { return answer(std::move(own)); };
   for (unsigned failures = 1; metadata_.host().recovery().known().digest() == digest; ++failures) {
     auto response = co_await call_leader<Method>(env_, membership_, metadata_, request, here, kRestoreWithin);
-    if (response.ok()) co_return response;
+    if (response.ok()) {
+      job_.note_progress();
+      co_return response;
+    }
     if (failures % kFailuresUntilLogged == 0)
       env_.log().warn("recovery", "the check after a recovery cannot continue", Field("partition", request.partition),
                       Field("why", response.error()));

@@ -12,6 +12,7 @@ constexpr std::size_t kScrubbedAtOnce = 4, kObjectsPerWalk = 1024;
 
 Task<Status> TierScrub::tolerate(Task<Status> step) {
   const Status done = co_await std::move(step);
+  at_.on_progress();
   if (!done.ok() && !done.is(Code::stale) && !done.is(Code::not_leader)) failure_ = done;
   co_return done.is(Code::cancelled) ? done : Status();
 }
@@ -88,6 +89,7 @@ Task<Status> TierScrub::check_store(TierStore& store) {
   TierStore::Page page;
   do {
     CO_ASSIGN_OR_RETURN(page, co_await store.list(std::nullopt, page.next));
+    at_.on_progress();
     for (const auto& found : page.objects)
       if (at_.led.state(dht::partition_of(found.first, at_.partitions())))
         CO_RETURN_IF_ERROR(co_await tolerate(check_listed(store, found.first, found.second)));

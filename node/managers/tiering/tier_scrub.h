@@ -26,6 +26,7 @@ class TierScrub {
     RepairPort& copies;
     std::function<std::uint32_t()> partitions;
     std::function<bool()> recovering;  // records may be missing
+    std::function<void()> on_progress;
   };
   struct Counts {
     std::uint64_t objects = 0, damaged = 0;

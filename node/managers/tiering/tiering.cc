@@ -33,7 +33,8 @@ Tiering::Tiering(Env& env, dht::Membership& membership, Metadata& metadata, File
                      placement,
                      copies,
                      [&metadata] { return metadata.table().partitions(); },
-                     [&metadata] { return metadata.host().recovery().known().unchecked(); }},
+                     [&metadata] { return metadata.host().recovery().known().unchecked(); },
+                     [this] { scrub_.note_progress(); }},
       tasks_(env.loop()) {
   registry_.on_change = [this] {
     publish();

@@ -95,7 +95,7 @@ Task<JobRun> check_former_members(Env& env, dht::Membership& membership, AccessR
 Job keep_machine_key(Env& env, dht::Membership& membership, AccessRegistryAdapter& registry, std::string machine,
                      MachineKeyFile file) {
   auto run_once = [&, machine, file] { return provide_machine_key(env, membership, registry, machine, file); };
-  return {.name = "machine-key", .run_once = run_once};
+  return {.name = "machine-key", .run_once = run_once, .stalled_after = 6 * kMachineKeyTimeout};
 }
 
 void revoke_keys_of_former_members(Env& env, JobScheduler& jobs, dht::Membership& membership, AccessRegistry& registry,

@@ -60,7 +60,7 @@ void add_report(net::StatusReport& all, net::StatusReport one, std::size_t event
   add_history(all.history, one.history);
   append(all.jobs, one.jobs);
   if (all.jobs.size() > net::kJobReportsMax) {
-    std::ranges::stable_partition(all.jobs, [](const net::JobReport& job) { return job.failures > 0; });
+    std::ranges::stable_partition(all.jobs, [](const net::JobReport& job) { return job.failures > 0 || job.stalled; });
     all.jobs.resize(net::kJobReportsMax);
   }
 }

@@ -64,6 +64,7 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   options.bytes_per_second = std::max(kScrubRateMin, live / to_seconds(kScrubPeriod));
   if (asked) options.bytes_per_second = kScrubRateRequested;
   options.on_position = [this](wal::values::ScrubPosition position) {
+    job_.note_progress();
     position_ = position;
     note_unsaved();
   };

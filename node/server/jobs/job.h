@@ -39,6 +39,8 @@ struct Job {
   Duration first_after{0};
   // The time for which changes of records are collected before a run, and the shortest backoff.
   Duration delay = seconds(1);
+  // A run counts as stalled if it neither ends nor calls JobHandle::note_progress() within this time.
+  Duration stalled_after = std::chrono::hours(1);
   // A change in the section of one of these kinds, in a partition that this node leads, wakes the job. So do the
   // beginning and the end of such a leadership.
   std::vector<RecordKind> woken_by;

@@ -21,7 +21,8 @@ JobHealth::JobHealth(Env& env, Metrics& metrics, const std::string& name)
                                   "When a background job last succeeded on this node; 0: never", job_labels(name))),
       last_error_(metrics.gauge("vortex_job_last_error_timestamp_seconds",
                                 "When a background job last failed on this node; 0: never", job_labels(name))),
-      failing_(metrics.gauge("vortex_job_failing", "1 if a background job keeps failing", job_labels(name))) {}
+      failing_(metrics.gauge("vortex_job_failing", "1 if a background job keeps failing", job_labels(name))),
+      stalled_(metrics.gauge("vortex_job_stalled", "1 if a background job makes no progress", job_labels(name))) {}
 
 void JobHealth::record(const Status& status) {
   const Duration wall = env_.clock().wall_now().time_since_epoch();
@@ -46,6 +47,12 @@ void JobHealth::record(const Status& status) {
   report_.failing = true;
   failing_.set(1);
   env_.log().warn("jobs", "a background job keeps failing", Field("job", report_.name), Field("why", status.error()));
+}
+
+void JobHealth::set_stalled(bool stalled) {
+  report_.stalled = stalled;
+  stalled_.set(stalled);
+  if (stalled) env_.log().warn("jobs", "a background job makes no progress", Field("job", report_.name));
 }
 
 void JobHealth::forget_failures() {

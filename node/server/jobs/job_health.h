@@ -19,6 +19,7 @@ class JobHealth {
 
   JobHealth(Env& env, Metrics& metrics, const std::string& name);
   void record(const Status& status);
+  void set_stalled(bool stalled);
   // Ends the series of failures without a success, because another node has taken over the job.
   void forget_failures();
   // The time since the first failure of the series. The last run must have failed.
@@ -30,7 +31,7 @@ class JobHealth {
   net::JobReport report_;
   // When the series had its first error, and its first one that is not transient.
   std::optional<Instant> first_error_, first_lasting_error_;
-  Gauge &last_success_, &last_error_, &failing_;
+  Gauge &last_success_, &last_error_, &failing_, &stalled_;
 };
 
 }  // namespace vnetfs::node

@@ -26,6 +26,7 @@ class JobRunner {
   void wake_for(dht::PartitionNumber partition) {
     if (job_.leader_of.value_or(partition) == partition) wake_at(rounded_up(env_.now() + Duration(1), job_.delay));
   }
+  void note_progress();
   bool follows_leadership() const { return job_.leader_of || sections_.any(); }
   bool runs_here() const { return !job_.leader_of || scheduler_.led_.contains(*job_.leader_of); }
   dht::SectionSet sections() const { return sections_; }
@@ -38,6 +39,9 @@ class JobRunner {
   void wake_at(Instant at);
   // Returns false if the task is cancelled.
   Task<bool> wait_until_due();
+  Task<JobRun> run_watched();
+  void check_progress();
+  void set_stalled(bool stalled);
   void finish(const JobRun& ended, bool was_woken);
   Task<void> resign();
 
@@ -50,6 +54,8 @@ class JobRunner {
   Instant woken_for_ = kWhenWoken;  // the earliest time that a wake-up has requested since the last run began
   bool idle_ = false;               // due_ is the time of a fallback pass
   bool has_run_ = false;            // since it last resigned
+  Instant progressed_at_;
+  TimerId watchdog_ = kNoTimer;  // set during a run, unless that is stalled
   WaitPoint waiting_;
 };
 
@@ -80,11 +86,38 @@ Task<void> JobRunner::run() {
       continue;
     }
     has_run_ = true;
-    const JobRun ended = co_await job_.run_once();
+    const JobRun ended = co_await run_watched();
     if (scheduler_.tasks_.cancelled()) break;
     finish(ended, was_woken || woken_for_ != kWhenWoken);
   }
   co_await resign();
+}
+
+Task<JobRun> JobRunner::run_watched() {
+  progressed_at_ = env_.now();
+  check_progress();
+  JobRun ended = co_await job_.run_once();
+  if (watchdog_ != kNoTimer) env_.clock().cancel(std::exchange(watchdog_, kNoTimer));
+  set_stalled(false);
+  co_return ended;
+}
+
+void JobRunner::check_progress() {
+  const Instant limit = progressed_at_ + job_.stalled_after;
+  const bool stalled = env_.now() >= limit;
+  watchdog_ = stalled ? kNoTimer : env_.clock().call_at(limit, [this] { check_progress(); });
+  set_stalled(stalled);
+}
+
+void JobRunner::note_progress() {
+  progressed_at_ = env_.now();
+  if (report().stalled) check_progress();
+}
+
+void JobRunner::set_stalled(bool stalled) {
+  if (stalled == report().stalled) return;
+  health_.set_stalled(stalled);
+  if (scheduler_.on_report) scheduler_.on_report(report());
 }
 
 void JobRunner::finish(const JobRun& ended, bool was_woken) {
@@ -111,6 +144,10 @@ Task<void> JobRunner::resign() {
 
 void JobHandle::wake(Duration within) const {
   if (runner_) runner_->wake(within);
+}
+
+void JobHandle::note_progress() const {
+  if (runner_) runner_->note_progress();
 }
 
 JobScheduler::JobScheduler(Env& env, Metrics& metrics)
@@ -148,7 +185,7 @@ void JobScheduler::records_changed(dht::PartitionNumber partition, dht::SectionS
 std::vector<net::JobReport> JobScheduler::reports(const NodeId& self) const {
   std::vector<net::JobReport> all;
   for (const auto& runner : runners_)
-    if (runner->runs_here()) all.push_back(runner->report());
+    if (runner->runs_here() || runner->report().stalled) all.push_back(runner->report());
   for (const auto& [name, report] : other_threads_) all.push_back(report);
   for (net::JobReport& report : all) report.node = self;
   return all;
@@ -156,10 +193,14 @@ std::vector<net::JobReport> JobScheduler::reports(const NodeId& self) const {
 
 std::vector<net::Problem> JobScheduler::problems() const {
   std::vector<net::Problem> all;
-  for (const net::JobReport& job : reports(NodeId()))
-    if (job.failing)
+  for (const net::JobReport& job : reports(NodeId())) {
+    if (job.stalled)
+      all.push_back({"the background job " + job.name + " makes no progress",
+                     "read the logs of the nodes that 'vortex jobs' names; restart a node if its log shows no cause"});
+    else if (job.failing)
       all.push_back({"the background job " + job.name + " keeps failing: " + job.error,
                      "remove that cause on the nodes that 'vortex jobs' names; the job is retried automatically"});
+  }
   return all;
 }
 

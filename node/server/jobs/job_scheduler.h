@@ -19,10 +19,12 @@ class JobRunner;
 // Wakes a job for a reason that is not in the records. It must not be used after the scheduler is destroyed.
 class JobHandle {
  public:
-  // Without a job, wake() has no effect.
+  // Without a job, the calls have no effect.
   explicit JobHandle(JobRunner* runner = nullptr) : runner_(runner) {}
   // A new run begins within this time, or as soon as the current one has ended.
   void wake(Duration within = Duration(0)) const;
+  // Tells that a long run has completed a step; see Job::stalled_after.
+  void note_progress() const;
 
  private:
   JobRunner* runner_;
@@ -48,9 +50,9 @@ class JobScheduler {
   std::function<void(const net::JobReport&)> on_report;
   void add_report(const net::JobReport& report) { other_threads_[report.name] = report; }
 
-  // Omits the jobs that belong to the leader of a partition, unless this node is that leader.
+  // Omits the jobs that belong to the leader of a partition, unless this node is that leader or they are stalled.
   std::vector<net::JobReport> reports(const NodeId& self) const;
-  // One for each job that keeps failing.
+  // One for each job that keeps failing or is stalled.
   std::vector<net::Problem> problems() const;
 
  private:

@@ -109,6 +109,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The job {{ $labels.background_job }} keeps failing on {{ or $labels.node $labels.instance }}; run vortex jobs"
+      - alert: VortexJobStalled
+        expr: vortex_job_stalled > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The job {{ $labels.background_job }} makes no progress on {{ or $labels.node $labels.instance }}; run vortex doctor"
       - alert: VortexSlowDisk
         expr: histogram_quantile(0.99, rate(vortex_wal_group_commit_seconds_bucket[5m])) > 1
         for: 15m

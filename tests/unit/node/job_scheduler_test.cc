@@ -164,6 +164,25 @@ TEST_CASE("a failed job is retried less and less often, unless it names its next
   EXPECT_GT(rig.runs_after(seconds(100)), 60);
 }
 
+TEST_CASE("a run without progress is a problem until it continues or ends") {
+  JobRig rig(Job{.stalled_after = seconds(100)});
+  auto stalled_after = [&rig](Duration time) {
+    rig.world.run_for(time);
+    EXPECT_EQ(rig.jobs.problems().empty(), !rig.report().stalled);
+    return rig.report().stalled;
+  };
+  EXPECT(!stalled_after(seconds(1000)));
+  rig.takes = seconds(400);
+  rig.wake();
+  EXPECT(!stalled_after(seconds(90)));
+  for (int step = 0; step < 2; ++step) {
+    rig.act([&] { rig.handle.note_progress(); });
+    EXPECT(!stalled_after(seconds(90)));
+    EXPECT(stalled_after(seconds(20)));
+  }
+  EXPECT(!stalled_after(seconds(100)));
+}
+
 TEST_CASE("a slow job does not delay another one, and its cancellation is no error") {
   JobRig rig;
   rig.takes = seconds(3600);

@@ -5,7 +5,7 @@ import {load} from './state.js';
 import {capital, date, parseTime} from './text.js';
 import {loaded} from './widgets.js';
 
-const LEVELS = {pending: 'note', ok: 'good', retrying: 'busy', failing: 'warning'};
+const LEVELS = {pending: 'note', ok: 'good', retrying: 'busy', failing: 'warning', stalled: 'warning'};
 let report = null;
 
 export function openJobs() {
