@@ -1,6 +1,8 @@
 // Jobs of unused features rest, and a record wakes them. A job that cannot decode its record is reported, also by the
 // next leader, until the record is repaired. Restarts and a lost majority cause errors, but no job counts as failing.
 #include "node/model/schema/keys.h"
+#include "node/model/schema/record_codec.h"
+#include "node/model/schema/snapshot.h"
 #include "node/model/schema/trash.h"
 #include "node/server/jobs/job_scheduler.h"
 #include "tests/scenarios/client_steps.h"
@@ -26,8 +28,8 @@ class JobsStory {
     if (!steps_.eventually(&JobsStory::mirrors_fail, FailureKind::liveness, "a damaged record")) return;
     for (const std::size_t leader : nodes_with(kFailing, "mirrors")) restart_node(world_, plan_, leader);
     if (!steps_.eventually(&JobsStory::mirrors_fail, FailureKind::liveness, "the next leader")) return;
-    if (write_mirrors(std::nullopt))
-      steps_.eventually(&JobsStory::no_job_fails, FailureKind::liveness, "a repaired record");
+    if (!write_mirrors(std::nullopt)) return;
+    if (steps_.eventually(&JobsStory::no_job_fails, FailureKind::liveness, "a repaired record")) damage_snapshot();
   }
 
  private:
@@ -68,11 +70,30 @@ class JobsStory {
     return run_.expect(noticed, FailureKind::safety, "the outage has left no error") && no_job_fails_for(kSettleTime);
   }
 
-  bool write_mirrors(std::optional<ByteVector> value) {
+  bool write(dht::Key key, std::optional<ByteVector> value) {
     dht::Batch batch;
-    batch.writes.push_back({node::key_of(node::trash_bins(plan_.partitions)[0], node::RecordKind::mirrors), value});
+    batch.writes.push_back({std::move(key), std::move(value)});
     const auto commit = world_.run(world_.machine(1), [&](Env&) { return node_at(1).commit_records(batch); });
-    return run_.expect(commit.ok() && commit->done, FailureKind::liveness, "cannot write the record of mirrors");
+    return run_.expect(commit.ok() && commit->done, FailureKind::liveness, "cannot write a record");
+  }
+
+  bool write_mirrors(std::optional<ByteVector> value) {
+    return write(node::key_of(node::trash_bins(plan_.partitions)[0], node::RecordKind::mirrors), std::move(value));
+  }
+
+  // A new snapshot needs the indexer, which cannot decode the record of another one.
+  void damage_snapshot() {
+    const dht::Key damaged = node::snapshot_key(node::kRootDirectory, "damaged");
+    const dht::Key fresh = node::snapshot_key(node::kRootDirectory, "new");
+    if (!write(damaged, ByteVector{0xff}) || !write(fresh, node::encode_record(node::SnapshotRecord()))) return;
+    if (!steps_.eventually(&JobsStory::indexer_fails, FailureKind::liveness, "a damaged snapshot")) return;
+    if (write(fresh, std::nullopt) && write(damaged, std::nullopt))
+      steps_.eventually(&JobsStory::no_job_fails, FailureKind::liveness, "deleted snapshots");
+  }
+
+  Task<Status> indexer_fails(node::ClientParts&) {
+    if (nodes_with(kFailing, "snapshot-index").empty()) co_return Error(Code::busy, "the indexer is not failing");
+    co_return Status();
   }
 
   Task<Status> unused_jobs_rest(node::ClientParts& client) {
@@ -104,7 +125,8 @@ class JobsStory {
   Task<Status> no_job_fails(node::ClientParts& client) {
     CO_ASSIGN_OR_RETURN(const auto report, co_await client.session.report(net::status::kJobs, kTimeout));
     for (const net::JobReport& job : report.jobs)
-      if (job.failing || (job.name == "mirrors" && job.failures > 0)) co_return Error(Code::busy, job.error);
+      if (job.failing || job.stalled || (job.name == "mirrors" && job.failures > 0))
+        co_return Error(Code::busy, job.error);
     co_return Status();
   }
 

@@ -258,6 +258,7 @@ void Managers::start(JobScheduler& jobs) {
   disk_reporter_.start(jobs);
   scanner_.start(jobs);
   metadata_.host().idle_tracker().on_resume = [this] { scanner_.wake(); };
+  snapshot_chunks_.start(jobs);
   session_watch_.start();
   tiering_.start(jobs);
   repair_.start();

@@ -18,6 +18,8 @@ constexpr int kSealsPerGrace = 12;
 constexpr Duration kHoldsReadEvery = seconds(2), kHoldsPausePerHold = milliseconds(2);
 constexpr std::size_t kIndexersAtOnce = 2, kIndexersWaitingMax = 1024;
 constexpr Duration kIndexerBackoffMax = std::chrono::minutes(10);
+// A directory that no scan names again within this time has another leader, or needs no index any more.
+constexpr Duration kIndexerRetriedWithin = std::chrono::minutes(2);
 
 }  // namespace
 
@@ -73,6 +75,21 @@ Task<Result<SealedSnapshots>> SnapshotChunks::read_snapshots(dht::SnapshotEpoch 
   co_return SealedSnapshots(sealed, std::move(indexed), recoveries);
 }
 
+void SnapshotChunks::start(JobScheduler& jobs) {
+  job_ = jobs.start({.name = "snapshot-index", .run_once = [this] { return report_indexers(); }});
+}
+
+// The success of one directory must not hide the failure of another.
+Task<JobRun> SnapshotChunks::report_indexers() {
+  std::erase_if(failed_,
+                [this](const auto& each) { return each.second <= env_.now() && !indexing_.contains(each.first); });
+  const Status latest = std::exchange(unreported_, Status());
+  if (failed_.empty()) co_return kWhenWoken;
+  const Instant next = env_.now() + kIndexerRetriedWithin;
+  if (latest.ok()) co_return JobRun::skipped(next);
+  co_return JobRun(next, latest);
+}
+
 void SnapshotChunks::index(OutdatedIndex outdated) {
   if (indexing_.size() < kIndexersWaitingMax && indexing_.insert(outdated.directory).second)
     tasks_.spawn(run_indexer(outdated));
@@ -85,10 +102,15 @@ Task<void> SnapshotChunks::run_indexer(OutdatedIndex outdated) {
   SnapshotIndexer indexer(env_, records_, snapshots_, outdated.directory);
   const Status done = co_await indexer.run(outdated.with_temporary);
   turn->release();
+  if (done.ok()) failed_.erase(outdated.directory);
+  job_.wake();
   if (!done.ok() && !done.is(Code::cancelled) && !done.is(Code::stale)) {
     env_.log().info("snapshot", "cannot index the snapshots of a directory; trying again later",
                     Field("directory", outdated.directory), Field("why", done.error()));
-    (void)(co_await sleep_for(env_, std::min<Duration>(env_.now() - begun, kIndexerBackoffMax))).ok();
+    const Duration backoff = std::min<Duration>(env_.now() - begun, kIndexerBackoffMax);
+    failed_[outdated.directory] = env_.now() + backoff + kIndexerRetriedWithin;
+    unreported_ = Error(done.error()).with_context("directory " + outdated.directory.short_hex());
+    (void)(co_await sleep_for(env_, backoff)).ok();
   }
   indexing_.erase(outdated.directory);
 }

@@ -6,6 +6,7 @@
 
 #include "base/semaphore.h"
 #include "base/task_group.h"
+#include "node/server/jobs/job_scheduler.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/references/chunk_records.h"
 #include "node/server/scan/partition_scan.h"
@@ -17,6 +18,8 @@ class SnapshotChunks {
   // The references must outlive it. With a short `reclaim_grace`, epochs are sealed sooner.
   SnapshotChunks(Env& env, dht::Records& records, ChunkRecords& chunks, Snapshots& snapshots,
                  dht::EpochCoordinator& epochs, Duration reclaim_grace);
+  // Starts the job that reports the results of the indexers. Stop the scheduler before this object.
+  void start(JobScheduler& jobs);
   Task<void> stop() { return tasks_.stop(); }
 
   // Shared, since a scan goes on with the list with which it has begun. Never null.
@@ -34,6 +37,7 @@ class SnapshotChunks {
   Task<Result<SealedSnapshots>> read_snapshots(dht::SnapshotEpoch sealed, std::vector<dht::EpochHold> holds,
                                                std::uint64_t recoveries);
   Task<void> run_indexer(OutdatedIndex outdated);
+  Task<JobRun> report_indexers();
 
   Env& env_;
   dht::Records& records_;
@@ -43,7 +47,10 @@ class SnapshotChunks {
   const Duration sealed_after_;
   std::shared_ptr<const SealedSnapshots> sealed_ = std::make_shared<SealedSnapshots>();
   Instant next_refresh_{};
-  std::set<Id> indexing_;  // directories with a task
+  std::set<Id> indexing_;         // directories with a task
+  std::map<Id, Instant> failed_;  // directories whose last indexer has failed, and until when that counts
+  Status unreported_;             // the latest such error, until the job has returned it
+  JobHandle job_;
   Semaphore indexers_;
   TaskGroup tasks_;
 };
