@@ -349,7 +349,7 @@ class CodingStory : Story {
 
   bool convert_and_move() { return change_code() && (dice_.one_in(2) ? move_data() : cut_power()); }
 
-  // Of all machines at once.
+  // All machines lose their power at once.
   bool convert_through_power_cut() {
     arm_any_step();
     point_->instead = [this] {

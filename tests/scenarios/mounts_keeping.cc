@@ -63,7 +63,7 @@ class CachingKernel final : public node::KernelCache {
     remember(*found.inode, found.status);
     co_return found.status;
   }
-  // Of a file that a program has open.
+  // The status of a file that a program has open.
   Task<Result<node::FileStatus>> stat(node::MountedInode& inode) {
     auto known = attributes_.find(&inode);
     if (known != attributes_.end() && env_.now() < known->second.leased_until) co_return known->second;

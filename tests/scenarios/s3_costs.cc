@@ -7,7 +7,7 @@
 #include "tests/scenarios/s3_bucket.h"
 #include "tests/sim/drive.h"
 
-// Of jemalloc, which builds with sanitizers do not have.
+// A function of jemalloc, which builds with sanitizers do not have.
 extern "C" int mallctl(const char*, void*, std::size_t*, void*, std::size_t) __attribute__((weak));
 
 namespace vnetfs::sim {

@@ -7,7 +7,7 @@
 
 namespace vnetfs::importer {
 
-// Of one key, the earliest first.
+// The versions of one key, the earliest first.
 using Versions = std::vector<s3_client::ListedObject>;
 
 class SourceKeys {

@@ -24,7 +24,7 @@ class MirrorRun {
   // Never succeeds.
   Task<Status> run();
   net::MirrorState state() const { return state_; }
-  // Of a file, the policies or a consistent point, in spite of which it continues; empty if there is none.
+  // The error of a file, the policies or a consistent point, despite which the run continues; may be empty.
   const std::string& failure() const;
 
  private:

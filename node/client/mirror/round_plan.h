@@ -35,7 +35,7 @@ class RoundPlan {
   // False if the target is not in the state that the rename requires.
   Task<Result<bool>> replay(MirrorLink& link, Rename rename);
   Task<Result<bool>> provide_parents(MirrorLink& link, std::string path, bool create);
-  // Of the directories that were created, removed or renamed: how many are this one, above it or below it.
+  // Counts the created, removed or renamed directories that are at this path, above it or below it.
   std::size_t overlaps(std::string path) const;
 
   ChangedPaths changed_, pending_;

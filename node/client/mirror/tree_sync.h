@@ -60,7 +60,7 @@ class TreeSync {
     bool whole = false;                     // as in ChangedPaths
     bool listed = false;                    // the inodes are known
   };
-  // Of a file with several names: its first copy, and how many names have not been linked to that.
+  // The first copy of a file with several names, and how many names have not been linked to that.
   struct Linked {
     std::string path, address;
     std::size_t left = 0;

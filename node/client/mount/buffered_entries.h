@@ -25,7 +25,7 @@ class BufferedEntries {
   bool is_stuck() const;
 
   // -- without requests; inodes are valid until the caller waits for anything --
-  // Of a buffered entry or a leased directory. Null if that requires a request.
+  // The inode of a buffered entry or a leased directory. Null if that requires a request.
   const Inode* inode(const MountedInode& inode) const;
   // For a directory with a lease. `unsupported` if a request is necessary, and may follow now.
   Task<Result<const Inode*>> look_up(MountedInode& directory, std::string name);

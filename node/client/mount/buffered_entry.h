@@ -31,7 +31,7 @@ struct BufferedEntry {
   MountedInode* created = nullptr;
   std::string name;
   std::uint64_t seed = 0, replaces = 0;
-  // Of a file. Of its id only the inode number is final, and its version is lower than any that the cluster gives.
+  // A file's provisional inode. Only the inode number in its id is final; its version is below any of the cluster.
   Inode inode;
   ByteVector content;
   bool leased = false;  // it was sent while the file had later changes, and gets a write lease

@@ -66,7 +66,7 @@ struct MountedInode {
   FileTime read = 0;        // the time of access that this mount has given it (access_times.h)
   Instant plain_until{};    // until then, it is known to have no extended attributes
   Instant told_until{};     // until then, the kernel may use its attributes
-  // Of a directory: requests that would not have been necessary if it was cached (directory_cache.h).
+  // Tracks the requests that caching this directory would have saved (directory_cache.h).
   Instant missed_at{}, cache_after{};
   unsigned misses = 0, refusals = 0;  // the latter in a row
   unsigned names_seen = 0;            // how many it had when they were last listed, or a guess
@@ -80,7 +80,7 @@ struct MountedInode {
   // Of a directory that was removed, or a special file that this mount has. Programs may still have it open, which only
   // the kernel knows; the cluster does not keep it.
   std::unique_ptr<FileStatus> removed;
-  // Of `.snapshots` and what is below it: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
+  // Set in and below `.snapshots`: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
   std::optional<Id> snapshot;
   bool lists_snapshots = false;
   bool lost_entries = false;  // of a directory, until fsync() has reported that

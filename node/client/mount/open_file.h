@@ -59,7 +59,7 @@ struct LockLease {
   std::size_t requests = 0;  // for locks, to the cluster; there are none unless the state is `none`
 };
 
-// Of a file that programs may read from the kernel's pages (watched_files.cc).
+// The state of a file that programs may read from the kernel's pages (watched_files.cc).
 struct FileWatch {
   bool wanted = false;
   bool has_pages = false;                    // the kernel may have some
@@ -70,7 +70,7 @@ struct FileWatch {
   Instant leased_at{};      // when a lease showed last that the file had not changed
 };
 
-// Of a file that programs may read and write through shared memory (docs/design/interception.md).
+// The state of a file that programs may read and write through shared memory (docs/design/interception.md).
 struct FileInterception {
   bool granted = false;   // a program may write now without a request
   bool grown = false;     // by such writes, so that the kernel may have an old size

@@ -40,7 +40,7 @@ class WriteBackState {
   void begin() { enter(Phase::idle, Phase::storing); }
   void end() { enter(Phase::storing, Phase::idle); }
 
-  // Of all changes so far.
+  // Makes one batch of all changes so far.
   void make_batch(Random& random) {
     CHECK(phase_ == Phase::storing && !batch_);
     batch_ = Batch{{}, changes_, false};

@@ -11,7 +11,7 @@ namespace {
 
 // A page has room for so many directories with each file.
 constexpr std::uint32_t kEntriesForFile = 4;
-// Of directories that were read ahead and have not been asked for.
+// Limits the entries of directories that were read ahead and have not been asked for.
 constexpr std::size_t kEntriesAheadMax = 4 * node::TreeQuery::kEntriesMax;
 
 }  // namespace

@@ -34,7 +34,7 @@ class EncryptedLayout {
   bool add(std::uint64_t first, std::uint64_t size, std::uint64_t count = 1);
   // Tells the right key from a wrong one.
   const std::string& key_check() const { return key_check_; }
-  // Of the plaintext.
+  // The size of the plaintext.
   std::uint64_t size() const { return size_; }
   // `offset` must be less than size().
   EncryptedBlock block_at(std::uint64_t offset) const;

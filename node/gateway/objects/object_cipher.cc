@@ -10,7 +10,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// Of the salt of an object, its check value, and an ETag.
+// The size of the salt of an object, its check value, and an ETag.
 constexpr std::size_t kCipherValueSize = 16;
 // An attribute is encrypted as a block of a part that no object has.
 constexpr EncryptedBlock kAttributeBlock{.part = 0xffff, .last = true};

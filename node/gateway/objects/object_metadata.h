@@ -23,7 +23,7 @@ std::string storage_class_of(const node::Inode& file);
 // The attributes for the headers of a request that are kept with an object, sorted by name. `too_large` if there are
 // too many, and `invalid_argument` if its tags are malformed.
 Result<std::vector<node::Xattr>> metadata_in(const HttpRequest& request);
-// Of an object that everyone may read if its bucket permits that: "public-read".
+// Marks an object that everyone may read if its bucket permits that: "public-read".
 inline constexpr std::string_view kAclAttribute = "user.s3.acl";
 // An attribute with a text, and the text of one; empty if there is no such attribute.
 node::Xattr text_attribute(std::string_view name, std::string_view text);

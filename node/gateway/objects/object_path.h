@@ -14,7 +14,7 @@ namespace vnetfs::gateway {
 // An attribute of the directory of an upload: the key of its object.
 inline constexpr std::string_view kUploadKeyAttribute = "user.s3.key";
 using node::is_natural, node::kEscapedDirectory, node::kVersionsDirectory;
-// Of a new key. Longer ones, which other interfaces can create, can be read and deleted.
+// The maximum length of a new key. Longer ones, which other interfaces can create, can be read and deleted.
 inline constexpr std::size_t kKeyMax = 1024;
 
 // Where an object can be.

@@ -30,7 +30,7 @@ class ObjectTarget {
   Task<Status> recover(Error error);
   void finish(const node::Inode& stored) { label_ = label_of(stored); }
 
-  // Of the new version; empty unless versioning is enabled.
+  // The id of the new version; empty unless versioning is enabled.
   std::string version_id() const { return label_ && !label_->null ? label_->id() : std::string(); }
   // Whether `precondition_failed` means that there is no object, although a condition needs one.
   bool lacks_object() const { return lacks_object_; }

@@ -34,7 +34,7 @@ Task<Result<RealPath>> PathFinder::find(std::string path, bool follow) {
     const std::string name = std::move(todo.back());
     todo.pop_back();
     if (name == "..") {
-      // Of the target of a symbolic link.
+      // This component comes from the target of a symbolic link.
       if (!real.exists()) co_return Code::not_found;
       if (real.steps.size() > 1) real.steps.pop_back();
       real.path = real.steps.back().path;

@@ -20,7 +20,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// Of clients without credentials, at the same time: requests, large downloads among them, and buckets.
+// Limits for clients without credentials: concurrent requests, large downloads among them, and buckets.
 constexpr std::size_t kAnonymousRequestsMax = 256, kAnonymousDownloadsMax = 16, kAnonymousKeysMax = 24;
 
 // A tenant may use as much as it leaves to others: at its rate limit, its requests would soon take all places.

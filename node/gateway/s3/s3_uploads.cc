@@ -130,7 +130,7 @@ std::string part_path(const std::string& directory, unsigned number) {
   return directory + "/" + std::string(kPartName) + std::to_string(100'000 + number).substr(1);
 }
 
-// Of the directory of an upload with SSE-C.
+// The directory of an upload with SSE-C has the check value of its key in this attribute.
 constexpr std::string_view kUploadKeyCheckAttribute = "user.s3.sse-c";
 
 struct Upload {

@@ -24,7 +24,7 @@ class UploadForm final : public node::ByteSource {
   // `unauthenticated` if it is wrong.
   Status verify(const std::string& secret) const;
 
-  // Of the object; empty if the form has none.
+  // The key of the object; empty if the form has none.
   std::string key() const;
   // The fields as the headers of a request that stores the same object.
   Result<HttpRequest> headers() const;

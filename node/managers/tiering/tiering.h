@@ -20,7 +20,7 @@ class Tiering {
   Task<void> stop() { return tasks_.stop(); }
 
   void scrub(TierScrub::Depth depth);
-  // Of the partitions that this node leads.
+  // Takes the totals of the partitions that this node leads.
   void note_counts(const net::ChunkCounts& counts);
   void add_to(net::MaintenanceReport& report) const;
 

@@ -30,7 +30,7 @@ class TrashExpiry {
  public:
   // The arguments must outlive it.
   TrashExpiry(Env& env, const LedRecords& records, Tree& tree, FreeSpace& disks, EventLog& events);
-  // Of the partitions that this node leads, as last counted.
+  // The trash in the partitions that this node leads, as last counted.
   net::TrashTotals totals() const;
   void start(JobScheduler& jobs);
 

@@ -82,9 +82,9 @@ struct Change {
   Interface interface = Interface::files;
   // `busy` unless the new version can get the label in its attributes. A key that may manage can give it any.
   bool exact_label = false;
-  // Of remove_tree(): the whole bucket is removed, so no versions are made.
+  // Tells remove_tree() that the whole bucket is removed, so no versions are made.
   bool ends_bucket = false;
-  // Of pin_open(): it fails if its client has cancelled this attempt (node/model/schema/attempt.h).
+  // pin_open() fails if its client has cancelled this attempt (node/model/schema/attempt.h).
   std::optional<Id> attempt;
   // For a change of content or attributes. A change of no attributes takes or ends the lease, and does nothing else.
   std::optional<LeaseUse> lease;
@@ -114,7 +114,7 @@ struct ObjectDeletion {
   // Removes this version for good. If it was the latest, the one before it becomes current.
   std::optional<std::string> version;
   bool bypass_governance = false;
-  // Of an imported marker.
+  // The label of an imported delete marker.
   std::optional<VersionLabel> label;
   FileTime modified = 0;
   VORTEX_FIELDS(version, bypass_governance, label, modified, kExtensions)

@@ -46,7 +46,7 @@ struct RetentionTerm {
   VORTEX_FIELDS(mode, until)
 };
 
-// Of a regular file.
+// The retention and the legal hold of a regular file.
 struct ObjectLock {
   RetentionTerm retention;
   bool legal_hold = false;

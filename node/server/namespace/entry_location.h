@@ -36,7 +36,7 @@ struct ChangeTarget {
   std::string name;          // empty for `directory` itself: the root, or the directory of a handle
   std::vector<Id> above;     // from the root to `directory`; only for a change whose path began at the root
 
-  // Of an object whose directories are missing: `name` is the first of them, and these names lead on to the object.
+  // If the directories of an object are missing, `name` is the first of them, and these names lead on to the object.
   std::vector<std::string> below;
 
   // These require `above`. `id`: that of the directory which has the name.

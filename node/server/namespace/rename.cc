@@ -18,7 +18,7 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kDepthMax = 10'000;
-// Of the directories between two parents: each adds a condition to the batch.
+// Limits the directories between two parents: each adds a condition to the batch.
 constexpr std::size_t kBetweenMax = 2048;
 static_assert(kBetweenMax <= dht::kBatchItemsMax / 2);
 

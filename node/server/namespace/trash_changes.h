@@ -12,7 +12,7 @@ class TrashChanges {
   // For one attempt of an operation.
   TrashChanges(TreeTransaction& tx, NamespacePlan& plan) : tree_(tx.tree()), plan_(plan), tx_(tx) {}
 
-  // Keeps the last name of a file, unlisted unless the target has a retention time. Returns false if it is not kept.
+  // Keeps the last name of a file, unlisted unless the target has a trash time. Returns false if it is not kept.
   // `entry`: as it is to be restored.
   bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& target);
   // The same for one of several names, which is only kept for the trash.

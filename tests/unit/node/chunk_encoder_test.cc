@@ -98,7 +98,7 @@ struct EncoderRig final : ChunkHolders {
   std::map<NodeId, EncodingNode> nodes;
   NodeId down;
   int encodings = 0, restarts = 0;
-  // Of the parity shard.
+  // The delay of the parity shard.
   Duration delay = milliseconds(1);
   Code refusal = Code::no_space;
   int refusals = 0;

@@ -43,7 +43,7 @@ class TwoZones final : public ChunkHolders {
 
   std::string machine;  // if set, each zone is one machine
   int responding = 7;
-  // Of the zone "far".
+  // The delay of the zone "far".
   Duration delay = milliseconds(1);
   Code refusal = Code::busy;
   int refusals = 0, restarts = 0;

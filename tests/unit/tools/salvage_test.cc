@@ -94,7 +94,7 @@ dht::Key numbered_key(std::uint32_t number) {
   return dht::Key{Id(), {static_cast<std::uint8_t>(number >> 8), static_cast<std::uint8_t>(number)}};
 }
 
-// Of the session that the first entry opens.
+// A command of the session that the first entry opens.
 dht::Command command_writing(std::uint64_t sequence, std::vector<dht::Write> writes) {
   dht::Command command;
   command.operation = {1, sequence};
