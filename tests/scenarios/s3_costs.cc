@@ -118,7 +118,17 @@ Task<Status> check_costs(Run& run, Env& env, S3Client& s3, const CostedRequest& 
   co_return Status();
 }
 
+// The limits hold for a bucket with a large document, too.
+std::string large_cors_document() {
+  std::string rules;
+  for (int i = 0; i < 90; ++i)
+    rules += "<CORSRule><AllowedOrigin>https://" + std::string(100, 'o') +
+             "</AllowedOrigin><AllowedMethod>GET</AllowedMethod></CORSRule>";
+  return "<CORSConfiguration>" + rules + "</CORSConfiguration>";
+}
+
 Task<Status> check_all_costs(Run& run, Env& env, S3Client& s3) {
+  CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "?cors", large_cors_document()));
   for (std::size_t number = 0; number < kCostsListed; ++number)
     CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/listed/" + std::to_string(number) + "/data", ""));
   CO_RETURN_IF_ERROR(co_await s3.ask("PUT", "/flat/stays", ""));

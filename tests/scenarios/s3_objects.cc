@@ -73,7 +73,7 @@ Task<Status> make_s3_bucket(Env& env, ClusterPlan plan, node::AccessKeyText key)
   auto made = co_await gateway.client.names.make_directory("/bucket/a", true, node::Attributes(), seconds(30));
   if (made.ok()) made = co_await gateway.client.names.make_directory("/plain", true, node::Attributes(), seconds(30));
   node::AttributeChange versioned;
-  versioned.xattrs.push_back(gateway::text_attribute(node::kVersioningAttribute, "Enabled"));
+  versioned.settings = node::SettingsChange::of({.versioning = Versioning::enabled});
   if (made.ok()) made = co_await gateway.client.names.set("/bucket", false, versioned, seconds(30));
   co_await gateway.client.session.stop();
   if (!made.ok()) co_return made.error();

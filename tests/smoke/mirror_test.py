@@ -111,6 +111,7 @@ def objects_and_locks(source, target):
     run_all(source, "store - /data/held", "retention hold on /data/held", "retention hold on /data/object")
     caught_up(source)
     expect(len(versions(s3)[0]) == 3 and versions(s3_of(target)) == versions(s3), "versions keep their ids and ETags")
+    expect(target.json("policy", "get", "/data")["versioning"] == "enabled", "the target has the settings of the bucket")
 
 
 def disaster_and_back(source, target, point):

@@ -65,7 +65,7 @@ def right_to_manage(cluster, root):
     root.run("snapshot", "create", "/backups", "monday")
     version = "/backups/.vortex-versions/=a/" + first
     for words in (("snapshot", "delete", "/backups", "monday"), ("trash", "empty", "/backups"), ("policy", "set", "/backups", "trash=0"),
-                  ("policy", "set", "/backups", "replicas=1", "min-replicas=1"), ("xattr", "remove", "/backups", "user.s3.versioning"),
+                  ("policy", "set", "/backups", "replicas=1", "min-replicas=1"), ("policy", "set", "/backups", "versioning=inherit"),
                   ("rm", version), ("store", "-", version), ("ln", version, "/backups/link"), ("mv", version, "/backups/out"),
                   ("mv", "/backups/.vortex-versions", "/backups/plain"),
                   ("rm", "-r", "/backups/.vortex-versions"), ("retention", "set", "/backups", "--mode", "compliance", "--for", "9000d"),

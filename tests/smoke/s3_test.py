@@ -187,14 +187,13 @@ def lifecycle(cluster, s3):
     until("objects, versions and markers expire", lambda: [one[0] for one in versions(s3, "aging")] == ["kept", "kept", "other", "other"])
     until("an upload expires", lambda: s3.ask("GET", "/aging", {"uploads": ""}).texts("Key") == ["other"])
     until("so does the limited key's", lambda: s3.ask("GET", "/aging", {"uploads": "", "prefix": "logs/ann/"}).texts("Key") == [])
-    # A client that can set attributes cannot have the key delete in another bucket.
-    put(s3, "/forged")
+    # A client that copies the rules cannot have their key delete in another bucket.
+    cluster.run("cp", "-r", "/aging", "/forged")
     put(s3, "/forged/logs/1")
-    cluster.run("xattr", "set", "/forged", "user.s3.lifecycle", cluster.json("xattr", "list", "/aging")["xattrs"]["user.s3.lifecycle"])
     until("forged rules are refused", lambda: "not set over S3" in cluster.end_of_log("node-1.log", 1000))
-    expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not applied")
+    expect(list_keys(s3, "forged")[0] == ["kept", "logs/1", "other"], "and not applied")
     # Nodes log only some of many similar warnings, so these would hide the next one.
-    cluster.run("xattr", "remove", "/forged", "user.s3.lifecycle")
+    cluster.run("policy", "set", "/forged", "lifecycle=inherit")
     # Nor with a symbolic link.
     put(s3, "/linking")
     cluster.run("ln", "-s", "/forged/logs", "/linking/logs")
@@ -203,7 +202,7 @@ def lifecycle(cluster, s3):
     expect_status(s3.ask("PUT", "/linking", {"lifecycle": ""}, body=rules), 200, "set rules for a link")
     logs = [f"node-{number}.log" for number in (1, 2, 3)]
     until("the link is refused", lambda: any("behind a symbolic link" in cluster.end_of_log(log, 1000) for log in logs))
-    expect(list_keys(s3, "forged")[0] == ["logs/1"], "and not followed")
+    expect(list_keys(s3, "forged")[0] == ["kept", "logs/1", "other"], "and not followed")
     cluster.run("rm", "-r", "/linking")
     cluster.run("rm", "-r", "/forged")
     # Otherwise six passes in a second keep slow nodes busy.

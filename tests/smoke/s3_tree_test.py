@@ -11,6 +11,7 @@ import sys
 from cluster import Cluster
 from http_test import connect, expect, expect_refusal, expect_status, list_keys
 from mounts import mounted
+from other_store_test import fails
 from s3_client import S3
 from s3_test import password, put, set_versioning, upload_in_parts, versions
 
@@ -210,6 +211,27 @@ def uploads_bypass_the_trash(cluster, s3):
     expect(trashed == ["/parts/o"], f"only the object is in the trash: {trashed}")
 
 
+def settings_of_buckets(cluster, s3):
+    def settings(path):
+        return cluster.json("policy", "get", path)["set_here"]
+
+    made = cluster.json("key", "create", "rw:/")
+    writer = S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"])
+    put(s3, "/configured")
+    set_versioning(s3, "configured", "Enabled")
+    tags = b"<Tagging><TagSet><Tag><Key>team</Key><Value>blue</Value></Tag></TagSet></Tagging>"
+    expect_status(writer.ask("PUT", "/configured", {"tagging": ""}, body=tags), 200, "tags need no right to manage")
+    fails(cluster, "right m", "--key", made["key"], "cp", "-r", "/configured", "/unmanaged")
+    expect("versioning" not in settings("/unmanaged"), "a copy needs the right to set versioning")
+    cluster.run("cp", "-r", "/configured", "/managed")
+    cluster.run("rm", "-r", "/configured")
+    cluster.run("trash", "restore", "/configured")
+    for path in ("/managed", "/configured"):
+        expect(settings(path) == ["versioning", "tags"], f"the settings of {path}")
+        expect(s3.ask("GET", path, {"tagging": ""}).texts("Value") == ["blue"], f"the tags of {path}")
+        expect(put(s3, path + "/o"), f"{path} makes versions")
+
+
 def main(programs):
     with Cluster(programs, 3, flags=("--partitions", "16")) as cluster:
         cluster.wait_healthy()
@@ -226,6 +248,7 @@ def main(programs):
         hard_links(cluster, s3)
         versions_and_other_clients(cluster, s3)
         copies_of_versions(cluster, s3)
+        settings_of_buckets(cluster, s3)
         hidden_null_version(cluster, s3)
         version_becomes_chunked(cluster, s3)
 

@@ -25,7 +25,7 @@ constexpr std::size_t kSavedAtOnce = 64;
 // Limits the size of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
 
-// The quotas and the settings other than those for storage, as they are now.
+// The quotas and the indexed settings, as they are now.
 // By the ids of all directories that the access key may read.
 Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from, PreviousBackup* previous) {
   std::map<Id, DirectoryPolicies> all;

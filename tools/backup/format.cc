@@ -174,7 +174,7 @@ node::Inode portable(node::Inode inode) {
   if (inode.links <= 1) inode.id = Id();
   if (!inode.small()) inode.etag = chunker::Etag();
   inode.version = 0;
-  if (inode.settings) inode.settings = inode.settings->only_storage();
+  if (inode.settings) inode.settings = inode.settings->without_indexed();
   inode.attributes.changed = inode.attributes.born = 0;
   inode.manifest.reset();
   inode.uploads.clear();

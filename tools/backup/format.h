@@ -111,7 +111,7 @@ class EntryOrder {
   bool begun_ = false, directory_ = false;
 };
 
-// What a directory has beside the storage settings in its inode. A restore sets these last.
+// What a directory has beside the storage and bucket settings in its inode. A restore sets these last.
 struct DirectoryPolicies {
   std::optional<node::QuotaRecord> quota;
   std::optional<node::DirectorySettings> settings;

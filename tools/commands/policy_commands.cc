@@ -54,6 +54,11 @@ void show_settings(const std::string& path, const net::GetSettingsResponse& sett
   const std::string time = trash_s == 0 ? "0" : format_duration(seconds(trash_s));
   const char* audit = own.audit ? " audit=on" : applied.audit ? " audit=on (inherited)" : "";
   out.text("trash=" + time + (own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + audit + "\n");
+  out.put("versioning", own.text_of("versioning"));
+  std::string of_bucket;
+  for (const std::string& name : node::SettingsChange::of(own.only_bucket()).names)
+    of_bucket += (of_bucket.empty() ? "" : " ") + name + "=" + own.text_of(name);
+  if (!of_bucket.empty()) out.text(of_bucket + "\n");
 }
 
 Task<Status> check_new_classes(Remote& at, const FilePolicy& policy, cli::Output& out) {

@@ -7,7 +7,6 @@
 #include "node/gateway/s3/cors.h"
 #include "node/gateway/s3/lifecycle_rules.h"
 #include "node/gateway/s3/lock_settings.h"
-#include "node/gateway/s3/s3_encryption.h"
 #include "node/gateway/s3/website_rules.h"
 #include "node/model/access/saved_access.h"
 #include "tools/import/canned_acl.h"
@@ -29,10 +28,11 @@ Task<Result<std::string>> read_setting(Job& job, std::string name) {
   co_return std::move(response->text);
 }
 
-Task<Status> set_bucket_attribute(Job& job, std::string_view name, std::string value) {
-  node::AttributeChange change;
-  change.xattrs.push_back(gateway::text_attribute(name, value));
-  CO_RETURN_IF_ERROR(co_await job.cluster.names.set("/" + job.options.bucket, true, change, job.cluster.timeout));
+// Sends only what differs, since each change takes as long as the caches of the nodes last.
+Task<Status> change_bucket_settings(Job& job, const node::Inode& directory, const node::DirectorySettings& wanted) {
+  const auto change = node::SettingsChange::between(own_settings(directory), wanted);
+  if (change.empty()) co_return Status();
+  CO_RETURN_IF_ERROR(co_await job.cluster.names.change_settings("/" + job.options.bucket, change, job.cluster.timeout));
   co_return Status();
 }
 
@@ -64,7 +64,7 @@ std::string with_bucket_renamed(std::string policy, const std::string& from, con
 // Those that give access or remove objects. Only administrators can read the former.
 Task<Result<std::set<std::string>>> present_settings(Job& job, const node::Inode& directory) {
   std::set<std::string> names;
-  if (!gateway::text_in(directory.attributes.xattrs, gateway::kLifecycleAttribute).empty()) names.insert("lifecycle");
+  if (!own_settings(directory).lifecycle.empty()) names.insert("lifecycle");
   const net::SaveAccessRequest request{.path = "/" + job.options.bucket};
   const auto saved = co_await job.cluster.session.ask<net::SaveAccess>(request, job.cluster.timeout);
   if (saved.is(Code::permission_denied)) co_return names;
@@ -87,7 +87,7 @@ struct SettingsCopy {
   Job& job;
   const std::string& source_name;
   const node::AccessKeyText& key;
-  Id directory;
+  const node::Inode& directory;
   std::set<std::string> present;
 
   std::string canned_acl(const std::string& text) {
@@ -105,12 +105,13 @@ struct SettingsCopy {
       for (const gateway::LifecycleTransition& transition : rule.transitions)
         if (const std::string tier = node::class_of_s3(transition.storage_class); !job.classes.contains(tier))
           co_return Error(Code::not_found, "a rule needs the tier " + tier + " (see 'vortex tier add')");
-    const std::string value = gateway::join_lifecycle(key.id(), key.secret, directory, gateway::lifecycle_xml(rules));
-    co_return co_await set_bucket_attribute(job, gateway::kLifecycleAttribute, value);
+    node::DirectorySettings wanted = own_settings(directory);
+    wanted.lifecycle = gateway::join_lifecycle(key.id(), key.secret, directory.id, gateway::lifecycle_xml(rules));
+    co_return co_await change_bucket_settings(job, directory, wanted);
   }
 
   Task<Status> change_access(const std::string& name, const std::string& text) {
-    net::ChangeBucketAccessRequest change{.bucket = "/" + job.options.bucket, .directory = directory};
+    net::ChangeBucketAccessRequest change{.bucket = "/" + job.options.bucket, .directory = directory.id};
     auto is_set = [&text](const char* element) { return s3_client::xml_text(text, element) == "true"; };
     if (name == "policy") {
       change.policy = with_bucket_renamed(text, source_name, change.bucket.substr(change.bucket.rfind('/') + 1));
@@ -129,17 +130,21 @@ struct SettingsCopy {
 
   Task<Status> apply(const std::string& name, const std::string& text) {
     if (name == "policy" || name == "acl" || name == "publicAccessBlock") co_return co_await change_access(name, text);
+    node::DirectorySettings wanted = own_settings(directory);
     if (name == "tagging") {
       CO_ASSIGN_OR_RETURN(const auto tags, gateway::read_tag_set(text));
-      co_return co_await set_bucket_attribute(job, gateway::kTagsAttribute, gateway::tags_text(tags));
+      wanted.tags = gateway::tags_text(tags);
+      co_return co_await change_bucket_settings(job, directory, wanted);
     }
     if (name == "cors") {
       CO_ASSIGN_OR_RETURN(const auto rules, gateway::read_cors_rules(text));
-      co_return co_await set_bucket_attribute(job, gateway::kCorsAttribute, gateway::cors_xml(rules));
+      wanted.cors = gateway::cors_xml(rules);
+      co_return co_await change_bucket_settings(job, directory, wanted);
     }
     if (name == "website") {
       CO_ASSIGN_OR_RETURN(const auto rules, gateway::read_website_rules(text));
-      co_return co_await set_bucket_attribute(job, gateway::kWebsiteAttribute, gateway::website_xml(rules));
+      wanted.website = gateway::website_xml(rules);
+      co_return co_await change_bucket_settings(job, directory, wanted);
     }
     if (name == "lifecycle") co_return co_await set_lifecycle(text);
     if (name == "notification")
@@ -148,7 +153,8 @@ struct SettingsCopy {
     if (name == "versioning") co_return Error(Code::unsupported, "here, the excluded prefixes have versions, too");
     if (!job.cluster_encrypts())
       co_return Error(Code::unsupported, "it needs encrypted nodes, and 'vortex cluster set require-encryption=on'");
-    co_return co_await set_bucket_attribute(job, gateway::kSseS3Attribute, std::string(gateway::kAes256));
+    wanted.encryption = true;
+    co_return co_await change_bucket_settings(job, directory, wanted);
   }
 
   // A document without `content` is an empty setting.
@@ -185,14 +191,15 @@ Task<Status> prepare_bucket(Job& job) {
   const bool is_new = directory.is(Code::not_found);
   if (is_new) directory = co_await job.cluster.names.make_directory(path, false, attributes, job.cluster.timeout);
   if (!directory.ok()) co_return std::move(directory).error().with_context("cannot use " + path);
-  std::string state(gateway::text_in(directory->attributes.xattrs, gateway::kVersioningAttribute));
-  if (job.with_versions && state != wanted && state != "Enabled" && (is_new || job.options.prefix.empty())) {
-    CO_RETURN_IF_ERROR(co_await set_bucket_attribute(job, gateway::kVersioningAttribute, wanted));
+  node::DirectorySettings settings = own_settings(*directory);
+  const auto state = wanted == "Enabled" ? node::Versioning::enabled : node::Versioning::suspended;
+  if (job.with_versions && settings.versioning != state && settings.versioning != node::Versioning::enabled &&
+      (is_new || job.options.prefix.empty())) {
+    settings.versioning = state;
+    CO_RETURN_IF_ERROR(co_await change_bucket_settings(job, *directory, settings));
     job.totals.settings.push_back("versioning");
-    state = wanted;
   }
-  if (state == "Enabled") job.versioning = gateway::Versioning::enabled;
-  if (state == "Suspended") job.versioning = gateway::Versioning::suspended;
+  job.versioning = settings.versioning;
   if (!job.with_versions) co_return Status();
   if (job.versioning == gateway::Versioning::off)
     co_return Error(Code::invalid_argument,
@@ -214,7 +221,7 @@ Task<Status> copy_settings(Job& job, const std::string& source_name, const node:
                                                                     {"versioning", "<ExcludedPrefixes>"}};
   CO_ASSIGN_OR_RETURN(const node::Inode directory,
                       co_await job.cluster.names.stat("/" + job.options.bucket, true, job.cluster.timeout));
-  SettingsCopy settings{job, source_name, key, directory.id};
+  SettingsCopy settings{job, source_name, key, directory};
   CO_ASSIGN_OR_RETURN(settings.present, co_await present_settings(job, directory));
   for (const auto& [name, content] : kCopied) {
     const Status copied = co_await settings.copy(name, content);

@@ -44,7 +44,7 @@ Result<std::vector<std::string>> names_in(const std::string& directory) {
   return names;
 }
 
-// Such as the versioning of a bucket, and locks. Local files normally lack them, which is no reason to remove them.
+// Such as the tags of an object, and locks. Local files normally lack them, which is no reason to remove them.
 bool belongs_to_gateway(const node::Xattr& xattr) {
   return xattr.name.starts_with("user.s3.") || xattr.name.starts_with("user.dav.");
 }

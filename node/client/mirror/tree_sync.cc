@@ -257,6 +257,9 @@ Task<Status> TreeSync::sync_attributes(const Name& name) {
   AttributeChange change = attribute_difference(mirrored_attributes(*name.source, options_.is_copy), *name.copy);
   // The target has policies of its own, but a tenant must not share chunks with others there either.
   if (name.source->salt != name.copy->salt) change.salt = name.source->salt.value_or(0);
+  // The target serves reads over S3, so these cannot wait for the promotion.
+  change.settings =
+      SettingsChange::between(own_settings(*name.copy).only_bucket(), own_settings(*name.source).only_bucket());
   if (change.empty()) co_return Status();
   FileOperation set = op::SetAttributes{std::move(change), false};
   co_return co_await without_response(link_.apply(name.to, std::move(set)));

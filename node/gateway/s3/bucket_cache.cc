@@ -1,25 +1,24 @@
 #include "node/gateway/s3/bucket_cache.h"
 
 #include "node/gateway/objects/bucket_directories.h"
-#include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
 
 namespace vnetfs::gateway {
 
 namespace {
 
-constexpr Duration kSettingsKnownFor = milliseconds(400);
-// Clocks may run at different speeds.
-constexpr Duration kSettingsSpread = kSettingsKnownFor * 5 / 4;
+// Short, since nothing waits when another interface gives the name of a public bucket to another directory.
+constexpr Duration kBucketKnownFor = milliseconds(400);
+static_assert(kBucketKnownFor <= node::kSettingsKnownFor);
 constexpr std::size_t kSettingLookupsAtOnce = 32;
 
-// Others can set any attribute; what is malformed has no effect.
+// Nodes do not parse the documents; what is malformed has no effect.
 void read_settings(node::Inode directory, BucketSettings& into) {
-  const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
-  if (auto cors = read_cors_rules(text_in(attributes, kCorsAttribute)); cors.ok()) into.cors = std::move(*cors);
-  const auto lifecycle = read_lifecycle_rules(split_lifecycle(text_in(attributes, kLifecycleAttribute)).xml);
+  const node::DirectorySettings& own = own_settings(directory);
+  if (auto cors = read_cors_rules(own.cors); cors.ok()) into.cors = std::move(*cors);
+  const auto lifecycle = read_lifecycle_rules(split_lifecycle(own.lifecycle).xml);
   if (lifecycle.ok()) into.lifecycle = *lifecycle;
-  into.versioning = node::versioning_of(directory.attributes);
+  into.versioning = own.versioning;
   into.directory = std::move(directory);
 }
 
@@ -34,7 +33,7 @@ BucketCache::BucketCache(Env& env, FindFile find, ReadPolicies policies, IsEncry
 
 Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   const Known* known = known_.find(bucket);
-  if (known && env_.now() - known->asked < kSettingsKnownFor) co_return known->settings;
+  if (known && env_.now() - known->asked < kBucketKnownFor) co_return known->settings;
   auto settings = std::make_shared<BucketSettings>();
   const auto path = path_of_bucket(bucket);
   if (!path.ok()) co_return Settings(settings);
@@ -58,7 +57,8 @@ Task<Result<Versioning>> BucketCache::versioning(std::string bucket) {
   co_return settings->versioning;
 }
 
-Task<Status> BucketCache::wait_for_all_nodes() { return sleep_for(env_, kSettingsSpread); }
+// Clocks may run at different speeds.
+Task<Status> BucketCache::wait_for_all_nodes() { return sleep_for(env_, kBucketKnownFor * 5 / 4); }
 
 Task<Result<node::Inode>> BucketCache::find_file(std::string path) {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));

@@ -1,5 +1,5 @@
-// The settings of buckets. They are read with the rights of the node, and kept for a moment. A request that changes
-// them waits for longer than that before it responds, so that all nodes apply them to the requests that follow.
+// What the name of a bucket stands for: a directory with its settings, and a policy. They are read with the rights of
+// the node, and kept for less time than a node waits when it changes settings.
 #pragma once
 
 #include <memory>
@@ -48,7 +48,8 @@ class BucketCache {
   Task<Result<Settings>> find(std::string bucket);
   Task<Result<Versioning>> versioning(std::string bucket);
   Task<Result<node::SharedPolicies>> policies() { return policies_(); }
-  // Returns when no node uses settings any more that it has read before this call.
+  // Returns when no gateway uses what it has read before this call. For changes that are none of directory settings:
+  // those of a policy, and the removal of a bucket.
   Task<Status> wait_for_all_nodes();
   // Not cached, and with the rights of the node.
   Task<Result<node::Inode>> find_file(std::string path);

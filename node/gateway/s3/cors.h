@@ -11,9 +11,6 @@
 
 namespace vnetfs::gateway {
 
-// An attribute of the bucket, with the rules as XML.
-inline constexpr std::string_view kCorsAttribute = "user.s3.cors";
-
 struct CorsRule {
   std::string id;
   std::vector<std::string> origins, methods, headers;  // origins and headers may contain one "*"

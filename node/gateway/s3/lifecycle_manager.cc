@@ -27,9 +27,7 @@ constexpr int kPassesInDay = 6;
 // How often a gateway looks at the buckets between two passes.
 constexpr int kLooksInPeriod = 4;
 
-std::string_view lifecycle_in(const node::Inode& bucket) {
-  return text_in(bucket.attributes.xattrs, kLifecycleAttribute);
-}
+std::string_view lifecycle_in(const node::Inode& bucket) { return own_settings(bucket).lifecycle; }
 
 constexpr std::uint32_t kExpiryPage = 256;
 

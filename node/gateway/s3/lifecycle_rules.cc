@@ -241,10 +241,10 @@ std::string due_class(const std::vector<LifecycleRule>& rules, const std::string
   return latest.second == present ? std::string() : latest.second;
 }
 
-LifecycleText split_lifecycle(std::string_view attribute) {
-  const std::size_t first = attribute.find(' '), second = attribute.find(' ', first + 1);
+LifecycleText split_lifecycle(std::string_view setting) {
+  const std::size_t first = setting.find(' '), second = setting.find(' ', first + 1);
   if (second == std::string_view::npos) return LifecycleText();
-  return {attribute.substr(0, first), attribute.substr(first + 1, second - first - 1), attribute.substr(second + 1)};
+  return {setting.substr(0, first), setting.substr(first + 1, second - first - 1), setting.substr(second + 1)};
 }
 
 std::string join_lifecycle(const std::string& key, const net::Secret& secret, const Id& bucket, std::string_view xml) {

@@ -68,13 +68,12 @@ struct NoncurrentAge {
 std::string due_class(const std::vector<LifecycleRule>& rules, const std::string& key, const node::Inode& file,
                       std::optional<NoncurrentAge> noncurrent, node::FileTime now, Duration day);
 
-// The attribute of the bucket. Rules are applied with the rights of the access key that has set them; the proof keeps
-// others who can set attributes from naming that key.
-using node::kLifecycleAttribute;
+// The setting of the bucket. Rules are applied with the rights of the access key that has set them; the proof keeps
+// others who may set rules from naming that key, and a copy of the bucket from expiring.
 struct LifecycleText {
   std::string_view key, proof, xml;
 };
-LifecycleText split_lifecycle(std::string_view attribute);
+LifecycleText split_lifecycle(std::string_view setting);
 std::string join_lifecycle(const std::string& key, const net::Secret& secret, const Id& bucket, std::string_view xml);
 
 }  // namespace vnetfs::gateway

@@ -85,7 +85,7 @@ Task<Status> check_empty(S3Request& request, std::string path) {
 Task<void> forget_bucket(S3Request& request) {
   const node::Inode& directory = request.settings->directory;
   if (request.settings->access) co_return co_await forget_access(request);
-  if (directory.attributes.xattrs.empty() && !directory.locking) co_return;
+  if (!directory.settings && !directory.locking) co_return;
   (void)(co_await request.buckets.wait_for_all_nodes()).ok();
 }
 

@@ -77,7 +77,7 @@ Reply check_sse_s3(const S3Request& request, std::string_view algorithm) {
 }
 
 Reply apply_sse_s3(S3Request& request, std::vector<node::Xattr>& metadata) {
-  const bool by_default = text_in(request.settings->directory.attributes.xattrs, kSseS3Attribute) == kAes256;
+  const bool by_default = own_settings(request.settings->directory).encryption;
   if (request.encryption.key || !(request.encryption.sse_s3 || by_default)) return Reply();
   set_attribute(metadata, text_attribute(kSseS3Attribute, kAes256));
   confirm_sse_s3(request, metadata);

@@ -7,7 +7,7 @@
 
 namespace vnetfs::gateway {
 
-// Of an object that was stored with SSE-S3, and of a bucket in which that is the default.
+// Of an object that was stored with SSE-S3.
 inline constexpr std::string_view kSseS3Attribute = "user.s3.encryption", kAes256 = "AES256";
 
 // Sets `request.encryption` from the headers, which may be the fields of a form. The response confirms the key.

@@ -58,14 +58,13 @@ Reply read_lock(S3Request& request, const HttpRequest& headers) {
 Task<Status> enable_object_lock(S3Request& request) {
   node::ClientParts& client = request.client;
   const std::string path = "/" + request.bucket;
-  node::AttributeChange change;
-  change.xattrs.push_back(text_attribute(kVersioningAttribute, "Enabled"));
+  auto change = node::SettingsChange::of({.versioning = Versioning::enabled});
   CO_ASSIGN_OR_RETURN(const node::Inode bucket,
-                      co_await client.names.set(path, true, std::move(change), client.timeout));
+                      co_await client.names.change_settings(path, std::move(change), client.timeout));
   // A repeated request keeps the default that the bucket has by now.
   if (!has_object_lock(bucket))
     CO_RETURN_IF_ERROR(co_await node::set_default_retention(client.names, path, node::DirectoryLock(), client.timeout));
-  co_return co_await request.buckets.wait_for_all_nodes();
+  co_return Status();
 }
 
 Reply lock_setting(const S3Request& request, std::string_view setting, const node::Inode& holder) {
@@ -81,12 +80,11 @@ Reply lock_setting(const S3Request& request, std::string_view setting, const nod
 Task<Reply> put_lock_configuration(S3Request& request, ObjectFile bucket, std::string text) {
   const auto lock = read_lock_configuration(text);
   if (!lock.ok()) co_return refuse_lock(lock.error(), kInvalidRetentionPeriod);
-  const bool versioned = text_in(bucket.inode.attributes.xattrs, kVersioningAttribute) == "Enabled";
+  const bool versioned = own_settings(bucket.inode).versioning == Versioning::enabled;
   if (!versioned && !has_object_lock(bucket.inode)) co_return refuse(kInvalidBucketState);
   node::ClientParts& client = request.client;
   CO_EXPLAIN_IF_ERROR(co_await node::set_default_retention(client.names, bucket.path, *lock, client.timeout),
                       s3::kNoSuchBucket);
-  CO_EXPLAIN_IF_ERROR(co_await request.buckets.wait_for_all_nodes(), s3::kNoSuchBucket);
   co_return Reply();
 }
 

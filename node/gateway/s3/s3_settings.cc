@@ -1,8 +1,9 @@
-// Settings of buckets and objects, kept as attributes of the directory or file.
+// Settings of buckets, which are directory settings, and of objects, which are attributes of the file.
 #include <algorithm>
 #include <array>
 #include <set>
 
+#include "node/gateway/http/shared_names.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_body.h"
 #include "node/gateway/objects/object_metadata.h"
@@ -20,8 +21,8 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kSettingMax = 64 * kKiB;
-// Of an attribute. There must be room for others.
 constexpr std::size_t kCorsTextMax = 20 * kKiB, kLifecycleTextMax = 16 * kKiB, kWebsiteTextMax = 12 * kKiB;
+static_assert(kCorsTextMax + kLifecycleTextMax + kWebsiteTextMax < node::kDocumentBytesMax, "tags need room, too");
 
 // A parameter that selects a setting, and the error for a bucket without it. Settings without an error are answered
 // otherwise, or not at all. Without this table, a request to change a setting of an object, for example, would replace
@@ -77,13 +78,18 @@ Task<Reply> find_holder(S3Request& request, ObjectFile& into) {
   return request.key.empty() ? find_bucket(request, into) : find_object(request, requested_object(request), into);
 }
 
-// Responds when all nodes apply a changed setting of the bucket.
-Task<Reply> spread(S3Request& request, Status changed, unsigned status) {
-  if (changed.ok()) changed = co_await request.buckets.wait_for_all_nodes();
+// Gives one setting of the bucket the value that it has in `values`.
+Task<Reply> change_bucket(S3Request& request, const ObjectFile& bucket, std::string_view name,
+                          const node::DirectorySettings& values, unsigned status) {
+  node::SettingsChange change{.values = values};
+  change.names.emplace_back(name);
+  const auto changed =
+      co_await request.client.names.change_settings(bucket.path, std::move(change), request.client.timeout);
+  if (changed.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, changed.error());
   co_return changed.ok() ? Reply(status) : explain(changed.error(), s3::kNoSuchBucket);
 }
 
-// Gives the holder an attribute, or removes it.
+// Gives the object an attribute, or removes it.
 Task<Reply> set_attribute_of(S3Request& request, ObjectFile holder, std::string_view name, std::string value,
                              unsigned status) {
   for (ConflictLoop loop(request.client.env);;) {
@@ -99,10 +105,9 @@ Task<Reply> set_attribute_of(S3Request& request, ObjectFile holder, std::string_
       continue;
     }
     if (set.is(Code::too_large)) co_return refuse(s3::kEntityTooLarge, "all settings together can have 68 KiB");
-    if (request.key.empty() && name != kTagsAttribute) co_return co_await spread(request, std::move(set), status);
     if (!set.ok()) co_return explain(set.error(), s3::kNoSuchKey);
     Reply reply(status);
-    if (!request.key.empty()) describe_version(request, holder.inode, reply.head);
+    describe_version(request, holder.inode, reply.head);
     co_return reply;
   }
 }
@@ -123,7 +128,9 @@ Task<Reply> put_cors(S3Request& request, ObjectFile bucket, std::string text) {
   if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidRequest);
   std::string xml = cors_xml(*rules);
   if (xml.size() > kCorsTextMax) co_return refuse(s3::kEntityTooLarge);
-  co_return co_await set_attribute_of(request, std::move(bucket), kCorsAttribute, std::move(xml), 200);
+  node::DirectorySettings values;
+  values.cors = std::move(xml);
+  co_return co_await change_bucket(request, bucket, "cors", values, 200);
 }
 
 // Rules belong to the user, and outlast sessions and passwords. A key with rules of its own must keep limiting them.
@@ -148,7 +155,9 @@ Task<Reply> put_lifecycle(S3Request& request, ObjectFile bucket, std::string tex
   CO_ASSIGN_OR_EXPLAIN(const auto key, co_await key_for_lifecycle(request), s3::kAccessDenied);
   std::string value = join_lifecycle(rights_of(key).identity().key, key.secret, bucket.inode.id, lifecycle_xml(*rules));
   if (value.size() > kLifecycleTextMax) co_return refuse(s3::kEntityTooLarge);
-  co_return co_await set_attribute_of(request, std::move(bucket), kLifecycleAttribute, std::move(value), 200);
+  node::DirectorySettings values;
+  values.lifecycle = std::move(value);
+  co_return co_await change_bucket(request, bucket, "lifecycle", values, 200);
 }
 
 Task<Reply> put_versioning(S3Request& request, ObjectFile bucket, std::string text) {
@@ -161,7 +170,10 @@ Task<Reply> put_versioning(S3Request& request, ObjectFile bucket, std::string te
                        s3::kNoSuchBucket);
   if (named.id != bucket.inode.id)
     co_return refuse(s3::kInvalidRequest, "a bucket that is a symbolic link cannot have versions");
-  co_return co_await set_attribute_of(request, std::move(bucket), kVersioningAttribute, std::move(*state), 200);
+  const Versioning wanted = *state == "Enabled" ? Versioning::enabled : Versioning::suspended;
+  node::DirectorySettings values;
+  values.versioning = wanted;
+  co_return co_await change_bucket(request, bucket, "versioning", values, 200);
 }
 
 Task<Reply> put_encryption(S3Request& request, ObjectFile bucket, std::string text) {
@@ -176,7 +188,9 @@ Task<Reply> put_encryption(S3Request& request, ObjectFile bucket, std::string te
     }
   }
   CO_RETURN_IF_REFUSED(check_sse_s3(request, algorithm));
-  co_return co_await set_attribute_of(request, std::move(bucket), kSseS3Attribute, std::move(algorithm), 200);
+  node::DirectorySettings values;
+  values.encryption = true;
+  co_return co_await change_bucket(request, bucket, "encryption", values, 200);
 }
 
 Task<Reply> put_website(S3Request& request, ObjectFile bucket, std::string text) {
@@ -184,7 +198,9 @@ Task<Reply> put_website(S3Request& request, ObjectFile bucket, std::string text)
   if (!rules.ok()) co_return refuse_rules(rules.error(), s3::kInvalidArgument);
   std::string xml = website_xml(*rules);
   if (xml.size() > kWebsiteTextMax) co_return refuse(s3::kEntityTooLarge);
-  co_return co_await set_attribute_of(request, std::move(bucket), kWebsiteAttribute, std::move(xml), 200);
+  node::DirectorySettings values;
+  values.website = std::move(xml);
+  co_return co_await change_bucket(request, bucket, "website", values, 200);
 }
 
 Task<Reply> put_tags(S3Request& request, ObjectFile holder, std::string text) {
@@ -193,7 +209,11 @@ Task<Reply> put_tags(S3Request& request, ObjectFile holder, std::string text) {
   Status valid = check_tags(*tags, request.key.empty() ? kBucketTagsMax : kObjectTagsMax);
   if (!valid.ok()) co_return refuse(s3::kInvalidTag, valid.error());
   CO_RETURN_IF_REFUSED(request.authorization.check_tags(*tags, holder.inode));
-  co_return co_await set_attribute_of(request, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
+  if (!request.key.empty())
+    co_return co_await set_attribute_of(request, std::move(holder), kTagsAttribute, tags_text(*tags), 200);
+  node::DirectorySettings values;
+  values.tags = tags_text(*tags);
+  co_return co_await change_bucket(request, holder, "tags", values, 200);
 }
 
 Task<Reply> put_acl(S3Request& request, ObjectFile holder, std::string) {
@@ -222,13 +242,12 @@ PutSetting setter_for(std::string_view setting, bool object) {
   return setting == "policy" ? put_policy : nullptr;
 }
 
-// Of the settings that can be deleted; empty for others.
-std::string_view attribute_for(std::string_view setting, bool object) {
-  if (setting == "tagging") return kTagsAttribute;
-  if (setting == "encryption" && !object) return kSseS3Attribute;
-  if (setting == "lifecycle" && !object) return kLifecycleAttribute;
-  if (setting == "website" && !object) return kWebsiteAttribute;
-  return setting == "cors" && !object ? kCorsAttribute : std::string_view();
+// The directory setting that a DELETE with this parameter removes; empty if there is none.
+std::string_view deleted_by(std::string_view parameter) {
+  if (parameter == "tagging") return "tags";
+  const bool same_name =
+      parameter == "encryption" || parameter == "lifecycle" || parameter == "website" || parameter == "cors";
+  return same_name ? parameter : std::string_view();
 }
 
 Reply object_setting(const S3Request& request, std::string_view name, const node::Inode& file) {
@@ -241,26 +260,27 @@ Reply object_setting(const S3Request& request, std::string_view name, const node
   return reply;
 }
 
-// Others can set any attribute, so rules are parsed again.
+// Nodes accept any text as a document, so rules are parsed again.
 Reply bucket_setting(const S3Request& request, const SettingName& setting, const node::Inode& directory) {
   const std::string_view name = setting.parameter;
-  const std::vector<node::Xattr>& attributes = directory.attributes.xattrs;
+  const node::DirectorySettings& own = own_settings(directory);
   if (name == "object-lock") return lock_setting(request, name, directory);
   if (auto reply = access_setting(request, name, directory)) return std::move(*reply);
-  if (const HttpFields tags = tags_of(attributes); name == "tagging" && !tags.empty()) return xml_reply(tags_xml(tags));
+  if (HttpFields tags; name == "tagging" && parse_query(own.tags, tags).ok() && !tags.empty())
+    return xml_reply(tags_xml(tags));
   if (name == "cors") {
-    const auto rules = read_cors_rules(text_in(attributes, kCorsAttribute));
+    const auto rules = read_cors_rules(own.cors);
     if (rules.ok()) return xml_reply(cors_xml(*rules));
   }
   if (name == "lifecycle") {
-    const auto rules = read_lifecycle_rules(split_lifecycle(text_in(attributes, kLifecycleAttribute)).xml);
+    const auto rules = read_lifecycle_rules(split_lifecycle(own.lifecycle).xml);
     if (rules.ok()) return xml_reply(lifecycle_xml(*rules));
   }
   if (name == "website") {
-    const auto rules = read_website_rules(text_in(attributes, kWebsiteAttribute));
+    const auto rules = read_website_rules(own.website);
     if (rules.ok()) return xml_reply(website_xml(*rules));
   }
-  if (name == "encryption" && text_in(attributes, kSseS3Attribute) == kAes256) {
+  if (name == "encryption" && own.encryption) {
     XmlWriter xml("ServerSideEncryptionConfiguration");
     xml.open("Rule").open("ApplyServerSideEncryptionByDefault").add("SSEAlgorithm", kAes256).close();
     return xml_reply(xml.add("BucketKeyEnabled", "false").finish());
@@ -269,8 +289,8 @@ Reply bucket_setting(const S3Request& request, const SettingName& setting, const
   if (name == "location") return xml_reply(XmlWriter("LocationConstraint").finish());
   if (name == "versioning") {
     XmlWriter xml("VersioningConfiguration");
-    if (const std::string_view state = text_in(attributes, kVersioningAttribute); !state.empty())
-      xml.add("Status", state);
+    if (own.versioning != Versioning::off)
+      xml.add("Status", own.versioning == Versioning::enabled ? "Enabled" : "Suspended");
     return xml_reply(xml.finish());
   }
   return refuse(setting.absent.code ? setting.absent : s3::kNotImplemented);
@@ -318,14 +338,15 @@ Task<Reply> put_setting(S3Request& request) {
 }
 
 Task<Reply> delete_setting(S3Request& request) {
-  const std::string_view name = setting_in(request.head)->parameter,
-                         attribute = attribute_for(name, !request.key.empty());
-  const bool policy = (name == "policy" || name == "publicAccessBlock") && request.key.empty();
-  if (attribute.empty() && !policy) co_return refuse(s3::kNotImplemented);
+  const std::string_view name = setting_in(request.head)->parameter;
+  const bool object = !request.key.empty(), policy = name == "policy" || name == "publicAccessBlock";
+  if (object ? name != "tagging" : !policy && deleted_by(name).empty()) co_return refuse(s3::kNotImplemented);
   ObjectFile holder;
   CO_RETURN_IF_REFUSED(co_await find_holder(request, holder));
-  if (!policy) co_return co_await set_attribute_of(request, std::move(holder), attribute, std::string(), 204);
-  co_return co_await delete_access_setting(request, holder.inode.id, name);
+  if (object) co_return co_await set_attribute_of(request, std::move(holder), kTagsAttribute, std::string(), 204);
+  if (policy) co_return co_await delete_access_setting(request, holder.inode.id, name);
+  const node::DirectorySettings none;
+  co_return co_await change_bucket(request, holder, deleted_by(name), none, 204);
 }
 
 }  // namespace vnetfs::gateway

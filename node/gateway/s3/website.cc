@@ -80,7 +80,7 @@ Task<Reply> answer_website(HttpConnection& http, BucketCache& buckets, WebsiteAd
   if (request.method != "GET" && request.method != "HEAD") co_return refuse(s3::kMethodNotAllowed);
   if (request.path == site.root) co_return redirect_to(page_path(site, std::string()), 302);
   CO_ASSIGN_OR_EXPLAIN(const auto bucket, co_await buckets.find(bucket_named(site.bucket, "")), kNoWebsite);
-  const auto rules = read_website_rules(text_in(bucket->directory.attributes.xattrs, kWebsiteAttribute));
+  const auto rules = read_website_rules(own_settings(bucket->directory).website);
   if (!rules.ok() || bucket->public_grants() == node::PublicGrants::no || !bucket->access->public_key ||
       std::ranges::none_of(bucket->access->statements, &node::PolicyStatement::allows_everyone))
     co_return refuse(kNoWebsite);

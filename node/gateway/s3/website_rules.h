@@ -10,7 +10,6 @@
 
 namespace vnetfs::gateway {
 
-inline constexpr std::string_view kWebsiteAttribute = "user.s3.website";
 inline constexpr std::size_t kRedirectsMax = 50;
 
 struct WebsiteRedirect {

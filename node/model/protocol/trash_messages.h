@@ -66,7 +66,7 @@ struct PolicyPosition {
   VORTEX_FIELDS(range, name)
 };
 
-// Lists the quotas and the settings other than those for storage, of all directories that the caller may read.
+// Lists the quotas and the indexed settings of all directories that the caller may read.
 struct ListPoliciesRequest {
   PolicyPosition from;
   VORTEX_FIELDS(from)

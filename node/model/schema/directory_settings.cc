@@ -72,6 +72,14 @@ Status parse_class_setting(const std::string& name, const std::string& value, Di
   return name == "class" ? into.classes->set_class(value) : into.classes->set_after(value);
 }
 
+Status parse_bucket_setting(const std::string& name, const std::string&, DirectorySettings&) {
+  return Error(Code::bad_config, name + " is set over S3 or in the console; " + name + "=inherit removes it");
+}
+
+std::string setting_text(Versioning state) {
+  return state == Versioning::off ? "off" : state == Versioning::enabled ? "enabled" : "suspended";
+}
+std::string setting_text(const std::string& document) { return document.empty() ? "none" : "set"; }
 std::string setting_text(bool on) { return on ? "on" : "off"; }
 std::string setting_text(std::uint8_t number) { return std::to_string(number); }
 std::string setting_text(std::uint32_t number) { return std::to_string(number); }
@@ -91,7 +99,7 @@ std::string setting_text(const std::optional<T>& value) {
 }
 
 struct SettingRow {
-  enum Kind { storage, inherited, not_inherited };
+  enum Kind { storage, inherited, not_inherited, bucket, document };
   using Names = std::array<std::string_view, 4>;
   using Parse = Status (*)(const std::string& name, const std::string& value, DirectorySettings& into);
 
@@ -102,7 +110,20 @@ struct SettingRow {
   bool (*differs)(const DirectorySettings&, const DirectorySettings&);
   void (*copy)(const DirectorySettings& from, DirectorySettings& to);
   std::string (*text)(const DirectorySettings&);
+  bool managed = true;  // changing it needs the right to manage
+  bool cached = true;
 
+  constexpr SettingRow for_writers() && {
+    managed = false;
+    return *this;
+  }
+  constexpr SettingRow never_cached() && {
+    cached = false;
+    return *this;
+  }
+  bool is_of_bucket() const { return kind == bucket || kind == document; }
+  bool is_inherited() const { return kind == storage || kind == inherited; }
+  bool is_indexed() const { return kind == inherited || kind == not_inherited; }
   bool is_set(const DirectorySettings& settings) const { return differs(settings, DirectorySettings()); }
 };
 
@@ -129,7 +150,16 @@ constexpr std::array kSettingRows = {
     setting_row<&DirectorySettings::classes>({"class", "after"}, SettingRow::storage, parse_class_setting),
     setting_row<&DirectorySettings::trash_s>({"trash"}, SettingRow::inherited, parse_trash_setting, "s"),
     setting_row<&DirectorySettings::audit>({"audit"}, SettingRow::inherited, parse_audit_setting),
-    setting_row<&DirectorySettings::snapshots>({"snapshots"}, SettingRow::not_inherited, parse_snapshots_setting),
+    setting_row<&DirectorySettings::snapshots>({"snapshots"}, SettingRow::not_inherited, parse_snapshots_setting)
+        .never_cached(),
+    setting_row<&DirectorySettings::versioning>({"versioning"}, SettingRow::bucket, parse_bucket_setting),
+    setting_row<&DirectorySettings::encryption>({"encryption"}, SettingRow::bucket, parse_bucket_setting).for_writers(),
+    setting_row<&DirectorySettings::lifecycle>({"lifecycle"}, SettingRow::document, parse_bucket_setting),
+    setting_row<&DirectorySettings::cors>({"cors"}, SettingRow::document, parse_bucket_setting).for_writers(),
+    setting_row<&DirectorySettings::website>({"website"}, SettingRow::document, parse_bucket_setting).for_writers(),
+    setting_row<&DirectorySettings::tags>({"tags"}, SettingRow::document, parse_bucket_setting)
+        .for_writers()
+        .never_cached(),
 };
 
 Result<const SettingRow*> find_setting_row(std::string_view name) {
@@ -147,10 +177,19 @@ Result<const SettingRow*> find_setting_row(std::string_view name) {
                "unknown setting '" + shown + "'" + (similar ? " (did you mean '" + *similar + "'?)" : ""));
 }
 
-DirectorySettings select_settings(const DirectorySettings& all, bool storage) {
+using SettingFilter = bool (*)(const SettingRow&);
+
+bool changes_any_setting(const SettingsChange& change, SettingFilter wanted) {
+  return std::ranges::any_of(change.names, [wanted](const std::string& name) {
+    const auto row = find_setting_row(name);
+    return !row.ok() || wanted(**row);
+  });
+}
+
+DirectorySettings select_settings(const DirectorySettings& all, SettingFilter wanted) {
   DirectorySettings selected;
   for (const SettingRow& row : kSettingRows)
-    if ((row.kind == SettingRow::storage) == storage) row.copy(all, selected);
+    if (wanted(row)) row.copy(all, selected);
   return selected;
 }
 
@@ -180,13 +219,35 @@ FilePolicy DirectorySettings::policy() const {
 }
 
 bool DirectorySettings::empty() const { return *this == DirectorySettings(); }
-DirectorySettings DirectorySettings::only_storage() const { return select_settings(*this, true); }
-DirectorySettings DirectorySettings::without_storage() const { return select_settings(*this, false); }
+DirectorySettings DirectorySettings::only_storage() const {
+  return select_settings(*this, [](const SettingRow& row) { return row.kind == SettingRow::storage; });
+}
+DirectorySettings DirectorySettings::without_storage() const {
+  return select_settings(*this, [](const SettingRow& row) { return row.kind != SettingRow::storage; });
+}
+DirectorySettings DirectorySettings::only_bucket() const {
+  return select_settings(*this, [](const SettingRow& row) { return row.is_of_bucket(); });
+}
+DirectorySettings DirectorySettings::only_indexed() const {
+  return select_settings(*this, [](const SettingRow& row) { return row.is_indexed(); });
+}
+DirectorySettings DirectorySettings::without_indexed() const {
+  return select_settings(*this, [](const SettingRow& row) { return !row.is_indexed(); });
+}
+DirectorySettings DirectorySettings::without_documents() const {
+  return select_settings(*this, [](const SettingRow& row) { return row.kind != SettingRow::document; });
+}
+
+std::size_t DirectorySettings::document_bytes() const {
+  std::size_t bytes = 0;
+  for (const std::string_view document : documents()) bytes += document.size();
+  return bytes;
+}
 
 void DirectorySettings::inherit(const DirectorySettings& above) {
   if (above.empty()) return;
   for (const SettingRow& row : kSettingRows)
-    if (row.kind != SettingRow::not_inherited && !row.is_set(*this)) row.copy(above, *this);
+    if (row.is_inherited() && !row.is_set(*this)) row.copy(above, *this);
 }
 
 std::string DirectorySettings::text_of(std::string_view name) const {
@@ -195,15 +256,28 @@ std::string DirectorySettings::text_of(std::string_view name) const {
 }
 
 SettingsChange SettingsChange::between(const DirectorySettings& from, const DirectorySettings& to) {
-  SettingsChange change{.values = to};
-  for (const SettingRow& row : kSettingRows)
-    if (row.differs(from, to)) change.names.emplace_back(row.names.front());
+  SettingsChange change;
+  for (const SettingRow& row : kSettingRows) {
+    if (!row.differs(from, to)) continue;
+    change.names.emplace_back(row.names.front());
+    row.copy(to, change.values);
+  }
   return change;
 }
 
 SettingsChange SettingsChange::of(const DirectorySettings& settings) { return between(DirectorySettings(), settings); }
 
 bool SettingsChange::has(std::string_view name) const { return std::ranges::count(names, name) > 0; }
+
+bool SettingsChange::needs_right_to_manage() const {
+  return changes_any_setting(*this, [](const SettingRow& row) { return row.managed; });
+}
+bool SettingsChange::has_only_bucket_settings() const {
+  return !empty() && !changes_any_setting(*this, [](const SettingRow& row) { return !row.is_of_bucket(); });
+}
+bool SettingsChange::has_cached_settings() const {
+  return changes_any_setting(*this, [](const SettingRow& row) { return row.cached; });
+}
 
 Status SettingsChange::add(std::string_view assignment, const DirectorySettings& applied) {
   const std::size_t equals = assignment.find('=');
@@ -256,6 +330,8 @@ Status validate(const DirectorySettings& settings) {
     if (std::ranges::count(settings.snapshots, rule.every_s, &SnapshotRule::every_s) > 1)
       return Error(Code::bad_config, "snapshots: each interval can be given only once");
   }
+  if (settings.document_bytes() > kDocumentBytesMax)
+    return Error(Code::too_large, "all settings of a bucket together can have " + format_size(kDocumentBytesMax));
   return validate(settings.policy());
 }
 

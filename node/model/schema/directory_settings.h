@@ -1,12 +1,14 @@
 // The settings of a directory. Of each one, the nearest value above applies (node/server/settings/README.md).
 #pragma once
 
+#include <array>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/time.h"
+#include "node/model/schema/object_info.h"
 #include "node/model/schema/policy.h"
 
 namespace vnetfs::node {
@@ -42,9 +44,14 @@ struct DirectorySettings {
   std::optional<chunker::Compression> compression;
   std::optional<chunker::CodePolicy> code;
   std::optional<ClassPolicy> classes;
+  // The bucket settings. They are not inherited, and take effect only while the directory is a bucket.
+  Versioning versioning = Versioning::off;
+  bool encryption = false;  // SSE-S3 is the default
+  // The documents, which only gateways interpret (node/gateway/README.md).
+  std::string lifecycle, cors, website, tags;
   bool operator==(const DirectorySettings&) const = default;
   VORTEX_FIELDS(trash_s, snapshots, kExtensions, audit, replicas, replicas_min, inline_max, cut, compression, code,
-                classes)
+                classes, versioning, encryption, lifecycle, cors, website, tags)
 
   // Sets all storage settings.
   static DirectorySettings of(const FilePolicy& policy);
@@ -54,6 +61,13 @@ struct DirectorySettings {
   bool empty() const;
   DirectorySettings only_storage() const;
   DirectorySettings without_storage() const;
+  DirectorySettings only_bucket() const;
+  // Storage and bucket settings are copied with their directory. The others are found through the index.
+  DirectorySettings only_indexed() const;
+  DirectorySettings without_indexed() const;
+  DirectorySettings without_documents() const;
+  std::array<std::string_view, 4> documents() const { return {lifecycle, cors, website, tags}; }
+  std::size_t document_bytes() const;
   // Takes what is not set from the settings of a directory above.
   void inherit(const DirectorySettings& above);
   // The value as the ledger shows it. The name must be that of a setting.
@@ -74,11 +88,20 @@ struct SettingsChange {
 
   bool empty() const { return names.empty(); }
   bool has(std::string_view name) const;
+  // Otherwise the right to write the directory is enough.
+  bool needs_right_to_manage() const;
+  bool has_only_bucket_settings() const;
+  bool has_cached_settings() const;
   // Adds NAME=VALUE or NAME=inherit. A name for a part of a setting, like chunk-min, takes the rest from `applied`.
   Status add(std::string_view assignment, const DirectorySettings& applied);
   // `bad_config` for an unknown or repeated name, or an invalid result.
   Status apply_to(DirectorySettings& settings) const;
 };
+
+// No node or gateway relies on settings for longer than this after it began to read them. A change waits for that.
+inline constexpr Duration kSettingsKnownFor = seconds(1);
+// Of one directory. They also count towards the limit for its extended attributes.
+inline constexpr std::size_t kDocumentBytesMax = 60 * kKiB;
 
 inline constexpr Duration kTrashTimeMax = std::chrono::hours(24 * 365);
 inline constexpr Duration kSnapshotIntervalMin = seconds(10), kSnapshotIntervalMax = std::chrono::hours(24 * 365);
@@ -86,7 +109,7 @@ inline constexpr Duration kSnapshotIntervalMin = seconds(10), kSnapshotIntervalM
 // snapshots that are taken by hand, the first ones of new schedules, and the new one before the oldest is deleted.
 inline constexpr std::uint64_t kScheduledEpochsMax = 400;
 
-// Fails with `bad_config`, naming the setting and its valid values.
+// Fails with `bad_config`, naming the setting and its valid values, or with `too_large` for the documents.
 Status validate(const DirectorySettings& settings);
 
 // "1h:24,1d:7" or "none".

@@ -10,6 +10,11 @@ const Id kRootDirectory = [] {
   return id;
 }();
 
+const DirectorySettings& own_settings(const Inode& directory) {
+  static const DirectorySettings kNone;
+  return directory.settings ? *directory.settings : kNone;
+}
+
 std::size_t estimated_size(const Inode& inode) {
   constexpr std::size_t kFixedBytes = 214, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;

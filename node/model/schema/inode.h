@@ -88,6 +88,9 @@ struct Inode {
                 kExtensions, lease, holes, lock, locking, stored_whole, settings, salt)
 };
 
+// Empty ones if the inode has none.
+const DirectorySettings& own_settings(const Inode& directory);
+
 // About the size of its encoding, and not less.
 std::size_t estimated_size(const Inode& inode);
 

@@ -12,9 +12,6 @@ inline constexpr std::string_view kEscapedDirectory = ".vortex-keys", kVersionsD
 inline constexpr std::string_view kUploadsDirectory = ".vortex-uploads";
 // Begins the name of a copy that is not complete yet. It gets no versions.
 inline constexpr std::string_view kTemporaryCopyPrefix = ".vortex-copy-";
-// Of a bucket: "Enabled" or "Suspended"; and its lifecycle rules. Changing them requires the right to manage it.
-inline constexpr std::string_view kVersioningAttribute = "user.s3.versioning",
-                                  kLifecycleAttribute = "user.s3.lifecycle";
 // Of a directory that exists only because keys name it.
 inline constexpr std::string_view kImpliedAttribute = "user.s3.implied";
 // Of such a directory that has been mounted, and therefore outlives its last object.

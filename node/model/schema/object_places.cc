@@ -47,13 +47,6 @@ static std::string place_below(std::string_view reserved, const Path& object) {
 std::string versions_directory_of(const Path& object) { return place_below(kVersionsDirectory, object); }
 std::string escaped_place_of(const Path& object) { return place_below(kEscapedDirectory, object); }
 
-Versioning versioning_of(const Attributes& bucket) {
-  const auto found = std::ranges::find(bucket.xattrs, kVersioningAttribute, &Xattr::name);
-  if (found == bucket.xattrs.end()) return Versioning::off;
-  if (as_text(found->value) == "Enabled") return Versioning::enabled;
-  return as_text(found->value) == "Suspended" ? Versioning::suspended : Versioning::off;
-}
-
 std::vector<Xattr> implied_directory() { return {Xattr{std::string(kImpliedAttribute), to_vector(as_bytes("1"))}}; }
 
 bool is_implied(const Inode& directory) {

@@ -37,7 +37,6 @@ inline std::string version_id_of(const Inode& file) {
 inline bool has_version_id(const Inode& file, std::string_view id) {
   return file.attributes.label ? file.attributes.label->has_id(id) : id == kNullVersion;
 }
-Versioning versioning_of(const Attributes& bucket);
 
 // A directory that was created only because an object's key contains its name disappears with its last object.
 std::vector<Xattr> implied_directory();

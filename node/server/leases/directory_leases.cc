@@ -33,7 +33,7 @@ Error not_leased(const char* why) { return Error(Code::unsupported, std::string(
 
 Task<Result<bool>> has_versions(Tree& tree, const ChangeTarget& directory, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Versioning state,
-                      co_await tree.versioning().at(directory, BucketVersioning::Source::cache, timeout));
+                      co_await versioning_at(tree.ancestors(), directory, Ancestors::Source::cache, timeout));
   co_return state != Versioning::off;
 }
 

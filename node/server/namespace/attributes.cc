@@ -1,11 +1,10 @@
 // Changing modes, owners, times, extended attributes and policies.
 #include <algorithm>
 
+#include "node/model/access/bucket_paths.h"
 #include "node/model/access/link_rights.h"
-#include "node/model/access/tenant_names.h"
 #include "node/model/protocol/access_time.h"
 #include "node/model/schema/content_attributes.h"
-#include "node/model/schema/object_names.h"
 #include "node/model/schema/object_places.h"
 #include "node/model/schema/xattrs.h"
 #include "node/server/namespace/change_steps.h"
@@ -59,25 +58,14 @@ Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header
   // A subdirectory of one that becomes locking keeps its own default.
   if (change.locking && (change.locking->own || !header.locking)) header.locking = change.locking;
   if (header.locking != before.locking) plan.manages("change a policy");
-  for (const std::string_view name : {kVersioningAttribute, kLifecycleAttribute})
-    if (!has_same_xattr(before.attributes, header.attributes, name))
-      plan.manages("change versioning or lifecycle rules");
   return Status();
-}
-
-bool changes_bucket_settings(const Path& directory, const AttributeChange& change) {
-  auto is_setting = [](const std::string& name) { return name.starts_with("user.s3.") && name != kImpliedAttribute; };
-  const bool is_bucket = directory.names.size() == (tenant_of_path(directory.to_string()).empty() ? 1 : 3);
-  return is_bucket && (std::ranges::any_of(change.xattrs, is_setting, &Xattr::name) ||
-                       std::ranges::any_of(change.xattrs_gone, is_setting));
 }
 
 // The name for the ledger; null unless the change is one of administration.
 const char* administration_of(const NamespacePlan& plan, const AttributeChange& change) {
-  if (plan.managed_action() == nullptr && !changes_bucket_settings(plan.targets().front()->path, change))
-    return nullptr;
+  if (plan.managed_action() == nullptr && change.settings.empty()) return nullptr;
   if (change.locking && change.settings.empty()) return "retention set";
-  return change.is_for_directory() ? "policy set" : "bucket set";
+  return change.settings.has_only_bucket_settings() && !change.policy ? "bucket set" : "policy set";
 }
 
 // The operation is recorded at the name it was requested for, where a retry looks for it. Without a name, the directory
@@ -95,10 +83,11 @@ Task<Attempt> set_directory_at(TreeTransaction& tx, const ChangeTarget& at, Id i
   CO_RETURN_IF_ERROR(check(change.only_if, to_inode(header)));
   FileTime now = tx.now();
   NamespacePlan plan(at);
-  if (!attributes.xattrs.empty()) plan.adds_data();
+  if (!attributes.xattrs.empty() || attributes.settings.values.document_bytes() > 0) plan.adds_data();
   const Inheritance inherited = Inheritance::of(header);
   CO_RETURN_IF_ERROR(apply_to_directory(attributes, header, plan, now));
   CO_RETURN_IF_ERROR(co_await plan_settings(tx, plan, attributes, header));
+  CO_RETURN_IF_ERROR(check_xattrs(header.attributes.xattrs, header.settings.document_bytes()));
   const bool passes_other = Inheritance::of(header) != inherited;
   if (attributes.modified || passes_other) {
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.tree().parts().all(id, tx.left()));
@@ -174,12 +163,11 @@ Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Chang
     return set_directory_at(tx, at, id, {.directory = id, .partition_key = id}, change, attributes);
   };
   auto set = co_await run_with_retries(*this, at, change, attempt);
-  // Also if nothing has changed: the request that changed it may still be waiting. No node caches a schedule.
-  const bool is_cached = attributes.settings.names.size() > (attributes.settings.has("snapshots") ? 1u : 0u);
+  // Gateways cache whether a bucket has object lock.
+  const bool locks_bucket = attributes.locking && attributes.locking->own && is_bucket_path(at.path.to_string());
+  // Also if nothing has changed: the request that changed it may still be waiting.
+  const bool is_cached = locks_bucket || attributes.settings.has_cached_settings();
   if (set.ok() && (is_cached || (attributes.policy && set->settings))) (void)(co_await await_settings(env_)).ok();
-  // Until all nodes know, whose clocks may run at different speeds.
-  if (set.ok() && std::ranges::count(attributes.xattrs, kVersioningAttribute, &Xattr::name) > 0)
-    (void)(co_await sleep_for(env_, BucketVersioning::kKnownFor * 5 / 4)).ok();
   co_return set;
 }
 

@@ -170,7 +170,7 @@ Task<Status> ObjectRemoval::remove_directories() {
 Task<Attempt> ObjectRemoval::run(std::optional<ChangeTarget>& stays) {
   CO_ASSIGN_OR_RETURN(const EntryLocation first, co_await tx_.location_to_change(at_.directory, at_.name));
   CO_ASSIGN_OR_RETURN(const Versioning state,
-                      co_await tx_.tree().versioning().at(at_, BucketVersioning::Source::cache, tx_.left()));
+                      co_await versioning_at(tx_.tree().ancestors(), at_, Ancestors::Source::cache, tx_.left()));
   Status planned = co_await find_places(state);
   if (planned.ok() && home_.target == nullptr) co_return Inode();
   if (planned.ok() && deletion_.version) planned = co_await plan_version();

@@ -191,9 +191,11 @@ FileEvent& FileEvent::sets(const AttributeChange& change) {
   if (change.lock.bypass_governance) event.with("bypass-governance", "yes");
   for (const Xattr& xattr : change.xattrs) event.with("xattr", xattr.name);
   for (const std::string& name : change.xattrs_gone) event.with("removed-xattr", name);
-  // Other values are data of users. They come last, since a long detail is cut off.
-  for (const Xattr& xattr : change.xattrs)
-    if (administrative && directory) event.with("value", as_text(xattr.value));
+  // Documents come last, since a long detail is cut off. A request may have values that it does not name.
+  DirectorySettings named;
+  (void)change.settings.apply_to(named).ok();
+  for (const std::string_view document : named.documents())
+    if (!document.empty()) event.with("value", document);
   return *this;
 }
 

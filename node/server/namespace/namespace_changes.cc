@@ -229,7 +229,7 @@ Task<Result<Inode>> Namespace::try_put(const Caller& caller, std::string path, c
     // The version would be one of another key.
     CO_ASSIGN_OR_RETURN(at, co_await resolve_name(caller, path, change.timeout));
     CO_ASSIGN_OR_RETURN(const Versioning state,
-                        co_await tree_.versioning().at(*at, BucketVersioning::Source::cache, change.timeout));
+                        co_await versioning_at(tree_.ancestors(), *at, Ancestors::Source::cache, change.timeout));
     if (state != Versioning::off && change.only_if.other_name.empty())
       co_return Error(Code::invalid_path, path + " is a symbolic link");
   }

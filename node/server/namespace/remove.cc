@@ -60,7 +60,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
     CO_ASSIGN_OR_RETURN(std::vector<PartState> parts, co_await tx.parts_of(loaded));
     if (loaded.header.locking && loaded.header.locking->own) plan.manages("remove a default retention");
     // A new bucket with its name would have no versions.
-    if (versioning_of(loaded.header.attributes) != Versioning::off) plan.manages("remove a bucket with versions");
+    if (loaded.header.settings.versioning != Versioning::off) plan.manages("remove a bucket with versions");
     plan.remove_directory(action, by, slot, loaded.header, parts);
     co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
   }

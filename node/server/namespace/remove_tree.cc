@@ -231,7 +231,7 @@ Task<Status> TreeRemoval::empty(Id directory, Path path) {
   if (path.names.size() == bucket_depth(path) && !caller_.may_all(Permission::manage, path)) {
     const ChangeTarget inside{caller_, path, directory};
     CO_ASSIGN_OR_RETURN(const Versioning state,
-                        co_await tree_.versioning().at(inside, BucketVersioning::Source::records, timeout_));
+                        co_await versioning_at(tree_.ancestors(), inside, Ancestors::Source::records, timeout_));
     if (state != Versioning::off) co_return caller_.cannot_manage("remove a bucket with versions", path);
   }
   if (keeps_versions && path.names.size() > kVersionedDepthMax)
@@ -303,7 +303,7 @@ Task<Status> Namespace::try_remove_tree(const Caller& caller, std::string path, 
   if (entry->kind == EntryKind::directory) {
     TreeRemoval removal(tree_, caller, max, removed, timeout);
     CO_ASSIGN_OR_RETURN(const Versioning state,
-                        co_await tree_.versioning().at(at, BucketVersioning::Source::cache, timeout));
+                        co_await versioning_at(tree_.ancestors(), at, Ancestors::Source::cache, timeout));
     removal.keeps_versions = state != Versioning::off && caller.mirror_token == 0;
     removal.ends_buckets = !at.above.empty() && at.above.size() <= bucket_depth(at.path);
     removal.interface = change.interface;

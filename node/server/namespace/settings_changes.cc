@@ -64,7 +64,7 @@ Status check_new_copies(const Caller& caller, const DirectorySettings& above, co
 }
 
 DirectorySettings indexed_settings(const std::optional<Inode>& directory) {
-  return directory && directory->settings ? directory->settings->without_storage() : DirectorySettings();
+  return directory && directory->settings ? directory->settings->only_indexed() : DirectorySettings();
 }
 
 }  // namespace
@@ -93,7 +93,9 @@ Task<Status> plan_settings(TreeTransaction& tx, NamespacePlan& plan, const Attri
         SettingsChange::between(applied.only_storage(), DirectorySettings::of(*change.policy)).apply_to(own));
   }
   CO_RETURN_IF_ERROR(check_new_copies(at.caller, above, before, own));
-  if (own != before || !change.settings.empty()) plan.manages("change a policy");
+  if (change.settings.needs_right_to_manage() || SettingsChange::between(before, own).needs_right_to_manage())
+    plan.manages(change.settings.has_only_bucket_settings() ? "change versioning or lifecycle rules"
+                                                            : "change a policy");
   // The commit refuses a caller that may not manage the directory.
   if (!at.caller.may(Permission::manage, at.path) || !tree.options().trash.partitions) co_return Status();
   const std::vector<Id>& bins = tree.partition_keys().bins();

@@ -128,7 +128,6 @@ class Tree {
     std::function<void(const UploadKey&)> committed;  // such an upload
   } contents;
 
-  BucketVersioning& versioning() { return versioning_; }
   DirectoryParts& parts() { return parts_; }
   Ancestors& ancestors() { return ancestors_; }
   AuditCache& audit() { return audit_; }
@@ -166,7 +165,6 @@ class Tree {
   PartitionKeys partition_keys_;
   TrashPolicies trash_;
   const std::unique_ptr<KnownRules> rules_;
-  BucketVersioning versioning_{*this};
   std::set<Id> maintained_;  // partition keys of parts that are being maintained
   Counter& lock_refusals_;
   TaskGroup group_;

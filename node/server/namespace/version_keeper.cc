@@ -101,19 +101,19 @@ Task<Status> VersionKeeper::open(const ChangeTarget& at, const Inode* file) {
     co_return Status();
   }
   if (change_.ends_bucket || (labelled && is_noncurrent(*file, at.name))) co_return Status();
-  BucketVersioning& buckets = tx_.tree().versioning();
-  CO_ASSIGN_OR_RETURN(Versioning state, co_await buckets.at(at, BucketVersioning::Source::cache, tx_.left()));
+  Ancestors& ancestors = tx_.tree().ancestors();
+  CO_ASSIGN_OR_RETURN(Versioning state, co_await versioning_at(ancestors, at, Ancestors::Source::cache, tx_.left()));
   if (state == Versioning::off && !labelled) co_return Status();
   if (at.above.empty()) {
     auto present = co_await with_present_path(tx_, at);
     if (present.is(Code::not_found)) co_return Status();
     CO_RETURN_IF_ERROR(present);
     at_ = &plan_.own(std::move(*present));
-    CO_ASSIGN_OR_RETURN(state, co_await buckets.at(*at_, BucketVersioning::Source::cache, tx_.left()));
+    CO_ASSIGN_OR_RETURN(state, co_await versioning_at(ancestors, *at_, Ancestors::Source::cache, tx_.left()));
   }
   // No cache decides that a version is given up.
   if (state == Versioning::off && labelled) {
-    CO_ASSIGN_OR_RETURN(state, co_await buckets.at(*at_, BucketVersioning::Source::records, tx_.left()));
+    CO_ASSIGN_OR_RETURN(state, co_await versioning_at(ancestors, *at_, Ancestors::Source::records, tx_.left()));
     if (state == Versioning::off) plan_.decide(file->id, Fate::unversioned);
   }
   if (state == Versioning::off ||
@@ -357,11 +357,10 @@ Task<Status> check_stays_versioned(TreeTransaction& tx, const ChangeTarget& from
   CO_RETURN_IF_ERROR(source);
   const std::size_t depth = bucket_depth(source->path);
   if (source->above.size() < depth) co_return from.caller.cannot_manage("move the buckets of a tenant", from.path);
-  if (source->above.size() == depth && versioning_of(moved.attributes) != Versioning::off)
+  if (source->above.size() == depth && moved.settings.versioning != Versioning::off)
     co_return from.caller.cannot_manage("move a bucket with versions", from.path);
-  BucketVersioning& buckets = tx.tree().versioning();
   CO_ASSIGN_OR_RETURN(const Versioning before,
-                      co_await buckets.at(*source, BucketVersioning::Source::records, tx.left()));
+                      co_await versioning_at(tx.tree().ancestors(), *source, Ancestors::Source::records, tx.left()));
   if (before == Versioning::off) co_return Status();
   if (target.is(Code::not_found)) co_return refusal;
   CO_RETURN_IF_ERROR(target);

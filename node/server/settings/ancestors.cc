@@ -19,7 +19,8 @@ Error ancestor_removed() { return Error(Code::not_found, "the directory has been
 }  // namespace
 
 void Ancestors::note(const DirectoryHeader& header, Instant since) {
-  known_[header.id] = {header.parent, header.name, header.settings, since + kKnownFor, since + kKnownFor};
+  known_[header.id] = {header.parent, header.name, header.settings.without_documents(), since + kKnownFor,
+                       since + kKnownFor};
 }
 
 const Ancestors::Known* Ancestors::cached(const Id& directory, Source source) const {
@@ -74,6 +75,11 @@ Task<Result<DirectorySettings>> Ancestors::settings_in(Id directory, Source sour
   CO_ASSIGN_OR_RETURN(const Known* root, co_await load(kRootDirectory, source, timeout));
   if (root != nullptr) applied.inherit(root->settings);
   co_return applied;
+}
+
+Task<Result<Versioning>> Ancestors::versioning_of(Id bucket, Source source, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Known* known, co_await load(bucket, source, timeout));
+  co_return known != nullptr ? known->settings.versioning : Versioning::off;
 }
 
 Task<Result<DirectorySettings>> Ancestors::settings_along(std::span<const Id> ids, Duration timeout) {

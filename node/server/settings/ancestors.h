@@ -24,7 +24,7 @@ struct Lineage {
 class Ancestors {
  public:
   // A node relies on a header for this time after it began to read it.
-  static constexpr Duration kKnownFor = seconds(1);
+  static constexpr Duration kKnownFor = kSettingsKnownFor;
 
   Ancestors(Env& env, dht::Records& records) : env_(env), records_(records) {}
 
@@ -38,6 +38,8 @@ class Ancestors {
   Task<Result<DirectorySettings>> settings_in(Id directory, Source source, Duration timeout);
   // What applies in the last of these directories, each of which is in the one before. They must outlive the call.
   Task<Result<DirectorySettings>> settings_along(std::span<const Id> ids, Duration timeout);
+  // `off` if the bucket has been removed.
+  Task<Result<Versioning>> versioning_of(Id bucket, Source source, Duration timeout);
 
   // The directory and those above it, up to the root. The list ends before one that was removed.
   Task<Result<std::vector<Id>>> ids_of(Id directory, Source source, Duration timeout);
@@ -57,7 +59,7 @@ class Ancestors {
   struct Known {
     Id parent;
     std::string name;
-    DirectorySettings settings;
+    DirectorySettings settings;  // without the documents
     Instant until, last_known_until;
   };
   // The results are valid until the next suspension. The second is null if the directory does not exist.

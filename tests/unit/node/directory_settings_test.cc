@@ -18,6 +18,13 @@ struct DirectorySettingsRig : TreeRig {
     for (const std::string& each : assignments) RETURN_IF_ERROR(change.settings.add(each, DirectorySettings()));
     return run([&](Env&) { return names.set(root, path, FollowSymlinks::no, change, Change()); });
   }
+  Result<Inode> set_as(const char* rule, const std::string& path, const DirectorySettings& settings) {
+    Caller caller;
+    caller.rights = std::make_shared<const Rights>(std::vector{*parse_access_rule(rule)});
+    AttributeChange change;
+    change.settings = SettingsChange::of(settings);
+    return run([&](Env&) { return names.set(caller, path, FollowSymlinks::no, change, Change()); });
+  }
   DirectorySettings seen_by_other(const Id& directory) {
     return run([&](Env&) { return other.settings_in(directory, Ancestors::Source::cache, seconds(1)); }).value();
   }
@@ -46,6 +53,38 @@ TEST_CASE("directory settings: the nearest value of each applies on all members 
   EXPECT_EQ(rig.stat("/t/a/b")->policy->replicas, 2);
   REQUIRE(rig.rename("/t/a", "/a").ok());
   EXPECT_EQ(rig.stat("/a/b")->policy->replicas, 3);
+}
+
+TEST_CASE("directory settings: versioning applies to handles on all members when the change returns") {
+  DirectorySettingsRig rig;
+  REQUIRE((rig.mkdir("/b").ok() && rig.mkdir("/b/d").ok()));
+  const ChangeTarget handle{rig.root, *Path::parse("/b/d/f"), rig.stat("/b/d")->id, "f"};
+  auto seen = [&](Env&) { return versioning_at(rig.other, handle, Ancestors::Source::cache, seconds(1)); };
+  // Only the setting of the bucket counts.
+  REQUIRE(rig.set_as("rwm:/b", "/b/d", {.versioning = Versioning::suspended}).ok());
+  EXPECT(rig.run(seen).value() == Versioning::off);
+  REQUIRE(rig.set_as("rwm:/b", "/b", {.versioning = Versioning::enabled}).ok());
+  EXPECT(rig.run(seen).value() == Versioning::enabled);
+}
+
+TEST_CASE("directory settings: of those for buckets, versioning and lifecycle rules need the right to manage") {
+  DirectorySettingsRig rig;
+  REQUIRE(rig.mkdir("/b").ok());
+  EXPECT(rig.set_as("rw:/b", "/b", {.versioning = Versioning::enabled}).is(Code::permission_denied));
+  EXPECT(rig.set_as("rw:/b", "/b", {.lifecycle = "l", .cors = "c"}).is(Code::permission_denied));
+  EXPECT(rig.set_as("rc:/b", "/b", {.cors = "c"}).is(Code::permission_denied));
+  EXPECT(!rig.stat("/b")->settings);
+  EXPECT(rig.set_as("rw:/b", "/b", {.encryption = true, .cors = "c", .website = "w", .tags = "t"}).ok());
+}
+
+TEST_CASE("directory settings: documents are limited together, and neither inherited nor indexed") {
+  DirectorySettingsRig rig;
+  const Id bucket = rig.mkdir("/b")->id, below = rig.mkdir("/b/d")->id;
+  REQUIRE(rig.set_as("rw:/b", "/b", {.cors = std::string(kDocumentBytesMax, 'c')}).ok());
+  EXPECT(rig.set_as("rw:/b", "/b", {.tags = "t"}).is(Code::too_large));
+  EXPECT((!rig.is_indexed(bucket) && rig.seen_by_other(below).cors.empty()));
+  REQUIRE(rig.assign("/b", {"cors=inherit"}).ok());
+  EXPECT(!rig.stat("/b")->settings);
 }
 
 TEST_CASE("directory settings: the index follows the header") {
