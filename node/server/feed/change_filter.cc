@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "node/model/schema/path_text.h"
-#include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
 
@@ -28,21 +27,10 @@ std::string ChangeFilter::visible(const std::string& directory, const std::strin
 }
 
 Task<Result<std::string>> ChangeFilter::present_path(Id directory) {
-  std::vector<const std::string*> names;
-  while (directory != top_id_) {
-    // Parents that are read at different times may form a cycle. The renames follow in the feed.
-    if (directory == kRootDirectory || directory.is_zero() || names.size() > parents_.size()) co_return std::string();
-    if (!parents_.contains(directory)) {
-      CO_ASSIGN_OR_RETURN(auto header, co_await read_directory_header(records_, directory, timeout_));
-      parents_[directory] = {header.value.parent, std::move(header.value.name)};
-    }
-    const Parent& parent = parents_[directory];
-    names.push_back(&parent.name);
-    directory = parent.id;
-  }
-  std::string path;
-  for (auto name = names.rbegin(); name != names.rend(); ++name) path.append("/").append(**name);
-  co_return absolute_path(top_, path);
+  // Parents that are read at different times may form a cycle. The renames follow in the feed.
+  CO_ASSIGN_OR_RETURN(const std::optional<Path> below, co_await ancestors_.path_below(top_id_, directory, timeout_));
+  if (!below) co_return std::string();
+  co_return below->root() ? top_ : absolute_path(top_, below->to_string());
 }
 
 Task<Status> ChangeFilter::locate(const JournalRecord& record, const JournalName& name, std::string& path,
@@ -62,7 +50,7 @@ Task<Status> ChangeFilter::locate(const JournalRecord& record, const JournalName
 
 Task<Result<std::vector<std::string>>> ChangeFilter::paths_of(Id file) {
   const dht::ScanLimits limits;
-  const std::size_t parents_max = parents_.size() + kLinkDirectoriesMax;
+  const std::uint64_t parents_max = ancestors_.headers_read() + kLinkDirectoriesMax;
   std::vector<std::string> paths;
   std::size_t bytes = 0;
   for (ByteVector from = begin_of(RecordKind::link); !from.empty();) {
@@ -74,7 +62,7 @@ Task<Result<std::vector<std::string>>> ChangeFilter::paths_of(Id file) {
       std::string path = visible(above, link->name);
       bytes += path.size();
       if (!path.empty()) paths.push_back(std::move(path));
-      if (bytes > kChangesBytesMax || paths.size() > kNamesFoundMax || parents_.size() > parents_max)
+      if (bytes > kChangesBytesMax || paths.size() > kNamesFoundMax || ancestors_.headers_read() > parents_max)
         co_return Code::too_large;
     }
     from = std::move(page.next);

@@ -20,18 +20,19 @@ std::size_t estimated_size(const std::vector<FeedChange>& changes);
 class ChangeFilter {
  public:
   // The references must outlive it.
-  ChangeFilter(dht::Records& records, const Caller& caller, const Namespace::Base& top, Duration timeout)
-      : records_(records), caller_(caller), top_id_(top.id), top_(top.path.to_string()), timeout_(timeout) {}
+  ChangeFilter(Env& env, dht::Records& records, const Caller& caller, const Namespace::Base& top, Duration timeout)
+      : records_(records),
+        caller_(caller),
+        top_id_(top.id),
+        top_(top.path.to_string()),
+        timeout_(timeout),
+        ancestors_(env, records, Ancestors::ForOneRequest()) {}
 
   Task<Result<std::vector<FeedChange>>> changes_in(const JournalRecord& record);
   // The paths in the tree of an inode with a record of its own. `too_large` if they are too many.
   Task<Result<std::vector<std::string>>> paths_of(Id file);
 
  private:
-  struct Parent {
-    Id id;  // zero: the directory was removed
-    std::string name;
-  };
   bool may_see(const std::string& directory, const std::string& name) const;
   // Empty if the name is not in the tree, or hidden from the caller.
   std::string visible(const std::string& directory, const std::string& name) const;
@@ -45,7 +46,7 @@ class ChangeFilter {
   const Id top_id_;
   const std::string top_;
   const Duration timeout_;
-  std::map<Id, Parent> parents_;
+  Ancestors ancestors_;
   std::map<Id, Result<std::vector<std::string>>> links_;
   std::map<std::string, Id> rescans_;  // that the current record needs
   std::set<std::string> rescanned_;

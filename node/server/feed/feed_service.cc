@@ -150,7 +150,7 @@ Task<Result<FeedPage>> FeedService::read(Caller caller, net::ReadChangesRequest 
   }
   JournalReader journal(env_, records, tree_.partition_keys().bins(), timeout);
   CO_RETURN_IF_ERROR(co_await journal.open(std::move(from), std::move(ends)));
-  ChangeFilter filter(records, caller, top, timeout);
+  ChangeFilter filter(env_, records, caller, top, timeout);
   FeedPage page{.directory = top.path.to_string(), .partial = !caller.may_all(Permission::read, top.path)};
   CO_RETURN_IF_ERROR(co_await fill_page(env_, journal, filter, enough, page));
   page.cursor = seal_cursor(cipher, top.id, journal.positions());
@@ -162,7 +162,7 @@ Task<Result<net::FindNamesResponse>> FeedService::find_names(Caller caller, net:
                                                              Duration timeout) {
   CO_ASSIGN_OR_RETURN(const auto at, co_await files_.read_at(caller, std::move(request.directory), timeout));
   CO_ASSIGN_OR_RETURN(const Namespace::Base top, co_await find_top(at, caller, timeout));
-  ChangeFilter filter(at.names->tree().records(), caller, top, timeout);
+  ChangeFilter filter(env_, at.names->tree().records(), caller, top, timeout);
   net::FindNamesResponse response;
   CO_ASSIGN_OR_RETURN(response.paths, co_await filter.paths_of(request.file));
   for (std::string& path : response.paths) path = relative_path(top.path.to_string(), path);

@@ -1,6 +1,7 @@
 #include "node/server/settings/ancestors.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "node/server/references/stored_record.h"
 
@@ -25,11 +26,14 @@ void Ancestors::note(const DirectoryHeader& header, Instant since) {
 
 const Ancestors::Known* Ancestors::cached(const Id& directory, Source source) const {
   const Known* known = source == Source::records ? nullptr : known_.find(directory);
+  if (!expires_) return known;
   return known && env_.now() < (source == Source::cache ? known->until : known->last_known_until) ? known : nullptr;
 }
 
 Task<Result<const Ancestors::Known*>> Ancestors::load(Id directory, Source source, Duration timeout) {
   if (const Known* known = cached(directory, source)) co_return known;
+  if (removed_.contains(directory)) co_return static_cast<const Known*>(nullptr);
+  ++headers_read_;
   const bool may_fail = source == Source::last_known && known_.contains(directory);
   if (may_fail) timeout = std::min(timeout / 2, kHeaderRefreshMax);
   const Instant since = env_.now();
@@ -41,21 +45,27 @@ Task<Result<const Ancestors::Known*>> Ancestors::load(Id directory, Source sourc
     note(header->value, since);
   } else {
     forget(directory);
+    if (!expires_) removed_.insert(directory);
   }
   co_return std::as_const(known_).find(directory);
 }
 
-Task<Result<Ancestors::End>> Ancestors::walk(Id directory, Source source, const Visit& visit, Duration timeout) {
-  for (std::size_t levels = 0; directory != kRootDirectory; ++levels) {
+Task<Result<Ancestors::End>> Ancestors::walk(Id directory, Source source, const Visit& visit, Duration timeout,
+                                             const Id* top) {
+  Id passed;  // meeting it again shows a cycle (Brent's algorithm)
+  for (std::size_t levels = 0; top == nullptr || directory != *top; ++levels) {
+    if (directory == kRootDirectory) co_return End::root;
     const Known* known = cached(directory, source);
     if (known == nullptr) {
       CO_ASSIGN_OR_RETURN(known, co_await load(directory, source, timeout));
     }
     if (known == nullptr) co_return End::removed;
-    if (levels == kAncestorsMax || !visit(directory, *known)) co_return End::too_deep;
+    const bool endless = directory == passed || (top == nullptr && levels == kAncestorsMax);
+    if (endless || !visit(directory, *known)) co_return End::too_deep;
+    if (std::has_single_bit(levels)) passed = directory;
     directory = known->parent;
   }
-  co_return End::root;
+  co_return End::top;
 }
 
 Task<Result<DirectorySettings>> Ancestors::settings_in(Id directory, Source source, Duration timeout) {
@@ -115,6 +125,18 @@ Task<Result<Path>> Ancestors::path_of(Id directory, Source source, Duration time
   CO_ASSIGN_OR_RETURN(const End end, co_await walk(directory, source, visit, timeout));
   if (end != End::root) co_return path.names.empty() ? Code::not_found : Code::stale;
   std::ranges::reverse(path.names);
+  co_return path;
+}
+
+Task<Result<std::optional<Path>>> Ancestors::path_below(Id top, Id directory, Duration timeout) {
+  std::optional<Path> path = Path();
+  const Visit visit = [&path](const Id&, const Known& known) {
+    path->names.push_back(known.name);
+    return true;
+  };
+  CO_ASSIGN_OR_RETURN(const End end, co_await walk(directory, Source::cache, visit, timeout, &top));
+  if (end != End::top) co_return std::nullopt;
+  std::ranges::reverse(path->names);
   co_return path;
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -27,6 +28,10 @@ class Ancestors {
   static constexpr Duration kKnownFor = kSettingsKnownFor;
 
   Ancestors(Env& env, dht::Records& records) : env_(env), records_(records) {}
+  // For one request that walks from many directories: its cache does not expire, so it reads each header once.
+  struct ForOneRequest {};
+  Ancestors(Env& env, dht::Records& records, ForOneRequest)
+      : env_(env), records_(records), expires_(false), known_(kKnownInRequestMax) {}
 
   enum class Source {
     records,
@@ -45,6 +50,8 @@ class Ancestors {
   Task<Result<std::vector<Id>>> ids_of(Id directory, Source source, Duration timeout);
   // `not_found` if the directory has been removed, `stale` if no path leads to it.
   Task<Result<Path>> path_of(Id directory, Source source, Duration timeout);
+  // The names that lead from `top` to the directory, however many. Nothing if it is not in that tree.
+  Task<Result<std::optional<Path>>> path_below(Id top, Id directory, Duration timeout);
   // These two use no cached header. `not_found` if the directory has been removed, and for the second one also if its
   // path is too long for a request.
   Task<Result<Path>> present_path(Id directory, Duration timeout);
@@ -54,6 +61,7 @@ class Ancestors {
   void note(const DirectoryHeader& header, Instant since);
   void forget(const Id& directory) { known_.erase(directory); }
   bool knows(const Id& directory) const { return cached(directory, Source::cache) != nullptr; }
+  std::uint64_t headers_read() const { return headers_read_; }
 
  private:
   struct Known {
@@ -66,16 +74,20 @@ class Ancestors {
   const Known* cached(const Id& directory, Source source) const;
   Task<Result<const Known*>> load(Id directory, Source source, Duration timeout);
 
-  enum class End { root, removed, too_deep };
+  enum class End { root, top, removed, too_deep };
   // Returns false if the walk has become too long.
   using Visit = std::function<bool(const Id&, const Known&)>;
-  // Visits the directory and those above it, except for the root.
-  Task<Result<End>> walk(Id directory, Source source, const Visit& visit, Duration timeout);
+  // Visits the directory and those above it, except for the root. With `top`, it ends before that one, and has no
+  // limit.
+  Task<Result<End>> walk(Id directory, Source source, const Visit& visit, Duration timeout, const Id* top = nullptr);
 
-  static constexpr std::size_t kKnownMax = 16'384;
+  static constexpr std::size_t kKnownMax = 16'384, kKnownInRequestMax = 262'144;
   Env& env_;
   dht::Records& records_;
+  const bool expires_ = true;
   LruCache<Id, Known> known_{kKnownMax};
+  std::set<Id> removed_;  // only for one request
+  std::uint64_t headers_read_ = 0;
 };
 
 }  // namespace vnetfs::node

@@ -55,7 +55,7 @@ struct FeedRig {
     JournalReader reader(env, records, tree.partition_keys().bins(), kFeedTestTimeout);
     const Status opened = co_await reader.open(std::move(from), *to);
     if (!opened.ok()) co_return code_info(opened.error().code()).name;
-    ChangeFilter filter(records, root, top, kFeedTestTimeout);
+    ChangeFilter filter(env, records, root, top, kFeedTestTimeout);
     std::string text;
     while (reader.more()) {
       const auto record = co_await reader.next();

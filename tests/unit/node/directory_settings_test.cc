@@ -87,6 +87,23 @@ TEST_CASE("directory settings: documents are limited together, and neither inher
   EXPECT(!rig.stat("/b")->settings);
 }
 
+TEST_CASE("ancestors: one request reads each header once, and ends its walk at a cycle") {
+  DirectorySettingsRig rig;
+  const Id top = rig.mkdir("/t")->id, a = rig.mkdir("/t/a")->id, b = rig.mkdir("/t/a/b")->id;
+  const Id removed = rig.mkdir("/t/removed")->id;
+  REQUIRE(rig.rmdir("/t/removed").ok());
+  Ancestors once(rig.machine.env(), rig.records, Ancestors::ForOneRequest());
+  auto path_of = [&](const Id& id) { return *rig.run([&](Env&) { return once.path_below(top, id, seconds(1)); }); };
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(path_of(b)->to_string(), "/a/b");
+    EXPECT((!path_of(removed) && !path_of(kRootDirectory)));
+    rig.world.run_for(2 * Ancestors::kKnownFor);
+  }
+  EXPECT_EQ(once.headers_read(), 3);
+  once.note({.id = a, .parent = b, .name = "a"}, Instant());
+  EXPECT(!path_of(b));
+}
+
 TEST_CASE("directory settings: the index follows the header") {
   DirectorySettingsRig rig;
   const Id id = rig.mkdir("/t")->id;
