@@ -90,7 +90,7 @@ Task<Status> Node::Parts::open() {
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
                                        durable_at, metadata->partitions(), metadata->epochs());
   serve_leaders(dispatcher, files->service(), [this](const Id& key) { return leaders->leader_of(key); });
-  quota_service = std::make_unique<QuotaService>(*quotas, files->service(), *membership);
+  quota_service = std::make_unique<QuotaService>(*quotas, files->service());
   quota_service->serve(dispatcher);
   serve_sessions();
   ManagersOptions manager_options{.directory = options.data, .cipher = cipher.get(), .backends = options.backends};
@@ -224,7 +224,7 @@ void Node::Parts::serve_sessions() {
   client_leases->serve(dispatcher);
   write_leases->serve(dispatcher, files->service());
   files->snapshots().store_buffered = [this](Instant until) { return write_leases->recall_directories(until, false); };
-  quota_service->store_buffered = [this](Instant until) { return write_leases->recall_directories(until, true); };
+  files->tree().store_buffered = [this](Instant until) { return write_leases->recall_directories(until, true); };
 }
 
 bool Node::Parts::has_space() const {

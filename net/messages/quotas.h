@@ -21,19 +21,6 @@ struct QuotaReport {
   VORTEX_FIELDS(path, bytes_max, files_max, counted, bytes, files)
 };
 
-// For administrators, also those of a tenant within its tree. Changes the limits that are given; a quota without limits
-// is removed.
-struct SetQuotaRequest {
-  std::string path;
-  std::optional<std::uint64_t> bytes_max, files_max;
-  VORTEX_FIELDS(path, bytes_max, files_max)
-};
-struct SetQuotaResponse {
-  bool existed = false;
-  std::uint64_t bytes_max = 0, files_max = 0;  // from now on
-  VORTEX_FIELDS(existed, bytes_max, files_max)
-};
-
 // Returns the quotas that apply to a path, the nearest first.
 struct GetQuotasRequest {
   std::string path;
@@ -93,16 +80,11 @@ struct CountUsageResponse {
   VORTEX_FIELDS(bytes, files, directories, work, rest, linked, leased)
 };
 
-// Sent to all members after a quota was changed. They respond when they have read it.
-struct AnnounceQuotasRequest : Empty {};
-
 // clang-format off
 #define VORTEX_QUOTAS_MESSAGES(X) \
-  X(230, SetQuota,       SetQuotaRequest,       SetQuotaResponse,       64 * kKiB,     0, 0, frame, true, client, normal) \
   X(231, GetQuotas,      GetQuotasRequest,      GetQuotasResponse,      kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(232, ListQuotas,     ListQuotasRequest,     ListQuotasResponse,     kFrameBodyMax, 0, 0, frame, true, client, normal) \
   X(233, CountUsage,     CountUsageRequest,     CountUsageResponse,     kFrameBodyMax, 0, 0, frame, true, member, normal) \
-  X(234, AnnounceQuotas, AnnounceQuotasRequest, Empty, 1 * kKiB,      0, 0, frame, true, member, normal) \
   X(229, MeasureTree,    MeasureTreeRequest,    MeasureTreeResponse,    64 * kKiB,     0, 0, frame, true, client, normal)
 // clang-format on
 VORTEX_QUOTAS_MESSAGES(VORTEX_MESSAGE_TAG)

@@ -51,7 +51,7 @@ Status Client::set_quota(std::string path, QuotaLimits limits) {
 }
 void Client::set_quota_async(std::string path, QuotaLimits limits, Done<void> done) {
   const std::uint64_t bytes = limits.bytes.value_or(node::kUnlimited), files = limits.files.value_or(node::kUnlimited);
-  auto make = [=](ClientParts& parts) { return node::set_quota(parts.files, path, bytes, files, parts.timeout); };
+  auto make = [=](ClientParts& parts) { return node::set_quota(parts.names, path, bytes, files, parts.timeout); };
   core_->start(std::move(done), make);
 }
 

@@ -10,7 +10,6 @@
 #include "node/model/schema/patches.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/posix_acl.h"
-#include "node/model/schema/quota.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/snapshot_index.h"
@@ -100,7 +99,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   try_record<LockHold>(input);
   try_record<WriteLease>(input);
   try_record<Departure>(input);
-  try_record<QuotaRecord>(input);
   try_record<SnapshotRecord>(input);
   try_record<IndexedUpload>(input);
   try_record<TrashRecord>(input);

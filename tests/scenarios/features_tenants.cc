@@ -84,7 +84,7 @@ Task<Status> Tenants::attack(Tenant& attacker, std::string victim, std::uint64_t
   if (choice == 7) co_return co_await ask_as<net::ChangeAccount>(client, removal);
   if (choice == 8) co_return co_await ask_as<net::ChangeAccount>(client, unlimited);
   if (choice == 9) co_return co_await ask_as<net::ReportTraffic>(client, traffic);
-  if (choice == 10) CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, root, 0, 0, kActorTimeout));
+  if (choice == 10) CO_RETURN_IF_ERROR(co_await node::set_quota(client.names, root, 0, 0, kActorTimeout));
   co_return Status();
 }
 

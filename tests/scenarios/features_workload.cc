@@ -80,7 +80,7 @@ Task<Status> Workload::create_tree() {
     if (has_tier(run_)) change.policy->classes = node::ClassPolicy::always(directory == kQuotaBucket ? "ssd" : "cold");
     CO_RETURN_IF_ERROR(co_await client.names.set(directory, false, change, kActorTimeout));
   }
-  CO_RETURN_IF_ERROR(co_await node::set_quota(client.files, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));
+  CO_RETURN_IF_ERROR(co_await node::set_quota(client.names, kQuotaBucket, kQuotaBytes, std::nullopt, kActorTimeout));
   CO_RETURN_IF_ERROR(co_await s3_.front().enable_versions(kVersionedBucket));
   CO_RETURN_IF_ERROR(co_await tenants_.create());
   CO_RETURN_IF_ERROR(co_await vault_.create(s3_.front()));

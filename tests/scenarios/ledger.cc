@@ -69,7 +69,7 @@ Task<Status> change_audited(FullClient& client, LedgerModel& model) {
       co_await model.request("remove " + moved, client.names.remove(moved, node::RemoveWhat::file, kLedgerTimeout)));
   if (random.chance(0.8)) co_return Status();
   CO_RETURN_IF_ERROR(co_await model.request(
-      "quota set " + directory, node::set_quota(client.files, directory, kGiB, std::nullopt, kLedgerTimeout)));
+      "quota set " + directory, node::set_quota(client.names, directory, kGiB, std::nullopt, kLedgerTimeout)));
   const net::ChangeAccountRequest user{.action = net::AccountAction::create, .name = name};
   co_return co_await model.request("user create name=" + name,
                                    client.session.ask<net::ChangeAccount>(user, kLedgerTimeout));

@@ -1,6 +1,6 @@
 // Clients add to a tree with nested quotas in every way, while it is renamed and nodes fail: it must fill up, and not
 // exceed its quotas by more than is promised. In another tree they replace and remove files that always fit its quota,
-// if only just: nothing may be refused there.
+// if only just: nothing may be refused there. New quotas must apply as soon as they are set.
 #include "node/client/remote/remote_quotas.h"
 #include "node/client/transfer/storer.h"
 #include "tests/scenarios/full_node.h"
@@ -27,7 +27,7 @@ struct QuotaRun {
   ClusterPlan plan;
   node::AccessKeyText key;
   std::string filled = "/even";  // the last known path of the tree that fills up
-  std::uint64_t names = 0, added = 0, refused = 0, churned = 0;
+  std::uint64_t names = 0, added = 0, refused = 0, churned = 0, limited = 0;
 };
 
 Task<Status> without_inode(Task<Result<node::Inode>> task) {
@@ -62,7 +62,7 @@ Task<Status> set_up_quotas(FullClient& client, QuotaRun*) {
       {"/even", kOuterLimit}, {"/even/inner", kInnerLimit}, {"/churn", kChurnLimit}};
   for (const auto& [path, limit] : limits) {
     CO_RETURN_IF_ERROR(co_await make_place(client, path));
-    auto set = co_await node::set_quota(client.files, path, limit.bytes, limit.files, kQuotaTimeout);
+    auto set = co_await node::set_quota(client.names, path, limit.bytes, limit.files, kQuotaTimeout);
     if (!set.ok()) co_return set.error();
   }
   co_return Status();
@@ -113,6 +113,25 @@ Task<Status> churn_files(FullClient& client, QuotaRun* run) {
   }
 }
 
+Task<Status> limit_new_directory(FullClient& client, QuotaRun* run) {
+  const std::string top = "/outside/limited" + std::to_string(run->names++);
+  CO_RETURN_IF_ERROR(co_await make_place(client, top));
+  CO_RETURN_IF_ERROR(co_await make_place(client, top + "/in"));
+  CO_RETURN_IF_ERROR(co_await write_sized(client, top + "/in/before", 1, false));
+  CO_RETURN_IF_ERROR(co_await node::set_quota(client.names, top, std::nullopt, 1, kQuotaTimeout));
+  CO_RETURN_IF_ERROR(co_await write_sized(client, top + "/in/after", 1, false));
+  run->world->violation(FailureKind::safety, "the new quota of " + top + " does not apply");
+  co_return Status();
+}
+
+Task<Status> set_new_quotas(FullClient& client, QuotaRun* run) {
+  while (true) {
+    const Status ended = co_await limit_new_directory(client, run);
+    run->limited += !ended.ok() && node::is_quota_exceeded(ended.error()) ? 1 : 0;
+    CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(2)));
+  }
+}
+
 Task<Status> rename_quota(FullClient& client, QuotaRun* run) {
   while (true) {
     CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(3)));
@@ -136,8 +155,9 @@ Task<Result<TreeUsage>> listed_usage(FullClient& client, std::string path) {
 
 // Nothing was removed from the tree, so its usage has never been higher.
 Task<Status> check_quotas(FullClient& client, QuotaRun* run) {
-  CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::list_quotas(client.files, kQuotaTimeout));
-  if (quotas.size() != 3) co_return Error(Code::failed, "a quota is lost");
+  CO_ASSIGN_OR_RETURN(auto quotas, co_await node::list_quotas(client.files, kQuotaTimeout));
+  const std::size_t limited = std::erase_if(quotas, [](const auto& each) { return each.path.starts_with("/outside"); });
+  if (quotas.size() != 3 || limited < run->limited) co_return Error(Code::failed, "a quota is lost");
   for (const net::QuotaReport& quota : quotas) {
     CO_ASSIGN_OR_RETURN(const TreeUsage usage, co_await listed_usage(client, quota.path));
     const TreeUsage limit{quota.bytes_max, quota.files_max};
@@ -195,6 +215,7 @@ void quotas(Run& run) {
   std::vector<QuotaWork> works(kFillers, fill_quota);
   works.insert(works.end(), kChurners, churn_files);
   works.push_back(rename_quota);
+  works.push_back(set_new_quotas);
   std::vector<Machine*> clients;
   for (const QuotaWork work : works) {
     clients.push_back(&world.add_machine("client" + std::to_string(clients.size())));
@@ -209,7 +230,7 @@ void quotas(Run& run) {
   run.stop_faults();
   world.run_for(seconds(15));
   const std::uint64_t churned = state.churned;
-  auto progress = [&state, churned] { return state.refused >= 50 && state.churned > churned; };
+  auto progress = [&state, churned] { return state.refused >= 50 && state.churned > churned && state.limited > 0; };
   run.expect(world.run_until(progress, seconds(120)), FailureKind::liveness, "too few changes were made or refused");
   for (Machine* client : clients) client->kill();
   run.measure("added", state.added);

@@ -176,7 +176,8 @@ def trial(image):
         assert path not in found or found[path] in image.history[path], f"{path} has wrong bytes"
         assert path in named or path.rsplit("/", 1)[0] in named, f"{path} was not named: {named}"
     assert len(changed) <= LOST_MAX, f"{len(changed)} files are lost"
-    assert "6000" in server.vortex("--json", "quota", "list") or "quotas" in named[""], "the quota is silently outdated"
+    reported = "/t" in named or "quotas" in named.get("", "")
+    assert reported or "6000" in server.vortex("--json", "quota", "list"), "the quota is silently outdated"
     checked = server.attempt("doctor", "--deep")
     assert checked.returncode == 0, checked.stdout
     return changed, set(named) - {""}

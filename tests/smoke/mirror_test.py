@@ -141,6 +141,8 @@ def whole_site(source, target):
     source.run("mirror", "create", "other", "/shop", "/elsewhere", *target_options(target), "--points", "none")
     expect(caught_up(source, "other")["bytes_sent"] < 2 * MIB, "a chunk crosses the link once for three copies")
     caught_up(target, "other")
+    expect(target.json("quota", "list")["quotas"] == [], "a quota is not in force before the promotion")
+    refused(target, 6, "read-only", "policy", "set", "/elsewhere", "quota-files=9", "trash=1h")
     refused(target, 4, "will not be in force", "mirror", "promote", "other")
     run_all(target, "mirror promote other --force", "user create mallory")
     source.run("mirror", "create", "all", "/", *target_options(target), "--overwrite", "--points", "none")

@@ -130,8 +130,6 @@ def allocation(cluster, here):
     os.unlink(here + "/allocated")
     os.mkdir(here + "/limited")
     cluster.run("quota", "set", "/limited", "--bytes", "4MiB")
-    for node in (1, 2, 3):
-        cluster.run("quota", "list", node=node)  # a node that was too slow for the announcement reads the limits now
     until("df does not show the quota", lambda: os.statvfs(here + "/limited").f_blocks * space.f_frsize == 4 * MIB)
     with opened(here + "/limited/file", os.O_CREAT | os.O_RDWR) as file:
         os.write(file, b"before")

@@ -31,12 +31,6 @@ def usage(cluster, path, *options):
     return [(q["path"], q["bytes"], q["files"]) for q in cluster.json(*options, "quota", "get", path)["quotas"]]
 
 
-def spread(cluster):
-    """A node that is slow when limits are announced reads them later, or when it is asked for them."""
-    for node in (1, 2, 3):
-        cluster.run("quota", "list", node=node)
-
-
 def command_line(cluster):
     for path in ("/team/ada", "/free/tree"):
         cluster.run("mkdir", "-p", path)
@@ -48,9 +42,8 @@ def command_line(cluster):
     refused(cluster, NOT_FOUND, "/nowhere", "quota", "set", "/nowhere", "--files", "1")
     refused(cluster, 1, "only directories have quotas", "quota", "set", "/team/ada/first", "--files", "1")
     cluster.run("quota", "set", "/team", "--bytes", "1MiB")
-    cluster.run("quota", "set", "/team", "--files", "100")
+    cluster.run("policy", "set", "/team", "quota-files=100")
     cluster.run("quota", "set", "/team/ada", "--files", "1")
-    spread(cluster)
     expect(cluster.json("quota", "list")["quotas"] == [
         {"path": "/team", "bytes": 600 * KIB, "bytes_max": 1024 * KIB, "files": 2, "files_max": 100},
         {"path": "/team/ada", "bytes": 600 * KIB, "bytes_max": None, "files": 1, "files_max": 1}], "the list of quotas")
@@ -85,6 +78,10 @@ def other_keys(cluster):
     expect(usage(cluster, "/team/ada", "--key", key) == [("/team/ada", 7, 1), ("/team", None, None)],
            "the usage of others is hidden")
     expect([q["path"] for q in cluster.json("--key", key, "quota", "list")["quotas"]] == ["/team/ada"], "its own quota")
+    write(key, cluster.run("key", "create", "rwm:/"))
+    refused(cluster, DENIED, "administration key", "--key", key, "policy", "set", "/team", "quota-bytes=none")
+    cluster.run("--key", key, "cp", "-r", "/team/ada", "/free/copied")
+    expect(usage(cluster, "/free/copied") == [], "a copy has no quota")
     write(key, cluster.run("key", "create", "rw:/free", "r:/team"))
     cluster.run("--key", key, "ln", "-s", "/team", "/free/trap")
     refused(cluster, DENIED, "symbolic link", "quota", "remove", "/free/trap")
@@ -153,7 +150,6 @@ def nodes_die(cluster):
     cluster.run("quota", "set", "/free/group", "--bytes", "1KiB")
     full = "quota exceeded: /free/group is limited to 1KiB"
     cluster.wait_healthy()
-    spread(cluster)
     # The node that has created the cluster, and then one that knows nothing.
     cluster.run("dev", "kill", "1", "--data", cluster.data)
     refused(cluster, NO_SPACE, full, "store", "-", "/free/group/more", stdin=bytes(KIB), node=2)
@@ -162,9 +158,28 @@ def nodes_die(cluster):
     cluster.run("rm", "-r", "/free/group/tree")
     cluster.run("store", "-", "/free/group/more", stdin=bytes(1000))
     cluster.run("quota", "remove", "/free/group")
-    spread(cluster)
     cluster.run("rm", "-r", "/free/group/ada")
     expect(cluster.json("quota", "list")["quotas"] == [], "no quota is left")
+
+
+def very_deep(cluster):
+    """Renames put a quota 10,100 directories deep, where no path can name it."""
+    chain = "/d" * 504
+    for path in ("/0", "/other"):
+        cluster.run("mkdir", path)
+    for number in range(1, 21):
+        cluster.run("mkdir", "-p", f"/{number}{chain}")
+    for path in ("/0", "/other"):
+        cluster.run("quota", "set", path, "--files", "5")
+    for number in range(1, 21):
+        cluster.run("mv", f"/{number - 1}", f"/{number}{chain}/d")
+    deep, other = (quota["path"] for quota in cluster.json("quota", "list")["quotas"])
+    expect(deep.startswith("(directory ") and other == "/other", f"the administrator sees both: {deep}, {other}")
+    key = ("--key", cluster.json("key", "create", "r:/other")["key"])
+    expect([quota["path"] for quota in cluster.json(*key, "quota", "list")["quotas"]] == ["/other"], "others see their own")
+    cluster.run(*key, "backup", "create", "/other", cluster.file("backup"))
+    cluster.run("restore", cluster.file("backup"), "/restored")
+    expect(usage(cluster, "/restored") == [("/restored", 0, 0)], "the backup has its quota")
 
 
 def main(programs):
@@ -175,6 +190,8 @@ def main(programs):
         if os.access("/dev/fuse", os.R_OK | os.W_OK):
             in_a_mount(cluster)
         nodes_die(cluster)
+    with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
+        very_deep(cluster)
     print("quotas work")
 
 

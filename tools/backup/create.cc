@@ -25,21 +25,19 @@ constexpr std::size_t kSavedAtOnce = 64;
 // Limits the size of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
 
-// The quotas and the indexed settings, as they are now.
+// The indexed settings, as they are now.
 // By the ids of all directories that the access key may read.
-Task<Result<std::map<Id, DirectoryPolicies>>> read_policies(remote::Remote& from, PreviousBackup* previous) {
-  std::map<Id, DirectoryPolicies> all;
+Task<Result<std::map<Id, node::DirectorySettings>>> read_policies(remote::Remote& from, PreviousBackup* previous) {
+  std::map<Id, node::DirectorySettings> all;
   net::ListPoliciesRequest request;
   while (true) {
     CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
     for (const net::ListedPolicy& listed : page.policies) {
-      DirectoryPolicies& own = all[listed.directory];
+      all[listed.directory] = listed.settings;
       if (previous) previous->revisit(listed.path);
-      if (const auto* quota = std::get_if<node::QuotaRecord>(&listed.record)) own.quota = *quota;
-      if (const auto* settings = std::get_if<node::DirectorySettings>(&listed.record)) own.settings = *settings;
     }
     if (!page.next) co_return all;
-    request.from = std::move(*page.next);
+    request.after = page.next;
   }
 }
 
@@ -132,7 +130,7 @@ class TreeSaver {
   ObjectWriter objects_;
   PageWriter pages_{objects_, summary_};
   FileSaver files_;
-  std::map<Id, DirectoryPolicies> policies_;
+  std::map<Id, node::DirectorySettings> policies_;
   std::deque<std::unique_ptr<Slot>> slots_;
   std::string path_;  // of the entry that is being added, below the top directory
   std::size_t waiting_bytes_ = 0;

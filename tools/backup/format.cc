@@ -20,6 +20,13 @@ constexpr FileFrame kObjectFrame{"object", 0x4f425856, 1, FileFrame::Layout::to_
 constexpr std::string_view kNameLabel = "vortex backup name 1", kObjectLabel = "vortex backup object 1";
 constexpr std::uint8_t kQuotaPolicy = 0, kSettingsPolicy = 1, kAdministration = 2;
 
+// Earlier backups have this record before the other settings of its directory.
+struct SeparateQuota {
+  static constexpr std::uint8_t kFormat = 1;
+  node::TreeUsage limit;
+  VORTEX_FIELDS(limit, kExtensions)
+};
+
 struct ObjectHead {
   ObjectKind kind = ObjectKind::chunk;
   bool compressed = false;
@@ -228,10 +235,7 @@ Id summary_name(std::uint32_t number) {
 ByteVector encode_summary(const Summary& summary) {
   ByteVector content = encode(summary);
   Encoder encoder(content);
-  for (const auto& [path, policies] : summary.policies) {
-    if (policies.quota) encoder(path, kQuotaPolicy, node::encode_record(*policies.quota));
-    if (policies.settings) encoder(path, kSettingsPolicy, node::encode_record(*policies.settings));
-  }
+  for (const auto& [path, settings] : summary.policies) encoder(path, kSettingsPolicy, node::encode_record(settings));
   const ByteVector administration = encode(summary.administration);
   if (administration != encode(SavedAdministration())) encoder(std::string(), kAdministration, administration);
   return content;
@@ -254,20 +258,17 @@ Result<Summary> decode_summary(ByteView content) {
       Decoder fields(record);
       fields.get(summary.administration);
       if (!fields.finish_extensible().ok()) return invalid("invalid accounts");
+    } else if (kind == kQuotaPolicy) {
+      ASSIGN_OR_RETURN(const auto quota, node::decode_record<SeparateQuota>(record));
+      summary.policies[path] = node::SettingsChange::of_quota(quota.limit.bytes, quota.limit.files).values;
     } else {
-      RETURN_IF_ERROR(summary.policies[path].take(kind == kQuotaPolicy, record));
+      const node::DirectorySettings earlier = summary.policies[path];
+      ASSIGN_OR_RETURN(summary.policies[path], node::decode_record<node::DirectorySettings>(record));
+      if (earlier.quota_bytes) summary.policies[path].quota_bytes = earlier.quota_bytes;
+      if (earlier.quota_files) summary.policies[path].quota_files = earlier.quota_files;
     }
   }
   return summary;
-}
-
-Status DirectoryPolicies::take(bool is_quota, ByteView record) {
-  if (is_quota) {
-    ASSIGN_OR_RETURN(quota, node::decode_record<node::QuotaRecord>(record));
-  } else {
-    ASSIGN_OR_RETURN(settings, node::decode_record<node::DirectorySettings>(record));
-  }
-  return Status();
 }
 
 }  // namespace vnetfs::backup

@@ -10,7 +10,6 @@
 #include "net/messages/access.h"
 #include "net/messages/notifications.h"
 #include "node/model/schema/inode.h"
-#include "node/model/schema/quota.h"
 #include "node/model/schema/trash.h"
 
 namespace vnetfs::backup {
@@ -111,15 +110,6 @@ class EntryOrder {
   bool begun_ = false, directory_ = false;
 };
 
-// What a directory has beside the storage and bucket settings in its inode. A restore sets these last.
-struct DirectoryPolicies {
-  std::optional<node::QuotaRecord> quota;
-  std::optional<node::DirectorySettings> settings;
-
-  // Decodes one of the two.
-  Status take(bool is_quota, ByteView record);
-};
-
 // What a backup has beside the tree.
 struct SavedAdministration {
   bool access_unknown = false;  // the accounts and bucket policies could not be read
@@ -146,8 +136,9 @@ struct Summary {
   std::uint64_t left_out = 0;  // files and directories that could not be read
   std::vector<Id> pages;       // their hashes, in order
   VORTEX_FIELDS(number, time, cluster, path, from_snapshot, files, directories, bytes, left_out, pages)
-  // By the path below the top directory. They follow the fields, if there are any.
-  std::map<std::string, DirectoryPolicies> policies;
+  // The indexed settings, by the path below the top directory. A restore sets them last.
+  // They follow the fields, if there are any.
+  std::map<std::string, node::DirectorySettings> policies;
   SavedAdministration administration;  // follows them, unless it is empty
 };
 // The name under which a summary is encoded.

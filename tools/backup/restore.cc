@@ -1,7 +1,6 @@
 #include "tools/backup/restore.h"
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <utility>
 #include <vector>
@@ -9,7 +8,6 @@
 #include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "node/client/remote/locking_tree.h"
-#include "node/client/remote/remote_quotas.h"
 #include "node/client/remote/store_with_retries.h"
 #include "node/client/remote/tree_writer.h"
 #include "node/client/transfer/storer.h"
@@ -362,8 +360,8 @@ class TreeRestorer {
   std::vector<Directory> open_;  // the path of the current entry
   std::vector<FileToRestore> small_files_;
   std::size_t small_bytes_ = 0;
-  std::map<std::string, DirectoryPolicies> policies_;   // by path in the cluster
-  std::map<std::string, node::AttributeChange> locks_;  // the same
+  std::map<std::string, node::DirectorySettings> policies_;  // by path in the cluster
+  std::map<std::string, node::AttributeChange> locks_;       // the same
   remote::ParallelTransfers transfers_;
 };
 
@@ -540,22 +538,18 @@ Task<Status> TreeRestorer::finish_postponed() {
 
 }  // namespace
 
-Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems,
-                              std::uint64_t mirror_token) {
-  if (policies.quota) {
-    const node::TreeUsage limit = policies.quota->limit;
-    auto set = co_await node::set_quota(to.files, path, limit.bytes, limit.files, to.timeout);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, "quota", problems));
-  }
-  if (!policies.settings) co_return Status();
-  // Separately, since a schedule needs more rights, and the cluster may have no capacity for it.
-  node::DirectorySettings schedule;
-  schedule.snapshots.swap(policies.settings->snapshots);
-  const std::array parts{std::pair(*policies.settings, "policy"), std::pair(schedule, "schedule of snapshots")};
-  for (const auto& part : parts) {
-    if (part.first.empty()) continue;
-    auto set = co_await to.names.change_settings(path, node::SettingsChange::of(part.first), to.timeout, mirror_token);
-    CO_RETURN_IF_ERROR(note_refusal(set, path, part.second, problems));
+Task<Status> restore_policies(remote::Remote& to, std::string path, node::DirectorySettings settings,
+                              Problems& problems, std::uint64_t mirror_token) {
+  const node::SettingsChange all = node::SettingsChange::of(settings);
+  if (all.empty()) co_return Status();
+  const auto together = co_await to.names.change_settings(path, all, to.timeout, mirror_token);
+  if (together.ok()) co_return Status();
+  // One setting must not cost the others: some need more rights, and the cluster may have no capacity for a schedule.
+  for (const std::string& name : all.names) {
+    node::SettingsChange one = all;
+    one.names.assign(1, name);
+    const auto set = co_await to.names.change_settings(path, std::move(one), to.timeout, mirror_token);
+    CO_RETURN_IF_ERROR(note_refusal(set, path, name.c_str(), problems));
   }
   co_return Status();
 }

@@ -38,7 +38,7 @@ Task<Status> restore_backup(remote::Remote& to, const Repository& repository, co
                             RestoreOptions options, remote::Progress& progress, Restored& restored);
 
 // What the cluster refuses is added to the problems; only its failure is an error.
-Task<Status> restore_policies(remote::Remote& to, std::string path, DirectoryPolicies policies, Problems& problems,
-                              std::uint64_t mirror_token = 0);
+Task<Status> restore_policies(remote::Remote& to, std::string path, node::DirectorySettings settings,
+                              Problems& problems, std::uint64_t mirror_token = 0);
 
 }  // namespace vnetfs::backup

@@ -57,7 +57,7 @@ Task<Status> quota_set(Remote& at, const cli::Invocation& invocation, cli::Outpu
   CO_ASSIGN_OR_RETURN(const auto bytes, limit_given(invocation, "--bytes"));
   CO_ASSIGN_OR_RETURN(const auto files, limit_given(invocation, "--files"));
   if (!bytes && !files) co_return Error(Code::invalid_argument, "no limit is given: use --bytes or --files");
-  auto set = co_await node::set_quota(at.files, path, bytes, files, at.timeout);
+  auto set = co_await node::set_quota(at.names, path, bytes, files, at.timeout);
   if (!set.ok()) co_return not_changed(at, path, set.error());
   auto quotas = co_await node::get_quotas(at.files, path, false, at.timeout);
   if (!quotas.ok()) {
@@ -65,8 +65,8 @@ Task<Status> quota_set(Remote& at, const cli::Invocation& invocation, cli::Outpu
     co_return Status();
   }
   print_quotas(*quotas, out);
-  const bool limited = !quotas->empty() && (set->bytes_max != kUnlimited || set->files_max != kUnlimited);
-  if (limited && (quotas->front().bytes > set->bytes_max || quotas->front().files > set->files_max))
+  const node::TreeUsage limit = set->settings.value_or(node::DirectorySettings()).quota();
+  if (!quotas->empty() && (quotas->front().bytes > limit.bytes || quotas->front().files > limit.files))
     out.warn(remote::printable(path) + " exceeds the quota already; its files are kept");
   co_return Status();
 }
@@ -90,10 +90,13 @@ Task<Status> quota_list(Remote& from, const cli::Invocation&, cli::Output& out) 
 
 Task<Status> quota_remove(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   const std::string& path = invocation.arguments[0];
-  auto set = co_await node::set_quota(at.files, path, kUnlimited, kUnlimited, at.timeout);
+  const auto before = co_await at.names.stat(path, true, at.timeout);
+  if (!before.ok()) co_return not_changed(at, path, before.error());
+  const bool existed = before->settings && before->settings->has_quota();
+  auto set = co_await node::set_quota(at.names, path, kUnlimited, kUnlimited, at.timeout);
   if (!set.ok()) co_return not_changed(at, path, set.error());
-  if (!set->existed) out.warn(remote::printable(path) + " has no quota of its own");
-  out.put("removed", set->existed);
+  if (!existed) out.warn(remote::printable(path) + " has no quota of its own");
+  out.put("removed", existed);
   co_return Status();
 }
 

@@ -149,7 +149,7 @@ Task<Status> tenant_change(net::AccountAction action, remote::Remote& at, const 
   }
   CO_ASSIGN_OR_RETURN(const bool fresh, co_await provide_tree(at, root));
   if (bytes || files) {
-    auto set = co_await node::set_quota(at.files, root, bytes, files, at.timeout);
+    auto set = co_await node::set_quota(at.names, root, bytes, files, at.timeout);
     if (!set.ok()) co_return at.failed(remote::Attempt::change, root, set.error());
   }
   if (action == net::AccountAction::create && !fresh)

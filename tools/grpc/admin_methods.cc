@@ -14,7 +14,7 @@ static_assert(static_cast<int>(vortex::NodeState::evicted) == pb::NodeInfo::EVIC
 Task<Status> set_quota(Context& context, const pb::SetQuotaRequest& request, pb::Empty&) {
   const pb::Amount& limits = request.limits();
   return node::without_response(node::set_quota(
-      context.client.files, from_utf8(request.path()), limits.has_bytes() ? limits.bytes() : node::kUnlimited,
+      context.client.names, from_utf8(request.path()), limits.has_bytes() ? limits.bytes() : node::kUnlimited,
       limits.has_files() ? limits.files() : node::kUnlimited, context.timeout));
 }
 

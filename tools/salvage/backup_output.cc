@@ -88,7 +88,9 @@ Status BackupOutput::take_setting(Metadata& metadata, const dht::Key& key, node:
     return Status();
   }
   if (!value.ok()) return remote::about("the policy of a directory", value.error());
-  return policies_[leading_id(ByteView(key.name).subspan(1))].take(node::directory_of_quota(key).has_value(), *value);
+  ASSIGN_OR_RETURN(auto settings, node::decode_record<node::DirectorySettings>(*value));
+  policies_[leading_id(ByteView(key.name).subspan(1))] = std::move(settings);
+  return Status();
 }
 
 void BackupOutput::add_settings(const std::string& path, const Id& directory) {

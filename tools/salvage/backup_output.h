@@ -64,7 +64,7 @@ class BackupOutput {
   backup::ObjectWriter objects_;
   backup::PageWriter pages_{objects_, summary_};
   std::deque<BackupSlot> slots_;
-  std::map<Id, backup::DirectoryPolicies> policies_;
+  std::map<Id, node::DirectorySettings> policies_;
   std::vector<node::Subscription> subscriptions_;
 };
 

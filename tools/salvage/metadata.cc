@@ -9,7 +9,6 @@
 #include "node/managers/notifications/notification_table.h"
 #include "node/model/access/access_records.h"
 #include "node/model/schema/keys.h"
-#include "node/model/schema/quota.h"
 
 namespace vnetfs::salvage {
 
@@ -65,7 +64,6 @@ bool is_setting(const dht::KeyView& key) {
     const auto stored = node::TenantRecordName::parse(key.name);
     return stored ? !node::is_credential_id(stored->name) : key == kAccounts;
   }
-  if (key.partition_key == node::kRootDirectory && node::directory_of_quota(key.copy())) return true;
   return key == kRules || (key.name.size() == 1 + Id::kSize && node::name_in(key.name, node::RecordKind::settings));
 }
 

@@ -11,7 +11,7 @@
 
 namespace vnetfs::salvage {
 
-// Whether it is the record of an account, a bucket policy, a quota, directory settings, or of notification rules.
+// Whether it is the record of an account, a bucket policy, directory settings, or of notification rules.
 bool is_setting(const dht::KeyView& key);
 
 // Keeps the records in a temporary file. Values of more than 1 KiB stay where they are.

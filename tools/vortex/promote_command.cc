@@ -1,6 +1,7 @@
 // `mirror promote`. It puts the accounts and policies of the source in force by the rules of `restore`.
 #include <nlohmann/json.hpp>
 
+#include "base/bounded_tasks.h"
 #include "node/client/mirror/mirror_run.h"
 #include "node/model/access/policy_document.h"
 #include "node/model/schema/file_description.h"
@@ -50,7 +51,7 @@ Task<Status> PromotedPolicies::read() {
     if (key.first == Kind::access) {
       source_.administration.access.push_back({key.second, value});
     } else {
-      CO_RETURN_IF_ERROR(source_.policies[key.second].take(key.first == Kind::quota, value));
+      CO_ASSIGN_OR_RETURN(source_.policies[key.second], node::decode_record<node::DirectorySettings>(value));
     }
   }
   CO_ASSIGN_OR_RETURN(wanted_, node::decode_saved_access(source_.administration.access));
@@ -105,10 +106,13 @@ Task<Status> PromotedPolicies::apply_access() {
 
 Task<Status> PromotedPolicies::apply(std::uint64_t token) {
   CO_RETURN_IF_ERROR(co_await apply_access());
+  // Each one waits until the caches of all nodes have expired.
+  constexpr std::size_t kDirectoriesAtOnce = 64;
+  BoundedTasks tasks(at_.env.loop(), kDirectoriesAtOnce);
   for (const auto& each : source_.policies)
-    CO_RETURN_IF_ERROR(co_await backup::restore_policies(at_, node::absolute_path(target_, each.first), each.second,
-                                                         restored_.problems, token));
-  co_return Status();
+    co_await tasks.start(backup::restore_policies(at_, node::absolute_path(target_, each.first), each.second,
+                                                  restored_.problems, token));
+  co_return co_await tasks.join();
 }
 
 void PromotedPolicies::report(cli::Output& out) const {

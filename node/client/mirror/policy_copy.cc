@@ -36,13 +36,11 @@ Task<Result<MirroredPolicies>> PolicyCopy::read_source() {
   for (net::ListPoliciesRequest request;;) {
     CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
     for (const net::ListedPolicy& each : page.policies) {
-      if (!is_within(source_, each.path)) continue;
-      const Kind kind = std::holds_alternative<QuotaRecord>(each.record) ? Kind::quota : Kind::settings;
-      all[{kind, relative_path(source_, each.path)}] =
-          std::visit([](const auto& record) { return encode_record(record); }, each.record);
+      if (each.path.empty() || !is_within(source_, each.path)) continue;
+      all[{Kind::settings, relative_path(source_, each.path)}] = encode_record(each.settings);
     }
     if (!page.next) co_return all;
-    request.from = std::move(*page.next);
+    request.after = page.next;
   }
 }
 

@@ -1,4 +1,4 @@
-// Keeps the accounts, bucket policies, quotas and directory settings of the source at the target. They are in force
+// Keeps the accounts, bucket policies and directory settings of the source at the target. They are in force
 // only from the promotion on: a quota would stop the mirror, and the rights in a cluster are up to its administrator.
 #pragma once
 

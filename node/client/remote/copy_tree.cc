@@ -129,6 +129,8 @@ Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode in
   if (!in_snapshot_ && (inode.id == *top_ || inode.id == made->id)) co_return failed(from + " to " + to, into_itself());
   // A schedule would spend the snapshots of the cluster on each copy. The settings of the root are the defaults.
   if (inode.settings) inode.settings->snapshots.clear();
+  // Users copy directories whose quotas only an administrator could set.
+  if (inode.settings) inode.settings->quota_bytes = inode.settings->quota_files = std::nullopt;
   if (options_.archive && fresh && inode.settings && !inode.settings->empty() && inode.id != kRootDirectory) {
     auto set = co_await names_.change_settings(to, SettingsChange::of(*inode.settings), options_.timeout);
     if (!set.ok()) CO_RETURN_IF_ERROR(options_.omit(failed(to, set.error())));

@@ -5,10 +5,9 @@
 
 namespace vnetfs::node {
 
-Task<Result<net::SetQuotaResponse>> set_quota(RemoteMetadataClient& files, std::string path,
-                                              std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> names,
-                                              Duration timeout) {
-  return files.call<net::SetQuota>({.path = std::move(path), .bytes_max = bytes, .files_max = names}, true, timeout);
+Task<Result<Inode>> set_quota(RemoteNamespace& names, std::string path, std::optional<std::uint64_t> bytes,
+                              std::optional<std::uint64_t> files, Duration timeout) {
+  return names.change_settings(std::move(path), SettingsChange::of_quota(bytes, files), timeout);
 }
 
 Task<Result<std::vector<net::QuotaReport>>> get_quotas(RemoteMetadataClient& files, std::string path, bool recent,

@@ -7,14 +7,14 @@
 
 #include "net/messages/quotas.h"
 #include "node/client/remote/remote_metadata_client.h"
+#include "node/client/remote/remote_namespace.h"
 #include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
 
 // Changes the limits that are given; a quota without limits is removed. Requires an administration key.
-Task<Result<net::SetQuotaResponse>> set_quota(RemoteMetadataClient& files, std::string path,
-                                              std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> names,
-                                              Duration timeout);
+Task<Result<Inode>> set_quota(RemoteNamespace& names, std::string path, std::optional<std::uint64_t> bytes,
+                              std::optional<std::uint64_t> files, Duration timeout);
 // The quotas that apply to the path, the nearest first. `recent`: their usage may be some seconds old.
 Task<Result<std::vector<net::QuotaReport>>> get_quotas(RemoteMetadataClient& files, std::string path, bool recent,
                                                        Duration timeout);

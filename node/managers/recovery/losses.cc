@@ -7,7 +7,6 @@
 #include "node/model/ledger/outbox.h"
 #include "node/model/schema/journal_record.h"
 #include "node/model/schema/keys.h"
-#include "node/model/schema/quota.h"
 #include "node/model/schema/snapshot.h"
 #include "node/model/schema/trash.h"
 #include "node/server/access/access_registry.h"
@@ -72,11 +71,10 @@ struct SharedRecords {
 std::vector<SharedRecords> shared_records(const Id& bin) {
   auto of_kind = [](dht::Key key, const char* what) { return SharedRecords{key, key.name.front(), what}; };
   return {{key_of(AccessRegistry::keys_partition_key(), RecordKind('0')), 'z', "access keys, users or bucket policies"},
-          of_kind(quota_key(Id()), "quotas"),
           {key_of(ledger_home(), RecordKind::ledger_head), std::uint8_t(RecordKind::ledger_segment),
            "entries of the ledger"},
           of_kind(key_of(bin, RecordKind::trash), "files in the trash"),
-          of_kind(key_of(bin, RecordKind::settings), "policies for the trash, snapshots or auditing")};
+          of_kind(key_of(bin, RecordKind::settings), "quotas, or policies for the trash, snapshots or auditing")};
 }
 
 }  // namespace

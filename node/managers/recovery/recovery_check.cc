@@ -18,6 +18,7 @@
 #include "node/model/schema/snapshot_reference.h"
 #include "node/model/schema/trash.h"
 #include "node/server/metadata/metadata.h"
+#include "node/server/namespace/quota_checks.h"
 #include "node/server/scan/led_records.h"
 #include "node/server/scan/partition_scan.h"
 
@@ -78,6 +79,13 @@ std::string describe_counts(const net::RestoredRecords& counts, std::uint64_t fi
          " files that were moved or linked. Lost: " + std::to_string(counts.directories) +
          " directories (created again), " + std::to_string(counts.lost_files) + " files (removed), " +
          std::to_string(counts.lost_chunks) + " chunks";
+}
+
+Task<Status> restore_quota_rule(Env& env, dht::Records& records, std::uint32_t partitions) {
+  TreeOptions options;
+  options.trash.partitions = [partitions] { return partitions; };
+  Tree tree(env, records, std::move(options));
+  co_return co_await enable_indexed_quotas(tree, kCheckTimeout);
 }
 
 // A recovery has no commit of its own. The partitions may also have lost the record that makes changes look for
@@ -237,6 +245,7 @@ Task<Status> RecoveryCheck::check() {
   CO_RETURN_IF_ERROR(co_await restore_cluster_records(counts));
   const std::vector<Id> bins = trash_bins(membership_.settings().partitions);
   CO_RETURN_IF_ERROR(co_await record_recoveries(env_, metadata_.records(), checked, bins));
+  CO_RETURN_IF_ERROR(co_await restore_quota_rule(env_, metadata_.records(), membership_.settings().partitions));
   CO_RETURN_IF_ERROR(
       co_await reset_change_feed(env_, metadata_.records(), membership_.settings().partitions, kCheckTimeout));
   FileCensus::List list = [this, digest](net::ListFileRecordsRequest request) {

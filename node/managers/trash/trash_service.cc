@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "net/typed_handlers.h"
-#include "node/model/schema/quota.h"
 #include "node/model/schema/readable.h"
+#include "node/server/namespace/settings_index.h"
 #include "node/server/service/handlers.h"
 #include "node/server/service/response_memory.h"
 #include "node/server/settings/ancestors.h"
@@ -36,66 +36,34 @@ bool is_at(const Path& wanted, bool below, const std::string& text) {
   return path.ok() && (below ? wanted.covers(*path) : wanted.names == path->names);
 }
 
-constexpr std::uint32_t kPoliciesAtOnce = 100;
-static_assert(2 * kPoliciesAtOnce * (kPathMax + kKiB) <= kFrameBodyMax);
+// A response ends with the directory that exceeds this size.
+constexpr std::size_t kPolicyBytesAtOnce = kFrameBodyMax / 4;
 // A request reads from every partition, so only a few of one access key run at once.
 constexpr std::size_t kPolicyListingBytes = ResponseMemory::kKeyBytesMax / 4;
 
-// Moves the position behind the page.
-Task<Result<dht::Page>> read_policies(Tree& tree, net::PolicyPosition& at, Duration timeout) {
-  const bool quotas = at.range == tree.partition_keys().bins().size();
-  const dht::Key first =
-      quotas ? quota_key(Id()) : key_of(tree.partition_keys().bins()[at.range], RecordKind::settings);
-  const ByteVector end = quotas ? quotas_changed_key().name : end_of(RecordKind::settings);
-  ByteVector from = std::clamp(at.name, first.name, end);
-  const dht::ScanLimits limits{.records = kPoliciesAtOnce};
-  CO_ASSIGN_OR_RETURN(dht::Page page,
-                      co_await tree.records().scan(first.partition_key, std::move(from), end, limits, timeout));
-  at.name = page.next;
-  if (at.name.empty()) ++at.range;
-  co_return page;
-}
-
-// Sets the path. Returns whether the caller may read it.
-Task<Result<bool>> locate_policy(const Caller& caller, Ancestors& ancestors, net::ListedPolicy& listed,
-                                 Duration timeout) {
-  auto path = co_await ancestors.present_path(listed.directory, timeout);
-  if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
-  if (path.ok() && path->to_string().size() <= kPathMax) listed.path = path->to_string();
-  co_return caller.may(Permission::read, Path()) || (path.ok() && caller.may(Permission::read, *path));
-}
-
-// Lists the indexed settings and the quotas of all directories, so that a backup needs no request for each.
+// Lists the indexed settings of all directories, so that a backup needs no request for each.
 Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, ResponseMemory& memory,
-                                                      net::RequestContext context, net::PolicyPosition at) {
+                                                      net::RequestContext context, std::optional<Id> after) {
   const Caller caller = files.caller_of(context);
-  if (at.name.size() > kNameMax) co_return Error(Code::invalid_argument, "not a position in the list of policies");
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.share(), kPolicyListingBytes));
   Env& env = files.env();
-  Tree& tree = files.names().tree();
-  const std::size_t bins = tree.partition_keys().bins().size();
-  if (bins == 0) co_return Error(Code::busy, "the node is starting");
   const Instant enough = env.now() + time_left(env, context) / 4;
-  Ancestors& ancestors = tree.ancestors();
+  SettingsIndex index(files.names().tree(), after);
   net::ListPoliciesResponse response;
-  while (at.range <= bins && !response.next) {
-    const bool quota = at.range == bins;
-    CO_ASSIGN_OR_RETURN(dht::Page page, co_await read_policies(tree, at, time_left(env, context)));
-    for (dht::Record& record : page.records) {
-      if (record.key.name.size() != 1 + Id::kSize) continue;
-      net::ListedPolicy listed;
-      std::copy(record.key.name.begin() + 1, record.key.name.end(), listed.directory.bytes.begin());
-      CO_ASSIGN_OR_RETURN(const bool shown, co_await locate_policy(caller, ancestors, listed, time_left(env, context)));
-      if (!shown) continue;
-      if (quota) {
-        CO_ASSIGN_OR_RETURN(listed.record, decode_record<QuotaRecord>(record.value));
-      } else {
-        CO_ASSIGN_OR_RETURN(listed.record, decode_record<DirectorySettings>(record.value));
-      }
-      response.policies.push_back(std::move(listed));
-    }
-    if (at.range <= bins && (response.policies.size() >= kPoliciesAtOnce || env.now() >= enough)) response.next = at;
-  }
+  std::size_t bytes = 0;
+  do {
+    CO_ASSIGN_OR_RETURN(auto found, co_await index.next(time_left(env, context)));
+    response.next.reset();
+    if (!found) break;
+    response.next = found->directory;
+    net::ListedPolicy listed{.directory = found->directory};
+    CO_ASSIGN_OR_RETURN(listed.path, co_await index.path_of(listed.directory, time_left(env, context)));
+    const bool readable = !listed.path.empty() && caller.rights->allow(Permission::read, listed.path);
+    if (!readable && !caller.may(Permission::read, Path())) continue;
+    CO_ASSIGN_OR_RETURN(listed.settings, std::move(found->settings));
+    bytes += encode(listed).size();
+    response.policies.push_back(std::move(listed));
+  } while (bytes < kPolicyBytesAtOnce && env.now() < enough);
   co_return response;
 }
 
@@ -110,7 +78,7 @@ void TrashService::serve(net::Dispatcher& dispatcher) {
   serve_callers<net::ListTrash, net::EmptyTrash, net::GetSettings>(dispatcher, files_, std::bind_front(checked, this));
   auto memory = std::make_shared<ResponseMemory>(env_.loop());
   dispatcher.on<net::ListPolicies>([this, memory](net::RequestContext context, net::ListPoliciesRequest request) {
-    return list_policies(files_, *memory, std::move(context), std::move(request.from));
+    return list_policies(files_, *memory, std::move(context), request.after);
   });
 }
 

@@ -49,7 +49,7 @@ struct MirrorProgress {
 // What governs the source and is not in its tree. The target keeps it for the promotion.
 struct MirroredPolicy {
   static constexpr std::uint8_t kFormat = 1;
-  enum class Kind : std::uint8_t { access, quota, settings };
+  enum class Kind : std::uint8_t { access, settings };
   friend constexpr Kind max_enum_value(Kind) { return Kind::settings; }
   Kind kind = Kind::access;
   std::string name;  // as in net::SavedAccess, or the relative path of a directory

@@ -3,7 +3,6 @@
 
 #include "net/messages/file_system.h"
 #include "node/model/protocol/change.h"
-#include "node/model/schema/quota.h"
 #include "node/model/schema/trash.h"
 
 namespace vnetfs::net {
@@ -53,27 +52,21 @@ struct GetSettingsResponse {
   VORTEX_FIELDS(own, applied)
 };
 
-// A directory with both kinds is listed twice.
 struct ListedPolicy {
   Id directory;
-  std::variant<node::QuotaRecord, node::DirectorySettings> record;
+  node::DirectorySettings settings;
   std::string path;  // empty if it is unknown or too long
-  VORTEX_FIELDS(directory, record, path)
-};
-struct PolicyPosition {
-  std::uint32_t range = 0;  // the bin of each partition, then the quotas
-  ByteVector name;
-  VORTEX_FIELDS(range, name)
+  VORTEX_FIELDS(directory, settings, path)
 };
 
-// Lists the quotas and the indexed settings of all directories that the caller may read.
+// Lists the indexed settings of all directories that the caller may read.
 struct ListPoliciesRequest {
-  PolicyPosition from;
-  VORTEX_FIELDS(from)
+  std::optional<Id> after;  // from the previous response
+  VORTEX_FIELDS(after)
 };
 struct ListPoliciesResponse {
   std::vector<ListedPolicy> policies;
-  std::optional<PolicyPosition> next;
+  std::optional<Id> next;
   VORTEX_FIELDS(policies, next)
 };
 

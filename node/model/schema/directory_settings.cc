@@ -43,6 +43,20 @@ Status parse_snapshots_setting(const std::string&, const std::string& value, Dir
   return Status();
 }
 
+Status parse_quota_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
+  std::optional<std::uint64_t>& limit = name == "quota-bytes" ? into.quota_bytes : into.quota_files;
+  if (value == "none") {
+    limit.reset();
+  } else if (name == "quota-bytes") {
+    ASSIGN_OR_RETURN(limit, parse_size(value));
+  } else {
+    const auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), limit.emplace());
+    if (failure != std::errc() || end != value.data() + value.size())
+      return invalid_setting(name, value, "a number of files, or none");
+  }
+  return Status();
+}
+
 Status parse_copies_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
   std::uint8_t& copies = (name == "replicas" ? into.replicas : into.replicas_min).emplace();
   const auto [end, failure] = std::from_chars(value.data(), value.data() + value.size(), copies);
@@ -82,6 +96,7 @@ std::string setting_text(Versioning state) {
 std::string setting_text(const std::string& document) { return document.empty() ? "none" : "set"; }
 std::string setting_text(bool on) { return on ? "on" : "off"; }
 std::string setting_text(std::uint8_t number) { return std::to_string(number); }
+std::string setting_text(std::uint64_t number) { return std::to_string(number); }
 std::string setting_text(std::uint32_t number) { return std::to_string(number); }
 std::string setting_text(const std::vector<SnapshotRule>& rules) { return format_snapshot_rules(rules); }
 std::string setting_text(const chunker::CodePolicy& code) { return chunker::to_string(code); }
@@ -148,6 +163,8 @@ constexpr std::array kSettingRows = {
     setting_row<&DirectorySettings::compression>({"compression"}, SettingRow::storage, parse_chunks_setting),
     setting_row<&DirectorySettings::code>({"code"}, SettingRow::storage, parse_chunks_setting),
     setting_row<&DirectorySettings::classes>({"class", "after"}, SettingRow::storage, parse_class_setting),
+    setting_row<&DirectorySettings::quota_bytes>({"quota-bytes"}, SettingRow::not_inherited, parse_quota_setting),
+    setting_row<&DirectorySettings::quota_files>({"quota-files"}, SettingRow::not_inherited, parse_quota_setting),
     setting_row<&DirectorySettings::trash_s>({"trash"}, SettingRow::inherited, parse_trash_setting, "s"),
     setting_row<&DirectorySettings::audit>({"audit"}, SettingRow::inherited, parse_audit_setting),
     setting_row<&DirectorySettings::snapshots>({"snapshots"}, SettingRow::not_inherited, parse_snapshots_setting)
@@ -252,6 +269,7 @@ void DirectorySettings::inherit(const DirectorySettings& above) {
 
 std::string DirectorySettings::text_of(std::string_view name) const {
   const SettingRow* row = find_setting_row(name).value();
+  if (row->kind == SettingRow::not_inherited && !row->is_set(*this)) return "none";
   return row->text(*this) + (row->is_set(*this) ? row->unit : "");
 }
 
@@ -266,6 +284,13 @@ SettingsChange SettingsChange::between(const DirectorySettings& from, const Dire
 }
 
 SettingsChange SettingsChange::of(const DirectorySettings& settings) { return between(DirectorySettings(), settings); }
+
+SettingsChange SettingsChange::of_quota(std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> files) {
+  SettingsChange change = of({.quota_bytes = bytes, .quota_files = files});
+  if (bytes == kUnlimited) change.values.quota_bytes.reset();
+  if (files == kUnlimited) change.values.quota_files.reset();
+  return change;
+}
 
 bool SettingsChange::has(std::string_view name) const { return std::ranges::count(names, name) > 0; }
 

@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "node/model/schema/object_info.h"
 #include "node/model/schema/policy.h"
+#include "node/model/schema/quota.h"
 
 namespace vnetfs::node {
 
@@ -37,6 +38,8 @@ struct DirectorySettings {
   std::optional<std::uint32_t> trash_s;
   std::vector<SnapshotRule> snapshots;  // not inherited, since a snapshot contains all that is below
   bool audit = false;                   // all changes below the directory enter the ledger
+  // The limits of a quota. They are not inherited, since all quotas above apply.
+  std::optional<std::uint64_t> quota_bytes, quota_files;
   // The storage settings, which make a FilePolicy.
   std::optional<std::uint8_t> replicas, replicas_min;
   std::optional<std::uint32_t> inline_max;
@@ -51,7 +54,7 @@ struct DirectorySettings {
   std::string lifecycle, cors, website, tags;
   bool operator==(const DirectorySettings&) const = default;
   VORTEX_FIELDS(trash_s, snapshots, kExtensions, audit, replicas, replicas_min, inline_max, cut, compression, code,
-                classes, versioning, encryption, lifecycle, cors, website, tags)
+                classes, versioning, encryption, lifecycle, cors, website, tags, quota_bytes, quota_files)
 
   // Sets all storage settings.
   static DirectorySettings of(const FilePolicy& policy);
@@ -73,6 +76,8 @@ struct DirectorySettings {
   // The value as the ledger shows it. The name must be that of a setting.
   std::string text_of(std::string_view name) const;
   std::uint64_t snapshots_kept() const;
+  bool has_quota() const { return quota_bytes || quota_files; }
+  TreeUsage quota() const { return {quota_bytes.value_or(kUnlimited), quota_files.value_or(kUnlimited)}; }
 };
 
 // Gives the named settings the values that they have in `values`, which removes those that are not set there.
@@ -85,6 +90,9 @@ struct SettingsChange {
   static SettingsChange between(const DirectorySettings& from, const DirectorySettings& to);
   // The change that sets all that is set in `settings`.
   static SettingsChange of(const DirectorySettings& settings);
+  // The change of the limits that are given. kUnlimited removes one.
+  static SettingsChange of_quota(std::optional<std::uint64_t> bytes, std::optional<std::uint64_t> files);
+  static bool is_quota(std::string_view name) { return name.starts_with("quota-"); }
 
   bool empty() const { return names.empty(); }
   bool has(std::string_view name) const;

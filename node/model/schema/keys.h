@@ -36,12 +36,8 @@ enum class RecordKind : std::uint8_t {
   trash = 0x60,          // + path and label; the partition key is a bin
   settings = 0x61,       // + directory id; the partition key is a bin
   trashed_names = 0x62,  // the partition key is the inode id
-  trashed_quota = 0x63,  // + directory id; the partition key is a bin
 
   link = 0x64,  // + directory id and name; the partition key is the inode id
-  // See quota.h. The partition key is the id of the root directory:
-  quota = 0x70,  // + directory id
-  quotas_changed = 0x71,
 
   operation = 0x80,  // + operation id
   upload = 0x90,     // + upload id

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/units.h"
-#include "node/model/schema/inode.h"
 
 namespace vnetfs::node {
 
@@ -19,17 +18,6 @@ bool exceeds(const TreeUsage& used, const TreeUsage& added, const TreeUsage& lim
   const TreeUsage after = used + added;
   return !added.empty() && (after.bytes > limit.bytes || (added.files > 0 && after.files > limit.files));
 }
-
-dht::Key quota_key(const Id& directory) { return key_of(kRootDirectory, RecordKind::quota, directory.bytes); }
-
-std::optional<Id> directory_of_quota(const dht::Key& key) {
-  if (key.name.size() != 1 + Id::kSize || !name_in(key.name, RecordKind::quota)) return std::nullopt;
-  Id directory;
-  std::copy_n(key.name.begin() + 1, Id::kSize, directory.bytes.begin());
-  return directory;
-}
-
-dht::Key quotas_changed_key() { return key_of(kRootDirectory, RecordKind::quotas_changed); }
 
 Error quota_exceeded(const std::string& path, const TreeUsage& limit, bool bytes) {
   const std::string amount =

@@ -24,7 +24,7 @@ constexpr Duration kSilentLeasesPoll = milliseconds(100);
 static_assert(kDirectoriesStored < kMembersAnswerWithin);
 // How long the members are asked again: longer than a commit waits when the leader of its partition fails.
 constexpr Duration kSlowClientsAwaited = seconds(10);
-// Meanwhile, the other members are awaited, a quota is set, and all are told.
+// Meanwhile, the other members are awaited, a quota is set, and their caches expire.
 constexpr Duration kDirectoriesPaused = 2 * kMembersAnswerWithin + seconds(1);
 // A client that holds leases asks for recalls again within this time.
 constexpr Duration kWatchesAgain = milliseconds(250);
@@ -80,11 +80,6 @@ Task<bool> has_leases_left(dht::Records& records, std::deque<net::LeasedFile>& l
 Task<Result<net::NewEntryDefaults>> WriteLeaseService::defaults_for(const Caller& caller, Id directory,
                                                                     Duration timeout) {
   if (!has_space_()) co_return not_leased("space is scarce");
-  if (QuotaGuard* quotas = files_->names().tree().quotas()) {
-    Growth nothing = Growth::of(directory, 0, 0);
-    auto reservation = co_await quotas->reserve(std::move(nothing), timeout);
-    if (!reservation.ok() || *reservation) co_return not_leased("a quota applies");
-  }
   net::NewEntryDefaults defaults;
   CO_ASSIGN_OR_RETURN(defaults.inline_max, co_await files_->inline_limits().max(directory, std::string(), timeout));
   defaults.uid = caller.uid;
@@ -108,6 +103,10 @@ Task<Result<net::LeaseDirectoryResponse>> WriteLeaseService::handle(net::Request
   CO_ASSIGN_OR_RETURN(const auto rules, co_await read_stored<ChangeRules>(names.tree().records(), rules_key, timeout));
   if (!rules.value.check_writable(found.path.to_string(), false).ok())
     co_return not_leased("a mirror writes the directory");
+  if (rules.value.quotas) {
+    const auto quotas = co_await names.tree().ancestors().quotas_in(found.id, Ancestors::Source::cache, timeout);
+    if (!quotas.ok() || !quotas->empty()) co_return not_leased("a quota applies");
+  }
   net::LeaseDirectoryResponse response;
   CO_ASSIGN_OR_RETURN(response.defaults, co_await defaults_for(caller, found.id, timeout));
   net::LeasedFile leased{.file = found.id, .hold = request.hold};

@@ -10,6 +10,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/file_events.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/settings_changes.h"
 
 namespace vnetfs::node {
@@ -63,6 +64,7 @@ Status apply_to_directory(const AttributeChange& change, DirectoryHeader& header
 
 // The name for the ledger; null unless the change is one of administration.
 const char* administration_of(const NamespacePlan& plan, const AttributeChange& change) {
+  if (sets_only_quota(change)) return "quota set";
   if (plan.managed_action() == nullptr && change.settings.empty()) return nullptr;
   if (change.locking && change.settings.empty()) return "retention set";
   return change.settings.has_only_bucket_settings() && !change.policy ? "bucket set" : "policy set";

@@ -5,6 +5,7 @@
 #include "base/bounded_tasks.h"
 #include "dht/partition/journal.h"
 #include "node/model/schema/path_text.h"
+#include "node/server/namespace/quota_checks.h"
 
 namespace vnetfs::node {
 
@@ -172,12 +173,16 @@ Task<Result<std::string>> KnownRules::path_of(const NamespacePlan& plan, Id dire
 
 Task<Status> KnownRules::apply(const ChangeRules& rules, Id bin, const NamespacePlan& plan, dht::Batch& batch,
                                Duration timeout) {
+  const std::uint64_t token = plan.targets().front()->caller.mirror_token;
+  if (!rules.journal && rules.targets.empty() && token == 0) co_return Status();
   JournalRecord record = journal_of(plan);
   for (JournalDirectory& directory : record.directories) {
-    if (!rules.journal && rules.targets.empty()) break;
     CO_ASSIGN_OR_RETURN(directory.path, co_await path_of(plan, directory.id, timeout));
   }
-  CO_RETURN_IF_ERROR(check_mirror_targets(rules, record, plan.targets().front()->caller.mirror_token));
+  // The administrators of this cluster decide how much space a mirror may take.
+  auto limits = [](const PlannedChange& change) { return change.requested && sets_only_quota(*change.requested); };
+  if (token != 0 || !std::ranges::all_of(plan.changes(), limits))
+    CO_RETURN_IF_ERROR(check_mirror_targets(rules, record, token));
   if (!rules.journal || record.changes.empty()) co_return Status();
   for (JournalDirectory& directory : record.directories)
     if (directory.path.size() > kPathMax) directory.path.clear();

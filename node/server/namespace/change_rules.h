@@ -1,6 +1,6 @@
-// What all changes of the namespace observe: whether they enter the journal, and which trees belong to mirrors. Each
-// partition has a copy of the rules, and each batch requires the version that its node knows. So new rules hold from
-// the moment in which they are published, and cost no request.
+// What all changes of the namespace observe: whether they enter the journal, whether there are quotas, and which trees
+// belong to mirrors. Each partition has a copy of the rules, and each batch requires the version that its node knows.
+// So new rules hold from the moment in which they are published, and cost no request.
 #pragma once
 
 #include <map>
@@ -23,7 +23,8 @@ struct ChangeRules {
   std::uint64_t revision = 0;  // random
   bool journal = false;
   std::vector<MirrorTarget> targets;
-  VORTEX_FIELDS(revision, journal, targets, kExtensions)
+  bool quotas = false;  // some directory has or had a quota
+  VORTEX_FIELDS(revision, journal, targets, kExtensions, quotas)
 
   static dht::Key key(const Id& bin) { return key_of(bin, RecordKind::change_rules); }
   // `permission_denied` if the path is within a target, or with `below` also if it is above one.

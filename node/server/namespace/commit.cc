@@ -87,31 +87,32 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   // Without conditions, it would overwrite what other members have committed since its records were read.
   CHECK(!batch.conditions.empty());
   const bool is_transaction = !in_one_partition(batch, tree_.options());
+  bool may_have_quotas = !tree_.options().trash.partitions;
   auto is_visible = [](const PlannedChange& change) { return change.action != Action::internal; };
   if (permitted.ok() && std::ranges::any_of(plan.changes(), is_visible) && tree_.options().trash.partitions) {
     CO_RETURN_IF_ERROR(first_bin(tree_));
     outcome.rules_bin = tree_.partition_keys().bin_near(batch.writes.front().key.partition_key);
     outcome.rules_condition = batch.conditions.size();
     const auto rules = tree_.rules().require(outcome.rules_bin, batch);
+    may_have_quotas = rules && rules->quotas;
     if (rules) permitted = co_await tree_.rules().apply(*rules, outcome.rules_bin, plan, batch, left());
   }
   if (!permitted.ok()) co_return co_await refuse_if_current(records_, std::move(batch), permitted.error(), left());
   if (is_transaction) CO_RETURN_IF_ERROR(co_await write_modified_before(records_, batch, deadline(), tree_.env()));
   CO_RETURN_IF_ERROR(add_ledger_part(tree_, omits_events, std::move(recorded), batch));
   if (!batch.writes.empty()) outcome.first_written = batch.writes.front().key.partition_key;
-  QuotaGuard* quotas = tree_.quotas();
+  QuotaGuard* quotas = may_have_quotas ? tree_.options().quotas : nullptr;
   std::vector<Growth> growths;
   if (quotas != nullptr) growths = growth_of(plan);
   // A reservation may wait until others under its quota have ended. So only the last one is held: that of a move, or
-  // else of
-  // the most bytes.
+  // else of the most bytes.
   std::ranges::stable_sort(growths, {},
                            [](const Growth& each) { return std::pair(each.move.has_value(), each.added.bytes); });
   std::unique_ptr<QuotaGuard::Reservation> reservation;
   for (Growth& growth : growths) {
     reservation.reset();
     // Some time remains for the commit.
-    auto reserved = co_await quotas->reserve(std::move(growth), left() * 3 / 4);
+    auto reserved = co_await quotas->reserve(tree_.ancestors(), std::move(growth), left() * 3 / 4);
     if (reserved.is(Code::cancelled)) co_return reserved.error();
     if (!reserved.ok() || *reserved != nullptr) outcome.under_quota = true;
     if (!reserved.ok()) co_return co_await refuse_if_current(records_, std::move(batch), reserved.error(), left());

@@ -108,12 +108,7 @@ Task<Result<bool>> ImpliedDirectories::is_disposable(Id directory) {
   CO_ASSIGN_OR_RETURN(const dht::Page snapshots,
                       co_await tx_.records().scan(directory, begin_of(RecordKind::snapshot),
                                                   end_of(RecordKind::snapshot), one, tx_.left()));
-  if (!snapshots.records.empty()) co_return false;
-  if (tx_.tree().quotas() != nullptr) {
-    CO_ASSIGN_OR_RETURN(const dht::Version quota, co_await tx_.version_of(quota_key(directory)));
-    if (quota != 0) co_return false;
-  }
-  co_return true;
+  co_return snapshots.records.empty();
 }
 
 Task<Result<const ChangeTarget*>> ImpliedDirectories::remove_emptied(const ChangeTarget& inside) {

@@ -1,6 +1,11 @@
 #include "node/server/namespace/quota_checks.h"
 
+#include <algorithm>
 #include <map>
+
+#include "node/server/namespace/change_rules.h"
+#include "node/server/namespace/settings_index.h"
+#include "node/server/namespace/tree_transaction.h"
 
 namespace vnetfs::node {
 
@@ -92,19 +97,62 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
 }
 
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout) {
-  QuotaGuard* quotas = tree.quotas();
   Path above = at.path;
   above.names.pop_back();
   if (caller.belongs_to_tenant() && above.to_string() == kTenantsDirectory)
     co_return caller.denied("remove or move", at.path);
-  if (quotas == nullptr || caller.may(Permission::write, above)) co_return Status();
+  if (caller.may(Permission::write, above)) co_return Status();
   CO_ASSIGN_OR_RETURN(std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
   if (!entry || entry->kind != EntryKind::directory) co_return Status();
-  CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(entry->id, timeout));
-  if (!limited) co_return Status();
+  CO_ASSIGN_OR_RETURN(const DirectorySettings own,
+                      co_await tree.ancestors().settings_of(entry->id, Ancestors::Source::cache, timeout));
+  if (!own.has_quota()) co_return Status();
   co_return Error(Code::permission_denied, Reason::missing_right,
                   "permission denied: key \"" + caller.name + "\" cannot remove or move " + at.path.to_string() +
                       ", which has a quota");
+}
+
+bool sets_only_quota(const AttributeChange& change) {
+  if (change.settings.empty() || !std::ranges::all_of(change.settings.names, SettingsChange::is_quota)) return false;
+  AttributeChange rest = change;
+  rest.settings.names.clear();
+  return rest.empty();
+}
+
+Status check_right_to_limit(const ChangeTarget& directory) {
+  Path above = directory.path;
+  if (!above.root()) above.names.pop_back();
+  if (directory.caller.may(Permission::admin, above)) return Status();
+  return Error(Code::permission_denied, "permission denied: an administration key is required");
+}
+
+Task<Result<std::uint64_t>> quota_bytes_in(Tree& tree, Id directory, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const auto quotas,
+                      co_await tree.ancestors().quotas_in(directory, Ancestors::Source::last_known, timeout));
+  std::uint64_t lowest = kUnlimited;
+  for (const AppliedQuota& quota : quotas) lowest = std::min(lowest, quota.limit.bytes);
+  co_return lowest;
+}
+
+Task<Status> enable_quotas(Tree& tree, Duration timeout) {
+  TreeTransaction tx(tree, timeout);
+  const dht::Batch nothing;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto rules, co_await read_rules(tree, tx.left()));
+    if (std::exchange(rules.value.quotas, true)) co_return co_await publish_rules(tree, tx.left());
+    const Status written = co_await write_rules(tree, std::move(rules), nothing, tx.left());
+    if (!written.is(Code::busy)) co_return written;
+    CO_RETURN_IF_ERROR(co_await tx.back_off());
+  }
+}
+
+Task<Status> enable_indexed_quotas(Tree& tree, Duration timeout) {
+  SettingsIndex index(tree);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto found, co_await index.next(timeout));
+    if (!found) co_return Status();
+    if (found->settings.ok() && found->settings->has_quota()) co_return co_await enable_quotas(tree, timeout);
+  }
 }
 
 }  // namespace vnetfs::node

@@ -9,6 +9,8 @@
 
 namespace vnetfs::node {
 
+class Ancestors;
+
 // What a name stands for.
 struct NamedUsage {
   TreeUsage known;
@@ -48,12 +50,7 @@ class QuotaGuard {
   virtual ~QuotaGuard() = default;
   // Null if no quota is concerned. Fails with quota_exceeded(), or with `busy` when the usage cannot be counted in
   // time.
-  virtual Task<Result<std::unique_ptr<Reservation>>> reserve(Growth growth, Duration timeout) = 0;
-  // False if the cluster is known to have no quotas.
-  virtual bool may_have_quotas() const = 0;
-  virtual Task<Result<bool>> has_quota(Id directory, Duration timeout) = 0;
-  // The lowest limit for bytes that applies to the directory.
-  virtual Task<Result<std::uint64_t>> bytes_max(Id directory, Duration timeout) = 0;
+  virtual Task<Result<std::unique_ptr<Reservation>>> reserve(Ancestors& ancestors, Growth growth, Duration timeout) = 0;
 };
 
 }  // namespace vnetfs::node

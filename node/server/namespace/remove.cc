@@ -62,7 +62,8 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
     // A new bucket with its name would have no versions.
     if (loaded.header.settings.versioning != Versioning::off) plan.manages("remove a bucket with versions");
     plan.remove_directory(action, by, slot, loaded.header, parts);
-    co_return co_await trashing.keep_directory(slot.location, std::move(loaded.header), trash);
+    trashing.keep_directory(slot.location, loaded.header, trash);
+    co_return Status();
   }
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx.load_inode(slot));
   CO_RETURN_IF_ERROR(co_await tx.require_unleased(loaded));

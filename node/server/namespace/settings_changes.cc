@@ -4,6 +4,8 @@
 #include <map>
 
 #include "node/model/ledger/outbox.h"
+#include "node/server/namespace/quota_checks.h"
+#include "node/server/namespace/settings_index.h"
 
 namespace vnetfs::node {
 
@@ -12,24 +14,17 @@ namespace {
 // Fails if the cluster cannot keep these snapshots beside those of the other directories.
 Task<Status> check_schedules(Tree& tree, Id directory, DirectorySettings settings, Duration timeout) {
   if (settings.snapshots.empty()) co_return Status();
-  const dht::Key own = tree.partition_keys().settings_key(directory);
   std::map<std::uint32_t, std::uint32_t> most_kept;  // by interval
   auto count = [&most_kept](const DirectorySettings& each) {
     for (const SnapshotRule& rule : each.snapshots)
       most_kept[rule.every_s] = std::max(most_kept[rule.every_s], rule.kept);
   };
   count(settings);
-  for (const Id& bin : tree.partition_keys().bins()) {
-    ByteVector from = begin_of(RecordKind::settings);
-    while (!from.empty()) {
-      CO_ASSIGN_OR_RETURN(dht::Page page, co_await tree.records().scan(bin, from, end_of(RecordKind::settings),
-                                                                       dht::ScanLimits(), timeout));
-      for (const dht::Record& record : page.records) {
-        auto other = decode_record<DirectorySettings>(record.value);
-        if (other.ok() && record.key != own) count(*other);
-      }
-      from = std::move(page.next);
-    }
+  SettingsIndex index(tree);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto other, co_await index.next(timeout));
+    if (!other) break;
+    if (other->settings.ok() && other->directory != directory) count(*other->settings);
   }
   std::uint64_t epochs = 0;
   for (const auto& interval : most_kept) epochs += interval.second;
@@ -76,6 +71,8 @@ Task<Status> plan_settings(TreeTransaction& tx, NamespacePlan& plan, const Attri
   Tree& tree = tx.tree();
   const ChangeTarget& at = *plan.targets().front();
   if (change.settings.has("snapshots")) CO_RETURN_IF_ERROR(check_right_to_schedule(at.caller));
+  if (std::ranges::any_of(change.settings.names, SettingsChange::is_quota))
+    CO_RETURN_IF_ERROR(check_right_to_limit(at));
   DirectorySettings above;
   if (header.id != kRootDirectory) {
     CO_ASSIGN_OR_RETURN(above,
@@ -101,6 +98,10 @@ Task<Status> plan_settings(TreeTransaction& tx, NamespacePlan& plan, const Attri
   const std::vector<Id>& bins = tree.partition_keys().bins();
   if (bins.empty()) co_return Error(Code::busy, "the node is starting");
   if (own.snapshots != before.snapshots) CO_RETURN_IF_ERROR(co_await check_schedules(tree, header.id, own, tx.left()));
+  if (own.has_quota() && !before.has_quota()) {
+    CO_RETURN_IF_ERROR(co_await enable_quotas(tree, tx.left()));
+    if (tree.store_buffered) co_await tree.store_buffered(tx.deadline());
+  }
   if (own.audit && change.settings.has("audit"))
     CO_RETURN_IF_ERROR(co_await announce_auditing(tree.env(), tx.records(), bins, tx.left()));
   co_return Status();

@@ -7,6 +7,7 @@
 #include "node/model/access/unfinished_uploads.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/version_keeper.h"
 #include "node/server/references/stored_record.h"
 
@@ -14,11 +15,6 @@ namespace vnetfs::node {
 
 namespace {
 constexpr std::size_t kPurgedInBatch = 64, kPurgedBytesInBatch = 256 * kKiB;
-
-// The QuotaRecord of a directory in the trash is in the bin of its TrashRecord.
-dht::Key trashed_quota_key(Tree& tree, const Id& entry_partition_key, const Id& directory) {
-  return key_of(tree.partition_keys().bin_near(entry_partition_key), RecordKind::trashed_quota, directory.bytes);
-}
 
 std::string_view last_name_of(const TrashRecord& record) {
   return std::string_view(record.path).substr(record.path.rfind('/') + 1);
@@ -111,22 +107,16 @@ Task<Result<bool>> TrashChanges::separate_inode(const dht::Record& trashed) {
   co_return false;
 }
 
-Task<Status> TrashChanges::keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target) {
-  if (tree_.partition_keys().bins().empty()) co_return Status();
+void TrashChanges::keep_directory(const EntryLocation& from, const DirectoryHeader& header, const Tree::Trash& target) {
+  if (tree_.partition_keys().bins().empty()) return;
   // Nothing in the directory of unfinished uploads is kept either.
-  if (!target || from.name == kUploadsDirectory) co_return Status();
+  if (!target || from.name == kUploadsDirectory) return;
   // A directory stays as long as what was in it.
   const TrashTarget own{target->directory, std::max(target->kept_s, header.settings.trash_s.value_or(0)),
                         target->audited || header.settings.audit};
   TrashRecord record{.entry = encode_record(entry_of(EntryKind::directory, header.id, FileType::directory)),
                      .header = encode_record(header)};
-  QuotaGuard* quotas = tree_.quotas();
-  if (!keep(from, std::move(record), Id(), 0, own) || quotas == nullptr) co_return Status();
-  CO_ASSIGN_OR_RETURN(const bool limited, co_await quotas->has_quota(header.id, tx_.left()));
-  if (!limited) co_return Status();
-  CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(quota_key(header.id), tx_.left()));
-  if (quota) plan_.write(trashed_quota_key(tree_, from.partition_key, header.id), std::move(quota->value));
-  co_return Status();
+  keep(from, std::move(record), Id(), 0, own);
 }
 
 Task<Result<bool>> TrashChanges::count_names(Id file, int added) {
@@ -164,13 +154,10 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, const Entry
                                           const ChangeTarget& at, const Inheritance& inherited) {
   const MoverRights& mover = at.caller.rights;
   if (entry.kind == EntryKind::directory) {
-    const dht::Key kept = trashed_quota_key(tree_, record.partition_key, entry.id);
-    CO_ASSIGN_OR_RETURN(auto quota, co_await tree_.records().get(kept, tx_.left()));
     CO_ASSIGN_OR_RETURN(Inode directory, restore_directory(record, to, at, inherited));
-    if (!quota) co_return directory;
-    plan_.erase(kept);
-    plan_.write(quota_key(directory.id), std::move(quota->value));
-    plan_.write(quotas_changed_key(), ByteVector());
+    // A recovery may have lost the rule while no other directory had a quota.
+    if (directory.settings && directory.settings->has_quota())
+      CO_RETURN_IF_ERROR(co_await enable_quotas(tree_, tx_.left()));
     co_return directory;
   }
   const FileTime now = tree_.wall_now();
@@ -216,8 +203,6 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
   const ChangeTarget& by = *plan_.targets().front();
   if (by.caller.key.empty() && record.audited && is_listed_in_trash(trashed.key.name))
     note_administration(plan_, by, "trash expire").of(slot.entry).event.path = record.path;
-  if (slot.entry.kind == EntryKind::directory)
-    plan_.erase(trashed_quota_key(tree_, record.partition_key, slot.entry.id));
   const FileTime young = tree_.wall_now() - Duration(seconds(tree_.trash().departed_s())).count();
   const bool may_be_open = slot.entry.kind != EntryKind::directory && is_listed_in_trash(trashed.key.name) &&
                            trash_label_in(trashed.key.name).value_or(TrashLabel()).removed > young;

@@ -22,7 +22,7 @@ class TrashChanges {
   // Gives the file of this record an inode record of its own, and returns whether it had one.
   Task<Result<bool>> separate_inode(const dht::Record& trashed);
   // The same for a directory.
-  Task<Status> keep_directory(EntryLocation from, DirectoryHeader header, const Tree::Trash& target);
+  void keep_directory(const EntryLocation& from, const DirectoryHeader& header, const Tree::Trash& target);
   // Requires that the number of names that an inode record has in the trash is unchanged, and adds -1, 0 or 1 to it.
   // Returns whether there are any then.
   Task<Result<bool>> count_names(Id file, int added);

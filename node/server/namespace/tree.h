@@ -127,6 +127,8 @@ class Tree {
     std::function<Task<Result<UploadKey>>(ChangeTarget, Inode, Duration)> refer;
     std::function<void(const UploadKey&)> committed;  // such an upload
   } contents;
+  // Awaited before a directory gets a quota: has clients store the files that they have closed. May be empty.
+  std::function<Task<bool>(Instant deadline)> store_buffered;
 
   DirectoryParts& parts() { return parts_; }
   Ancestors& ancestors() { return ancestors_; }
@@ -134,10 +136,6 @@ class Tree {
   PartitionKeys& partition_keys() { return partition_keys_; }
   TrashPolicies& trash() { return trash_; }
   KnownRules& rules() { return *rules_; }
-  // Null if there are no quotas.
-  QuotaGuard* quotas() const {
-    return options_.quotas && options_.quotas->may_have_quotas() ? options_.quotas : nullptr;
-  }
   Env& env() { return env_; }
   dht::Records& records() { return records_; }
   const TreeOptions& options() const { return options_; }

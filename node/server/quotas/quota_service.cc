@@ -1,18 +1,16 @@
 #include "node/server/quotas/quota_service.h"
 
 #include "base/bounded_tasks.h"
-#include "node/model/access/access_events.h"
-#include "node/model/schema/record_codec.h"
-#include "node/server/admin/ask_members.h"
+#include "node/model/ledger/outbox.h"
+#include "node/server/namespace/settings_index.h"
 
 namespace vnetfs::node {
 
 namespace {
 
 constexpr std::size_t kQuotasListed = 64, kSnapshotsListed = 256, kRecallsAtOnce = 64;
-constexpr std::size_t kQuotasOfTenantMax = 500;
-// The rest is for the administrators of the cluster, who need one for each new tenant.
-constexpr std::size_t kQuotasOfTenantsMax = kQuotasMax / 10 * 8;
+// A list reads from every partition, so only a few of one access key run at once.
+constexpr std::size_t kQuotaListingBytes = ResponseMemory::kKeyBytesMax / 4;
 // Eight trees are measured at once, and two of them for one access key or tenant.
 constexpr std::size_t kMeasureBytes = ResponseMemory::kKeyBytesMax / 2;
 
@@ -25,74 +23,25 @@ Task<Status> await_stored(Tree& tree, net::LeasedRecordKey leased, Instant until
   co_return Status();
 }
 
+// A directory without a known path may be anywhere.
+bool may_see_usage(const Caller& caller, const std::string& path) {
+  return caller.rights->allow(Permission::read, path.empty() ? "/" : path);
+}
+
 }  // namespace
 
-// The administrators of a tenant set the quotas below its root.
-Task<Status> QuotaService::check_may_set(const Caller& caller, const Namespace::Base& directory, Instant deadline) {
-  if (caller.rights->administer()) co_return Status();
-  Path above = directory.path;
-  if (!above.root()) above.names.pop_back();
-  if (!caller.may(Permission::admin, above))
-    co_return Error(Code::permission_denied, "permission denied: an administration key is required");
-  const std::map<Id, TreeUsage> all = quotas_.table().limits();
-  if (all.size() < kQuotasOfTenantMax || all.contains(directory.id)) co_return Status();
-  // A tenant leaves as many to others as it has.
-  const std::size_t most =
-      std::min(kQuotasOfTenantMax, kQuotasOfTenantsMax - std::min(all.size(), kQuotasOfTenantsMax));
-  std::size_t own = 0;
-  for (const auto& quota : all) {
-    const auto path = co_await quotas_.ancestors().present_path(quota.first, left(deadline));
-    if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
-    if (path.ok() && caller.may(Permission::admin, *path) && ++own >= most)
-      co_return Error(Code::too_large, "this tenant can have at most " + std::to_string(own) + " quotas");
-  }
-  co_return Status();
-}
-
-Task<Result<net::SetQuotaResponse>> QuotaService::answer(net::RequestContext context, net::SetQuotaRequest request) {
-  Caller caller = files_.caller_of(context);
-  if (caller.rights->administer()) caller = Caller::root();
-  CO_ASSIGN_OR_RETURN(const Namespace::Base directory,
-                      co_await files_.names().find_directory(caller, std::move(request.path), Permission::write,
-                                                             time_left(env_, context)));
-  QuotaTable& table = quotas_.table();
-  CO_RETURN_IF_ERROR(co_await table.refresh(time_left(env_, context)));
-  CO_RETURN_IF_ERROR(co_await check_may_set(caller, directory, context.deadline));
-  if (store_buffered) co_await store_buffered(context.deadline);
-  LedgerEvent event = event_by(context.peer->rights.get(), "quota set", directory.path.to_string());
-  for (const auto& [name, max] : {std::pair("bytes", request.bytes_max), std::pair("files", request.files_max)})
-    if (max) event.with(name, max == kUnlimited ? "none" : std::to_string(*max));
-  CO_ASSIGN_OR_RETURN(
-      const QuotaTable::Changed changed,
-      co_await table.change(directory.id, request.bytes_max, request.files_max, event, time_left(env_, context)));
-  // Nodes for which this fails read the change some seconds later.
-  (void)(co_await table.refresh(time_left(env_, context) / 2)).ok();
-  const net::AnnounceQuotasRequest announcement;
-  auto ignore = [](net::Empty) {};
-  co_await ask_members<net::AnnounceQuotas>(env_, membership_, announcement, context.deadline, ignore);
-  co_return net::SetQuotaResponse{
-      .existed = changed.existed, .bytes_max = changed.limit.bytes, .files_max = changed.limit.files};
-}
-
-Task<Result<std::optional<net::QuotaReport>>> QuotaService::report(const Caller& caller, Id directory, bool recent,
-                                                                   Instant deadline) {
-  std::optional<net::QuotaReport> quota;
-  auto path = co_await quotas_.ancestors().present_path(directory, left(deadline));
-  auto limit = quotas_.table().limits().find(directory);
-  if (path.is(Code::not_found) || limit == quotas_.table().limits().end()) co_return quota;
-  if (!path.ok()) co_return path.error();
-  quota.emplace();
-  quota->path = path->to_string();
-  quota->bytes_max = limit->second.bytes;
-  quota->files_max = limit->second.files;
-  if (!caller.may(Permission::read, *path)) co_return quota;
-  const auto usage = co_await quotas_.usage(directory, recent, deadline);
-  if (usage.is(Code::damaged)) co_return quota;
+Task<Result<net::QuotaReport>> QuotaService::report(const Caller& caller, AppliedQuota quota, std::string path,
+                                                    bool recent, Instant deadline) {
+  net::QuotaReport shown{.path = path, .bytes_max = quota.limit.bytes, .files_max = quota.limit.files};
+  if (path.empty()) shown.path = unknown_path(quota.directory);
+  if (!may_see_usage(caller, path)) co_return shown;
+  const auto usage = co_await quotas_.usage(quota.directory, recent, deadline);
+  if (usage.is(Code::damaged)) co_return shown;
   if (!usage.ok()) co_return usage.error();
-  quota->counted = true;
-  quota->bytes = usage->bytes;
-  quota->files = usage->files;
-  co_return quota;
+  shown.counted = true;
+  shown.bytes = usage->bytes;
+  shown.files = usage->files;
+  co_return shown;
 }
 
 Task<Result<net::GetQuotasResponse>> QuotaService::answer(net::RequestContext context, net::GetQuotasRequest request) {
@@ -108,14 +57,17 @@ Task<Result<net::GetQuotasResponse>> QuotaService::answer(net::RequestContext co
     if (!entry) co_return Code::not_found;
     if (entry->kind == EntryKind::directory) directory = entry->id;
   }
-  if (!request.recent) CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(time_left(env_, context)));
-  const Ancestors::Source read = request.recent ? Ancestors::Source::cache : Ancestors::Source::records;
-  CO_ASSIGN_OR_RETURN(const std::vector<Id> above, co_await quotas_.above(directory, read, time_left(env_, context)));
+  SettingsIndex index(files_.names().tree());
+  Ancestors& ancestors = request.recent ? files_.names().tree().ancestors() : index.ancestors();
+  CO_ASSIGN_OR_RETURN(const auto above,
+                      co_await ancestors.quotas_in(directory, Ancestors::Source::cache, left(deadline)));
   net::GetQuotasResponse response;
-  for (const Id& id : above) {
-    CO_ASSIGN_OR_RETURN(auto quota, co_await report(caller, id, request.recent, deadline));
+  for (const AppliedQuota& quota : above) {
+    CO_ASSIGN_OR_RETURN(const std::string path, co_await index.path_of(quota.directory, left(deadline)));
     // After a move, what is cached can be a directory elsewhere, whose path the caller must not learn.
-    if (quota && caller.rights->allow_traversal(quota->path)) response.quotas.push_back(std::move(*quota));
+    if (!may_see_usage(caller, path) && (path.empty() || !caller.rights->allow_traversal(path))) continue;
+    CO_ASSIGN_OR_RETURN(auto shown, co_await report(caller, quota, path, request.recent, deadline));
+    response.quotas.push_back(std::move(shown));
   }
   co_return response;
 }
@@ -125,17 +77,24 @@ Task<Result<net::ListQuotasResponse>> QuotaService::answer(net::RequestContext c
   const Duration timeout = time_left(env_, context);
   const Instant deadline = env_.now() + timeout, enough = env_.now() + timeout / 4;
   const Caller caller = files_.caller_of(context);
-  CO_RETURN_IF_ERROR(co_await quotas_.table().refresh(timeout));
-  net::ListQuotasResponse response{.next = request.after};
-  for (std::size_t seen = 0; seen == 0 || (seen < kQuotasListed && env_.now() < enough); ++seen) {
-    const std::map<Id, TreeUsage>& limits = quotas_.table().limits();
-    const auto next = response.next ? limits.upper_bound(*response.next) : limits.begin();
+  CO_ASSIGN_OR_RETURN(const auto turn, co_await listings_.reserve(caller.share(), kQuotaListingBytes));
+  SettingsIndex index(files_.names().tree(), request.after);
+  net::ListQuotasResponse response;
+  do {
+    CO_ASSIGN_OR_RETURN(const auto found, co_await index.next(left(deadline)));
     response.next.reset();
-    if (next == limits.end()) break;
-    response.next = next->first;
-    CO_ASSIGN_OR_RETURN(auto quota, co_await report(caller, *response.next, false, deadline));
-    if (quota && caller.rights->allow(Permission::read, quota->path)) response.quotas.push_back(std::move(*quota));
-  }
+    if (!found) break;
+    response.next = found->directory;
+    if (found->settings.ok() && !found->settings->has_quota()) continue;
+    CO_ASSIGN_OR_RETURN(const std::string path, co_await index.path_of(found->directory, left(deadline)));
+    // The header has what is enforced, even if a recovery has left the index with something else.
+    CO_ASSIGN_OR_RETURN(const DirectorySettings own, co_await index.ancestors().settings_of(
+                                                         found->directory, Ancestors::Source::cache, left(deadline)));
+    if (!own.has_quota() || !may_see_usage(caller, path)) continue;
+    const AppliedQuota quota{found->directory, own.quota()};
+    CO_ASSIGN_OR_RETURN(auto shown, co_await report(caller, quota, path, false, deadline));
+    response.quotas.push_back(std::move(shown));
+  } while (response.quotas.size() < kQuotasListed && env_.now() < enough);
   co_return response;
 }
 
@@ -192,12 +151,8 @@ Task<Result<net::MeasureTreeResponse>> QuotaService::answer(net::RequestContext 
   co_return net::MeasureTreeResponse{counted.usage.bytes, files, counted.directories};
 }
 
-Task<Status> QuotaService::answer(net::RequestContext context, net::AnnounceQuotasRequest) {
-  return quotas_.table().refresh(time_left(env_, context));
-}
-
 void QuotaService::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::SetQuota, net::GetQuotas, net::ListQuotas, net::CountUsage, net::AnnounceQuotas, net::MeasureTree>(
+  dispatcher.on<net::GetQuotas, net::ListQuotas, net::CountUsage, net::MeasureTree>(
       [this](net::RequestContext context, auto request) { return answer(std::move(context), std::move(request)); });
 }
 

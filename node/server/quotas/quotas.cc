@@ -4,6 +4,7 @@
 
 #include "base/deadline.h"
 #include "base/event.h"
+#include "node/model/ledger/outbox.h"
 
 namespace vnetfs::node {
 
@@ -16,8 +17,8 @@ Error unknown_usage() {
   return Error(Code::damaged, "the usage for a quota is unknown: records cannot be read (see 'vortex doctor --deep')");
 }
 
-bool has(const std::vector<Id>& directories, const Id& id) {
-  return std::ranges::find(directories, id) != directories.end();
+bool has_quota_of(const std::vector<AppliedQuota>& quotas, const Id& directory) {
+  return std::ranges::find(quotas, directory, &AppliedQuota::directory) != quotas.end();
 }
 
 Task<Status> wait_for(Event& event) {
@@ -59,61 +60,35 @@ class Quotas::Allowance final : public Reservation {
 Quotas::Quotas(Env& env, dht::Records& records, CountingLeaders* leaders, std::function<std::size_t()> nodes)
     : env_(env),
       nodes_(std::move(nodes)),
-      table_(env, records),
-      ancestors_(env, records),
       counter_(env, records, leaders),
       counts_(env.loop(), kCountsAtOnce),
       group_(env.loop()) {}
 
 Quotas::~Quotas() = default;
 
-Task<void> Quotas::stop() {
-  co_await group_.stop();
-  co_await table_.stop();
-}
-
-Task<Result<bool>> Quotas::has_quota(Id directory, Duration timeout) {
-  CO_RETURN_IF_ERROR(co_await table_.open(timeout));
-  co_return table_.limits().contains(directory);
-}
-
-Task<Result<std::uint64_t>> Quotas::bytes_max(Id directory, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const std::vector<Id> limited, co_await above(directory, Ancestors::Source::cache, timeout));
-  std::uint64_t lowest = kUnlimited;
-  for (const Id& id : limited)
-    if (const auto quota = table_.limits().find(id); quota != table_.limits().end())
-      lowest = std::min(lowest, quota->second.bytes);
-  co_return lowest;
-}
-
-Task<Result<std::vector<Id>>> Quotas::above(Id directory, Ancestors::Source read, Duration timeout) {
-  CO_RETURN_IF_ERROR(co_await table_.open(timeout));
-  std::vector<Id> found;
-  if (table_.limits().empty()) co_return found;
-  CO_ASSIGN_OR_RETURN(found, co_await ancestors_.ids_of(directory, read, timeout));
-  std::erase_if(found, [this](const Id& id) { return !table_.limits().contains(id); });
-  co_return found;
-}
-
-Task<Result<Quotas::Concerned>> Quotas::concerned_by(const Growth& growth, Ancestors::Source read, Instant deadline) {
+Task<Result<Quotas::Concerned>> Quotas::concerned_by(Ancestors& ancestors, const Growth& growth, Ancestors::Source read,
+                                                     Instant deadline) {
   Concerned quotas;
-  CO_ASSIGN_OR_RETURN(quotas.to, co_await above(growth.directory, read, left(deadline)));
+  CO_ASSIGN_OR_RETURN(quotas.to, co_await ancestors.quotas_in(growth.directory, read, left(deadline)));
   if (growth.move) {
-    CO_ASSIGN_OR_RETURN(quotas.from, co_await above(growth.move->from, read, left(deadline)));
+    CO_ASSIGN_OR_RETURN(quotas.from, co_await ancestors.quotas_in(growth.move->from, read, left(deadline)));
   }
   co_return quotas;
 }
 
-Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::reserve(Growth growth, Duration timeout) {
+Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::reserve(Ancestors& ancestors, Growth growth,
+                                                                       Duration timeout) {
   const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(const Concerned cached, co_await concerned_by(growth, Ancestors::Source::cache, deadline));
+  CO_ASSIGN_OR_RETURN(const Concerned cached,
+                      co_await concerned_by(ancestors, growth, Ancestors::Source::cache, deadline));
   if (cached.to.empty() && cached.from.empty()) co_return std::unique_ptr<Reservation>();
-  auto headroom = co_await find_headroom(growth, cached, deadline);
+  auto headroom = co_await find_headroom(ancestors, growth, cached, deadline);
   if (headroom.ok() || !is_quota_exceeded(headroom.error())) co_return headroom;
-  // The directory may have been moved.
-  CO_ASSIGN_OR_RETURN(const Concerned now, co_await concerned_by(growth, Ancestors::Source::records, deadline));
+  // The directory may have been moved, or the limit raised.
+  CO_ASSIGN_OR_RETURN(const Concerned now,
+                      co_await concerned_by(ancestors, growth, Ancestors::Source::records, deadline));
   if (now == cached) co_return headroom;
-  co_return co_await find_headroom(growth, now, deadline);
+  co_return co_await find_headroom(ancestors, growth, now, deadline);
 }
 
 Task<Result<TreeUsage>> Quotas::usage_of(NamedUsage named, Instant deadline) {
@@ -128,8 +103,8 @@ Task<Result<TreeUsage>> Quotas::usage_of(NamedUsage named, Instant deadline) {
 
 Task<Result<std::vector<Quotas::Demand>>> Quotas::demands_of(const Growth& growth, const Concerned& quotas,
                                                              Instant deadline) {
-  auto is_entered = [&quotas](const Id& id) { return !has(quotas.from, id); };
-  auto is_left = [&quotas](const Id& id) { return !has(quotas.to, id); };
+  auto is_entered = [&quotas](const AppliedQuota& quota) { return !has_quota_of(quotas.from, quota.directory); };
+  auto is_left = [&quotas](const AppliedQuota& quota) { return !has_quota_of(quotas.to, quota.directory); };
   const bool exchange = growth.move && growth.move->exchange;
   const bool crosses =
       std::ranges::any_of(quotas.to, is_entered) || (exchange && std::ranges::any_of(quotas.from, is_left));
@@ -139,44 +114,44 @@ Task<Result<std::vector<Quotas::Demand>>> Quotas::demands_of(const Growth& growt
     CO_ASSIGN_OR_RETURN(replaced, co_await usage_of(growth.move->replaced, deadline));
   }
   std::vector<Demand> demands;
-  auto add = [this, &demands](const Id& directory, const TreeUsage& added) {
+  auto add = [this, &demands](const AppliedQuota& quota, const TreeUsage& added) {
     if (added.empty()) return;
-    const std::shared_ptr<Account> account = account_of(directory);
-    demands.push_back({account, {.added = added, .nodes = nodes_(), .arrived = account->state.counts_begun()}});
+    const std::shared_ptr<Account> account = account_of(quota.directory);
+    demands.push_back(
+        {account, {.added = added, .limit = quota.limit, .nodes = nodes_(), .arrived = account->state.counts_begun()}});
   };
-  for (const Id& id : quotas.to) add(id, is_entered(id) ? growth.added + (moved - replaced) : growth.added);
-  for (const Id& id : quotas.from)
-    if (exchange && is_left(id)) add(id, replaced - moved);
+  for (const AppliedQuota& quota : quotas.to)
+    add(quota, is_entered(quota) ? growth.added + (moved - replaced) : growth.added);
+  for (const AppliedQuota& quota : quotas.from)
+    if (exchange && is_left(quota)) add(quota, replaced - moved);
   co_return demands;
 }
 
-Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_headroom(const Growth& growth,
+Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_headroom(Ancestors& ancestors, const Growth& growth,
                                                                              const Concerned& quotas,
                                                                              Instant deadline) {
   CO_ASSIGN_OR_RETURN(std::vector<Demand> demands, co_await demands_of(growth, quotas, deadline));
   while (true) {
     std::shared_ptr<Account> undecided;
-    for (Demand& demand : demands) {
-      auto limit = table_.limits().find(demand.account->directory);
-      if (limit == table_.limits().end()) continue;
-      demand.request.limit = limit->second;
+    for (const Demand& demand : demands) {
       const QuotaAccount& state = demand.account->state;
       const QuotaAccount::Verdict verdict = state.judge(demand.request, env_.now());
       const bool waits = verdict == QuotaAccount::Verdict::wait_for_count;
       if (waits || state.count_is_due(demand.request, env_.now())) ask_for_count(demand.account);
       if (waits) undecided = demand.account;
-      if (verdict == QuotaAccount::Verdict::refuse) co_return co_await refusal(demand, deadline);
+      if (verdict == QuotaAccount::Verdict::refuse) co_return co_await refusal(ancestors, demand, deadline);
     }
     if (!undecided) co_return std::unique_ptr<Reservation>(std::make_unique<Allowance>(std::move(demands)));
     CO_RETURN_IF_ERROR(co_await wait_for_count(std::move(undecided), deadline));
   }
 }
 
-Task<Error> Quotas::refusal(const Demand& demand, Instant deadline) {
+Task<Error> Quotas::refusal(Ancestors& ancestors, const Demand& demand, Instant deadline) {
   const TreeUsage limit = demand.request.limit;
   const bool bytes = (demand.account->state.least_usage() + demand.request.added).bytes > limit.bytes;
-  auto path = co_await ancestors_.present_path(demand.account->directory, left(deadline));
+  auto path = co_await ancestors.path_of(demand.account->directory, Ancestors::Source::records, left(deadline));
   if (path.is(Code::not_found)) co_return Error(Code::busy, "a directory above was removed meanwhile");
+  if (path.is(Code::stale)) co_return quota_exceeded(unknown_path(demand.account->directory), limit, bytes);
   if (!path.ok()) co_return path.error();
   co_return quota_exceeded(path->to_string(), limit, bytes);
 }
@@ -191,10 +166,9 @@ Task<Result<TreeUsage>> Quotas::usage(Id directory, bool recent, Instant deadlin
 }
 
 std::shared_ptr<Quotas::Account> Quotas::account_of(const Id& directory) {
-  if (auto known = accounts_.find(directory); known != accounts_.end()) return known->second;
-  if (accounts_.size() >= table_.limits().size())
-    std::erase_if(accounts_, [this](const auto& each) { return !table_.limits().contains(each.first); });
-  return accounts_[directory] = std::make_shared<Account>(env_.loop(), directory);
+  std::shared_ptr<Account>& account = accounts_[directory];
+  if (!account) account = std::make_shared<Account>(env_.loop(), directory);
+  return account;
 }
 
 void Quotas::ask_for_count(const std::shared_ptr<Account>& account) {

@@ -2,42 +2,34 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <vector>
 
+#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "node/server/namespace/quota_guard.h"
 #include "node/server/quotas/quota_account.h"
-#include "node/server/quotas/quota_table.h"
 #include "node/server/settings/ancestors.h"
 
 namespace vnetfs::node {
 
 class Quotas final : public QuotaGuard {
  public:
-  static constexpr std::size_t kCountsAtOnce = 4;
+  static constexpr std::size_t kCountsAtOnce = 4, kAccountsMax = 65'536;
 
   // The arguments must outlive it. `nodes`: the number of those that may commit changes.
   Quotas(Env& env, dht::Records& records, CountingLeaders* leaders, std::function<std::size_t()> nodes);
   ~Quotas() override;
   // Call it before destruction. Later changes that need a count fail.
-  Task<void> stop();
+  Task<void> stop() { return group_.stop(); }
 
-  Task<Result<std::unique_ptr<Reservation>>> reserve(Growth growth, Duration timeout) override;
-  bool may_have_quotas() const override { return table_.may_have_quotas(); }
-  Task<Result<bool>> has_quota(Id directory, Duration timeout) override;
-  Task<Result<std::uint64_t>> bytes_max(Id directory, Duration timeout) override;
+  Task<Result<std::unique_ptr<Reservation>>> reserve(Ancestors& ancestors, Growth growth, Duration timeout) override;
 
-  // The directories whose quotas apply in this one, the nearest first.
-  Task<Result<std::vector<Id>>> above(Id directory, Ancestors::Source read, Duration timeout);
   // The usage of a directory with a quota. `recent`: it may be some seconds old. `damaged` if a record in the
   // tree is unreadable.
   Task<Result<TreeUsage>> usage(Id directory, bool recent, Instant deadline);
 
-  QuotaTable& table() { return table_; }
-  Ancestors& ancestors() { return ancestors_; }
   UsageCounter& counter() { return counter_; }
 
  private:
@@ -46,15 +38,16 @@ class Quotas final : public QuotaGuard {
   class Allowance;
   // The quotas that concern a change.
   struct Concerned {
-    std::vector<Id> to, from;
+    std::vector<AppliedQuota> to, from;
     bool operator==(const Concerned&) const = default;
   };
-  Task<Result<Concerned>> concerned_by(const Growth& growth, Ancestors::Source read, Instant deadline);
+  Task<Result<Concerned>> concerned_by(Ancestors& ancestors, const Growth& growth, Ancestors::Source read,
+                                       Instant deadline);
   Task<Result<std::vector<Demand>>> demands_of(const Growth& growth, const Concerned& quotas, Instant deadline);
   Task<Result<TreeUsage>> usage_of(NamedUsage named, Instant deadline);
-  Task<Result<std::unique_ptr<Reservation>>> find_headroom(const Growth& growth, const Concerned& quotas,
-                                                           Instant deadline);
-  Task<Error> refusal(const Demand& demand, Instant deadline);
+  Task<Result<std::unique_ptr<Reservation>>> find_headroom(Ancestors& ancestors, const Growth& growth,
+                                                           const Concerned& quotas, Instant deadline);
+  Task<Error> refusal(Ancestors& ancestors, const Demand& demand, Instant deadline);
 
   std::shared_ptr<Account> account_of(const Id& directory);
   void ask_for_count(const std::shared_ptr<Account>& account);
@@ -65,10 +58,8 @@ class Quotas final : public QuotaGuard {
 
   Env& env_;
   const std::function<std::size_t()> nodes_;
-  QuotaTable table_;
-  Ancestors ancestors_;
   UsageCounter counter_;
-  std::map<Id, std::shared_ptr<Account>> accounts_;  // shared, since a quota may be removed while changes use it
+  LruCache<Id, std::shared_ptr<Account>> accounts_{kAccountsMax};  // shared with the changes that use them
   Semaphore counts_;
   TaskGroup group_;
 };

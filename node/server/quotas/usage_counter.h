@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "dht/records.h"
 #include "net/messages/quotas.h"
 #include "node/model/schema/quota.h"
 

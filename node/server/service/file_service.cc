@@ -5,6 +5,7 @@
 #include "base/deadline.h"
 #include "base/hash.h"
 #include "node/model/protocol/kill_points.h"
+#include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/service/handlers.h"
 
@@ -162,8 +163,8 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
   CO_ASSIGN_OR_RETURN(Resolved at, co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::yes, timeout));
   OpenedUpload opened;
   CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), at.directory.id, timeout));
-  if (QuotaGuard* quotas = names_.tree().quotas(); quotas != nullptr && caller.belongs_to_tenant()) {
-    CO_ASSIGN_OR_RETURN(opened.bytes_max, co_await quotas->bytes_max(at.directory.id, timeout));
+  if (caller.belongs_to_tenant()) {
+    CO_ASSIGN_OR_RETURN(opened.bytes_max, co_await quota_bytes_in(names_.tree(), at.directory.id, timeout));
   }
   const std::size_t nodes = options_.active().disks;
   if (nodes == 0) co_return Error(Code::too_few_nodes, "no node accepts data");

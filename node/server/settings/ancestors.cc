@@ -101,6 +101,29 @@ Task<Result<DirectorySettings>> Ancestors::settings_along(std::span<const Id> id
   co_return applied;
 }
 
+Task<Result<std::vector<AppliedQuota>>> Ancestors::quotas_in(Id directory, Source source, Duration timeout) {
+  std::vector<AppliedQuota> quotas;
+  const Visit visit = [&quotas](const Id& id, const Known& known) {
+    if (known.settings.has_quota()) quotas.push_back({id, known.settings.quota()});
+    return true;
+  };
+  CO_ASSIGN_OR_RETURN(const End end, co_await walk(directory, source, visit, timeout));
+  if (end == End::too_deep) {
+    if (source == Source::records) co_return too_many_ancestors();
+    co_return co_await quotas_in(directory, Source::records, timeout);
+  }
+  if (end == End::removed) co_return quotas;
+  CO_ASSIGN_OR_RETURN(const Known* root, co_await load(kRootDirectory, source, timeout));
+  if (root != nullptr) visit(kRootDirectory, *root);
+  co_return quotas;
+}
+
+Task<Result<DirectorySettings>> Ancestors::settings_of(Id directory, Source source, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const Known* known, co_await load(directory, source, timeout));
+  if (known == nullptr) co_return DirectorySettings();
+  co_return known->settings;
+}
+
 Task<Result<std::vector<Id>>> Ancestors::ids_of(Id directory, Source source, Duration timeout) {
   std::vector<Id> ids;
   const Visit visit = [&ids](const Id& id, const Known&) {

@@ -21,6 +21,12 @@ struct Lineage {
   std::vector<Id> ids;
 };
 
+struct AppliedQuota {
+  Id directory;
+  TreeUsage limit;
+  bool operator==(const AppliedQuota&) const = default;
+};
+
 // Headers are read one by one, so while directories are moved, they can form a cycle or lead to a removed one.
 class Ancestors {
  public:
@@ -45,6 +51,11 @@ class Ancestors {
   Task<Result<DirectorySettings>> settings_along(std::span<const Id> ids, Duration timeout);
   // `off` if the bucket has been removed.
   Task<Result<Versioning>> versioning_of(Id bucket, Source source, Duration timeout);
+
+  // The quotas of the directory and of those above it, the nearest first. The walk ends at one that was removed.
+  Task<Result<std::vector<AppliedQuota>>> quotas_in(Id directory, Source source, Duration timeout);
+  // What is set in the directory itself; nothing if it has been removed.
+  Task<Result<DirectorySettings>> settings_of(Id directory, Source source, Duration timeout);
 
   // The directory and those above it, up to the root. The list ends before one that was removed.
   Task<Result<std::vector<Id>>> ids_of(Id directory, Source source, Duration timeout);

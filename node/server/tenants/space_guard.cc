@@ -4,6 +4,7 @@
 
 #include "base/units.h"
 #include "node/model/access/tenant_names.h"
+#include "node/server/namespace/quota_checks.h"
 
 namespace vnetfs::node {
 
@@ -36,8 +37,7 @@ Task<Result<std::uint64_t>> SpaceGuard::quota_of(const std::string& tenant) {
     if (!entry) co_return kUnlimited;
     directory = entry->id;
   }
-  if (tree_.quotas() == nullptr) co_return kUnlimited;
-  co_return co_await tree_.quotas()->bytes_max(directory, kTrashCountTimeout);
+  co_return co_await quota_bytes_in(tree_, directory, kTrashCountTimeout);
 }
 
 Task<Status> SpaceGuard::count(const std::string& tenant, Account& account) {

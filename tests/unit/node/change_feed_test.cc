@@ -229,5 +229,5 @@ TEST_CASE("the records of the change feed have their original bytes") {
                                                std::string(64, '0') + "0002000000000000000300000000000000" +
                                                std::string(48, '0') + "0100010000006201000100000061000000");
   EXPECT_EQ(to_hex(encode_record(ChangeRules{2, true, {{"/", kRootDirectory, 3}}})),
-            "0102000000000000000101000000010000002f" + root + "03000000000000000000");
+            "0102000000000000000101000000010000002f" + root + "0300000000000000000100");
 }

@@ -221,10 +221,10 @@ Task<Status> snapshot_slow_mount(Env& env, MountedCluster cluster) {
 
 Task<Status> limit_buffered(Env& env, BufferingKernel& one, FakeKernel& two) {
   CO_RETURN_IF_ERROR(co_await one.put(one.mount.root(), "before", std::string(2000, 'x')));
-  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 1000, std::nullopt, kTimeout));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.names, "/", 1000, std::nullopt, kTimeout));
   const std::string text = co_await content_at(two, "/before");
   EXPECT_EQ(text.size(), 2000u);
-  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/", 2001, std::nullopt, kTimeout));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.names, "/", 2001, std::nullopt, kTimeout));
   for (const std::string name : {"at once", "later"}) {
     CO_RETURN_IF_ERROR(co_await one.lease_root("empty " + name));
     auto refused = co_await one.put(one.mount.root(), name, "text");
@@ -324,7 +324,7 @@ Task<Status> wait_for_space(Env& env, BufferingKernel& one, FakeKernel& two) {
   Mount& mount = one.mount;
   CO_ASSIGN_OR_RETURN(MountedInode * limited, co_await one.make(mount.root(), "limited", FileType::directory));
   CO_RETURN_IF_ERROR(co_await one.make(*limited, "filler", FileType::regular));
-  CO_RETURN_IF_ERROR(co_await set_quota(two.client.files, "/limited", 1000, std::nullopt, kTimeout));
+  CO_RETURN_IF_ERROR(co_await set_quota(two.client.names, "/limited", 1000, std::nullopt, kTimeout));
   CO_RETURN_IF_ERROR(co_await sleep_for(env, seconds(40)));
   // Moving the leased directory itself would recall its lease, and count what was buffered.
   CO_ASSIGN_OR_RETURN(MountedInode * outer, co_await one.make(mount.root(), "outer", FileType::directory));

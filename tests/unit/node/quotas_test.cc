@@ -2,10 +2,14 @@
 #include "node/server/quotas/quotas.h"
 
 #include <list>
+#include <set>
 
 #include "node/model/schema/keys.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/model/schema/record_codec.h"
+#include "node/server/namespace/change_rules.h"
+#include "node/server/namespace/quota_checks.h"
+#include "node/server/namespace/settings_index.h"
 #include "tests/unit/node/tree_rig.h"
 
 using namespace vnetfs;
@@ -37,6 +41,7 @@ class ReadCountingRecords final : public dht::Records {
 TreeOptions observing(Quotas& quotas) {
   TreeOptions options;
   options.quotas = &quotas;
+  options.trash.partitions = [] { return 4u; };
   return options;
 }
 
@@ -70,12 +75,21 @@ struct QuotaRig {
     nodes.splice(nodes.end(), nodes, nodes.begin());
     return nodes.back();
   }
-  void limit(const std::string& path, std::uint64_t bytes, std::uint64_t files, bool announce = true) {
-    const Id id = base.stat(path)->id;
-    REQUIRE(
-        base.run([&](Env&) { return next().quotas.table().change(id, bytes, files, std::nullopt, seconds(1)); }).ok());
-    for (QuotaNode& node : nodes)
-      if (announce) REQUIRE(base.run([&](Env&) { return node.quotas.table().refresh(seconds(1)); }).ok());
+  void limit(const std::string& path, std::uint64_t bytes, std::uint64_t files) {
+    AttributeChange change;
+    change.settings = SettingsChange::of_quota(bytes, files);
+    REQUIRE(base.run([&](Env&) { return next().names.set(caller, path, FollowSymlinks::no, change, Change()); }).ok());
+  }
+  // The paths in the index of settings. Each is read by a request of its own.
+  std::multiset<std::string> indexed() {
+    std::multiset<std::string> paths;
+    for (std::optional<Id> after;;) {
+      SettingsIndex index(next().tree, after);
+      const auto found = base.run([&](Env&) { return index.next(seconds(1)); }).value();
+      if (!found) return paths;
+      after = found->directory;
+      paths.insert(base.run([&](Env&) { return index.path_of(*after, seconds(1)); }).value());
+    }
   }
   TreeUsage usage(const std::string& path) {
     const Id id = base.stat(path)->id;
@@ -262,12 +276,12 @@ TEST_CASE("the usage under a quota includes split directories, and takes several
   EXPECT(rig.usage("/q") == TreeUsage{13'500, 4501});
 }
 
-TEST_CASE("without quotas changes read nothing for them; a new quota is noticed, and removed with its directory") {
+TEST_CASE("a new quota applies on all nodes at once, and is removed with its directory") {
   QuotaRig rig;
-  for (int i = 0; i < 30; ++i) REQUIRE(rig.put("/q/" + std::to_string(i), 1).ok());
-  for (QuotaNode& node : rig.nodes) EXPECT_EQ(node.records.reads, 1);
-  rig.limit("/q/in", 0, 0, false);
-  rig.base.world.run_for(QuotaTable::kReadEvery + seconds(1));
+  rig.limit("/q", kMiB, kUnlimited);
+  // Every node caches the directory without its quota.
+  for (int i = 0; i < 3; ++i) REQUIRE((rig.mkdir("/q/in/a").ok() && rig.base.rmdir("/q/in/a").ok()));
+  rig.limit("/q/in", 0, 0);
   for (int i = 0; i < 3; ++i) EXPECT(rig.mkdir("/q/in/a").is(Code::no_space));
   // A key for this directory alone could create it again without the quota.
   rig.caller.rights =
@@ -276,8 +290,30 @@ TEST_CASE("without quotas changes read nothing for them; a new quota is noticed,
   EXPECT(rig.rename("/q/in", "/free/in").is(Code::permission_denied));
   rig.caller = Caller::root();
   EXPECT(rig.rmdir("/q/in").ok());
-  rig.base.world.run_for(3 * QuotaTable::kReadEvery);
-  for (QuotaNode& node : rig.nodes) EXPECT(!node.quotas.may_have_quotas());
+  EXPECT(rig.indexed() == std::multiset<std::string>{"/q"});
+}
+
+TEST_CASE("quotas apply again after a recovery that has lost the rules") {
+  QuotaRig rig;
+  rig.limit("/q", kUnlimited, 1);
+  Tree& tree = rig.next().tree;
+  for (const Id& bin : tree.partition_keys().bins())
+    rig.base.partitions.commit({.writes = {{ChangeRules::key(bin), std::nullopt}}});
+  REQUIRE(rig.mkdir("/q/a").ok());
+  REQUIRE(rig.base.run([&](Env&) { return enable_indexed_quotas(tree, seconds(1)); }).ok());
+  for (int i = 0; i < 3; ++i) EXPECT(rig.mkdir("/q/b").is(Code::no_space));
+}
+
+TEST_CASE("a quota 10,100 directories deep is listed without a path, and hides no other") {
+  QuotaRig rig;
+  for (const char* path : {"/q", "/q/in", "/free"}) rig.limit(path, kMiB, kUnlimited);
+  DirectoryHeader header{.id = kRootDirectory, .name = "d"};
+  for (int level = 0; level <= 10'100; ++level) {
+    header.parent = header.id;
+    header.id = level < 10'100 ? sha256(header.id.bytes) : rig.base.stat("/free")->id;
+    rig.base.partitions.commit({.writes = {{key_of(header.id, RecordKind::header), encode_record(header)}}});
+  }
+  EXPECT(rig.indexed() == std::multiset<std::string>{"", "/q", "/q/in"});
 }
 
 TEST_CASE("a quota's account does not rely on one count, and makes no change wait for that of a large tree") {
@@ -311,14 +347,6 @@ TEST_CASE("changes that have waited for one count do not use up the room that ot
   EXPECT(account.judge(request, Instant()) == QuotaAccount::Verdict::allow);
   account.begin_change(request.added);
   EXPECT(account.judge(request, Instant()) == QuotaAccount::Verdict::wait_for_count);
-}
-
-TEST_CASE("the records of quotas have their original bytes") {
-  QuotaRecord record;
-  record.limit = {0x0102, kUnlimited};
-  EXPECT_EQ(to_hex(encode_record(record)), "010201000000000000ffffffffffffffff00");
-  EXPECT_EQ(to_hex(quota_key(kRootDirectory).name), "70" + to_hex(kRootDirectory.bytes));
-  EXPECT_EQ(to_hex(quotas_changed_key().name), "71");
 }
 
 TEST_CASE("an access control list follows the mode, and invalid ones are refused") {

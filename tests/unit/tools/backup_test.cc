@@ -101,14 +101,16 @@ TEST_CASE("the policies of directories follow the fields of a summary") {
   const ByteVector without = ObjectCodec().decode(summary_name(7), golden_bytes(kGoldenSummary))->content;
   Summary summary = decode_summary(without).value();
   EXPECT_EQ(encode_summary(summary), without);
-  summary.policies["/a"].quota.emplace().limit = node::TreeUsage{1, 2};
-  summary.policies["/a"].settings.emplace().trash_s = 3;
+  summary.policies["/a"] = {.trash_s = 3, .quota_bytes = 1, .quota_files = 2};
   ByteVector content = encode_summary(summary);
-  EXPECT_EQ(to_hex(ByteView(content).subspan(without.size())),
-            "020000002f610012000000010100000000000000020000000000000000020000002f610113000000020103000000000000000800"
-            "00000000000000");
-  const DirectoryPolicies read = decode_summary(content)->policies.at("/a");
-  EXPECT((read.quota->limit.files == 2 && read.settings->trash_s == 3U));
+  SUBCASE("in one record") {}
+  SUBCASE("with the separate quota of earlier backups") {
+    content = without;
+    std::ranges::copy(golden_bytes("020000002f610012000000010100000000000000020000000000000000"
+                                   "020000002f61011300000002010300000000000000080000000000000000"),
+                      std::back_inserter(content));
+  }
+  EXPECT(decode_summary(content).value().policies == summary.policies);
   content.pop_back();
   EXPECT(decode_summary(content).is(Code::damaged));
 }
