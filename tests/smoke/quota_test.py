@@ -43,6 +43,7 @@ def command_line(cluster):
     refused(cluster, 1, "only directories have quotas", "quota", "set", "/team/ada/first", "--files", "1")
     cluster.run("quota", "set", "/team", "--bytes", "1MiB")
     cluster.run("policy", "set", "/team", "quota-files=100")
+    expect(cluster.json("policy", "get", "/team")["settings"] == {"quota-bytes": "1048576", "quota-files": "100"}, "its settings")
     cluster.run("quota", "set", "/team/ada", "--files", "1")
     expect(cluster.json("quota", "list")["quotas"] == [
         {"path": "/team", "bytes": 600 * KIB, "bytes_max": 1024 * KIB, "files": 2, "files_max": 100},

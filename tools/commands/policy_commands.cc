@@ -40,6 +40,24 @@ void show_storage(const std::string& path, const FilePolicy& policy, bool own, c
   if (!policy.classes.transitions.empty()) out.text("class=" + first + " after=" + policy.classes.after_text() + "\n");
 }
 
+// Those that are set, and have no output of their own.
+void show_further_settings(const node::DirectorySettings& own, const node::DirectorySettings& applied,
+                           cli::Output& out) {
+  node::DirectorySettings all = own;
+  all.inherit(applied);
+  const node::SettingsChange here = node::SettingsChange::of(own),
+                             set = node::SettingsChange::of(all.without_storage());
+  nlohmann::json values = nlohmann::json::object();
+  std::string line;
+  for (const std::string& name : set.names) {
+    if (name == "trash" || name == "snapshots" || name == "audit") continue;
+    values[name] = all.text_of(name);
+    line += (line.empty() ? "" : " ") + name + "=" + all.text_of(name) + (here.has(name) ? "" : " (inherited)");
+  }
+  out.put("settings", values);
+  if (!line.empty()) out.text(line + "\n");
+}
+
 void show_settings(const std::string& path, const net::GetSettingsResponse& settings, cli::Output& out) {
   const auto& [own, applied] = settings;
   show_storage(path, applied.policy(), !own.only_storage().empty(), out);
@@ -55,10 +73,7 @@ void show_settings(const std::string& path, const net::GetSettingsResponse& sett
   const char* audit = own.audit ? " audit=on" : applied.audit ? " audit=on (inherited)" : "";
   out.text("trash=" + time + (own.trash_s ? "" : " (inherited)") + " snapshots=" + rules + audit + "\n");
   out.put("versioning", own.text_of("versioning"));
-  std::string of_bucket;
-  for (const std::string& name : node::SettingsChange::of(own.only_bucket()).names)
-    of_bucket += (of_bucket.empty() ? "" : " ") + name + "=" + own.text_of(name);
-  if (!of_bucket.empty()) out.text(of_bucket + "\n");
+  show_further_settings(own, applied, out);
 }
 
 Task<Status> check_new_classes(Remote& at, const FilePolicy& policy, cli::Output& out) {
@@ -245,12 +260,8 @@ std::vector<cli::Command> policy_commands() {
       "chunk-max=SIZE       largest chunk with cut=content\n"
       "compression=lz4      none, lz4 or lz4-high"
       "\n\n"
-      "These concern existing files, too:\n"
-      "\n"
-      "trash=1d             keep what is removed from now on for this time; 0: not at all\n"
-      "audit=off            on: record all changes in the ledger, whatever a subdirectory says\n"
-      "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
-      "                     Needs an administration key. Any number of directories can have the same intervals"));
+      "These concern existing files, too:\n" +
+          node::settings_help()));
   return all;
 }
 

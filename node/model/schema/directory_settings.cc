@@ -127,7 +127,12 @@ struct SettingRow {
   std::string (*text)(const DirectorySettings&);
   bool managed = true;  // changing it needs the right to manage
   bool cached = true;
+  const char* help = nullptr;
 
+  constexpr SettingRow with_help(const char* lines) && {
+    help = lines;
+    return *this;
+  }
   constexpr SettingRow for_writers() && {
     managed = false;
     return *this;
@@ -163,12 +168,19 @@ constexpr std::array kSettingRows = {
     setting_row<&DirectorySettings::compression>({"compression"}, SettingRow::storage, parse_chunks_setting),
     setting_row<&DirectorySettings::code>({"code"}, SettingRow::storage, parse_chunks_setting),
     setting_row<&DirectorySettings::classes>({"class", "after"}, SettingRow::storage, parse_class_setting),
-    setting_row<&DirectorySettings::quota_bytes>({"quota-bytes"}, SettingRow::not_inherited, parse_quota_setting),
-    setting_row<&DirectorySettings::quota_files>({"quota-files"}, SettingRow::not_inherited, parse_quota_setting),
-    setting_row<&DirectorySettings::trash_s>({"trash"}, SettingRow::inherited, parse_trash_setting, "s"),
-    setting_row<&DirectorySettings::audit>({"audit"}, SettingRow::inherited, parse_audit_setting),
+    setting_row<&DirectorySettings::trash_s>({"trash"}, SettingRow::inherited, parse_trash_setting, "s")
+        .with_help("trash=1d             keep what is removed from now on for this time; 0: not at all"),
+    setting_row<&DirectorySettings::audit>({"audit"}, SettingRow::inherited, parse_audit_setting)
+        .with_help("audit=off            on: record all changes in the ledger, whatever a subdirectory says"),
     setting_row<&DirectorySettings::snapshots>({"snapshots"}, SettingRow::not_inherited, parse_snapshots_setting)
-        .never_cached(),
+        .never_cached()
+        .with_help(
+            "snapshots=1h:24,1d:7 take a snapshot in each interval, and keep so many of them; none: take no more.\n"
+            "                     Needs an administration key. Any number of directories can have the same intervals"),
+    setting_row<&DirectorySettings::quota_bytes>({"quota-bytes"}, SettingRow::not_inherited, parse_quota_setting)
+        .with_help("quota-bytes=none     as 'vortex quota set --bytes'; the quotas above apply as well"),
+    setting_row<&DirectorySettings::quota_files>({"quota-files"}, SettingRow::not_inherited, parse_quota_setting)
+        .with_help("quota-files=none     as 'vortex quota set --files'"),
     setting_row<&DirectorySettings::versioning>({"versioning"}, SettingRow::bucket, parse_bucket_setting),
     setting_row<&DirectorySettings::encryption>({"encryption"}, SettingRow::bucket, parse_bucket_setting).for_writers(),
     setting_row<&DirectorySettings::lifecycle>({"lifecycle"}, SettingRow::document, parse_bucket_setting),
@@ -358,6 +370,13 @@ Status validate(const DirectorySettings& settings) {
   if (settings.document_bytes() > kDocumentBytesMax)
     return Error(Code::too_large, "all settings of a bucket together can have " + format_size(kDocumentBytesMax));
   return validate(settings.policy());
+}
+
+std::string settings_help() {
+  std::string text;
+  for (const SettingRow& row : kSettingRows)
+    if (row.help != nullptr) text.append("\n").append(row.help);
+  return text;
 }
 
 Result<std::uint32_t> parse_seconds(std::string_view setting, std::string_view text, Duration most) {

@@ -120,6 +120,9 @@ inline constexpr std::uint64_t kScheduledEpochsMax = 400;
 // Fails with `bad_config`, naming the setting and its valid values, or with `too_large` for the documents.
 Status validate(const DirectorySettings& settings);
 
+// The help of the settings that have one in their row. Each line begins with a line break.
+std::string settings_help();
+
 // "1h:24,1d:7" or "none".
 Result<std::vector<SnapshotRule>> parse_snapshot_rules(std::string_view text);
 std::string format_snapshot_rules(const std::vector<SnapshotRule>& rules);
