@@ -45,7 +45,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         [record] = json.loads(self.rfile.read(int(self.headers["content-length"])))["Records"]
         status = self.server.status if (self.path, self.headers["authorization"]) == ("/hidden", "Bearer hidden-token") else 403
         if status == 200:
-            self.server.events[event_in(record)] = record["s3"]["object"]
+            self.server.events[event_in(record)] = {**record["s3"]["object"], "bucket": record["s3"]["bucket"]["name"]}
         self.wfile.write(b"HTTP/1.0 %d -\r\nContent-Length: 0\r\n\r\n" % status)
 
 
@@ -145,6 +145,30 @@ def outage(cluster, s3, receiver):
     until("the doctor still names the webhook", lambda: not is_reported())
 
 
+def renamed_bucket(cluster, s3, receiver):
+    def subscribed():
+        return set(cluster.json("webhook", "list")["webhooks"][0]["buckets"]) - {"/photos"}
+
+    put(s3, "/first")
+    expect_status(subscribe(s3, "app", bucket="/first"), 200, "subscribe")
+    receiver.status = 500
+    put(s3, "/first/in/first")
+    cluster.run("mv", "/first", "/second")
+    put(s3, "/first")
+    put(s3, "/first/in/of-another-bucket")
+    put(s3, "/second/in/second")
+    expect(s3.ask("GET", "/second", SETTING).texts("Value") == ["in/"] and subscribed() == {"/second"}, "the rules follow at once")
+    receiver.status = 200
+    receiver.expect(("Put", "in/first", None), ("Put", "in/second", None))
+    for name in ("first", "second"):
+        expect(receiver.events["Put", "in/" + name, None]["bucket"] == name, "an event has the name of its time")
+    cluster.run("tenant", "create", "rival")
+    cluster.run("mv", "/second", "/tenants/rival/second")
+    cluster.run("store", "-", "/tenants/rival/second/in/of-a-tenant")
+    until("the rules follow to another tenant", lambda: not subscribed())
+    until("the ledger does not show their end", lambda: b"ended-webhook" in cluster.run("--json", "ledger", "show"))
+
+
 def removed_bucket(cluster, s3, receiver):
     expect_status(subscribe(s3, "app", bucket="/other"), 200, "subscribe")
     put(s3, "/other/in/last")
@@ -179,6 +203,7 @@ def main(programs):
         versions(s3, receiver)
         watching(cluster, s3)
         outage(cluster, s3, receiver)
+        renamed_bucket(cluster, s3_of(cluster), receiver)
         removed_bucket(cluster, s3_of(cluster), receiver)
         restored_bucket(cluster, s3_of(cluster))
 

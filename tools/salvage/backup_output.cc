@@ -97,8 +97,7 @@ void BackupOutput::add_settings(const std::string& path, const Id& directory) {
   if (const auto own = policies_.extract(directory)) summary_.policies[path] = own.mapped();
   net::BucketNotifications bucket{path};
   for (const node::Subscription& each : subscriptions_)
-    if (each.directory == directory && each.bucket == path)
-      std::ranges::copy(each.rules, std::back_inserter(bucket.rules));
+    if (each.belongs_to(directory, path)) std::ranges::copy(each.rules, std::back_inserter(bucket.rules));
   if (!bucket.rules.empty()) summary_.administration.notifications.push_back(std::move(bucket));
 }
 

@@ -7,6 +7,9 @@
 #include "base/bounded_tasks.h"
 #include "base/deadline.h"
 #include "base/hash.h"
+#include "base/log.h"
+#include "node/model/access/access_events.h"
+#include "node/model/ledger/outbox.h"
 
 namespace vnetfs::node {
 
@@ -18,12 +21,31 @@ constexpr Duration kFirstDeliveryPause = milliseconds(100), kDeliveryPauseMax = 
 constexpr Duration kFailureShownAfter = seconds(5);
 constexpr std::size_t kDeliveryLanes = 8;
 
-bool takes_path_from(const std::string& bucket, const FeedChange& change) {
+// The path of the bucket after a change of its name, or an empty one if it is gone. Nothing for other changes.
+std::optional<std::string> bucket_path_after(const Subscription& subscription, const FeedChange& change) {
+  const std::string& bucket = subscription.bucket;
+  if (change.file.id == subscription.directory && !change.from.empty()) return change.path;
+  // Each half of an exchange is a change of its own.
+  const bool exchanges = change.kind == ChangeKind::created && !change.from.empty();
+  if (exchanges && (change.from == bucket || change.path == bucket)) return bucket;
   auto leads_to_it = [&bucket](const std::string& path) {
     return !path.empty() && (bucket + "/").starts_with(path + "/");
   };
   const bool replaces = change.kind == ChangeKind::removed || change.kind == ChangeKind::renamed;
-  return leads_to_it(change.from) || (replaces && leads_to_it(change.path));
+  if (leads_to_it(change.from) || (replaces && leads_to_it(change.path))) return std::string();
+  return std::nullopt;
+}
+
+// Near a rename of the bucket, a change can have its `other` path: partitions commit independently, and nodes cache
+// the paths of handles. Gives it the path of `bucket` if its directory is in the `renamed` one now.
+void correct_bucket_path(FeedChange& change, const std::string& other, const std::string& renamed,
+                         const std::string& bucket) {
+  auto correct = [&](std::string& path, const std::string& present) {
+    if (!other.empty() && path.starts_with(other + "/") && present == renamed + path.substr(other.size()))
+      path.replace(0, other.size(), bucket);
+  };
+  correct(change.path, change.present_path);
+  correct(change.from, change.present_from);
 }
 
 }  // namespace
@@ -110,17 +132,60 @@ Task<Status> Delivery::end_subscription() {
     std::erase_if(table.subscriptions, [this](const Subscription& each) { return each.id == subscription_.id; });
     return Status();
   };
-  CO_RETURN_IF_ERROR(co_await change_table(env_, parts_.records, remove, "", kDeliveryTimeout));
+  LedgerEvent event = event_by(nullptr, "bucket notifications", subscription_.bucket);
+  event.with("ended-webhook", subscription_.webhook);
+  RecordedAct act(env_, parts_.records, std::move(event));
+  CO_RETURN_IF_ERROR(co_await change_table(env_, act, remove, "", kDeliveryTimeout));
+  env_.log().warn("webhooks", "notifications have ended, since the bucket was removed or moved away",
+                  Field("bucket", subscription_.bucket), Field("webhook", subscription_.webhook));
   co_return Code::superseded;
+}
+
+Task<Status> Delivery::follow_bucket(std::string path) {
+  if (path == subscription_.bucket) co_return Status();
+  if (!subscription_.belongs_to(subscription_.directory, path)) co_return co_await end_subscription();
+  const ChangeTable rename = [&](NotificationTable& table) {
+    if (Subscription* own = table.subscription(subscription_.id)) own->bucket = path;
+    return Status();
+  };
+  CO_RETURN_IF_ERROR(co_await change_table(env_, parts_.records, rename, "", kDeliveryTimeout));
+  former_path_ = std::exchange(subscription_.bucket, std::move(path));
+  co_return Status();
+}
+
+Task<Result<bool>> Delivery::deliver_changes(std::vector<FeedChange> changes) {
+  const std::string& bucket = subscription_.bucket;
+  bool concerned = false;
+  for (auto next = changes.begin(); next != changes.end();) {
+    std::vector<FeedChange> before_move;
+    std::optional<std::string> moved_to;
+    for (; next != changes.end() && !moved_to; ++next) {
+      moved_to = bucket_path_after(subscription_, *next);
+      if (!moved_to) before_move.push_back(std::move(*next));
+    }
+    const bool continues = moved_to && subscription_.belongs_to(subscription_.directory, *moved_to);
+    for (FeedChange& change : before_move) {
+      correct_bucket_path(change, former_path_, bucket, bucket);
+      if (continues) correct_bucket_path(change, *moved_to, *moved_to, bucket);
+    }
+    for (EventReader reader(parts_.files, bucket, std::move(before_move));; concerned = true) {
+      CO_ASSIGN_OR_RETURN(std::vector<ObjectEvent> events, co_await reader.next());
+      if (events.empty()) break;
+      CO_RETURN_IF_ERROR(co_await deliver(std::move(events)));
+    }
+    if (!moved_to) break;
+    CO_RETURN_IF_ERROR(co_await follow_bucket(std::move(*moved_to)));
+    concerned = true;
+  }
+  co_return concerned;
 }
 
 Task<Result<FeedPage>> Delivery::skip_lost_events() {
   CO_ASSIGN_OR_RETURN(FeedPage present, co_await parts_.read_feed(""));
-  const Result<Inode> bucket = co_await parts_.files.stat(subscription_.bucket);
-  if (bucket.ok() ? bucket->id != subscription_.directory : bucket.is(Code::not_found)) {
-    CO_RETURN_IF_ERROR(co_await end_subscription());
-  }
+  const Result<Path> bucket = co_await parts_.ancestors.present_path(subscription_.directory, kDeliveryTimeout);
+  if (bucket.is(Code::not_found)) CO_RETURN_IF_ERROR(co_await end_subscription());
   CO_RETURN_IF_ERROR(bucket);
+  CO_RETURN_IF_ERROR(co_await follow_bucket(bucket->to_string()));
   const ChangeTable note = [this](NotificationTable& table) {
     if (Subscription* own = table.subscription(subscription_.id)) own->lost_events = true;
     return Status();
@@ -133,22 +198,16 @@ Task<Result<FeedPage>> Delivery::skip_lost_events() {
 Task<Status> Delivery::follow_feed() {
   const dht::Key key = DeliveryCursor::key(subscription_.id);
   CO_ASSIGN_OR_RETURN(auto stored, co_await read_stored<DeliveryCursor>(parts_.records, key, kDeliveryTimeout));
+  if (stored.exists()) subscription_.bucket = stored.value.bucket;
   for (Instant saved = env_.now(); stored.exists();) {
     Result<FeedPage> page = co_await parts_.read_feed(stored.value.cursor);
-    bool saves = page.is(Code::expired) || env_.now() - saved > kIdleCursorSavedEvery;
+    const bool saves = page.is(Code::expired) || env_.now() - saved > kIdleCursorSavedEvery;
     if (page.is(Code::expired)) page = co_await skip_lost_events();
     if (!page.ok()) co_return page.error();
-    const auto end = std::ranges::find_if(page->changes, std::bind_front(takes_path_from, subscription_.bucket));
-    const bool bucket_gone = end != page->changes.end();
-    page->changes.erase(end, page->changes.end());
-    for (EventReader reader(parts_.files, subscription_.bucket, std::move(page->changes));; saves = true) {
-      CO_ASSIGN_OR_RETURN(std::vector<ObjectEvent> events, co_await reader.next());
-      if (events.empty()) break;
-      CO_RETURN_IF_ERROR(co_await deliver(std::move(events)));
-    }
-    if (bucket_gone) co_return co_await end_subscription();
+    CO_ASSIGN_OR_RETURN(const bool concerned, co_await deliver_changes(std::move(page->changes)));
+    stored.value.bucket = subscription_.bucket;
     stored.value.cursor = std::move(page->cursor);
-    if (saves) {
+    if (saves || concerned) {
       dht::Batch batch;
       batch.conditions.push_back({.key = key, .version = stored.version});
       batch.writes.push_back({key, encode_record(stored.value)});

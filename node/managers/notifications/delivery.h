@@ -8,6 +8,7 @@
 #include "net/messages/problem.h"
 #include "node/managers/notifications/notification_table.h"
 #include "node/model/notifications/event_reader.h"
+#include "node/server/settings/ancestors.h"
 
 namespace vnetfs::node {
 
@@ -16,6 +17,7 @@ struct DeliveryParts {
   static constexpr Duration kTimeout = seconds(10);
   Env& env;
   dht::Records& records;
+  Ancestors& ancestors;
   // The feed of the root, since that of a bucket could not be read to its end after the bucket's removal.
   std::function<Task<Result<FeedPage>>(std::string cursor)> read_feed;
   EventReader::Files files;
@@ -37,6 +39,10 @@ class Delivery {
   Task<Status> follow_feed();
   Task<Result<FeedPage>> skip_lost_events();
   Task<Status> end_subscription();
+  // Ends the subscription unless the path is that of a bucket of the same tenant.
+  Task<Status> follow_bucket(std::string path);
+  // Returns whether any of them has concerned the subscription.
+  Task<Result<bool>> deliver_changes(std::vector<FeedChange> changes);
   Task<Status> read_settings();
   Task<Status> deliver(std::vector<ObjectEvent> events);
   Task<Status> send(Lane& lane);
@@ -45,6 +51,7 @@ class Delivery {
   const DeliveryParts& parts_;
   Env& env_;
   Subscription subscription_;
+  std::string former_path_;  // of the bucket, before the last rename that this delivery has seen
   net::Webhook webhook_;
   std::optional<http::Client> client_;  // for `webhook_`
   std::optional<Error> failure_;

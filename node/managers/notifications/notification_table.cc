@@ -6,7 +6,7 @@
 #include "base/hash.h"
 #include "net/http/https_stream.h"
 #include "net/http/url.h"
-#include "node/model/access/tenant_names.h"
+#include "node/model/access/bucket_paths.h"
 #include "node/model/notifications/object_event.h"
 
 namespace vnetfs::node {
@@ -31,6 +31,11 @@ Status check_webhook(const net::Webhook& webhook) {
 }
 
 }  // namespace
+
+// A webhook must not learn of the files of another tenant.
+bool Subscription::belongs_to(const Id& its_directory, std::string_view path) const {
+  return its_directory == directory && is_bucket_path(path) && tenant_of_path(path) == tenant_of_path(bucket);
+}
 
 dht::Key NotificationTable::key() { return key_of(notifications_home(), RecordKind::notifications); }
 dht::Key DeliveryCursor::key(const Id& subscription) {
@@ -69,7 +74,7 @@ Status NotificationTable::set_webhook(const net::SetWebhookRequest& request) {
 
 Status NotificationTable::set_rules(const net::BucketNotifications& request, const Id& directory, Random& random) {
   const std::string_view tenant = tenant_of_path(request.bucket);
-  auto is_own = [&](const Subscription& each) { return each.directory == directory && each.bucket == request.bucket; };
+  auto is_own = [&](const Subscription& each) { return each.belongs_to(directory, request.bucket); };
   for (Subscription& each : subscriptions)
     if (is_own(each)) each = {each.id, each.bucket, directory, each.webhook};
   for (const net::NotificationRule& rule : request.rules) {
@@ -116,7 +121,7 @@ Task<Status> change_table(Env& env, dht::Records& records, ChangeTable change, s
       if (!after.subscription(each.id)) batch.writes.push_back({DeliveryCursor::key(each.id)});
     for (const Subscription& each : after.subscriptions)
       if (!before.value.subscription(each.id))
-        batch.writes.push_back({DeliveryCursor::key(each.id), encode_record(DeliveryCursor{cursor})});
+        batch.writes.push_back({DeliveryCursor::key(each.id), encode_record(DeliveryCursor{cursor, each.bucket})});
     CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records.commit(std::move(batch), backoff.left()));
     if (commit.done) co_return Status();
     CO_RETURN_IF_ERROR(co_await backoff.wait());

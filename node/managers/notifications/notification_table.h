@@ -12,11 +12,12 @@ namespace vnetfs::node {
 // The rules of one bucket for one webhook.
 struct Subscription {
   Id id;
-  std::string bucket;
-  Id directory;  // a later bucket with the same path has no rules
+  std::string bucket;  // follows a rename when the delivery reaches that; its tenant never changes
+  Id directory;        // a later bucket with the same path has no rules
   std::string webhook;
   std::vector<net::NotificationRule> rules;
   bool lost_events = false;  // since the rules were set
+  bool belongs_to(const Id& its_directory, std::string_view path) const;
   VORTEX_FIELDS(id, bucket, directory, webhook, rules, lost_events, kExtensions)
 };
 
@@ -24,8 +25,9 @@ struct Subscription {
 struct DeliveryCursor {
   static constexpr std::uint8_t kFormat = 1;
   std::string cursor;
+  std::string bucket;  // its path at the cursor
   static dht::Key key(const Id& subscription);
-  VORTEX_FIELDS(cursor, kExtensions)
+  VORTEX_FIELDS(cursor, bucket, kExtensions)
 };
 
 struct NotificationTable {

@@ -31,6 +31,7 @@ DeliveryParts delivery_parts(Env& env, Namespace& names, FeedService& feed) {
   };
   return {env,
           names.tree().records(),
+          names.tree().ancestors(),
           read,
           {stat, list},
           env.metrics().counter("vortex_webhook_events_total", "Events that webhooks have accepted from this node"),
@@ -84,8 +85,14 @@ Task<Result<net::ListWebhooksResponse>> Notifier::answer(Caller, net::ListWebhoo
   net::ListWebhooksResponse response;
   for (const net::Webhook& webhook : table.value.webhooks) {
     response.webhooks.push_back({webhook.name, webhook.tenant, origin_of(webhook)});
-    for (const Subscription& each : table.value.subscriptions)
-      if (each.webhook == webhook.name) response.webhooks.back().buckets.push_back(each.bucket);
+    for (const Subscription& each : table.value.subscriptions) {
+      if (each.webhook != webhook.name) continue;
+      // Backups ask for the rules by this path, also while the delivery has not reached a rename.
+      const auto path = co_await parts_.ancestors.present_path(each.directory, timeout);
+      if (!path.ok() && !path.is(Code::not_found)) co_return path.error();
+      const bool stays = path.ok() && each.belongs_to(each.directory, path->to_string());
+      response.webhooks.back().buckets.push_back(stays ? path->to_string() : each.bucket);
+    }
   }
   co_return response;
 }
@@ -99,7 +106,7 @@ Task<Result<net::BucketNotifications>> Notifier::answer(Caller caller, net::GetN
   CO_ASSIGN_OR_RETURN(const auto table, co_await read_table(timeout));
   net::BucketNotifications response{request.bucket};
   for (const Subscription& each : table.value.subscriptions)
-    if (each.directory == directory.id && each.bucket == request.bucket)
+    if (each.belongs_to(directory.id, request.bucket))
       response.rules.insert(response.rules.end(), each.rules.begin(), each.rules.end());
   co_return response;
 }
