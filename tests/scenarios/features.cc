@@ -66,13 +66,14 @@ bool enter_phase(Run& run, Phases& phases, Phase phase, std::uint64_t steps) {
   return run.expect(run.world().run_until(done, kPhaseEndsWithin), FailureKind::liveness, "the clients are stuck");
 }
 
-bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases) {
+bool work_under_faults(Run& run, ZonedCluster& cluster, Phases& phases, std::vector<std::string> wrong_clocks) {
   const bool upgrades = run.seed() % 5 == 1;
   if (upgrades && !cluster.upgrade_nodes(cluster.plan().nodes / 2)) return false;
   FaultInjectorOptions faults;
   for (std::size_t number : cluster.plan().contacts) faults.machines.push_back(run.world().machine(number).name());
   faults.disk_full = 0;  // it would empty the trash
   faults.half_failure = 4;
+  faults.wrong_clocks = std::move(wrong_clocks);
   run.inject_faults(faults);
   Machine& firewalled = run.world().machine(1 + run.seed() % cluster.plan().nodes);
   if (run.seed() % 7 == 3) run.world().network().close_ports(firewalled);
@@ -120,9 +121,10 @@ void all_features(Run& run) {
   // Making a bucket public has created another key.
   if (!enter_phase(run, phases, Phase::idle, 0) || !cluster.read_keys()) return;
   if (!enter_phase(run, phases, Phase::answered_steps, 100)) return;
-  cluster.set_one_clock_ahead(std::chrono::hours(24 * 365));
+  // The majority of the clocks defines the time, so only one machine's is far off.
+  const auto wrong_clocks = cluster.shift_one_clock(std::chrono::hours(run.seed() % 4 == 0 ? -24 : 24 * 365));
   if (!enter_phase(run, phases, Phase::answered_steps, 100)) return;
-  if (!enter_phase(run, phases, Phase::steps, 0) || !work_under_faults(run, cluster, phases)) return;
+  if (!enter_phase(run, phases, Phase::steps, 0) || !work_under_faults(run, cluster, phases, wrong_clocks)) return;
   if (run.seed() % 2 == 1 && !work_during_maintenance(run, cluster, phases)) return;
   if (!work_without_domain(run, cluster, phases) || !enter_phase(run, phases, Phase::closing_files, 0)) return;
   cluster.cut_power_of_all();

@@ -272,10 +272,15 @@ bool ZonedCluster::set_maintenance(const std::string& machine, bool maintenance)
                     [=](FullClient& admin) { return ask_for_maintenance(admin, machine, maintenance); });
 }
 
-void ZonedCluster::set_one_clock_ahead(Duration by) {
+std::vector<std::string> ZonedCluster::shift_one_clock(Duration by) {
   const std::string machine = any_machine();
-  for (std::size_t number : plan_.contacts)
-    if (location(number).machine == machine) world_.machine(number).jump_wall_clock(by);
+  std::vector<std::string> shifted;
+  for (std::size_t number : plan_.contacts) {
+    if (location(number).machine != machine) continue;
+    world_.machine(number).jump_wall_clock(by);
+    shifted.push_back(world_.machine(number).name());
+  }
+  return shifted;
 }
 
 void ZonedCluster::cut_power_of_machine(const std::string& machine) {

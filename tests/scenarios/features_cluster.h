@@ -41,7 +41,8 @@ class ZonedCluster {
   bool finish_upgrade();
   std::string any_machine();
   bool set_maintenance(const std::string& machine, bool maintenance);
-  void set_one_clock_ahead(Duration by);
+  // Returns the simulated machines of the nodes that share this clock.
+  std::vector<std::string> shift_one_clock(Duration by);
   void cut_power_of_machine(const std::string& machine);
   void cut_power_of_domain();
   void cut_power_of_all();

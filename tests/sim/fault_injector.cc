@@ -159,7 +159,9 @@ void FaultInjector::clock_rate(Fault& fault) {
 
 void FaultInjector::wall_jump(Fault& fault) {
   one_machine(fault);
-  auto size = static_cast<double>(dice_.one_in(2) ? dice_.below(2000) : dice_.below(86'400'000));
+  const bool stays_right =
+      !options_.wrong_clocks.empty() && std::ranges::count(options_.wrong_clocks, fault.machine) == 0;
+  auto size = static_cast<double>(dice_.one_in(2) || stays_right ? dice_.below(2000) : dice_.below(86'400'000));
   fault.numbers["by_ms"] = dice_.one_in(2) ? size : -size;
 }
 

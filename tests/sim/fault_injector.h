@@ -22,6 +22,8 @@ struct FaultInjectorOptions {
   double partition = 2, cut = 2, clog = 2, slow_link = 1, reset = 3, silence = 1, bad_network = 1;
   double disk_slow = 1, disk_hang = 0.5, disk_full = 0.5;
   double clock_rate = 0, wall_jump = 1;
+  // If there are any, only the wall clocks of these machines jump by hours, and the others by seconds.
+  std::vector<std::string> wrong_clocks;
   // A machine that works only in part: any of the faults in fault_injector.cc.
   double half_failure = 0;
   // These lose or damage data. Enable them only for systems with copies elsewhere, or that expect them.
