@@ -255,6 +255,7 @@ std::vector<cli::Command> policy_commands() {
       "after=none           classes for older data, such as 30d:hdd,180d:cold\n"
       "inline-max=64KiB     largest file that is kept in its directory entry\n"
       "cut=fixed            split files at fixed offsets, or by content with cut=content\n"
+      "                     (inherited together with the three sizes below)\n"
       "chunk=4MiB           chunk size; the average with cut=content\n"
       "chunk-min=SIZE       smallest chunk with cut=content\n"
       "chunk-max=SIZE       largest chunk with cut=content\n"

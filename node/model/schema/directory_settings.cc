@@ -82,8 +82,12 @@ Status parse_chunks_setting(const std::string& name, const std::string& value, D
 }
 
 Status parse_class_setting(const std::string& name, const std::string& value, DirectorySettings& into) {
-  if (!into.classes) into.classes.emplace();
-  return name == "class" ? into.classes->set_class(value) : into.classes->set_after(value);
+  return name == "class" ? into.first_class.emplace().set_class(value) : into.later_classes.emplace().set_after(value);
+}
+
+ClassPolicy transitions_of(ClassPolicy classes, bool later) {
+  std::erase_if(classes.transitions, [later](const Transition& each) { return (each.age_s > 0) != later; });
+  return classes;
 }
 
 Status parse_bucket_setting(const std::string& name, const std::string&, DirectorySettings&) {
@@ -106,7 +110,8 @@ std::string setting_text(const chunker::CutPolicy& cut) {
   return "content," + format_size(cut.minimum) + "," + format_size(cut.average) + "," + format_size(cut.maximum);
 }
 std::string setting_text(const ClassPolicy& classes) {
-  return (classes.at(0).empty() ? "any" : classes.at(0)) + (classes.next(0) ? "," + classes.after_text() : "");
+  if (classes.next(0)) return classes.after_text();
+  return classes.transitions.empty() ? "none" : classes.at(0);
 }
 template <class T>
 std::string setting_text(const std::optional<T>& value) {
@@ -167,7 +172,8 @@ constexpr std::array kSettingRows = {
                                          parse_chunks_setting),
     setting_row<&DirectorySettings::compression>({"compression"}, SettingRow::storage, parse_chunks_setting),
     setting_row<&DirectorySettings::code>({"code"}, SettingRow::storage, parse_chunks_setting),
-    setting_row<&DirectorySettings::classes>({"class", "after"}, SettingRow::storage, parse_class_setting),
+    setting_row<&DirectorySettings::first_class>({"class"}, SettingRow::storage, parse_class_setting),
+    setting_row<&DirectorySettings::later_classes>({"after"}, SettingRow::storage, parse_class_setting),
     setting_row<&DirectorySettings::trash_s>({"trash"}, SettingRow::inherited, parse_trash_setting, "s")
         .with_help("trash=1d             keep what is removed from now on for this time; 0: not at all"),
     setting_row<&DirectorySettings::audit>({"audit"}, SettingRow::inherited, parse_audit_setting)
@@ -231,7 +237,8 @@ DirectorySettings DirectorySettings::of(const FilePolicy& policy) {
           .cut = policy.chunks.cut,
           .compression = policy.chunks.compression,
           .code = policy.chunks.code,
-          .classes = policy.classes};
+          .first_class = transitions_of(policy.classes, false),
+          .later_classes = transitions_of(policy.classes, true)};
 }
 
 FilePolicy DirectorySettings::policy() const {
@@ -243,7 +250,8 @@ FilePolicy DirectorySettings::policy() const {
   if (cut) result.chunks.cut = *cut;
   if (compression) result.chunks.compression = *compression;
   if (code) result.chunks.code = *code;
-  if (classes) result.classes = *classes;
+  if (first_class) result.classes = *first_class;
+  if (later_classes) std::ranges::copy(later_classes->transitions, std::back_inserter(result.classes.transitions));
   return result;
 }
 
@@ -316,12 +324,21 @@ bool SettingsChange::has_cached_settings() const {
   return changes_any_setting(*this, [](const SettingRow& row) { return row.cached; });
 }
 
+DirectorySettings SettingsChange::removed_from(DirectorySettings settings) const {
+  for (const SettingRow& row : kSettingRows)
+    if (has(row.names.front())) row.copy(DirectorySettings(), settings);
+  return settings;
+}
+
 Status SettingsChange::add(std::string_view assignment, const DirectorySettings& applied) {
   const std::size_t equals = assignment.find('=');
   if (equals == std::string_view::npos)
     return Error(Code::invalid_argument, "invalid setting '" + std::string(assignment) + "': expected NAME=VALUE");
   const std::string name(assignment.substr(0, equals)), value(assignment.substr(equals + 1));
   ASSIGN_OR_RETURN(const SettingRow* row, find_setting_row(name));
+  if (value == "inherit" && name != row->names.front())
+    return Error(Code::bad_config,
+                 name + " cannot be inherited by itself; use " + std::string(row->names.front()) + "=inherit");
   const bool is_new = !has(row->names.front());
   DirectorySettings parsed;
   if (value != "inherit") {
@@ -369,6 +386,12 @@ Status validate(const DirectorySettings& settings) {
   }
   if (settings.document_bytes() > kDocumentBytesMax)
     return Error(Code::too_large, "all settings of a bucket together can have " + format_size(kDocumentBytesMax));
+  // Both must fit whatever another directory sets for the other one.
+  if (settings.first_class && settings.first_class->next(0)) return Error(Code::bad_config, "class has no ages");
+  const ClassPolicy later = settings.later_classes.value_or(ClassPolicy());
+  if (later != transitions_of(later, true) || later.transitions.size() >= kTransitionsMax)
+    return Error(Code::bad_config,
+                 "after can name at most " + std::to_string(kTransitionsMax - 1) + " classes, each with an age");
   return validate(settings.policy());
 }
 

@@ -46,7 +46,7 @@ struct DirectorySettings {
   std::optional<chunker::CutPolicy> cut;
   std::optional<chunker::Compression> compression;
   std::optional<chunker::CodePolicy> code;
-  std::optional<ClassPolicy> classes;
+  std::optional<ClassPolicy> first_class, later_classes;  // the transition of age 0, and the others
   // The bucket settings. They are not inherited, and take effect only while the directory is a bucket.
   Versioning versioning = Versioning::off;
   bool encryption = false;  // SSE-S3 is the default
@@ -54,7 +54,8 @@ struct DirectorySettings {
   std::string lifecycle, cors, website, tags;
   bool operator==(const DirectorySettings&) const = default;
   VORTEX_FIELDS(trash_s, snapshots, kExtensions, audit, replicas, replicas_min, inline_max, cut, compression, code,
-                classes, versioning, encryption, lifecycle, cors, website, tags, quota_bytes, quota_files)
+                first_class, later_classes, versioning, encryption, lifecycle, cors, website, tags, quota_bytes,
+                quota_files)
 
   // Sets all storage settings.
   static DirectorySettings of(const FilePolicy& policy);
@@ -100,6 +101,8 @@ struct SettingsChange {
   bool needs_right_to_manage() const;
   bool has_only_bucket_settings() const;
   bool has_cached_settings() const;
+  // These settings without those that the change names.
+  DirectorySettings removed_from(DirectorySettings settings) const;
   // Adds NAME=VALUE or NAME=inherit. A name for a part of a setting, like chunk-min, takes the rest from `applied`.
   Status add(std::string_view assignment, const DirectorySettings& applied);
   // `bad_config` for an unknown or repeated name, or an invalid result.

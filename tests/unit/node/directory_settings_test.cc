@@ -55,6 +55,18 @@ TEST_CASE("directory settings: the nearest value of each applies on all members 
   EXPECT_EQ(rig.stat("/a/b")->policy->replicas, 3);
 }
 
+TEST_CASE("directory settings: class and after are inherited separately") {
+  DirectorySettingsRig rig;
+  REQUIRE((rig.mkdir("/t").ok() && rig.mkdir("/t/a").ok()));
+  REQUIRE(rig.assign("/t/a", {"after=9s:cold"}).ok());
+  REQUIRE(rig.assign("/t", {"class=ssd", "after=5s:hdd"}).ok());
+  const ClassPolicy below = rig.stat("/t/a")->policy->classes;
+  EXPECT((below.at(5) == "ssd" && below.at(9) == "cold"));
+  REQUIRE(rig.assign("/t", {"after=inherit"}).ok());
+  EXPECT(rig.stat("/t")->policy->classes == ClassPolicy::always("ssd"));
+  EXPECT(rig.assign("/t", {"chunk-max=inherit"}).is(Code::bad_config));
+}
+
 TEST_CASE("directory settings: versioning applies to handles on all members when the change returns") {
   DirectorySettingsRig rig;
   REQUIRE((rig.mkdir("/b").ok() && rig.mkdir("/b/d").ok()));
