@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/pending_result.h"
+#include "node/client/remote/indexed_settings.h"
 #include "node/client/remote/readable_entries.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/protocol/trash_messages.h"
@@ -25,20 +26,19 @@ constexpr std::size_t kSavedAtOnce = 64;
 // Limits the size of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
 
-// The indexed settings, as they are now.
-// By the ids of all directories that the access key may read.
-Task<Result<std::map<Id, node::DirectorySettings>>> read_policies(remote::Remote& from, PreviousBackup* previous) {
+// The present indexed settings, by the ids of all directories that the access key may read. The top directory of the
+// backup also gets those that it inherits.
+Task<Result<std::map<Id, node::DirectorySettings>>> read_policies(remote::Remote& from, PreviousBackup* previous,
+                                                                  std::string path, Id top) {
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await node::list_indexed_settings(from.files, from.timeout));
+  CO_ASSIGN_OR_RETURN(const auto passed, co_await node::inheritable_settings(from.files, path, from.timeout));
   std::map<Id, node::DirectorySettings> all;
-  net::ListPoliciesRequest request;
-  while (true) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
-    for (const net::ListedPolicy& listed : page.policies) {
-      all[listed.directory] = listed.settings;
-      if (previous) previous->revisit(listed.path);
-    }
-    if (!page.next) co_return all;
-    request.after = page.next;
+  for (const net::ListedPolicy& each : listed) {
+    all[each.directory] = each.settings;
+    if (previous) previous->revisit(each.path);
   }
+  if (!passed.empty()) all[top].inherit(passed);
+  co_return all;
 }
 
 // The settings of a directory that decide how many copies its chunks have.
@@ -168,7 +168,7 @@ Task<Status> TreeSaver::save_administration() {
 Task<Status> TreeSaver::walk() {
   auto top = co_await from_.names.stat(options_.read_at, true, from_.timeout);
   if (!top.ok()) co_return from_.failed(remote::Attempt::read, summary_.path, top.error());
-  auto policies = co_await read_policies(from_, previous_);
+  auto policies = co_await read_policies(from_, previous_, summary_.path, top->id);
   if (policies.is(Code::cancelled)) co_return policies.error();
   // The files matter more, and may be readable although a partition is not.
   if (!policies.ok()) created_.left_out.add(summary_.path, remote::about("cannot read the policies", policies.error()));

@@ -7,6 +7,7 @@
 
 #include "base/lru_cache.h"
 #include "base/semaphore.h"
+#include "node/client/remote/indexed_settings.h"
 #include "node/client/remote/locking_tree.h"
 #include "node/client/remote/store_with_retries.h"
 #include "node/client/remote/tree_writer.h"
@@ -336,12 +337,14 @@ class TreeRestorer {
     std::string path;  // or its address, if that is too long
     Id id;
     node::Attributes attributes;
+    node::SettingsChange kept;  // names the settings that an existing directory keeps
     bool existed = false;
     bool failed = false;  // nothing is restored in it
   };
 
   Task<Status> walk(EntryReader& entries);
   Task<Status> prepare_target(const Entry& entry);
+  Task<Status> note_policies(node::DirectorySettings wanted);
   Task<Status> add(std::string path, Entry entry);
   Task<Status> make_directory(Directory& directory, const node::Inode& inode);
   Task<Status> send_small_files();
@@ -391,13 +394,42 @@ Task<Status> TreeRestorer::set_policies() {
   co_return co_await transfers_.join();
 }
 
+// What a saved directory passes on to those below it.
+node::DirectorySettings passed_on(const node::Inode& directory, node::DirectorySettings indexed,
+                                  const node::DirectorySettings& above) {
+  if (directory.settings) indexed.inherit(*directory.settings);
+  if (directory.policy) indexed.inherit(node::DirectorySettings::of(*directory.policy));
+  indexed.inherit(above);
+  return indexed;
+}
+
+// For the current directory. The top one goes on inheriting what applies to it already.
+Task<Status> TreeRestorer::note_policies(node::DirectorySettings wanted) {
+  const Directory& directory = open_.back();
+  if (open_.size() == 1) {
+    CO_ASSIGN_OR_RETURN(const auto applied,
+                        co_await node::inheritable_settings(to_.files, directory.path, to_.timeout));
+    wanted = node::SettingsChange::between(applied, wanted).values;
+  }
+  policies_[directory.path] = directory.kept.removed_from(std::move(wanted));
+  co_return Status();
+}
+
 Task<Status> TreeRestorer::walk(EntryReader& entries) {
+  node::DirectorySettings above;     // what the part inherits within the backup
   std::optional<std::uint32_t> top;  // the depth of the part, when it has been found
   while (true) {
     CO_ASSIGN_OR_RETURN(std::optional<EntryReader::Found> found, entries.next());
     if (!found || (top && found->entry.depth <= *top)) break;
+    const auto listed = entries.summary().policies.find(found->path);
+    auto policies = listed == entries.summary().policies.end() ? node::DirectorySettings() : listed->second;
+    const bool directory = found->entry.inode.type == node::FileType::directory;
+    if (!top && directory && (options_.part + "/").starts_with(found->path + "/"))
+      above = passed_on(found->entry.inode, policies, above);
     if (!top && found->path != options_.part) continue;
     if (!top) {
+      if (directory && found->entry.depth > 0) found->entry.inode.policy = above.policy();
+      policies.inherit(above.only_indexed());
       top = found->entry.depth;
       CO_RETURN_IF_ERROR(co_await prepare_target(found->entry));
       CO_RETURN_IF_ERROR(co_await access_.begin(entries.summary(), options_));
@@ -405,11 +437,8 @@ Task<Status> TreeRestorer::walk(EntryReader& entries) {
     leave_directories(found->entry.depth - *top);
     std::string path = options_.target;
     if (!open_.empty()) path = node::address_below(open_.back().path, open_.back().id, found->entry.name);
-    const auto policies = entries.summary().policies.find(found->path);
-    const bool directory = found->entry.inode.type == node::FileType::directory;
     CO_RETURN_IF_ERROR(co_await add(std::move(path), std::move(found->entry)));
-    if (directory && !open_.back().failed && policies != entries.summary().policies.end())
-      policies_[open_.back().path] = policies->second;
+    if (directory && !open_.back().failed && !policies.empty()) CO_RETURN_IF_ERROR(co_await note_policies(policies));
     if (writer_.postponed() >= kPostponedMax) CO_RETURN_IF_ERROR(co_await finish_postponed());
   }
   if (top) co_return Status();
@@ -503,8 +532,11 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
   const node::DirectorySettings present = made->settings.value_or(none).only_storage();
   node::DirectorySettings wanted = inode.settings.value_or(none);
   if (open_.empty()) wanted.inherit(present);
-  change.settings = node::SettingsChange::between(present, wanted);
-  if (inode.policy != made->policy) change.policy = inode.policy;
+  if (directory.existed && options_.existing == Existing::keep)
+    directory.kept = node::SettingsChange::of(made->settings.value_or(none));
+  change.settings =
+      node::SettingsChange::between(directory.kept.removed_from(present), directory.kept.removed_from(wanted));
+  if (inode.policy != made->policy && directory.kept.values.only_storage().empty()) change.policy = inode.policy;
   if (!made->salt && remote::parent_of(directory.path) == node::kTenantsDirectory)
     change.salt = 1 + to_.env.random().below(UINT64_MAX);
   if (change.empty()) co_return Status();

@@ -59,7 +59,7 @@ void show_further_settings(const node::DirectorySettings& own, const node::Direc
 }
 
 void show_settings(const std::string& path, const net::GetSettingsResponse& settings, cli::Output& out) {
-  const auto& [own, applied] = settings;
+  const node::DirectorySettings &own = settings.own, &applied = settings.applied;
   show_storage(path, applied.policy(), !own.only_storage().empty(), out);
   const std::string rules = node::format_snapshot_rules(own.snapshots);
   const std::uint32_t trash_s = applied.trash_s.value_or(0);
@@ -165,6 +165,7 @@ Result<FilePolicy> parse_assignments(const cli::Invocation& invocation, const no
   FilePolicy policy = expected.policy();
   // Fewer copies than are required for a store are more likely a mistake than a wish to require fewer.
   if (change.values.replicas && !change.has("min-replicas")) policy.replicas_min = applied.policy().replicas_min;
+  if (change.values.replicas_min) policy.replicas_min = *change.values.replicas_min;
   RETURN_IF_ERROR(validate(policy));
   return policy;
 }

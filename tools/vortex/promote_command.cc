@@ -3,6 +3,7 @@
 
 #include "base/bounded_tasks.h"
 #include "node/client/mirror/mirror_run.h"
+#include "node/client/remote/indexed_settings.h"
 #include "node/model/access/policy_document.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path_text.h"
@@ -36,6 +37,8 @@ class PromotedPolicies {
 
  private:
   Task<Status> apply_access();
+  // The target's own settings stay, since its administrator may want them.
+  Task<Status> warn_of_own_settings();
 
   remote::Remote& at_;
   const std::string target_;
@@ -104,8 +107,23 @@ Task<Status> PromotedPolicies::apply_access() {
   co_return co_await access.finish();
 }
 
+Task<Status> PromotedPolicies::warn_of_own_settings() {
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await node::list_indexed_settings(at_.files, at_.timeout));
+  for (const net::ListedPolicy& own : listed) {
+    if (own.path.empty() || !node::is_within(target_, own.path)) continue;
+    const auto replaced = node::SettingsChange::of(source_.policies[node::relative_path(target_, own.path)]);
+    std::string kept;
+    for (const std::string& name : node::SettingsChange::of(replaced.removed_from(own.settings)).names)
+      kept += " " + name + "=" + own.settings.text_of(name);
+    if (!kept.empty())
+      restored_.caveats.add(own.path, Error(Code::exists, "keeps settings that the source does not have:" + kept));
+  }
+  co_return Status();
+}
+
 Task<Status> PromotedPolicies::apply(std::uint64_t token) {
   CO_RETURN_IF_ERROR(co_await apply_access());
+  CO_RETURN_IF_ERROR(co_await warn_of_own_settings());
   // Each one waits until the caches of all nodes have expired.
   constexpr std::size_t kDirectoriesAtOnce = 64;
   BoundedTasks tasks(at_.env.loop(), kDirectoriesAtOnce);

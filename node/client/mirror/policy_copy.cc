@@ -1,6 +1,7 @@
 #include "node/client/mirror/policy_copy.h"
 
 #include "net/messages/access.h"
+#include "node/client/remote/indexed_settings.h"
 #include "node/model/protocol/trash_messages.h"
 #include "node/model/schema/path_text.h"
 
@@ -33,15 +34,14 @@ Task<Result<MirroredPolicies>> PolicyCopy::read_source() {
     for (net::SavedAccess& each : page.records) all[{Kind::access, each.name}] = std::move(each.value);
     access.from = std::move(page.next);
   } while (!access.from.empty());
-  for (net::ListPoliciesRequest request;;) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await from.files.call<net::ListPolicies>(request, true, from.timeout));
-    for (const net::ListedPolicy& each : page.policies) {
-      if (each.path.empty() || !is_within(source_, each.path)) continue;
-      all[{Kind::settings, relative_path(source_, each.path)}] = encode_record(each.settings);
-    }
-    if (!page.next) co_return all;
-    request.after = page.next;
-  }
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await list_indexed_settings(from.files, from.timeout));
+  CO_ASSIGN_OR_RETURN(const DirectorySettings passed, co_await inheritable_settings(from.files, source_, from.timeout));
+  std::map<std::string, DirectorySettings> settings;
+  for (const net::ListedPolicy& each : listed)
+    if (!each.path.empty() && is_within(source_, each.path)) settings[each.path] = each.settings;
+  if (!passed.empty()) settings[source_].inherit(passed);
+  for (const auto& [path, own] : settings) all[{Kind::settings, relative_path(source_, path)}] = encode_record(own);
+  co_return all;
 }
 
 Task<Status> PolicyCopy::store(std::vector<MirroredPolicy> policies) {

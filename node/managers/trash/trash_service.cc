@@ -162,6 +162,7 @@ Task<Result<net::GetSettingsResponse>> TrashService::answer(Caller caller, net::
   if (inode.settings) response.own = *inode.settings;
   CO_ASSIGN_OR_RETURN(response.applied,
                       co_await tree_.ancestors().settings_in(directory.id, Ancestors::Source::records, timeout));
+  response.default_trash = !response.applied.trash_s;
   response.applied.trash_s = tree_.trash().kept_s(response.applied);
   co_return response;
 }

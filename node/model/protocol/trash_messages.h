@@ -49,7 +49,8 @@ struct GetSettingsRequest {
 struct GetSettingsResponse {
   node::DirectorySettings own;
   node::DirectorySettings applied;  // with what is inherited; `trash_s` is always set
-  VORTEX_FIELDS(own, applied)
+  bool default_trash = false;       // no directory has set that time
+  VORTEX_FIELDS(own, applied, default_trash)
 };
 
 struct ListedPolicy {

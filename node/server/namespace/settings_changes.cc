@@ -50,8 +50,6 @@ FilePolicy policy_below(const DirectorySettings& above, DirectorySettings own) {
 Status check_new_copies(const Caller& caller, const DirectorySettings& above, const DirectorySettings& before,
                         const DirectorySettings& after) {
   const FilePolicy policy = policy_below(above, after);
-  if (after.replicas_min != before.replicas_min && after.replicas_min > policy.replicas)
-    return Error(Code::bad_config, "min-replicas must be from 1 to replicas");
   // By itself too, since the code that adds copies may be removed above.
   if (after.replicas && after.replicas != before.replicas) RETURN_IF_ERROR(caller.check_replicas(*after.replicas));
   const bool changed = after.replicas != before.replicas || after.code != before.code;

@@ -132,7 +132,7 @@ TEST_CASE("directory settings: the index follows the header") {
 TEST_CASE("directory settings: a change with one invalid value changes nothing") {
   DirectorySettingsRig rig;
   REQUIRE(rig.mkdir("/t").ok());
-  for (const char* invalid : {"replicas=0", "replicas=17", "min-replicas=4", "snapshots=1s:1"})
+  for (const char* invalid : {"replicas=0", "replicas=17", "min-replicas=0", "snapshots=1s:1"})
     EXPECT(rig.assign("/t", {"trash=1d", invalid}).is(Code::bad_config));
   EXPECT(!rig.stat("/t")->settings);
 }

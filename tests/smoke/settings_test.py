@@ -1,0 +1,62 @@
+#!/usr/bin/env python3
+"""Directory settings that are inherited, in copies, backups and mirrors.
+
+usage: settings_test.py PROGRAMS   (the folder with vortex and vortex-node)
+"""
+
+import sys
+
+from changes_test import run_all
+from cluster import Cluster, until
+from jobs_test import jobs
+from mirror_test import caught_up, target_options
+
+
+def expect_settings(cluster, path, **expected):
+    shown = cluster.json("policy", "get", path)
+    assert {name: shown[name] for name in expected} == expected, (path, shown)
+
+
+def copies_and_backups(cluster):
+    # It requires more copies than it keeps since the change above it.
+    cluster.run("cp", "-r", "/t/a", "/t/copy")
+    cluster.run("stat", "/t/copy/b/file")
+    backup = cluster.file("backup")
+    cluster.run("backup", "create", "/t/a", backup)
+    cluster.run("restore", backup, "/part", "--only", "/t/a/b")
+    expect_settings(cluster, "/part", replicas=1, trash_s=7200, audit=True)
+    cluster.run("restore", backup, "/whole")
+    expect_settings(cluster, "/whole", replicas=1, trash_s=7200, audit=True)
+    cluster.run("policy", "set", "/whole", "trash=5h", "replicas=2")
+    cluster.run("restore", backup, "/whole", "--resume")
+    expect_settings(cluster, "/whole", replicas=2, trash_s=18000)
+
+
+def mirrors(cluster):
+    run_all(cluster, "mkdir /target", "policy set /target quota-files=100")
+    cluster.run("mirror", "create", "m", "/t/a", "/target", *target_options(cluster), "--points", "none")
+    caught_up(cluster)
+    caveats = cluster.json("mirror", "promote", "/target")["caveats"]
+    assert any("quota-files=100" in caveat["why"] for caveat in caveats), caveats
+    expect_settings(cluster, "/target", trash_s=7200, audit=True)
+
+
+def failing_mirror(cluster):
+    key = cluster.json("key", "create", "rwa:/")
+    cluster.run("mirror", "create", "revoked", "/t/a", "/other", "--to", cluster.address(1), "--to-key", key["key"])
+    cluster.run("key", "revoke", key["id"])
+    cluster.run("mkdir", "/t/a/new")
+    until("vortex jobs does not show the mirror's error", lambda: "revoked: " in str(jobs(cluster, "mirrors")))
+
+
+def main(programs):
+    with Cluster(programs, 2, flags=("--partitions", "4")) as cluster:
+        run_all(cluster, "mkdir -p /t/a/b", "policy set /t/a/b min-replicas=3",
+                "policy set /t replicas=1 min-replicas=1 trash=2h audit=on", "store - /t/a/b/file")
+        copies_and_backups(cluster)
+        mirrors(cluster)
+        failing_mirror(cluster)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
