@@ -171,8 +171,11 @@ void MirrorManager::start(JobScheduler& jobs) {
 }
 
 Task<JobRun> MirrorManager::run_once() {
-  const Status followed = co_await follow_records();
+  Status followed = co_await follow_records();
   publish_health();
+  for (const net::MirrorReport& mirror : reports())
+    if (followed.ok() && mirror.state == net::MirrorState::failing)
+      followed = Error(Code::unreachable, mirror.name + ": " + mirror.failure);
   co_return JobRun(workers_.empty() && incoming_.empty() ? kWhenWoken : env_.now() + kMirrorsCheckedEvery, followed);
 }
 

@@ -71,7 +71,11 @@ Task<JobRun> Tiering::watch_stores() {
   for (const auto& named : stores)
     if (named.second->needs_probe(kProbeEvery)) tasks_.spawn(probe_store(named.second));
   publish();
-  co_return stores.empty() ? kWhenWoken : env_.now() + kTierTick;
+  Status health;
+  for (const auto& named : stores)
+    if (const Status own = named.second->health(); !own.ok())
+      health = Error(Code::unreachable, std::string(own.error().message()));
+  co_return JobRun(stores.empty() ? kWhenWoken : env_.now() + kTierTick, health);
 }
 
 void Tiering::publish() {
