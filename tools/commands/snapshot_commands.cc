@@ -1,6 +1,7 @@
 // Snapshots of directories. They appear as directories below PATH/.snapshots, where they are created and deleted.
 #include <nlohmann/json.hpp>
 
+#include "base/readable_text.h"
 #include "base/units.h"
 #include "node/model/schema/file_description.h"
 #include "node/model/schema/path.h"
@@ -68,7 +69,7 @@ Task<Status> snapshot_list(Remote& at, const cli::Invocation& invocation, cli::O
                    {"holds", holds},
                    {"unconfirmed", unconfirmed}});
     table.row({remote::printable(entry.name), created, contents.files ? std::to_string(*contents.files) : "-",
-               contents.bytes ? format_size(*contents.bytes) : "-", holds});
+               contents.bytes ? human_size(*contents.bytes) : "-", holds});
   }
   out.text(table.to_text());
   out.put("snapshots", all);
