@@ -82,8 +82,8 @@ TEST_CASE("the file of recoveries has its original bytes") {
   recovery.records = 8;
   ByteVector file = dht::groups::encode_recoveries({recovery});
   EXPECT_EQ(to_hex(ByteView(file).first(file.size() - 8)),
-            "56585243010044000000010000000500000003020100010600000000000000020000006162"
-            "0700000000000000000000000000000000000000000000000000000000000000000800000000000000");
+            "5658524301004c000000010000000500000003020100010600000000000000020000006162"
+            "07000000000000000000000000000000000000000000000000000000000000000008000000000000000000000000000000");
   EXPECT_EQ(dht::groups::decode_recoveries(file).value().at(0).epoch, recovery.epoch);
   file[12] ^= 1;
   EXPECT(dht::groups::decode_recoveries(file).is(Code::damaged));
