@@ -21,10 +21,17 @@ const dht::PackedRecord* certain(const CachedRead& read) {
 
 bool certainly_absent(const CachedRead& read) { return read && !read->record && !read->writer; }
 
+bool is_header_in_root(const dht::PackedRecord& record, const std::string& name) {
+  const auto header = decode_record<DirectoryHeader>(record.value());
+  return header.ok() && header->parent == kRootDirectory && header->name == name;
+}
+
 // Reads a path at one instant, as far as that needs no disk.
 class PathWalk {
  public:
-  PathWalk(const dht::Partition& state, std::uint32_t partitions) : state_(state), partitions_(partitions) {}
+  // `confirmed`: a version of the first directory's header that is known to have the name in the root, or 0.
+  PathWalk(const dht::Partition& state, std::uint32_t partitions, dht::Version confirmed)
+      : state_(state), partitions_(partitions), confirmed_(confirmed) {}
 
   net::ReadPathResponse read(const net::ReadPathRequest& request) {
     net::ReadPathResponse response;
@@ -62,10 +69,11 @@ class PathWalk {
   // Whatever moves or removes a directory changes its header in the same transaction as its entry.
   bool has_name_in_root(const Id& directory, const std::string& name) {
     const CachedRead read = get(key_of(directory, RecordKind::header));
-    const dht::PackedRecord* record = certain(read);
-    if (!record) return false;
-    const auto header = decode_record<DirectoryHeader>(record->value());
-    return header.ok() && header->parent == kRootDirectory && header->name == name;
+    if (!read || read->writer || !read->record) return false;
+    if (read->record->version() == confirmed_) return true;
+    if (!read->record->in_file()) return is_header_in_root(*read->record, name);
+    missed_ = key_of(directory, RecordKind::header);
+    return false;
   }
 
   std::optional<PathStep> read_step(const Id& directory, const std::string& name) {
@@ -85,6 +93,7 @@ class PathWalk {
 
   const dht::Partition& state_;
   const std::uint32_t partitions_;
+  const dht::Version confirmed_;
   std::optional<dht::Key> missed_;
 };
 
@@ -116,13 +125,23 @@ bool PathReader::seems_to_exist(const dht::Key& key) {
 // What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
 // would begin at the root.
 Task<Result<net::ReadPathResponse>> PathReader::read(net::ReadPathRequest request) {
+  // A large header, as that of a bucket with documents, is in no cache. So the version that had the name is remembered,
+  // under the path of the directory.
+  const std::string path = "/" + request.name_in_root;
   for (std::size_t reads = 0;; ++reads) {
     const dht::Partition* state = leads(request.directory);
     if (!state) co_return net::ReadPathResponse();
-    PathWalk walk(*state, table_.partitions());
+    const PathStep* confirmed = top_directories_.find(path);
+    PathWalk walk(*state, table_.partitions(),
+                  confirmed && confirmed->entry->id == request.directory ? confirmed->version : 0);
     net::ReadPathResponse response = walk.read(request);
     if (!walk.missed() || reads == kDiskReadsMax) co_return response;
-    CO_RETURN_IF_ERROR(co_await dht::read_record(state->records().view(), *walk.missed()));
+    CO_ASSIGN_OR_RETURN(const auto record, co_await dht::read_record(state->records().view(), *walk.missed()));
+    if (request.name_in_root.empty() || response.in_root) continue;
+    if (!record || !is_header_in_root(*record, request.name_in_root)) co_return response;
+    top_directories_.put(path,
+                         PathStep{.version = record->version(),
+                                  .entry = entry_of(EntryKind::directory, request.directory, FileType::directory)});
   }
 }
 
