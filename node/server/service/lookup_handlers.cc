@@ -64,7 +64,11 @@ bool holds_no_object(const Result<OpenedFile>& place) {
 Task<Result<net::FindObjectResponse>> describe_missing(FileService& service, Caller caller, Path object, bool marker,
                                                        Duration timeout) {
   net::FindObjectResponse response{.state = net::ObjectState::no_object};
-  const auto bucket = co_await service.open(caller, "/" + object.names.front(), FollowSymlinks::yes, false, timeout);
+  // Resolving a name in the bucket needs neither the leader of the root nor the header with its documents.
+  Path inside = object;
+  inside.names.resize(std::min(object.names.size(), bucket_depth(object) + 1));
+  const auto bucket =
+      co_await service.names().resolve(caller, inside.to_string(), Permission::read, FollowSymlinks::no, timeout);
   if (bucket.is(Code::not_found)) response.state = net::ObjectState::no_bucket;
   if (bucket.is(Code::not_found) || !marker) co_return response;
   auto latest = co_await service.list_details(caller, versions_directory_of(object), std::string(), 1, timeout);
