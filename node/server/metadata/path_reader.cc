@@ -118,8 +118,10 @@ bool PathReader::seems_to_exist(const dht::Key& key) {
   if (table_.partitions() == 0) return false;
   const dht::PartitionNumber partition = dht::partition_of(key.partition_key, table_.partitions());
   const auto* machine = static_cast<const dht::PartitionMachine*>(host_.machine(partition));
-  const CachedRead read = machine ? machine->state().get_cached(key) : std::nullopt;
-  return read && read->record;
+  if (machine == nullptr) return false;
+  const CachedRead read = machine->state().get_cached(key);
+  // The filters of the tables rule out nearly all absent records, so one that needs the disk is likely to exist.
+  return !read || read->record;
 }
 
 // What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
