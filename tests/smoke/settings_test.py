@@ -22,10 +22,11 @@ def copies_and_backups(cluster):
     cluster.run("cp", "-r", "/t/a", "/t/copy")
     cluster.run("stat", "/t/copy/b/file")
     backup = cluster.file("backup")
+    cluster.run("xattr", "set", "/t/a", "user.s3.versioning", "Enabled")  # as version 0.9 kept it
     cluster.run("backup", "create", "/t/a", backup)
     cluster.run("restore", backup, "/part", "--only", "/t/a/b")
     expect_settings(cluster, "/part", replicas=1, trash_s=7200, audit=True)
-    cluster.run("restore", backup, "/whole")
+    assert "older format" in str(cluster.json("restore", backup, "/whole"))
     expect_settings(cluster, "/whole", replicas=1, trash_s=7200, audit=True)
     cluster.run("policy", "set", "/whole", "trash=5h", "replicas=2")
     cluster.run("restore", backup, "/whole", "--resume")

@@ -18,6 +18,7 @@
 #include "node/model/schema/snapshot.h"
 #include "tools/backup/accounts.h"
 #include "tools/backup/entry_reader.h"
+#include "tools/backup/saved_settings.h"
 #include "tools/remote/file_text.h"
 #include "tools/remote/parallel_transfers.h"
 
@@ -394,15 +395,6 @@ Task<Status> TreeRestorer::set_policies() {
   co_return co_await transfers_.join();
 }
 
-// What a saved directory passes on to those below it.
-node::DirectorySettings passed_on(const node::Inode& directory, node::DirectorySettings indexed,
-                                  const node::DirectorySettings& above) {
-  if (directory.settings) indexed.inherit(*directory.settings);
-  if (directory.policy) indexed.inherit(node::DirectorySettings::of(*directory.policy));
-  indexed.inherit(above);
-  return indexed;
-}
-
 // For the current directory. The top one goes on inheriting what applies to it already.
 Task<Status> TreeRestorer::note_policies(node::DirectorySettings wanted) {
   const Directory& directory = open_.back();
@@ -524,6 +516,11 @@ Task<Status> TreeRestorer::make_directory(Directory& directory, const node::Inod
     co_return Error(Code::not_directory, "it exists and is not a directory, so nothing was restored below it");
   directory.id = made->id;
   ++restored_.directories;
+  if (std::ranges::any_of(inode.attributes.xattrs, is_former_bucket_setting))
+    restored_.caveats.add(
+        directory.path,
+        Error(Code::unsupported_version,
+              "the backup has this bucket's settings, such as versioning, in an older format; set them again"));
   // Before its files are stored.
   CO_RETURN_IF_ERROR(co_await access_.restore_bucket(directory.path, directory.id, !directory.existed));
   node::AttributeChange change;
