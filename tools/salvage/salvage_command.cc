@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <nlohmann/json.hpp>
 
 #include "base/real/key_sources.h"
@@ -98,8 +99,11 @@ void put_summary(const Report& report, const Metadata& metadata, const DamageLis
   out.put("chunks_in_files", report.chunks_in_files);
   out.put("bytes", report.bytes);
   nlohmann::json places = nlohmann::json::array();
+  // One missing file of values must not crowd out the other files. The report has all places.
+  constexpr std::size_t kPlacesOfFileMax = 20;
+  std::map<std::string, std::size_t> places_of;
   for (const Damage& place : damage.listed())
-    if (places.size() < kListedInJsonMax)
+    if (++places_of[place.file] <= kPlacesOfFileMax && places.size() < kListedInJsonMax)
       places.push_back({{"file", place.file}, {"offset", place.offset}, {"what", place.what}});
   out.put("damage", std::move(places));
 }
