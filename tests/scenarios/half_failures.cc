@@ -186,12 +186,14 @@ class HalfFailureRun {
   void check_report(const NodeId& id) {
     const auto summary = summarize();
     if (!expect(summary.ok(), "there is no status")) return;
+    const auto cause = summary->members.impairment(id);
     if (!is_ready(world_, victim_)) {
       auto names_it = [](const net::DiskReport& disk) { return !disk.failures.empty(); };
-      expect(std::ranges::any_of(summary->disks, names_it), "the node has ended without a reason");
+      // Until its end is noticed, it is still reported as impaired.
+      expect((cause && cause == failure_.cause) || std::ranges::any_of(summary->disks, names_it),
+             "the node has ended without a reason");
       return;
     }
-    const auto cause = summary->members.impairment(id);
     expect(cause == failure_.cause, "the cause is: " + std::string(cause ? describe(*cause).cause : "none"));
     if (failure_.fault.action == "cut") expect(!summary->healthy(), "the link is not reported");
     if (!cause) return;
