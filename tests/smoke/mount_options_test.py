@@ -401,6 +401,25 @@ def file_handles(cluster):
             expect(by_handle(top, handles[number]) == b"%d" % number, f"the handle of file {number} outlasts the mount")
 
 
+def many_names(cluster):
+    """The mount can decode the names that come with the lease on a large directory."""
+    local, directory = cluster.file("names"), cluster.file("leasing")
+    os.mkdir(local)
+    os.mkdir(directory)
+    for number in range(2500):
+        write(f"{local}/{number}", b"")
+    cluster.run("store", "-r", local, "/names")
+    process = cluster.start("mount", directory, "--foreground")
+    try:
+        until("the mount does not appear", lambda: os.path.ismount(directory))
+        for number in range(200):
+            write(f"{directory}/names/new-{number}", b"")
+    finally:
+        cluster.start("unmount", "--force", directory).communicate()
+        log = process.communicate()[1]
+    assert b"protocol error" not in log, log
+
+
 def main():
     new_mounts = 0x20000  # CLONE_NEWNS
     if not os.access("/dev/fuse", os.R_OK | os.W_OK) or LIBC.unshare(new_mounts) != 0 or \
@@ -415,7 +434,8 @@ def main():
                                      (allocation, cluster, one), (copied_ranges, cluster, one, two),
                                      (unnamed, one, two), (overlay, cluster, one, two), (own_pages, one), (other_owner, cluster, one),
                                      (statistics, cluster, one), (by_mount, cluster, installed), (by_user, cluster, installed),
-                                     (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster)):
+                                     (of_tenant, cluster), (scattered_reads, cluster, one), (file_handles, cluster),
+                                     (many_names, cluster)):
                 part(*arguments)
                 print(f"{time.monotonic() - begun:5.1f} s  {part.__name__}", flush=True)
         finally:

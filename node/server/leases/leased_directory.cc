@@ -79,18 +79,23 @@ Task<Status> LeasedDirectory::grant() {
 Task<Status> LeasedDirectory::list(std::string after, net::LeaseDirectoryResponse& into) {
   ByteVector from = entry_key(id_, after).name;
   from.push_back(0);
-  // Inodes take longer than names, and the client may not want all pages.
-  const dht::ScanLimits limits{lease_.exclusive ? 1500u : 4000u, dht::kPageBytesMax};
+  // A name without an inode takes little of the response, and much of the memory that the client's decoder allows.
+  constexpr std::uint32_t kBareNamesMax = Decoder::kMemoryBase / sizeof(net::LeasedName);
+  // Inodes take long, and the client may not want all pages.
+  const dht::ScanLimits limits{lease_.exclusive ? 1500u : kBareNamesMax, dht::kPageBytesMax};
   CO_ASSIGN_OR_RETURN(const dht::Page page, co_await tree_.records().scan(
                                                 id_, std::move(from), end_of(RecordKind::entry), limits, tx_.left()));
+  std::size_t inodes = 0;
   for (const dht::Record& record : page.records) {
+    if (into.names.size() - inodes == kBareNamesMax) break;
     net::LeasedName& listed = into.names.emplace_back();
     listed.name = as_text(*name_in(record.key, RecordKind::entry));
     if (!lease_.exclusive || listed.name == kSnapshotsName) continue;
     CO_ASSIGN_OR_RETURN(Entry entry, decode_entry(record.value));
     if (!versioned && is_covered(entry, versioned)) listed.inode = std::move(entry.inode);
+    inodes += listed.inode.has_value();
   }
-  into.more = !page.next.empty();
+  into.more = !page.next.empty() || into.names.size() < page.records.size();
   CO_ASSIGN_OR_RETURN(LoadedHeader loaded, co_await load());
   if (!loaded.root.lease || !loaded.root.lease->is(lease_) || loaded.root.lease->recalled)
     co_return Error(Code::busy, "the write lease on the directory was recalled");
