@@ -23,7 +23,7 @@ namespace {
 constexpr Duration kHandOverTimeout = seconds(3);
 // Segments of the chunk store: at least this many fit its capacity, unless they would be smaller than the least size.
 constexpr std::uint64_t kSegmentsMin = 64, kSegmentBytesMin = 4 * kMiB;
-// For operations on behalf of programs that embed the node.
+// The timeout of operations on behalf of programs that embed the node.
 constexpr Duration kLookupTimeout = seconds(10);
 
 // Files of the data directory.
@@ -308,7 +308,7 @@ void Node::Parts::open_feed() {
   serve_mirror_targets(dispatcher, files->service());
 }
 
-// Also works after a start that failed halfway.
+// Stopping also works after a start that failed halfway.
 Task<void> Node::Parts::stop() {
   if (data_disk) co_await data_disk->stop();
   if (device_disk) co_await device_disk->stop();

@@ -40,7 +40,7 @@ class Node {
   // Finishes requests in flight, transfers leaderships and makes everything durable.
   Task<void> stop();
 
-  // With a wall clock that follows the other machines if that of this one is far off. It ends with the node.
+  // The node's Env, whose wall clock follows the other machines if that of this one is far off. It ends with the node.
   Env& env();
   NodeId id() const;
   ClusterId cluster() const;
@@ -61,17 +61,17 @@ class Node {
   Task<Result<std::string>> create_join_token();
   // A token that admits one node as long as this one is a member. Returns `old` if it is one, and otherwise revokes it.
   Task<Result<std::string>> provide_spare_token(std::string old);
-  // The same token with addresses of other machines that are alive.
+  // Returns the token with the addresses of other machines that are alive.
   Result<std::string> with_current_addresses(const std::string& token) const;
-  // For programs that serve clients in their own way. `not_found` if the key does not exist or was revoked.
-  // `id` may be the name of its login.
+  // Looks up a key for programs that serve clients in their own way. `not_found` if the key does not exist or was
+  // revoked. `id` may be the name of its login.
   Task<Result<net::AccessKey>> find_access_key(std::string id);
   Task<Result<std::shared_ptr<const BucketPolicies>>> bucket_policies();
   // The key for a person whom the caller has authenticated with an identity provider. Creates or updates the user.
   Task<Result<net::AccessKey>> sign_in(ProviderUser person);
   // Ends a session of the console at all nodes.
   Task<Status> sign_out(std::string key, std::uint64_t session);
-  // For problems that `status` and `doctor` shall show. Those of the first `source` by name come first.
+  // Returns a function that reports problems to `status` and `doctor`. Those of the first `source` by name come first.
   net::ReportProblems problems_of(const std::string& source);
   // Shows a job that runs on another thread among those of the node.
   void report_job(const net::JobReport& report);
@@ -79,7 +79,7 @@ class Node {
   Task<Result<Inode>> find_file(std::string path);
   // The next names in a directory, in their order; none at its end. The caller decides who may see them.
   Task<Result<std::vector<std::string>>> list_names(std::string path, std::string after);
-  // For records that belong to the caller, and not to files.
+  // Commits records that belong to the caller, and not to files.
   Task<Result<dht::Commit>> commit_records(dht::Batch batch);
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
   Task<Result<net::EncodedChunk>> encode_chunk(const std::string& key, net::EncodeChunkRequest request, Buffer stored,

@@ -60,7 +60,7 @@ Task<Status> Node::Parts::begin() {
     metadata->start();
   }
   membership->when_taking_part([this] { recovery->start(jobs); });
-  // Also completes the creation of a cluster that was interrupted by a crash.
+  // This also completes the creation of a cluster that was interrupted by a crash.
   CO_ASSIGN_OR_RETURN(founding, co_await is_there(kFounding));
   if (founding) CO_RETURN_IF_ERROR(co_await found());
   membership->when_taking_part([this] {

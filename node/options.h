@@ -22,7 +22,7 @@
 
 namespace vnetfs::node {
 
-// For clusters that form without an administrator (docs/design/bootstrap.md).
+// The options of clusters that form without an administrator (docs/design/bootstrap.md).
 struct PeerOptions {
   static constexpr std::size_t kPeersMax = 64, kSecretBytesMin = 32;
 
@@ -69,7 +69,7 @@ struct NodeOptions {
   PeerOptions peers;
   net::NodeLocation location;
   std::uint64_t capacity = 0;  // bytes for chunks; 0: the size of the disk
-  // For the buffers and the cache of metadata tables, and how many of their files stay open.
+  // The memory for the buffers and the cache of metadata tables, and how many of their files stay open.
   std::uint64_t metadata_memory = 1 * kGiB;
   std::size_t metadata_files_max = 512;
 

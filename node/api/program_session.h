@@ -17,7 +17,7 @@ class ProgramSession final : private KernelCache {
   Task<Status> start();
   // Cancels the calls, stores all changes and ends the client session.
   Task<Status> stop();
-  // For the tasks that use this object.
+  // The group in which the tasks that use this object run.
   TaskGroup& calls() { return calls_; }
 
   // Follows symbolic links. Costs no request if leases cover the path.

@@ -179,7 +179,7 @@ Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, TransferLim
   co_return reply;
 }
 
-// Not POST, which any web page can make a browser send with the credentials that it remembers.
+// These changes do not use POST, which any web page can make a browser send with the credentials that it remembers.
 Task<Reply> patch_path(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, DavGuard& guard,
                        std::string path) {
   const HttpRequest& request = http.request();

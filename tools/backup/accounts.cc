@@ -20,7 +20,7 @@ std::string without_snapshot(const std::string& path) {
   return present.ok() ? present->to_string() : path;
 }
 
-// In what a restored policy differs from the one that was in force.
+// Lists how a restored policy differs from the one that was in force.
 std::vector<std::string> caveats_of(const std::string& path, const node::BucketRecord& bucket) {
   bool open = !bucket.acl.text.empty(), names_key = false;
   if (const auto statements = node::parse_bucket_policy(bucket.policy.text, path); statements.ok()) {

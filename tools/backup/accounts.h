@@ -30,7 +30,7 @@ class AccessRestorer {
   Task<Status> restore_notifications(const net::BucketNotifications& saved);
   // False if the cluster refuses them.
   Task<Result<bool>> send(std::string subject, node::AccessRecords records);
-  // For the administrator of a tenant, who becomes the author of the policy.
+  // Sets the policy as the administrator of a tenant, who becomes its author.
   Task<Status> set_anew(std::string path, node::BucketRecord bucket);
   // What is set for it is in force by its path, and is not public.
   Id no_directory() const { return to_.env.random().id(); }

@@ -146,7 +146,7 @@ class LocalStorage final : public Storage {
   Status sync() override { return sync_file_system(*lock_); }
   Status stage(const Id& name, ByteView bytes) override { return write_local(staged_path(name), bytes); }
 
-  // Also makes sure that none of them is a link to another place, where files would be written or removed.
+  // This also makes sure that no directory is a link to another place, where files would be written or removed.
   Status make_directories() override {
     for (const char* name : {"backups", "incoming", "objects"}) RETURN_IF_ERROR(make_local_directory(path(name)));
     for (unsigned group = 0; group < kGroups; ++group)

@@ -395,7 +395,7 @@ Task<Status> TreeRestorer::set_policies() {
   co_return co_await transfers_.join();
 }
 
-// For the current directory. The top one goes on inheriting what applies to it already.
+// Notes the settings of the current directory. The top one goes on inheriting what applies to it already.
 Task<Status> TreeRestorer::note_policies(node::DirectorySettings wanted) {
   const Directory& directory = open_.back();
   if (open_.size() == 1) {

@@ -17,11 +17,12 @@ class S3Lock {
 
   // `in_use` if another command is in the way. Call release() also then.
   Task<Status> acquire(Storage::Use use);
-  // Until it is cancelled.
+  // Renews the lock periodically until it is cancelled.
   Task<void> keep_renewed();
   // Fails if other commands might ignore the lock before a request that begins now has ended.
   Status check() const;
-  // Also asks the store, since the clock of a paused machine stands still, and that of the store may jump.
+  // Like check(), but also asks the store, since the clock of a paused machine stands still, and that of the store may
+  // jump.
   Task<Status> confirm();
   Task<void> release();
 

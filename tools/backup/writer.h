@@ -99,7 +99,7 @@ class PageWriter {
   // Return whether the page must end. `path`: below the top directory.
   bool append(const EncodedEntry& entry);
   bool append(const std::string& path, const Entry& entry);
-  // Also follows the last entry.
+  // Stores the current page. Must also be called after the last entry.
   Task<Status> end_page();
 
  private:

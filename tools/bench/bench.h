@@ -73,7 +73,7 @@ struct Row {
 using Measurement = std::function<Result<double>()>;
 Result<Row> compare(const Options& options, std::string workload, std::string unit, const Measurement& ours,
                     const Measurement& raw, Goal goal = {});
-// The same without a baseline.
+// Like compare(), without a baseline.
 Result<Row> measure(const Options& options, std::string workload, std::string unit, const Measurement& ours,
                     Goal goal = {});
 

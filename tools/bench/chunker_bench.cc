@@ -229,7 +229,7 @@ Task<void> drain(Pipeline& pipeline, std::size_t& taken, Status& status) {
   co_await pipeline.stop();
 }
 
-// With `threads` pool threads; 0 runs everything on one thread.
+// Measures the pipeline with `threads` pool threads; 0 runs everything on one thread.
 Result<double> pipeline_rate(const Options& options, const Policy& policy, ByteView bytes, std::size_t threads) {
   asio::io_context context;
   auto guard = asio::make_work_guard(context);

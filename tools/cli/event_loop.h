@@ -19,7 +19,7 @@ Status run_in_event_loop(const std::function<Task<Status>(Env&)>& task, LogLevel
 // 0, which is one for each core, unless the threads of the pool wait for an S3 store.
 std::size_t pool_threads_for(const Invocation& invocation);
 
-// The same as the `run` function of a command that needs no cluster.
+// Returns a `run` function that runs the body in an event loop, for a command that needs no cluster.
 Command::Run with_event_loop(Task<Status> (*body)(Env&, const Invocation&, Output&));
 
 }  // namespace vnetfs::cli

@@ -10,7 +10,7 @@
 
 namespace vnetfs::cli {
 
-// In the order of their first commands.
+// Returns the groups in the order of their first commands.
 std::vector<std::string> command_groups(const std::vector<Command>& commands);
 // "vortex rm [OPTIONS] PATH..."
 std::string usage(const Command& command);

@@ -31,7 +31,7 @@ inline Error invalid_value(std::string_view flag, const std::string& text, const
                "invalid value '" + text + "' for " + std::string(flag) + ": expected " + expected);
 }
 
-// For settings and keys: fails with `bad_config`.
+// Reads a file with settings or a key. Fails with `bad_config`.
 inline Result<std::string> read_text_file(const std::string& path) {
   std::ifstream file(path);
   if (!file) return Error(Code::bad_config, "cannot read " + path + ": " + std::strerror(errno));

@@ -31,7 +31,7 @@ using remote::Remote;
 
 constexpr Duration kCheckAgain = milliseconds(200);
 constexpr Duration kConnectMin = milliseconds(1);
-// In seconds: the age from which on it is shown.
+// The age of the counts is shown if it is at least this many seconds.
 constexpr std::uint64_t kOldCounts = 15;
 
 json partition_json(const net::PartitionReport& partition, const node::NodeNames& names) {
@@ -261,7 +261,7 @@ Task<Status> check_health(Remote& from, bool& connected, Instant deadline) {
   co_return Status();
 }
 
-// Also waits while no node can be reached.
+// Waits until the cluster is healthy, even while no node can be reached.
 Task<Status> wait_healthy(Remote& from, const cli::Invocation&, cli::Output& out) {
   const Instant deadline = from.env.now() + from.timeout;
   bool connected = false;

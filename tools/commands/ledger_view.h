@@ -19,7 +19,7 @@ std::string ledger_table(const std::vector<ShownEntry>& entries);
 // Warns if events may be missing.
 Task<Result<node::SignedCheckpoint>> fresh_checkpoint(node::RemoteLedger& ledger, cli::Output& out);
 Result<node::SignedCheckpoint> read_checkpoint_file(const std::string& path);
-// For a ledger that does not continue the checkpoint in this file.
+// The error for a ledger that does not continue the checkpoint in this file.
 Error history_rewritten(const std::string& path);
 
 }  // namespace vnetfs

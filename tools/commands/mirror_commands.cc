@@ -58,7 +58,7 @@ Result<node::MirrorSettings> mirror_settings(const cli::Invocation& invocation) 
   return settings;
 }
 
-// So that no change that follows the command is sent.
+// Waits until the mirror has stopped, so that it sends no change that follows the command.
 Task<Status> await_stopped(remote::Remote& at, std::string name) {
   auto runs = [&name](const net::MirrorReport& each) {
     return each.name == name && !each.is_incoming() && each.state != net::MirrorState::paused;

@@ -11,7 +11,7 @@ namespace vnetfs {
 
 std::vector<cli::Command> mirror_commands();
 
-// With this name or target path; all for an empty one.
+// Returns the mirrors with this name or target path; all if `name` is empty.
 Task<Result<std::vector<net::MirrorReport>>> list_mirrors(remote::Remote& at, std::string name);
 nlohmann::json mirror_json(const net::MirrorReport& mirror);
 // "offsite: following, 0.4 s behind".

@@ -14,7 +14,7 @@ enum class Prefer { running, dead };
 // The nodes of a machine or a disk, or the node with this name or address, or whose id starts with `name`.
 Result<std::vector<net::Member>> members_named(const net::ListMembersResponse& members, const std::string& name,
                                                Prefer prefer = Prefer::running);
-// The same for a single node. The name of a disk means its first node.
+// Like members_named(), but the name must mean a single node. The name of a disk means its first node.
 Result<net::Member> member_named(const net::ListMembersResponse& members, const std::string& name);
 
 }  // namespace vnetfs

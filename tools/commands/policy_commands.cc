@@ -40,7 +40,7 @@ void show_storage(const std::string& path, const FilePolicy& policy, bool own, c
   if (!policy.classes.transitions.empty()) out.text("class=" + first + " after=" + policy.classes.after_text() + "\n");
 }
 
-// Those that are set, and have no output of their own.
+// Shows the settings that are set, and have no output of their own.
 void show_further_settings(const node::DirectorySettings& own, const node::DirectorySettings& applied,
                            cli::Output& out) {
   node::DirectorySettings all = own;

@@ -16,8 +16,8 @@ struct CodeForecast {
   std::vector<std::string> warnings;
   Status spans_zones;  // `precondition_failed` if the chunks depend on one of several zones; also among the warnings
 };
-// For a policy with a code. `precondition_failed` if there are too few disks, or if there are several machines and the
-// chunks would not survive the failure of one.
+// The policy must have a code. `precondition_failed` if there are too few disks, or if there are several machines and
+// the chunks would not survive the failure of one.
 Result<CodeForecast> forecast_code(const net::ListMembersResponse& members, const node::FilePolicy& policy);
 
 // "2 disks, or 1 machine", and zones if the cluster has any.

@@ -140,7 +140,7 @@ Task<Status> evict(Remote& at, const cli::Invocation& invocation, cli::Output& o
   if (invocation.has("--force")) co_return co_await evict_by_force(at, std::move(nodes), out);
   CO_RETURN_IF_ERROR(co_await await_majorities(at, out));
   const std::string& name = invocation.arguments[0];
-  // Also if they are listed as draining: the list may be older than an `undrain`.
+  // Running nodes are drained even if they are listed as draining: the list may be older than an `undrain`.
   const bool drains = std::ranges::any_of(nodes, is_running);
   if (drains) CO_RETURN_IF_ERROR(co_await drain_for_eviction(at, nodes, name, out));
   Status done = co_await ask_until_decided(at, nodes, MembershipState::evicted, false, out);

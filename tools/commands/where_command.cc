@@ -147,7 +147,7 @@ Task<Status> where(Remote& from, const cli::Invocation& invocation, cli::Output&
   CO_RETURN_IF_ERROR(co_await show_partition(from, located->partition_key, out));
   out.put("path", path);
   if (inode.manifest) {
-    // With the permission to read its chunks.
+    // Opening the file gives the permission to read its chunks.
     auto opened = co_await from.files.open(path, from.timeout);
     if (!opened.ok()) co_return from.failed(remote::Attempt::read, path, opened.error());
     if (!opened->inode.manifest) co_return Error(Code::busy, path + " is being changed; try again");

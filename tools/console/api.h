@@ -13,7 +13,7 @@
 
 namespace vnetfs::console {
 
-// For one request to the cluster. People are waiting, so it is shorter than that of other clients.
+// The timeout of one request to the cluster. People are waiting, so it is shorter than that of other clients.
 inline constexpr Duration kApiTimeout = seconds(10);
 
 struct ApiRequest {

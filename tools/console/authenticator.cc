@@ -10,7 +10,7 @@ namespace vnetfs::console {
 namespace {
 
 constexpr std::string_view kBearer = "Bearer ";
-// Not Basic, which browsers remember and add to the requests of other pages.
+// The scheme is not Basic, which browsers remember and add to the requests of other pages.
 constexpr std::string_view kLoginScheme = "Login ";
 // Browsers let other pages send a header of their choice only if the server permits it, which the console never does.
 constexpr const char* kConsoleHeader = "x-vortex-console";

@@ -33,9 +33,10 @@ class Authenticator {
   // `cookie`: its name.
   Authenticator(Env& env, gateway::KeyClients& keys, std::string cookie);
 
-  // By the access key as Bearer credentials, or else by the cookie of a session. Secrets for S3 are not accepted: they
-  // must not lead to administration. Fails with `unauthenticated`, with `permission_denied` if another web page may
-  // have made the request, and with other errors if keys cannot be looked up at the moment. `peer`: the client's host.
+  // Identifies the viewer by an access key as Bearer credentials, or else by the cookie of a session. Secrets for S3
+  // are not accepted: they must not lead to administration. Fails with `unauthenticated`, with `permission_denied` if
+  // another web page may have made the request, and with other errors if keys cannot be looked up at the moment.
+  // `peer`: the client's host.
   Task<Result<Viewer>> authenticate(const http::HttpRequest& request, std::string peer);
   // While the records of keys cannot be read, a sign-out may be unknown here. This waits for them.
   Task<Result<Viewer>> make_certain(Viewer viewer, Duration timeout);

@@ -23,7 +23,7 @@ constexpr std::size_t kCommandsAtOnce = 32;
 constexpr Duration kCommandTime = seconds(30), kFileCommandTime = std::chrono::minutes(10);
 // Limits the output of `where`: the result is collected in the memory of the node.
 constexpr const char* kChunksShown = "1000";
-// So are the items of the trash.
+// The items of the trash are limited because they are collected in the memory of the node, too.
 constexpr std::size_t kTrashListedMax = 1000, kTrashRestoredMax = 20'000;
 
 struct Offered {
@@ -170,7 +170,7 @@ const ApiCommand* CommandApi::find(const std::string& name) const {
 Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& request) {
   auto invocation = invocation_of(command, request.head.query);
   if (!invocation.ok()) co_return error_reply(invocation.error());
-  // Not in the query, which proxies log.
+  // The password is not in the query, which proxies log.
   if (const std::string_view password = request.head.header("x-vortex-password"); !password.empty())
     invocation->set(kPasswordValue, std::string(as_text(from_base64(password).value_or(ByteVector()))));
   auto permit = co_await running_.acquire(request.client, 1);

@@ -16,7 +16,7 @@ struct ConsoleOptions {
   OidcOptions oidc;
 };
 
-// For the gateway of a node.
+// Returns the factory with which the gateway of a node creates the console.
 gateway::MakePages pages(ConsoleOptions options, gateway::NodeAccounts accounts);
 
 }  // namespace vnetfs::console

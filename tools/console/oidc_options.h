@@ -17,7 +17,7 @@ struct OidcOptions {
   std::string client_id, client_secret_file, ca_file, homes;
   std::string scopes = "profile", user_claim = "preferred_username", groups_claim = "groups";
   Duration session_life = std::chrono::hours(12), key_life = std::chrono::hours(30 * 24);
-  // From the files.
+  // The following values are read from files.
   std::string client_secret;
   std::shared_ptr<const http::TlsCertificate> trusted;
 

@@ -49,7 +49,7 @@ class Call {
   // Whether the client may have had the same change executed by an earlier call.
   bool is_retry() const { return !header("vortex-retry").empty(); }
 
-  // For a call with a key. Others may send only a few KiB at once.
+  // Raises the limit on messages for a call with a key. Others may send only a few KiB at once.
   void allow_large_messages();
   // These fail with `timed_out` if the client is too slow. `end_of_stream`: it has no more messages, or is gone.
   Task<Status> receive(Message& into);

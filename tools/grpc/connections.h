@@ -25,7 +25,8 @@ class Connections {
 
   // `peer` is that of a call. `closed` if its connection has ended.
   Result<std::string> host_of(const std::string& peer) const;
-  // For a call with a key. While the result is held, the connection is not closed to make room for another one.
+  // Protects the connection of a call with a key. While the result is held, the connection is not closed to make room
+  // for another one.
   std::shared_ptr<void> protect(const std::string& peer, const std::string& party);
 
  private:

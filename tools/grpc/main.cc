@@ -9,7 +9,7 @@
 #include "base/real/signals.h"
 #include "tools/grpc/server.h"
 
-// As in vortex-node.
+// The allocator is configured as in vortex-node.
 extern "C" const char* malloc_conf;
 const char* malloc_conf = "background_thread:true,narenas:2";
 

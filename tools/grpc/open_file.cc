@@ -102,7 +102,7 @@ Task<Status> serve_open_file(Context& context) {
                                         .process = static_cast<std::uint64_t>(::getpid())};
   node::ProgramSession session(context.client, std::move(directory), program);
   const Status used = co_await use_session(context, session, request);
-  // In a task of its own, so that the locks of a cancelled call are released at once.
+  // The session ends in a task of its own, so that the locks of a cancelled call are released at once.
   TaskGroup ending(context.client.env.loop());
   ending.spawn(end_session(session));
   co_await ending.join();

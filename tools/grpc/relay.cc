@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::size_t kRelayedAtOnce = 256 * kKiB;
 constexpr Duration kFirstBytesTimeout = seconds(20);
-// From a connection that has not shown a key.
+// The limit for bytes from a connection that has not shown a key.
 constexpr std::uint64_t kAnonymousBytesMax = 32 * kMiB;
 
 }  // namespace

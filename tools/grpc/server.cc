@@ -7,8 +7,8 @@ namespace vnetfs::rpc {
 
 namespace {
 
-// For what clients have sent and no handler has read. Beyond it, the library ends the calls of any client, so it is
-// more than a message and a window for each call that is admitted.
+// The memory for what clients have sent and no handler has read. Beyond it, the library ends the calls of any client,
+// so it is more than a message and a window for each call that is admitted.
 constexpr std::size_t kTransportMemory = 3 * kGiB;
 constexpr auto kStopTimeout = std::chrono::seconds(5);
 constexpr int kCallsAcceptedAtOnce = 16;

@@ -61,7 +61,7 @@ std::string with_bucket_renamed(std::string policy, const std::string& from, con
   return policy;
 }
 
-// Those that give access or remove objects. Only administrators can read the former.
+// Names the bucket's settings that give access or remove objects. Only administrators can read the former.
 Task<Result<std::set<std::string>>> present_settings(Job& job, const node::Inode& directory) {
   std::set<std::string> names;
   if (!own_settings(directory).lifecycle.empty()) names.insert("lifecycle");

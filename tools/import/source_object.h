@@ -13,7 +13,8 @@ class SourceObject final : public node::ByteSource {
   // The arguments must outlive it.
   SourceObject(Job& job, const s3_client::ListedObject& listed) : job_(job), listed_(listed) {}
 
-  // With GET, or with HEAD if the content is not needed. Fails if the object has changed since it was listed.
+  // Requests the object with GET, or with HEAD if the content is not needed. Fails if the object has changed since it
+  // was listed.
   Task<Status> open(std::string method);
   // Continues a broken transfer. Fails with `damaged` instead of ending if the content does not match the ETag.
   Task<Result<node::Piece>> read(MutableBytes into) override;

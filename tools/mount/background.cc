@@ -68,7 +68,7 @@ void end_on_hangup() {
 void return_memory() {
   if (!mallctl) return;
   std::ptrdiff_t kept_ms = 5000;
-  // For new arenas, and for all existing ones.
+  // The first setting applies to new arenas, and the second to all existing ones.
   for (const char* setting : {"arenas.dirty_decay_ms", "arena.4096.dirty_decay_ms"})
     mallctl(setting, nullptr, nullptr, &kept_ms, sizeof(kept_ms));
   // Otherwise, memory is returned only while more is allocated.

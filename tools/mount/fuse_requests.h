@@ -26,7 +26,7 @@ void start_task(fuse_req_t request, fuse_ino_t number, Rest... rest) {
   server.start(request, operation(server, request, server.inode(number), owned(rest)...));
 }
 
-// For a reply that gives the kernel a reference to the inode. If it fails, forget `ino` once.
+// Makes a reply that gives the kernel a reference to the inode. If it fails, forget `ino` once.
 inline fuse_entry_param tell_kernel(FuseServer& server, node::MountedInode& inode) {
   const KernelInodes::Handle handle = server.inodes().tell(inode);
   return {.ino = handle.number, .generation = handle.generation};

@@ -69,7 +69,7 @@ ssize_t read_request(int device, void* bytes, std::size_t size, void*) {
   return got;
 }
 
-// In a list of options.
+// Escapes a value for a comma-separated list of mount options.
 std::string escaped(std::string_view value) {
   std::string out;
   for (const char c : value) {

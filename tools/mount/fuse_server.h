@@ -54,7 +54,7 @@ class FuseServer final : public node::KernelCache {
   // The totals and the present state.
   net::MountActivity activity() const;
 
-  // For the operations.
+  // The FUSE operations use the following members.
   net::MountCounts& counts() { return counts_; }
   node::Mount& files() { return *mount_; }
   node::OpenFiles& open_files() { return mount_->files(); }
@@ -76,8 +76,8 @@ class FuseServer final : public node::KernelCache {
   // Runs the task, which replies to the request. It is cancelled when the program that waits for it is killed. With
   // `interrupt`, that is called instead, and for every signal, until the request is answered.
   void start(fuse_req_t request, Task<void> task, std::function<void()> interrupt = nullptr);
-  // For close(). A program that was killed closes its files, and gets no more signals: the task is cancelled if it
-  // takes long, so that the program ends although the cluster cannot be reached.
+  // Starts the task of a close(). A program that was killed closes its files, and gets no more signals: the task is
+  // cancelled if it takes long, so that the program ends although the cluster cannot be reached.
   void start_close(fuse_req_t request, Task<void> task);
   // The kernel and this program agreed on the protocol.
   void initialized();

@@ -30,7 +30,7 @@ class HandleTable {
   Status open(const std::string& path);
   bool is_open() const { return file_ >= 0; }
 
-  // Of a file with hard links, the latest names are kept.
+  // A file with hard links keeps this many of its latest names.
   static constexpr std::size_t kLocationsMax = 8;
   using Locations = std::vector<Location>;  // the latest last
 

@@ -65,7 +65,7 @@ void raise_read_ahead(const std::string& directory) {
   std::ofstream("/sys/class/bdi/" + device + "/read_ahead_kb") << kReadAheadKib;
 }
 
-// In another process, which a signal can end while it waits for a cluster that is away.
+// The work is done in another process, which a signal can end while it waits for a cluster that is away.
 Status store_files(const std::string& directory) {
   const pid_t child = ::fork();
   if (child < 0) return system_error("cannot wait until the files of " + directory + " are stored");

@@ -15,7 +15,7 @@
 
 namespace vnetfs::mount {
 
-// Not ".trash", which programs create for themselves.
+// The name is not ".trash", which programs create for themselves.
 inline constexpr std::string_view kTrashViewName = ".vortex-trash";
 
 class TrashView {

@@ -12,7 +12,7 @@ namespace {
 
 constexpr const char* kUseOtherKey = "use an access key with this right; see 'vortex help key create'";
 
-// In the order of Attempt.
+// The verbs are in the order of Attempt.
 constexpr std::array kVerbs = {"read",   "list", "store", "create", "create", "remove",
                                "change", "move", "copy",  "link",   "restore"};
 static_assert(kVerbs.size() == static_cast<std::size_t>(Attempt::restore) + 1);

@@ -45,7 +45,7 @@ class Pattern {
   ByteView bytes() const { return bytes_; }
   // The part of a file that begins at `offset`. `shift` changes the bytes between the stamps.
   void fill(MutableBytes into, std::uint64_t file, std::uint64_t offset, std::uint64_t shift = 0) const;
-  // Also for data that another Pattern has made.
+  // Whether the bytes have the stamps of this file and offset, whichever Pattern has made them.
   static bool has_stamps(ByteView bytes, std::uint64_t file, std::uint64_t offset);
 
  private:

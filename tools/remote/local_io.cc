@@ -153,7 +153,7 @@ Result<std::unique_ptr<FileSink>> FileSink::create(Env& env, std::string path) {
   struct stat about {};
   if (::stat(path.c_str(), &about) == 0 && S_ISDIR(about.st_mode))
     return local_error(EISDIR, "write", local_file(path));
-  // Not derived from the file name, which may already have the maximum length.
+  // The temporary name is not derived from the file name, which may already have the maximum length.
   std::string temporary = path.substr(0, path.rfind('/') + 1) + ".vortex-XXXXXX";
   int number = ::mkostemp(temporary.data(), O_CLOEXEC);
   if (number < 0) return local_error(errno, "write", local_file(path));

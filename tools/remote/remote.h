@@ -40,8 +40,8 @@ struct Remote {
   Error failed(Attempt attempt, const std::string& path, const Error& error);
   // Keeps the next step for an error that explains itself.
   Error with_hint(Error error, std::string hint);
-  // For recursive commands. Succeeds if this explained error concerns only one file or directory, so that the command
-  // continues with the others. When it ends, it then lists these errors and fails.
+  // Lets a recursive command skip an entry. Succeeds if this explained error concerns only one file or directory, so
+  // that the command continues with the others. When it ends, it then lists these errors and fails.
   Status omit(const Error& error);
   // Read and change the attributes of a file. Errors are explained. `follow`: a symbolic link at the end of the path.
   Task<Result<node::Inode>> lookup(std::string path, bool follow = true);
@@ -72,13 +72,13 @@ enum class Subject { cluster, files };
 // Connects, runs the body, and sets the hint when it fails.
 Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, const Body& body,
                         Subject subject = Subject::cluster);
-// The same as the `run` function of a command.
+// Returns a `run` function for a command that calls run_with_cluster().
 cli::Command::Run with_cluster(Body body, Subject subject = Subject::cluster);
 inline cli::Command::Run with_files(Body body) { return with_cluster(std::move(body), Subject::files); }
 // Runs such a command over an existing connection, and sets the hint. `unsupported` for other commands.
 Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
                            cli::Output& out);
-// For a body that calls connect() itself.
+// Like with_cluster(), for a body that calls connect() itself.
 cli::Command::Run without_connection(Body body);
 
 }  // namespace vnetfs::remote

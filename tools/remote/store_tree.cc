@@ -33,7 +33,7 @@ namespace {
 
 using node::FileType;
 
-// In the order of the cluster's listings, so that both can be compared.
+// Returns the names in the order of the cluster's listings, so that both can be compared.
 Result<std::vector<std::string>> names_in(const std::string& directory) {
   std::vector<std::string> names;
   std::error_code error;

@@ -52,7 +52,7 @@ Task<Error> explain_fetch(Remote& from, std::string path, Error error) {
   co_return from.failed(Attempt::read, path, error);
 }
 
-// The same with errors that are explained, whichever side failed.
+// Reads the file into the sink, and explains errors, whichever side failed.
 Task<Result<node::Inode>> fetch_to(Remote& from, std::string path, node::ByteSink& to, Range range,
                                    Progress* progress) {
   CountedSink sink(to, progress);

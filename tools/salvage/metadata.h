@@ -33,7 +33,7 @@ class Metadata {
   }
 
   std::uint32_t partitions() const { return partition_count_; }
-  // Those of which no disk has a replica, and those of which records or changes may be missing.
+  // The partitions of which no disk has a replica, and those of which records or changes may be missing.
   const std::vector<dht::PartitionNumber>& missing() const { return missing_; }
   const std::vector<dht::PartitionNumber>& incomplete() const { return incomplete_; }
   // The latest epochs of the partitions that `vortex recover` has rebuilt.

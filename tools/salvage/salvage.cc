@@ -19,7 +19,7 @@ namespace {
 
 using node::RecordKind;
 
-// So many files are handled before signals get a turn.
+// Signals get a turn after this many files.
 constexpr std::uint64_t kFilesPerTurn = 256;
 
 // Errors of the output that concern a single file, such as a path that is too long.
@@ -145,7 +145,7 @@ Task<Status> Salvager::add_named() {
   co_return Status();
 }
 
-// In the order of a backup.
+// Adds the entries of the tree in the order that a backup has.
 Task<Status> Salvager::add_tree(Id top, std::string path) {
   std::vector<Level> levels;
   CO_ASSIGN_OR_RETURN(bool entered, co_await add_directory(top, path));

@@ -64,7 +64,7 @@ struct ScratchCell {
   ByteView key, value;
   bool indirect = false;  // `value` is the offset and size of a larger one
 
-  // With its slot.
+  // The size of the cell, including its slot.
   std::size_t bytes() const { return sizeof(std::uint16_t) + kHeadBytes + key.size() + value.size(); }
 };
 

@@ -36,7 +36,7 @@ class ScratchMap {
   // Adds or replaces an item.
   void put(ByteView key, ByteView value = ByteView());
   std::optional<ByteVector> find(ByteView key) const;
-  // For a value that encode() has made.
+  // Finds and decodes a value that encode() has made.
   template <class T>
   std::optional<T> find_as(ByteView key) const {
     const std::optional<ByteVector> value = find(key);
@@ -51,7 +51,7 @@ class ScratchMap {
   std::unique_ptr<Tree> tree_;
 };
 
-// For keys that have several fields.
+// Joins two fields of a key.
 ByteVector concatenated(ByteView first, ByteView second);
 // Sorts like the number.
 ByteVector ordered_key(std::uint64_t number);

@@ -86,7 +86,7 @@ class Supervisor {
     }
     if (!going.ok()) fatal_ = ServiceFailure::of(going.error());
     const int status = shut_down();
-    // Also frees the port if a node hangs in the kernel.
+    // Shutting the socket down frees the port even if a node hangs in the kernel.
     if (http_) ::shutdown(http_->listener.socket, SHUT_RDWR);
     if (settings_.grpc_socket >= 0) ::shutdown(settings_.grpc_socket, SHUT_RDWR);
     if (fatal_) err_ << "vortex-node: " << fatal_->text << std::endl;

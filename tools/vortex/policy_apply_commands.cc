@@ -22,7 +22,7 @@ constexpr int kConversionRestShare = 4;
 constexpr Duration kConversionPauseMin = milliseconds(500), kConversionPauseMax = std::chrono::minutes(10);
 // An obstacle ends the wait when nothing has changed for this time: references are released, and nodes restart.
 constexpr Duration kObstacleLasts = seconds(10);
-// The same without a known obstacle.
+// Without a known obstacle, the wait ends when nothing has changed for this time.
 constexpr Duration kConversionStalled = std::chrono::minutes(15);
 constexpr Duration kAppliedShownEvery = milliseconds(100);
 

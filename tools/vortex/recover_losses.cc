@@ -13,7 +13,7 @@ namespace vnetfs {
 namespace {
 
 constexpr std::size_t kLossesPrinted = 50;
-// For a node that looks up a page of paths, and for one that reads the records of all files.
+// The timeouts for a node that looks up a page of paths, and for one that reads the records of all files.
 constexpr Duration kLossPageTime = seconds(30), kAllRecordsTime = std::chrono::hours(1);
 
 void show_lost_chunks(const net::ReviewLostChunksResponse& lost, cli::Output& out) {

@@ -67,7 +67,7 @@ Result<Options> read_options(const Options* given) {
 
 Result<StoreOptions> read_store_options(const vortex_store_options* given);
 
-// For Required: an empty buffer may be null.
+// Lets the pointer of an empty buffer pass as a Required argument even if it is null.
 inline const void* unless_empty(const void* data, size_t size) { return size == 0 ? "" : data; }
 inline std::span<const std::byte> bytes_at(const void* data, size_t size) {
   return {static_cast<const std::byte*>(data), size};

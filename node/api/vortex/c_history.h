@@ -23,7 +23,8 @@ typedef struct vortex_change {
   uint32_t file_type;
   const char* path;  // at the time of the change
   const char* from;  // the former path of what was renamed or exchanged; otherwise empty
-  // The same two names now. They differ if a directory above was moved since, and are empty if it has left the tree.
+  // The values of `path` and `from` at the time of reading. They differ if a directory above was moved since, and are
+  // empty if it has left the tree.
   const char* present_path;
   const char* present_from;
   uint64_t size, version;  // of a file, after the change

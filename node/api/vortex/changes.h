@@ -25,7 +25,8 @@ struct ChangeEvent {
   ChangeKind kind = ChangeKind::created;
   std::string path;  // at the time of the change
   std::string from;  // the former path of what was renamed or exchanged
-  // The same two names now. They differ if a directory above was moved since, and are empty if it has left the tree.
+  // The values of `path` and `from` at the time of reading. They differ if a directory above was moved since, and are
+  // empty if it has left the tree.
   std::string present_path, present_from;
   FileType type = FileType::regular;
   std::uint64_t size = 0, version = 0;  // of a file, after the change

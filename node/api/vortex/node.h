@@ -34,7 +34,7 @@ class Node {
   ~Node();  // calls stop()
   // Finishes requests in flight, transfers leaderships and makes everything durable.
   void stop();
-  // As `vortex nodes` shows them. The address has the port that was chosen.
+  // The node's id and address, as `vortex nodes` shows them. The address has the port that was chosen.
   const std::string& id() const;
   const std::string& address() const;
   // The contents of root.key and join.token, which the setting "encryption-key" encrypts; empty if the node has none.

@@ -88,7 +88,7 @@ class File {
   Result<std::optional<std::uint64_t>> seek(std::uint64_t offset, Seek what);
   // Makes the changes durable.
   Status sync();
-  // Also releases its locks.
+  // Closes the file and releases its locks.
   Status close();
 
   // Advisory locks like those of fcntl() in a mount, which they exclude. They belong to this File. Changes under

@@ -62,7 +62,7 @@ struct ClusterSummary : net::StatusReport {
   } leaderless;
 
   NodeNames names() const { return NodeNames(members.members); }
-  // By name. Groups point into `members`.
+  // The members of each machine, by its name. Groups point into `members`.
   std::map<std::string, MemberGroup> machines() const;
   // Missing copies, for whatever reason.
   std::uint64_t under_replicated() const { return counts.under + below_policy; }

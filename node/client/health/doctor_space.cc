@@ -17,7 +17,7 @@ using net::Member;
 
 // A node that is fuller than this will soon refuse new chunks.
 constexpr double kNearlyFull = 0.9;
-// The same for its disk, which other files may fill.
+// A node will also soon refuse new chunks if its disk, which other files may fill, is fuller than this.
 constexpr double kDiskNearlyFull = 0.97;
 constexpr const char* kMakeSpace = "remove files, add a node, or free space on this disk (see also 'df -i')";
 // With less space than this, or than a quarter of a small capacity, a node refuses chunks of the usual size.
@@ -48,7 +48,8 @@ class SpaceDoctor {
   const net::NodeReport* report_of(const NodeId& id) const { return reports_.contains(id) ? reports_.at(id) : nullptr; }
   bool refuses_metadata(const NodeId& id) const { return disks_.contains(id) && disks_.at(id)->nearly_full; }
 
-  // By the strictest policy. Until that is known, a store is assumed to need a majority of its copies.
+  // The number of copies that a store needs under the strictest policy. Until that is known, a store is assumed to need
+  // a majority of its copies.
   std::size_t copies_required() const {
     std::size_t most = 0;
     for (const net::ReplicationReport& report : state_.replication)

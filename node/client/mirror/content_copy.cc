@@ -84,7 +84,7 @@ Task<Status> ManifestCopy::send(chunker::StoredChunk chunk) {
       link_.to.holders.targets(std::string(policy.classes.at(0)), chunk.id, 2u * policy.copies());
   std::erase_if(owners, std::bind_front(&ChunkHolders::dead, &link_.to.holders));
   owners.resize(std::min<std::size_t>(owners.size(), policy.copies()));
-  // Those that the upload sends across the link.
+  // Count the copies that the upload sends across the link.
   std::size_t copies = policy.chunks.code.coded() && chunk.stored.size() >= kCodedBytesMin ? 1 : owners.size();
   if (copies > 1 && chunk.stored.size() >= SendOptions().probe_from) {
     const Status sent = co_await send_once(chunk, std::move(owners));

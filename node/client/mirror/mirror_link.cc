@@ -77,7 +77,7 @@ Task<Result<std::optional<Inode>>> MirrorLink::find(ClientParts& at, std::string
 }
 
 Task<Status> MirrorLink::will_send(std::uint64_t bytes) {
-  // In parts, so that a small file does not wait for whole chunks.
+  // The bytes are charged in parts, so that a small file does not wait for whole chunks.
   for (std::uint64_t left = bytes, part = 0; left > 0; left -= part) {
     part = std::min(left, 1 + small_bytes_max() / 8);
     CO_RETURN_IF_ERROR(co_await rate.take(static_cast<double>(part)));

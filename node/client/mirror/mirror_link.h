@@ -12,7 +12,7 @@ namespace vnetfs::node {
 
 // Both clients need administration keys, and must outlive it.
 struct MirrorLink {
-  // For the content that is on its way: twice, so that small files do not wait for large ones.
+  // The memory for content in transit. There are two such budgets, so that small files do not wait for large ones.
   static constexpr std::size_t kMemory = 64 * kMiB;
 
   // `bytes_per_second`: 0 for no limit.

@@ -15,7 +15,8 @@ namespace vnetfs::node {
 
 namespace {
 
-// Also without changes, so that the cursor stays valid, and both sides know that the other is there.
+// The progress is saved this often even without changes, so that the cursor stays valid, and both sides know that the
+// other is there.
 constexpr Duration kSaveEvery = seconds(5);
 constexpr Duration kAdvanceEvery = seconds(1);
 constexpr Duration kRetryFilesAfter = seconds(5), kRetryPointAfter = seconds(60);

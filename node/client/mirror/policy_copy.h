@@ -17,7 +17,7 @@ class PolicyCopy {
   // The link must outlive it.
   PolicyCopy(MirrorLink& link, std::string source) : link_(link), source_(std::move(source)) {}
   Task<Status> copy();
-  // Until it is cancelled.
+  // Calls copy() periodically until it is cancelled.
   Task<void> keep_copying();
   // Empty if the last attempt has succeeded.
   const std::string& failure() const { return failure_; }

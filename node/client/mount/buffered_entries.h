@@ -27,7 +27,7 @@ class BufferedEntries {
   // -- without requests; inodes are valid until the caller waits for anything --
   // The inode of a buffered entry or a leased directory. Null if that requires a request.
   const Inode* inode(const MountedInode& inode) const;
-  // For a directory with a lease. `unsupported` if a request is necessary, and may follow now.
+  // Looks up a name in a directory with a lease. `unsupported` if a request is necessary, and may follow now.
   Task<Result<const Inode*>> look_up(MountedInode& directory, std::string name);
   // The same. Sets the seed and the times of the entry.
   Task<Result<const Inode*>> add(MountedInode& directory, NewEntry entry);
@@ -71,7 +71,8 @@ class BufferedEntries {
   void note_change(MountedInode& directory, FileTime now);
 
   void make_due(EntryPtr entry);
-  // Those made until then; files that programs have open only if they were made until `open_until`.
+  // Makes the entries due that were made until `until`; files that programs have open only if they were made until
+  // `open_until`.
   void make_due(Instant until, Instant open_until);
   void make_all_due(MountedInode& directory);
   Task<void> store_in_time();

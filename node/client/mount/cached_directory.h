@@ -21,7 +21,7 @@ class CachedDirectory {
 
   std::size_t size() const { return entries_.size(); }
   std::size_t bytes() const { return bytes_; }
-  // In the order of the names.
+  // Entries are indexed in the order of their names.
   std::string_view name(std::size_t index) const { return name_of(entries_[index]); }
   Entry at(std::size_t index) const;
   std::optional<std::size_t> index_of(std::string_view name) const;

@@ -43,7 +43,7 @@ class DirectoryCache {
 
   // The kernel is told attributes. Returns until when it may use them.
   Instant tell(MountedInode& inode);
-  // The same for those that no read lease covers: they are used for this time.
+  // Notes that the kernel is told attributes that no read lease covers, and uses them for the time `valid`.
   void note_told(MountedInode& inode, Duration valid);
   // Ends that early.
   Task<void> expire(MountedInode& inode);
@@ -51,7 +51,8 @@ class DirectoryCache {
   // A request was necessary because the directory is not cached. After several of them, it is read as a whole.
   enum class Miss : unsigned { look_up = 1, listing = 7 };
   void missed(MountedInode& directory, Miss what);
-  // The same for the attributes of any inode. A file with a record of its own is kept by itself.
+  // Notes that a request was necessary because the attributes of the inode are not cached. A file with a record of its
+  // own is kept by itself.
   void missed(MountedInode& inode);
   // This mount changes the directory, so that keeping it would only cause recalls.
   static void changes(MountedInode& directory) { directory.misses = 0; }

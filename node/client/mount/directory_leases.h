@@ -47,7 +47,7 @@ class DirectoryLeases {
   void note_removal(MountedInode& directory);
   // A request would recall a lease that is being acquired.
   Task<Status> await_grant(MountedInode& directory);
-  // For a directory that is being buffered.
+  // Gives a buffered directory a lease with the hold and the defaults of the lease above it.
   void inherit(MountedInode& directory, const DirectoryLease& above);
   void note_used(MountedInode& directory);
   // The cluster has the name. May end the lease.
@@ -61,7 +61,7 @@ class DirectoryLeases {
   // Ends the lease of the directory, if it has one, and waits until it is returned.
   Task<Status> flush(MountedInode& directory);
   void return_if_done(MountedInode& directory);
-  // For one that is returned, or that the cluster has never had.
+  // Forgets a lease that was returned, or that the cluster has never had.
   void remove(MountedInode& directory);
 
   // Notified when a lease or an entry has changed.

@@ -77,8 +77,8 @@ struct MountedInode {
   std::unique_ptr<DirectoryLease> lease;
   std::shared_ptr<BufferedEntry> buffered;  // the cluster does not have it yet, and `id` is not final
   std::unique_ptr<OpenFile> file;
-  // Of a directory that was removed, or a special file that this mount has. Programs may still have it open, which only
-  // the kernel knows; the cluster does not keep it.
+  // The last status of a directory that was removed, or of a special file that this mount has. Programs may still have
+  // it open, which only the kernel knows; the cluster does not keep it.
   std::unique_ptr<FileStatus> removed;
   // Set in and below `.snapshots`: the id of the snapshot, or of `.snapshots` itself (snapshot_inodes.h).
   std::optional<Id> snapshot;

@@ -29,7 +29,7 @@ class LockLeases : OpenFilesPart {
   // Returns whether the file has a lease that can be relied on. Otherwise it has none.
   Task<Result<bool>> await_settled(FileUse& use, ClientSession::Ticket ticket);
   bool is_interrupted(ClientSession::Ticket ticket) const;
-  // Those of the present session.
+  // The locks on the file that the present session holds or waits for.
   FileLocks locks_of(OpenFile& file) const;
   Task<Result<std::optional<LockAnswer>>> lock_here(FileUse& use, AdvisoryLock wanted, ClientSession::Ticket ticket);
 

@@ -95,7 +95,7 @@ class Mount {
   Task<Result<std::string>> read_link(MountedInode& inode);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
 
-  // For fsync() of a directory. That of the root concerns all files and directories.
+  // Implements fsync() of a directory. On the root, it concerns all files and directories.
   Task<Status> sync(MountedInode& directory);
 
   struct Allocation {

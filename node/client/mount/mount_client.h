@@ -61,7 +61,7 @@ class MountClient {
 
   // The paths for requests.
   Task<Result<std::string>> path_of(MountedInode& inode);
-  // By a present name of a file: the handle of one that is pinned may contain an old name.
+  // Returns a path with a present name of the file: the handle of a pinned file may contain an old name.
   Task<Result<std::string>> name_of(MountedInode& inode);
   Task<Result<std::string>> path_in(MountedInode& directory, std::string name);
 

@@ -93,7 +93,7 @@ struct OpenFile {
   // Takes the result of a change of attributes, unless another client has changed the content: a refresh finds that.
   void learn_attributes(Inode set);
 
-  // As the cluster had it when it was last asked, or when it stored the last changes.
+  // The inode as the cluster had it when it was last asked, or when it stored the last changes.
   Inode inode;
   std::optional<ByteVector> content;  // of a small file, or patches; none: to be read
   std::string handle;                 // empty: not looked up yet
@@ -132,7 +132,7 @@ struct OpenFile {
   std::map<std::uint64_t, LockOwner> lock_owners;       // by the numbers that the cluster knows
   std::map<std::uint64_t, std::uint64_t> range_owners;  // these numbers, by those of the kernel
   std::size_t unlocking = 0;  // open files that were closed, and whose locks are being released
-  // For changes while there are exclusive locks; otherwise empty.
+  // The handle that changes must use while there are exclusive locks; otherwise empty.
   std::string locked_handle() const;
 
   FileLease lease;

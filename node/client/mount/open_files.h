@@ -51,7 +51,7 @@ class OpenFiles {
     Descriptor descriptor;
     bool keep_pages = false;  // the kernel's pages of this file are still correct
   };
-  // With the current state of the file.
+  // Opens the file with its current state.
   Task<Result<Opened>> open(MountedInode& inode, bool truncate);
   // Spares a program the failure of its first write. The nodes decide, by their clocks.
   Status check_unlocked(const OpenFile& file) const;
@@ -94,7 +94,8 @@ class OpenFiles {
   // The attributes of a file that has a state here.
   Task<Result<FileStatus>> status(MountedInode& inode, DropPages drop = DropPages::wait);
   Task<Result<std::vector<Xattr>>> xattrs(MountedInode& inode);
-  // As MountClient::at(). An open file is named by its handle, since its name may belong to another one by now.
+  // Sends a request like MountClient::at(). An open file is named by its handle, since its name may belong to another
+  // one by now.
   Task<Result<Inode>> send_for(MountedInode& inode, MountClient::Request<Inode> request);
   // Changes the attributes together with the content if that is to be stored anyway. Returns false if not.
   bool set_later(MountedInode& inode, const AttributeChange& change);

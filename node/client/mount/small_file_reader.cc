@@ -9,7 +9,7 @@ namespace {
 
 // Reading ahead begins with this file of a directory.
 constexpr unsigned kReadAheadFrom = 3;
-// For one request.
+// These limits apply to one request that reads ahead.
 constexpr std::size_t kAheadFiles = 64, kAheadBytes = 512 * kKiB, kAheadSearched = 32'768;
 static_assert(kAheadFiles <= net::kSmallFilesMax && kAheadBytes + kInlineMax < net::kSmallFilesBytesMax);
 

@@ -38,7 +38,8 @@ class FileAttempts {
 
   Env& env_;
   std::uint64_t last_attempt_ = 0;
-  // Not cancelled yet. For each file, at most as many as there were requests at the same time.
+  // The attempts without a response that are not cancelled yet. For each file, at most as many as there were requests
+  // at the same time.
   std::multimap<SessionAndFile, std::uint64_t> unanswered_;
 };
 

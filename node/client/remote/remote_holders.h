@@ -22,7 +22,7 @@ class ClusterView {
   virtual bool dead(const NodeId& node) = 0;
   virtual bool declared_dead(const NodeId& node) { return dead(node); }
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
-  // For messages.
+  // The name of the node in messages to the user.
   virtual std::string name(const NodeId& node) { return node.short_hex(); }
   // The chunk tokens of a client with an access key; null for a member.
   virtual TokenCache* tokens() { return nullptr; }

@@ -98,7 +98,7 @@ class RemoteMetadataClient final : public MetadataClient {
 
   // `member`: as for call().
   Task<Result<ChangeResult>> apply(FileChange change, std::optional<net::Target>* member = nullptr);
-  // The same for callers that need only the inode, or only the status.
+  // These two call apply() and return only the inode, or only the status.
   Task<Result<Inode>> apply_for_inode(std::string path, FileOperation operation, Change change);
   Task<Status> apply_for_status(std::string path, FileOperation operation, Change change);
   // Returns a result for each change, in their order, or an error when the whole request has failed.

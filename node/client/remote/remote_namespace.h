@@ -26,7 +26,8 @@ class RemoteNamespace {
   Task<Result<Inode>> link(std::string path, std::string to, Duration timeout);
   Task<Result<Inode>> copy(std::string path, std::string to, Duration timeout);
   Task<Result<Inode>> copy(std::string path, op::Copy how, Change options);
-  // For a tree that is being copied. A locked file can get no other name, nor can one of a key that may only create.
+  // Makes a hard link in a tree that is being copied, or else a copy. A locked file can get no other name, nor can one
+  // of a key that may only create.
   Task<Result<Inode>> link_or_copy(std::string path, std::string to, Duration timeout);
   Task<Status> rename(std::string path, std::string to, bool no_replace, Duration timeout);
   // Replaces `to` with a new file, so that the path is never missing. If that fails, removes the new file.

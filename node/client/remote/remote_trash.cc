@@ -16,7 +16,7 @@ bool is_trashed_directory(const net::TrashItem& item) {
   return item.type == static_cast<std::uint8_t>(FileType::directory);
 }
 
-// For a directory of which the trash has no record.
+// The attributes for a directory of which the trash has no record.
 Attributes plain_directory() { return Attributes{.mode = 0755}; }
 
 }  // namespace

@@ -42,7 +42,7 @@ class RemoteTrash {
   RemoteTrash(Env& env, RemoteMetadataClient& files, RemoteNamespace& names, Duration timeout)
       : env_(env), files_(files), names_(names), timeout_(timeout) {}
 
-  // By path, and for each path the latest removal first.
+  // The items are sorted by path, and for each path the latest removal comes first.
   Task<Result<std::vector<net::TrashItem>>> list(std::string path, TrashFilter filter);
   // A file, or a directory without its contents. `exists` if the name does, `expired` if the item is gone.
   Task<Result<Inode>> restore_item(TrashKey item, std::string to);

@@ -42,7 +42,7 @@ class Session final : public NodeSelector, public ClusterView {
 
   net::Peers& peers() { return peers_; }
   std::string key_id() const { return options_.key.id(); }
-  // As of the last refresh. Valid after connect().
+  // The members at the last refresh. Valid after connect().
   const net::ListMembersResponse& members() const { return members_; }
   // Refreshes the list of members now.
   Task<Status> refresh(Duration timeout);
@@ -56,7 +56,7 @@ class Session final : public NodeSelector, public ClusterView {
   // The gateway or, when many requests are in flight, other nodes in turn, so that a busy client does not load a single
   // node.
   net::Target next() override;
-  // The same for a request that is not counted, so that ended() does not follow.
+  // Chooses a node like next(), but does not count the request, so ended() must not follow.
   net::Target any_member();
   void ended(const net::Target&) override { decrease(in_flight_); }
   std::optional<net::Target> leader_for(std::string_view route) override;

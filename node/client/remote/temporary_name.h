@@ -8,7 +8,8 @@
 
 namespace vnetfs::node {
 
-// In the same directory, and not derived from the file name, which may already have the maximum length.
+// Returns a temporary path in the same directory. It is not derived from the file name, which may already have the
+// maximum length.
 inline std::string temporary_beside(Random& random, const std::string& path) {
   return path.substr(0, path.rfind('/') + 1) + std::string(kTemporaryCopyPrefix) + random.id().hex().substr(0, 12);
 }

@@ -17,7 +17,7 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kConnectionsMax = 1024;
-// From one address, which can be that of a proxy.
+// The limit for connections from one address, which can be that of a proxy.
 constexpr std::size_t kPeerConnectionsMax = 256;
 constexpr Duration kStopTimeout = seconds(10);
 // Pause after a failed accept, for example without free file descriptors.
@@ -49,7 +49,7 @@ bool close_one(const std::vector<HttpConnection*>& connections) {
   return chosen != nullptr;
 }
 
-// As nginx reports a request whose client has gone.
+// The status that is logged for a request whose client has gone, as in nginx.
 constexpr unsigned kNoResponse = 499;
 // The logged length of each text that the client chooses.
 constexpr std::size_t kLoggedTextMax = 4096;

@@ -33,7 +33,7 @@ class KeyClients {
  public:
   // `not_found` if the key does not exist or was revoked.
   using FindKey = std::function<Task<Result<net::AccessKey>>(std::string id)>;
-  // For the client of one key.
+  // Makes the OwnNode for the client of one access key.
   using MakeOwnNode = std::function<node::OwnNode(const std::string& id)>;
   // `common`: how to reach the cluster. The secret of its key is replaced.
   KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node = nullptr);
@@ -56,10 +56,10 @@ class KeyClients {
   // user's password. `unauthenticated` if they are wrong.
   enum class DerivedSecrets { accept, refuse };
   Task<Result<net::AccessKey>> log_in(std::string name, std::string password, std::string peer, DerivedSecrets derived);
-  // For a caller that has proven to know the secret. `busy` if too many keys are in use, except for administrators.
-  // Requests of tenants wait for their turn here, and keep it with the client.
+  // Returns the client of a key whose secret the caller has proven to know. `busy` if too many keys are in use, except
+  // for administrators. Requests of tenants wait for their turn here, and keep it with the client.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
-  // Also for a credential that find() has not returned.
+  // This overload is given the tenant, so it also works for a credential that find() has not returned.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret, std::string tenant);
 
  private:

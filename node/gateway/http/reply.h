@@ -76,13 +76,13 @@ struct Reply {
 
 Reply refuse(const S3Error& error);
 Reply refuse(const S3Error& error, std::string message);
-// With the message of the cause.
+// Refuses with the message of the cause.
 Reply refuse(const S3Error& error, const Error& cause);
 Reply xml_reply(std::string xml);
 Reply already_sent();
 // The reply for a failed operation of the file system. `missing`: what does not exist if the error is `not_found`.
 Reply explain(const Error& error, const S3Error& missing);
-// The same for an error of metadata_in().
+// The reply for an error of metadata_in().
 Reply refuse_metadata(const Error& error);
 // The body for an error.
 std::string error_xml(const Reply& reply, const std::string& resource, const std::string& request_id);

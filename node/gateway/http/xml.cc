@@ -80,7 +80,7 @@ bool is_namespace(std::string_view uri) {
   auto allowed = [](char c) {
     return c > ' ' && c <= '~' && std::string_view("<>\"{}|\\^`").find(c) == std::string_view::npos;
   };
-  // Those of XML itself cannot be declared.
+  // The namespaces of XML itself cannot be declared.
   return std::ranges::all_of(uri, allowed) && !uri.starts_with("http://www.w3.org/XML/1998/namespace") &&
          !uri.starts_with("http://www.w3.org/2000/xmlns/");
 }

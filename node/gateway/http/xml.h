@@ -21,7 +21,7 @@ struct XmlName {
 // if it is no such text.
 std::string element_in(std::string_view text);
 
-// Also for HTML.
+// Appends the text to `out`, escaped for XML or HTML.
 void escape_xml(std::string_view text, std::string& out);
 
 class XmlWriter {
@@ -29,7 +29,7 @@ class XmlWriter {
   static constexpr std::string_view kS3 = "http://s3.amazonaws.com/doc/2006-03-01/";
   // Begins with the root element, which sets the default namespace unless that is empty.
   explicit XmlWriter(std::string root, std::string_view name_space = kS3);
-  // For an element that becomes a part of another document.
+  // Returns a writer without the XML declaration, for an element that becomes a part of another document.
   static XmlWriter fragment(std::string root, std::string_view name_space);
   // What every document begins with.
   static std::string declaration();

@@ -39,7 +39,7 @@ Result<BucketDirectories::Listing> BucketReader::divide(const std::string& direc
     read_ahead_.clear();
     entries_ahead_ = 0;
   }
-  // From the listed directory down to that of the current entry.
+  // `open` has the directories from the listed one down to that of the current entry.
   std::vector<std::pair<std::string, Listing>> open(1, {directory, Listing()});
   auto leave = [this, &open](std::size_t depth, bool more) {
     for (; open.size() > depth + 1; open.pop_back()) {

@@ -300,7 +300,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   BodyWriter body(http, std::move(response), length, compression.has_value());
   auto sending = whole_answer ? send_body(body, client, file, plan, options.cipher) : body.begin();
   const Status sent = co_await std::move(sending);
-  // Not with its own code: a missing chunk must not look like a missing file.
+  // The error does not keep its code: a missing chunk must not look like a missing file.
   if (!body.has_begun() && !sent.is(Code::cancelled))
     co_return refuse(s3::kServiceUnavailable, "cannot read the file: " + std::string(sent.error().message()));
   // The client notices that bytes are missing.

@@ -10,7 +10,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// So that no sum overflows.
+// This limit keeps the sum of all part sizes from overflowing.
 constexpr std::uint64_t kEncryptedPartMax = UINT64_MAX / 2 / kPartsMax;
 
 // An empty part has one block.

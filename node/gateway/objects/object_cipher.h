@@ -11,7 +11,7 @@ namespace vnetfs::gateway {
 // The key of one object, or of an upload and its parts.
 class ObjectCipher {
  public:
-  // For a new object: its layout has no parts.
+  // Makes the cipher of a new object, whose layout has no parts.
   static ObjectCipher create(const SecretKey& customer_key, Random& random);
   // Nothing if the key is wrong.
   static std::optional<ObjectCipher> open(const SecretKey& customer_key, EncryptedLayout layout);

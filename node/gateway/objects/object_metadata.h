@@ -36,7 +36,7 @@ struct ContentLabels {
   std::string parts;       // as parts_text() returns them; empty if it was stored in one piece
   std::string encryption;  // the text of its EncryptedLayout; empty without SSE-C
 };
-// For the content that is stored with these attributes, and has this inner ETag.
+// Sets the labels of the content that is stored with these attributes, and has this inner ETag.
 void set_labels(node::Attributes& attributes, const chunker::Etag& content, const ContentLabels& labels);
 // Adds the attribute, or replaces the one with the same name.
 void set_attribute(std::vector<node::Xattr>& attributes, node::Xattr attribute);

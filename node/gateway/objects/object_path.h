@@ -30,7 +30,7 @@ struct KeyPaths {
 };
 // `too_large` if the key is too long for a path, `invalid_path` if there cannot be such a bucket.
 Result<KeyPaths> paths_of(const std::string& bucket, const std::string& key);
-// The same for a bucket that exists or may exist.
+// The path of a bucket, whether or not it exists. Fails if there cannot be such a bucket.
 Result<std::string> path_of_bucket(const std::string& bucket);
 // Holds the parts of unfinished uploads. `prefix`: the natural directories of their keys up to it; may be empty.
 std::string uploads_of(const std::string& bucket, std::string_view prefix);

@@ -20,7 +20,7 @@ class ObjectTarget {
   // Decides version_id() now, for a response that begins before the commit. That fails with `busy` if another client
   // has stored a later version meanwhile.
   void announce_version();
-  // For an import.
+  // Supplies the version label of an imported object.
   void use_label(VersionLabel label) { label_ = std::move(label); }
   // The time of the transfer must not count for conflicts that came before it.
   void begin_commit() { conflicts_.restart(), missing_.restart(); }

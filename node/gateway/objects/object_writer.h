@@ -33,7 +33,7 @@ class ObjectWriter final : public node::MetadataClient {
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
   // outlive the writer.
   void use_target(ObjectTarget& target) { target_ = &target; }
-  // For a client that cannot send its content again after `busy`.
+  // Makes the writer wait for memory, which suits a client that cannot send its content again after `busy`.
   void wait_for_memory(Duration timeout) { memory_deadline_ = client_.env.now() + timeout; }
   // `find` is called before the content is committed, and again if the file has changed until then.
   using FindPreserved = std::function<Task<Result<PreservedAttributes>>()>;
@@ -50,7 +50,7 @@ class ObjectWriter final : public node::MetadataClient {
   Task<Result<node::Inode>> store(std::string path, node::ByteSource& content, node::StoreOptions options);
   // The same with ranges of other files as the content, by reference.
   Task<Result<node::Inode>> join(std::string path, std::vector<node::SourceRange> ranges, node::StoreOptions options);
-  // As Storer::write().
+  // Writes into a file at an offset, like Storer::write().
   Task<Result<node::Inode>> write(std::string path, std::uint64_t offset, node::ByteSource& content,
                                   node::StoreOptions options);
 

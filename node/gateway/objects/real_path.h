@@ -25,7 +25,7 @@ struct RealPath {
   bool exists() const { return steps.back().path == path; }
 };
 
-// For one request, which cannot cause more than a certain number of lookups.
+// A PathFinder serves one request, and limits the number of lookups that it causes.
 class PathFinder {
  public:
   explicit PathFinder(FindFile find) : find_(std::move(find)) {}

@@ -41,14 +41,14 @@ class Authorization {
   // The rest is for a request that may run.
   bool anonymous() const { return anonymous_; }
   const BucketCache::Settings& settings() const { return buckets_.at(acts_.front().bucket); }
-  // With the rights that the nodes give to the client in that bucket.
+  // The access key with the rights that the nodes give to the client in the request's bucket.
   net::AccessKey key() const;
   Task<Result<std::shared_ptr<KeyClient>>> client(KeyClients& keys, std::string signer) const;
   // `object`: the one that the act has found.
   bool permits(const Act& act, const node::Inode* object = nullptr) const;
   // Decides what depends on the tags or the access control list of an object.
   Reply check_object(const std::string& bucket, const std::string& key, const node::Inode& object) const;
-  // The same for the tags in the body of a request that sets them.
+  // Like check_object(), but also considers the tags in the body of a request that sets them.
   Reply check_tags(HttpFields tags, const node::Inode& object) const;
 
  private:

@@ -51,7 +51,7 @@ class BucketCache {
   // Returns when no gateway uses what it has read before this call. For changes that are none of directory settings:
   // those of a policy, and the removal of a bucket.
   Task<Status> wait_for_all_nodes();
-  // Not cached, and with the rights of the node.
+  // Looks up a file with the rights of the node. The result is not cached.
   Task<Result<node::Inode>> find_file(std::string path);
 
  private:

@@ -21,7 +21,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// Of a bucket: when a pass last began or made progress, in nanoseconds since 1970.
+// This attribute of a bucket tells when a pass last began or made progress, in nanoseconds since 1970.
 constexpr std::string_view kPassAttribute = "user.s3.lifecycle-pass";
 constexpr int kPassesInDay = 6;
 // How often a gateway looks at the buckets between two passes.
@@ -86,7 +86,7 @@ class LifecyclePass {
   Task<Status> expire_noncurrent(const WalkedKey& found, const NoncurrentVersions& versions);
   Task<Status> remove_version(const ObjectFile& file);
   Task<Status> transition(const std::string& key, const ObjectFile& file, std::optional<NoncurrentAge> age);
-  // In the directory of this prefix of keys and in all below it.
+  // Expires the uploads in the directory of this prefix of keys, and in all directories below it.
   Task<Status> expire_uploads_below(std::string prefix);
   Task<Status> expire_uploads(std::string directory);
 

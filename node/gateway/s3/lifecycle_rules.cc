@@ -226,7 +226,7 @@ std::optional<Expiry> expiry_of(const std::vector<LifecycleRule>& rules, const s
 std::string due_class(const std::vector<LifecycleRule>& rules, const std::string& key, const node::Inode& file,
                       std::optional<NoncurrentAge> noncurrent, node::FileTime now, Duration day) {
   const std::string present = storage_class_of(file);
-  // Not stored_at(), which a transition may change.
+  // The age does not count from stored_at(), which a transition may change.
   const node::FileTime since =
       noncurrent ? noncurrent->since : std::max(file.attributes.modified, file.attributes.born);
   std::pair<node::FileTime, std::string> latest;

@@ -5,7 +5,7 @@
 
 namespace vnetfs::gateway {
 
-// From x-amz-acl. `into` is empty for a private bucket or object.
+// Reads the header x-amz-acl. `into` is empty for a private bucket or object.
 Reply read_acl(const HttpRequest& request, std::string& into);
 std::string acl_of_bucket(const S3Request& request);
 std::string acl_xml(const S3Request& request, const node::Inode& holder, std::string_view acl);

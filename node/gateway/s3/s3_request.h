@@ -34,7 +34,7 @@ struct S3Request {
   TransferLimits& limits;
   BucketCache& buckets;
   SyncMetadata& sync_metadata;
-  // Of the bucket when the request began. The client need not have the right to see them.
+  // The settings of the bucket when the request began. The client need not have the right to see them.
   BucketCache::Settings settings;
   std::string signer;  // id of the access key
   net::AccessKey access;
@@ -62,7 +62,7 @@ Task<Reply> delete_objects(S3Request& request);
 // Settings of buckets and objects, such as ?versioning and ?tagging. Those that cannot be changed have their default
 // value.
 bool names_setting(const HttpRequest& request);
-// As policies name it; empty if there is none.
+// The action of the request as policies name it; empty if there is none.
 std::string action_on_setting(const HttpRequest& request, bool object);
 Task<Reply> get_setting(S3Request& request);
 Task<Reply> put_setting(S3Request& request);
@@ -104,13 +104,13 @@ Task<Status> check_outside_snapshots(S3Request& request, std::string key);
 
 // Writes the ID and DisplayName of the user who owns a file, as far as the client may know them.
 XmlWriter& add_owner(XmlWriter& xml, const S3Request& request, std::uint32_t uid);
-// For files of no user.
+// The owner that is shown for files that belong to no user.
 inline constexpr std::string_view kDefaultOwner = "vortex";
 std::string owner_of(const S3Request& request, std::uint32_t uid);
 
 // Adds the id of the version, and when it expires.
 void describe_version(const S3Request& request, const node::Inode& file, HttpResponse& response);
-// The same for an object that was just stored.
+// Like describe_version(), for an object that was just stored.
 void describe_stored(const S3Request& request, const ObjectTarget& target, const node::Inode& file,
                      HttpResponse& response);
 

@@ -28,7 +28,7 @@ struct ListedUpload {
   node::FileTime begun = 0;
   std::uint32_t uid = 0;
 };
-// By their keys and ids. A common prefix has no id.
+// Uploads are ordered by key and id. A common prefix has no id.
 using ListedUploads = std::map<std::pair<std::string, std::string>, ListedUpload>;
 
 Result<UploadQuery> read_upload_query(const HttpRequest& request) {

@@ -55,7 +55,7 @@ class DavGuard {
   // The reply is an error if the header If does not hold, or if a lock whose token the request does not name protects
   // the file.
   Task<Reply> check(std::string path, DavChange change);
-  // The same for everything below a directory.
+  // Like check(), for everything below a directory.
   Task<Reply> check_below(std::string directory);
   // For replacing the content of a file: it keeps its locks and properties, and must not be locked by another client
   // until it has its new content. Fails with `permission_denied` if it is.

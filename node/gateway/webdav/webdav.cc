@@ -30,7 +30,7 @@ constexpr std::string_view kDav = "DAV:";
 constexpr std::size_t kPropertiesBodyMax = 64 * kKiB;
 // Responses are sent in pieces of about this size.
 constexpr std::size_t kPropertiesPiece = 64 * kKiB;
-// Those that clients cannot set.
+// The properties that clients cannot set.
 constexpr std::array<std::string_view, 8> kProperties = {"creationdate", "getcontentlength", "getcontenttype",
                                                          "getetag",      "getlastmodified",  "lockdiscovery",
                                                          "resourcetype", "supportedlock"};

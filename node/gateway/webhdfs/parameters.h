@@ -14,7 +14,7 @@ namespace vnetfs::gateway::webhdfs {
 // The names are those of the protocol, whose case does not matter. Unknown ones are ignored.
 struct Parameters {
   static Result<Parameters> parse(const HttpFields& query);
-  // For those without a field below. `name`: in lower case.
+  // These return the parameters that have no field below. `name`: in lower case.
   std::vector<std::string> all(std::string_view name) const;
   std::string text(std::string_view name) const;
   // Whether a list with commas has this word, which is in lower case.

@@ -12,7 +12,7 @@ namespace {
 
 using nlohmann::json;
 
-// In one response. The last one has the rest of a larger file.
+// The limit for blocks in one response. The last one has the rest of a larger file.
 constexpr std::size_t kBlocksMax = 4096;
 
 json file_status(const Call& call, const node::BucketPolicies& users, const std::string& name,
@@ -92,7 +92,7 @@ json block_location(std::uint64_t offset, std::uint64_t length) {
           {"storageTypes", {"DISK"}}};
 }
 
-// The same for clients before Hadoop 3.4.
+// Describes a block in the form that clients before Hadoop 3.4 expect.
 json located_block(std::uint64_t offset, std::uint64_t length) {
   const json host = {
       {"ipAddr", "127.0.0.1"}, {"hostName", "localhost"},      {"storageID", ""}, {"xferPort", 9866}, {"infoPort", 0},

@@ -19,7 +19,7 @@ constexpr Duration kTryAgain = seconds(2);
 constexpr Duration kOrphanGraceMin = std::chrono::minutes(2);
 constexpr Duration kConfirmationChecked = milliseconds(100);
 constexpr Duration kBetweenPieces = milliseconds(5);
-// So an idle node does the same work with any number of chunks.
+// The period grows by this for each chunk, so that an idle node does the same work with any number of chunks.
 constexpr Duration kPeriodPerChunk = milliseconds(5);
 
 Id next_id(Id id) {

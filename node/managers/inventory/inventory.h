@@ -17,7 +17,7 @@
 
 namespace vnetfs::node {
 
-// The same for a chunk and its shards, and not above any of their ids.
+// Returns an id that is the same for a chunk and its shards, and not above any of their ids.
 Id stem_of(Id value);
 
 using IsComplete = std::function<bool(const ChunkRecord&)>;
@@ -103,13 +103,14 @@ class Inventory {
   Task<JobRun> run_once();
   Instant next_pass() const;
 
-  // As they are now: shorter than configured while space is scarce.
+  // The grace period and the period now in effect. They are shorter than configured while space is scarce.
   Duration orphan_grace() const;
   Duration period() const;
   Task<void> report_changed();
   // Sends the chunks with ids in [from, to] to the leaders of their records.
   Task<Status> report_range(Id from, Id to, std::vector<ChunkId> held);
-  // The same for the partitions in `open`. Partitions that a leader has compared are removed from it.
+  // Like report_range(), but only for the partitions in `open`. Partitions that a leader has compared are removed from
+  // it.
   Task<Status> report_partitions(Id from, Id to, const std::vector<ChunkId>& held,
                                  std::set<dht::PartitionNumber>& open);
   Task<Status> recheck(NodeId leader, net::CompareInventoryResponse difference);

@@ -9,7 +9,8 @@ namespace vnetfs::node {
 
 namespace {
 
-// So many entries have one partition key. A short ledger is beside its head, and a long one in all partitions.
+// The number of consecutive entries that share a partition key. A short ledger is beside its head, and a long one in
+// all partitions.
 constexpr std::uint64_t kEntriesInGroup = 65'536;
 constexpr std::size_t kLedgerSegmentBytes = 48 * kKiB;
 

@@ -48,7 +48,7 @@ class DiskReporter {
   void add_problem(std::string text);
   // Tells all members why this node is about to end.
   Task<void> announce_failure(std::string why);
-  // The same without waiting: only over open connections, and as far as they accept it at once.
+  // Like announce_failure(), but does not wait: it uses only open connections, as far as they accept it at once.
   void announce_failure_now(std::string_view why);
   // The size of all copies that will be erased after their grace period. Set before the first request.
   std::function<std::uint64_t()> condemned_bytes;

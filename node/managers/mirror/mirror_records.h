@@ -17,7 +17,7 @@ struct OutgoingMirror {
   MirrorProgress progress;
   VORTEX_FIELDS(name, source, target, reader, settings, paused, revision, progress, kExtensions)
 
-  // The same after it was removed and created again, so that it continues.
+  // A mirror that is removed and created again gets the same id, so that it continues.
   Id id(const ClusterId& cluster) const;
   SessionOptions target_session() const;
   net::MirrorReport report(FileTime now) const;
@@ -49,7 +49,7 @@ struct IncomingMirror {
 };
 
 Task<Result<StoredRecord<OutgoingMirrors>>> read_outgoing(Tree& tree, Duration timeout);
-// In one step with the batch. `busy` if the record has another version.
+// Commits the record together with the batch. `busy` if the record has another version.
 Task<Status> write_outgoing(Tree& tree, StoredRecord<OutgoingMirrors> mirrors, dht::Batch batch, Duration timeout);
 // The mirror must outlive these two. raise_generation() returns the new one, or `busy` if another node was faster.
 Task<Result<std::uint64_t>> read_generation(Tree& tree, const OutgoingMirror& mirror, Duration timeout);

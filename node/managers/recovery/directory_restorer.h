@@ -11,9 +11,9 @@
 
 namespace vnetfs::node {
 
-// For a directory or file whose name is lost.
+// The replacement name for a directory or file whose name is lost.
 std::string found_name(const Id& inode);
-// For the content of a small file whose inode is lost. Nothing if the record has patches instead.
+// Makes an inode for the content of a small file whose inode is lost. Nothing if the record has patches instead.
 std::optional<Inode> found_inode(const Id& id, ByteView content_record, FileTime now);
 
 // All functions add what they have restored to `counts`, and return `stale` if a record has changed meanwhile.

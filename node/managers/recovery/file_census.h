@@ -34,7 +34,7 @@ struct FileRecord {
   const Id& content_at() const { return trashed ? trashed->partition_key : record.key.partition_key; }
 };
 
-// For the leader of the partition; `not_leader` on other nodes.
+// Must run on the leader of the partition; fails with `not_leader` on other nodes.
 Task<Result<net::ListFileRecordsResponse>> list_file_records(Env& env, Metadata& metadata,
                                                              net::ListFileRecordsRequest request);
 
@@ -48,7 +48,7 @@ class FileCensus {
 
   // Goes through the files of the cluster. Adds the number of those that it has repaired, or must see again.
   Task<Status> run(std::uint64_t& repaired);
-  // The same for the holds of epochs. Lost directories should exist again by then.
+  // Goes through the holds of epochs, and adds to `repaired` like run(). Lost directories should exist again by then.
   Task<Status> check_holds(std::uint64_t& repaired);
 
  private:

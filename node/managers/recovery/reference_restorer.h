@@ -28,7 +28,7 @@ class ReferenceRestorer {
     UploadKey upload;           // that its references name (node/model/schema/snapshot_reference.h)
     std::vector<bool> lacking;  // by partition: it does not have the epoch
   };
-  // The same for a file of a snapshot.
+  // Restores the references of a file in a snapshot.
   Task<Status> restore(const Snapshot& snapshot, const Inode& inode, net::RestoredRecords& counts);
   // Removes the references that a Release names, which another copy of its file may need: a later pass restores these.
   // After a failure, the garbage collector does it.

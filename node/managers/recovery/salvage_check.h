@@ -9,7 +9,7 @@
 
 namespace vnetfs::node {
 
-// For one pass. It keeps about 250 bytes in memory for each small file of the partition.
+// A SalvageCheck serves one pass. It keeps about 250 bytes in memory for each small file of the partition.
 class SalvageCheck {
  public:
   // The references must outlive it. `ranges`: from Losses::unchecked_ranges().

@@ -9,7 +9,7 @@
 
 namespace vnetfs::node {
 
-// Those of the receipts whose layout has the most different shards beyond k. Earlier conversions may have left others.
+// Returns the receipts whose layout has the most different shards beyond k. Earlier conversions may have left others.
 std::vector<Receipt> best_stripe(std::vector<Receipt> shards);
 
 class ShardFinder {

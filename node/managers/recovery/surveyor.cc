@@ -20,7 +20,7 @@ namespace {
 
 // Nodes count the records of their replicas before they respond.
 constexpr Duration kSurveyWithin = seconds(20);
-// For members that are dead as far as this node knows, or that it knows nothing about since its start.
+// The timeout for members that are dead as far as this node knows, or that it knows nothing about since its start.
 constexpr Duration kConnectWithin = seconds(2);
 
 // A machine that has lost its disk may wait at its old address, with a new identity, until it can join.

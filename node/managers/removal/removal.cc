@@ -44,7 +44,8 @@ Error refused(const NodeRemoval::Nodes& nodes, const std::string& why) {
   return Error(Code::precondition_failed, subject_of(nodes) + " " + why);
 }
 
-// Those of `all` that a request is about. Nodes that were removed meanwhile do not keep the others from being changed.
+// Selects the nodes that a request is about. Nodes that were removed meanwhile do not keep the others from being
+// changed.
 Result<NodeRemoval::Nodes> nodes_to_change(NodeRemoval::Nodes all, const std::vector<NodeId>& ids, bool evicts) {
   for (const NodeId& id : ids)
     if (!is_among(all, id)) return Error(Code::not_found, "there is no node " + id.short_hex());

@@ -25,7 +25,7 @@ class Copier {
   // Fails with `too_few_nodes` when no source has an intact copy, with `damaged` when the shards do not yield the
   // chunk, and with `busy` or `no_space`.
   Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request);
-  // As RepairPort::prove().
+  // Implements RepairPort::prove() for the copy on this node.
   Task<Result<bool>> prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known);
 
   // Limits the rate at which this node receives copies. 0: no limit.

@@ -6,7 +6,7 @@
 
 namespace vnetfs::node {
 
-// The same for objects in tiers.
+// The operations that repair needs on objects in tiers.
 class TierPort {
  public:
   virtual ~TierPort() = default;

@@ -29,7 +29,8 @@ class StripeScrub {
   // Erases the wrong ones, so that repair replaces them, and returns their number. A stripe that does not yield its
   // chunk counts as one, and stays as it is. Unless all shards were compared, the chunk is added to `unfinished`.
   Task<Result<std::size_t>> check(Id value, ValueForm form);
-  // The same on any node. Fails unless all shards were compared, and reads none while a holder is not available.
+  // Compares the shards of a chunk like check(), but works on any node. Fails unless all shards were compared, and
+  // reads none while a holder is not available.
   Task<Status> check_all(ChunkId chunk);
 
  private:

@@ -24,7 +24,7 @@ class TierObjects final : public TierPort {
   Task<Result<bool>> verify(ChunkId chunk, TierObject object) override;
   Task<Result<std::optional<TierObject>>> find(ChunkId chunk) override;
 
-  // For clients, who are not told where the store is. See ChunkHolders::get_tiered().
+  // Reads an object on behalf of clients, which are not told where the store is. See ChunkHolders::get_tiered().
   Task<Result<Chunk>> read(ChunkId chunk, std::uint64_t offset, std::uint64_t length);
   // The whole chunk. Like verify(), it notes in the record whether the object is intact.
   Task<Result<Buffer>> read_all(ChunkId chunk, TierObject object);
@@ -35,7 +35,8 @@ class TierObjects final : public TierPort {
   static constexpr std::size_t kUploadsAtOnce = 6, kCachedBytes = 32 * kMiB;
   static constexpr Duration kReadTimeout = seconds(25);
 
-  // In one buffer, and compared with the id: wrong bytes would replace an object, and be blamed on the store.
+  // Reads the chunk into one buffer and compares it with its id: wrong bytes would replace an object, and be blamed on
+  // the store.
   Task<Result<StoredBytes>> read_from_nodes(ChunkId chunk);
   // Erases what an earlier attempt has left. The chunk has just been read from the nodes of this record.
   Task<Status> discard(ChunkId chunk, ChunkRecords::Versioned known);

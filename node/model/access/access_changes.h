@@ -27,8 +27,8 @@ class AccessChanges {
   AccessChanges(AccessRecords& records, const Rights& caller, Random& random, std::int64_t now_ns)
       : records_(records), caller_(caller), random_(random), now_ns_(now_ns) {}
 
-  // For the node itself. Gives the person's user the groups that the provider names, and renews the key for its
-  // sessions. There is no key without a group.
+  // Only the node itself makes this change. Gives the person's user the groups that the provider names, and renews the
+  // key for its sessions. There is no key without a group.
   Result<std::optional<net::AccessKey>> sign_in(const ProviderUser& person);
   void sign_out(const std::string& key, std::uint64_t session);
 

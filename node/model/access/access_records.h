@@ -56,9 +56,9 @@ struct AccountRecord {
 // The name of the login with which a user signs in. No other login can have it.
 inline constexpr std::string_view kSignInPrefix = "user:";
 inline std::string sign_in_name(std::string_view user) { return std::string(kSignInPrefix).append(user); }
-// The same for the key with which the user's lifecycle rules run. It does not expire, so no client gets its secrets.
+// The name of the key with which the user's lifecycle rules run. It does not expire, so no client gets its secrets.
 inline std::string lifecycle_key_name(const std::string& user) { return "rule:" + user; }
-// As AccessKeyText::id_of() and JoinToken::id_of() make them.
+// Whether the name has the form of the ids that AccessKeyText::id_of() and JoinToken::id_of() make.
 bool is_credential_id(std::string_view name);
 
 template <class T>
@@ -126,8 +126,8 @@ struct AccessRecords {
     return kind == net::AccountKind::user ? users : kind == net::AccountKind::group ? groups : tenants;
   }
   std::uint32_t gid_of(const AccountRecord& user) const;
-  // With the rights that follow from its user and the user's groups. One that has expired, or whose user or tenant is
-  // disabled, has none.
+  // Returns the key with the rights that follow from its user and the user's groups. One that has expired, or whose
+  // user or tenant is disabled, has none.
   net::AccessKey resolve(const KeyRecord& key, std::int64_t now_ns) const;
 };
 

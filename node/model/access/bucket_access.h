@@ -9,7 +9,7 @@
 
 namespace vnetfs::node {
 
-// For each tenant, and for the buckets of no tenant: all nodes keep them in memory.
+// These limits apply to each tenant, and to the buckets of no tenant: all nodes keep the records in memory.
 inline constexpr std::size_t kBucketRecordsMax = 1000, kBucketRecordsBytesMax = 2 * kMiB;
 // The condition key for the access control list of the object.
 inline constexpr std::string_view kObjectAclKey = "object-acl";

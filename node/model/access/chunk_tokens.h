@@ -57,7 +57,7 @@ class ChunkTokenSealer {
 
   // Tokens for all chunks that a valid manifest names. The caller has checked that the client may read everything.
   net::ChunkTokens issue(const chunker::Manifest& manifest, const std::string& access_key) const;
-  // The same for a client that may read the file, and a token for its layout.
+  // Tokens for the chunks and the layout of a file that the client may read.
   net::ChunkTokens issue(const FileLayout& layout, const std::string& access_key) const;
   // Tokens for what a manifest node names, which are valid as long as that of the node.
   net::ChunkTokens extend(const net::ChunkToken& node, const std::vector<chunker::Record>& records,

@@ -12,9 +12,9 @@
 
 namespace vnetfs::node {
 
-// Of a link, the rights that all keys which created or moved it have in common; of a directory, the same for the keys
-// which moved it. Rules as in "rw:/photos", each followed by a NUL. Without the attribute, nothing is restricted.
-// Rules that begin with "-" are for the buckets whose policies deny such a key anything.
+// On a link, this attribute has the rights that all keys which created or moved it have in common; on a directory,
+// those of the keys which moved it. Rules as in "rw:/photos", each followed by a NUL. Without the attribute, nothing is
+// restricted. Rules that begin with "-" are for the buckets whose policies deny such a key anything.
 inline constexpr std::string_view kLinkRightsAttribute = "system.vortex.link-rights";
 
 // Removes from the attribute what `rights` does not permit.
@@ -24,9 +24,9 @@ Rights decode_link_rights(ByteView value);
 // The restrictions that one resolution of a path has met.
 class LinkRights {
  public:
-  // For each link that is followed. Fails with `invalid_path` for those that no key may follow.
+  // Must be called for each link that is followed. Fails with `invalid_path` for those that no key may follow.
   Status follow(const Path& link, const Attributes& attributes, const LinkTarget& target);
-  // For each directory that a link leaves: where it leads then depends on the place of this directory.
+  // Must be called for each directory that a link leaves: where it leads then depends on the place of this directory.
   void leave(const Path& directory, const Attributes& attributes);
 
   // Whether a name on the way may be looked up. The result would tell whether it exists.

@@ -12,7 +12,7 @@ namespace {
 
 // Fixed costs: of handling a pattern or a principal, of replacing a variable, and of making a rule.
 constexpr std::uint64_t kItemSteps = 32, kVariableSteps = 128, kRuleSteps = 1024;
-// For each byte of a directory, whose path is parsed and printed.
+// The cost of each byte of a directory's path, which is parsed and printed.
 constexpr std::uint64_t kPathByteSteps = 16;
 // Each directory is examined for reading, listing, storing and deleting.
 constexpr std::uint64_t kQuestionsPerDirectory = 4;

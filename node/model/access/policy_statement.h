@@ -15,7 +15,8 @@ namespace vnetfs::node {
 // In this order, "and" is the minimum and "or" the maximum.
 enum class Applies : std::uint8_t { no, maybe, yes };
 
-// With the wildcards * and ?. `open`: the question is about all texts that begin with `text`.
+// Matches the text against a pattern with the wildcards * and ?. `open`: the question is about all texts that begin
+// with `text`.
 Applies match_wildcards(std::string_view pattern, std::string_view text, bool open = false);
 std::string ascii_lower(std::string_view text);
 

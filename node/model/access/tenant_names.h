@@ -9,7 +9,7 @@ namespace vnetfs::node {
 
 inline constexpr std::string_view kTenantsDirectory = "/tenants";
 
-// For normalized paths. Nothing is below an empty one.
+// Both paths must be normalized. Nothing is below an empty one.
 inline bool is_at_or_below(std::string_view path, std::string_view directory) {
   return !directory.empty() && path.starts_with(directory) &&
          (directory == "/" || path == directory || path[directory.size()] == '/');

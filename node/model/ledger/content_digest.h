@@ -10,7 +10,7 @@ namespace vnetfs::node {
 
 // Empty if the inode has no hashes from which a copy of the file could be recognized.
 std::string content_digest(const Inode& file);
-// For a file whose SHA-256 begins with these bytes.
+// The digest of a file whose SHA-256 begins with these bytes.
 std::string content_digest(std::uint64_t size, ByteView hash);
 
 // Whether the stream, which has this size, has the content. False for a malformed digest.

@@ -25,7 +25,7 @@ struct LedgerEvent {
   std::string path, from;  // `from`: the other path of a rename or link
   std::string detail;
   std::string content;  // see content_digest.h
-  // Not parts of the entry. An event without a path may concern a tenant, too.
+  // The remaining fields are not part of the entry. An event without a path may concern a tenant, too.
   std::string tenant;
   EventReason reason = EventReason::administration;
 
@@ -36,7 +36,7 @@ struct LedgerEvent {
   // A line without its line feed.
   std::string to_entry() const;
   static Result<LedgerEvent> parse(std::string_view entry);
-  // Not less than the size of the entry.
+  // An upper bound for the size of the entry.
   std::size_t entry_size_max() const;
   VORTEX_FIELDS(time, user, key, action, path, from, detail, content)
 };

@@ -21,7 +21,7 @@ struct LedgerGap {
   std::string to_text() const;  // for people
 };
 using VisitGap = std::function<Status(const LedgerGap& gap)>;
-// For readers that need all entries.
+// A VisitGap for readers that need all entries.
 inline Status refuse_gap(const LedgerGap& gap) { return Error(Code::damaged, gap.to_text()); }
 
 // `damaged` unless the checkpoint covers exactly these entries; only then can those behind the last gap be relied on.

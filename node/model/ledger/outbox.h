@@ -24,9 +24,9 @@ struct PendingEvents {
 
 // Appends the writes of the events to the batch, and sets their time.
 void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<LedgerEvent> events);
-// In place of the path of a directory that was removed, or is too deep.
+// The text that replaces the path of a directory that was removed, or is too deep.
 inline std::string unknown_path(const Id& directory) { return "(directory " + directory.short_hex() + ")"; }
-// In the same partition as this key, and in none of its ranges.
+// Returns an outbox that is in the same partition as this key, and in none of its ranges.
 Id outbox_beside(Id partition_key);
 // The partition key of the heads of all ledgers.
 Id ledger_home();

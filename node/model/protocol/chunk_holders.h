@@ -42,7 +42,7 @@ class ChunkHolders {
   virtual std::vector<NodeId> targets(const std::string&, const ChunkId& chunk, std::size_t count) {
     return owners(chunk, count);
   }
-  // As far as the caller knows; it may have returned.
+  // Whether the node is dead as far as the caller knows; it may have returned.
   virtual bool dead(const NodeId&) { return false; }
   // By the cluster, rather than by the caller's own failed requests.
   virtual bool declared_dead(const NodeId& node) { return dead(node); }
@@ -50,7 +50,7 @@ class ChunkHolders {
   virtual bool takes_data(const NodeId&) { return true; }
   // An unknown node is a machine of its own.
   virtual net::FailureDomains domains(const NodeId& node) { return net::domains_of(node, {}); }
-  // For messages.
+  // The name of the node in messages to the user.
   virtual std::string name(const NodeId& node) { return node.short_hex(); }
   // Whether there are several.
   virtual bool has_zones() { return false; }

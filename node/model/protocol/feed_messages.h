@@ -11,8 +11,8 @@ struct FeedChange {
   ChangeKind kind = ChangeKind::created;
   std::string path;  // at the time of the change
   std::string from;  // of `renamed`; of `created` if two names have exchanged their files
-  // The same two names at the time of reading. They differ if a directory above was moved since, and are empty if it
-  // was removed or has left the tree.
+  // The values of `path` and `from` at the time of reading. They differ if a directory above was moved since, and are
+  // empty if it was removed or has left the tree.
   std::string present_path, present_from;
   FileTime time = 0;
   ChangedFile file;

@@ -33,7 +33,7 @@ inline constexpr std::string_view kDistributing = "member: about to stage shards
 inline constexpr std::string_view kShardStaged = "member: shard staged";
 inline constexpr std::string_view kDistributed = "member: all shards staged";
 inline constexpr std::array kOfEncoder = {kEncoding, kDistributing, kShardStaged, kDistributed};
-// In clients.
+// These points are in clients.
 inline constexpr std::string_view kClientBegins = "client: upload opened";
 inline constexpr std::string_view kClientStaged = "client: chunk staged";
 inline constexpr std::string_view kClientSynced = "client: chunks durable";

@@ -30,7 +30,7 @@ struct DetailedListing {
 enum class Below : std::uint8_t {
   everything,
   nothing,
-  // As far as it can be read at once. Nothing there recalls a lease, or makes the request fail.
+  // Lists what is below as far as it can be read at once. Nothing there recalls a lease, or makes the request fail.
   read_ahead,
   first_entries,  // the same, but only the first entry of each directory, and only if that is implied by keys of S3
 };

@@ -39,7 +39,8 @@ inline constexpr std::size_t kHoldersMax = 64;
 // The shards of an erasure-coded chunk.
 struct Stripe {
   chunker::StripeLayout layout;
-  // By node and shard; never empty. While shards move, an index may be on two nodes, and a node may have two shards.
+  // The holders, sorted by node and shard; never empty. While shards move, an index may be on two nodes, and a node may
+  // have two shards.
   std::vector<Holder> shards;
 
   // The number of different shards.
@@ -71,7 +72,7 @@ struct ChunkRecord {
   bool object_is(ObjectState state) const { return object && object->state == state; }
   bool has_object() const { return object && object->state != ObjectState::dropped; }
   bool has_drops() const { return !drops.empty() || object_is(ObjectState::dropped); }
-  // Not coded if the chunk should have copies.
+  // The code that the chunk should have. It is not coded() if the chunk should have copies.
   chunker::CodePolicy wanted_code() const {
     return (stripe ? stripe->layout.stored_size : stored_size) >= kCodedBytesMin ? code : chunker::CodePolicy();
   }

@@ -13,7 +13,8 @@ namespace vnetfs::node {
 
 // The inner ETag of that content, a space, and its ETag for S3. A copy keeps at least one of them.
 inline constexpr std::string_view kDescribedAttribute = "user.s3.described";
-// As S3 writes it. If the cluster has this class, it applies instead of those of the directory.
+// This attribute names a storage class in the spelling of S3. If the cluster has this class, it applies instead of
+// those of the directory.
 inline constexpr std::string_view kStorageClassAttribute = "user.s3.x-amz-storage-class";
 
 inline bool describes_content(const Xattr& xattr) {

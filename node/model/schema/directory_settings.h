@@ -111,13 +111,14 @@ struct SettingsChange {
 
 // No node or gateway relies on settings for longer than this after it began to read them. A change waits for that.
 inline constexpr Duration kSettingsKnownFor = seconds(1);
-// Of one directory. They also count towards the limit for its extended attributes.
+// The limit for the documents of one directory. They also count towards the limit for its extended attributes.
 inline constexpr std::size_t kDocumentBytesMax = 60 * kKiB;
 
 inline constexpr Duration kTrashTimeMax = std::chrono::hours(24 * 365);
 inline constexpr Duration kSnapshotIntervalMin = seconds(10), kSnapshotIntervalMax = std::chrono::hours(24 * 365);
-// For all schedules of a cluster together; those with the same interval share their epochs. The other epochs are for
-// snapshots that are taken by hand, the first ones of new schedules, and the new one before the oldest is deleted.
+// The limit for the epochs of all schedules of a cluster; those with the same interval share their epochs. The other
+// epochs are for snapshots that are taken by hand, the first ones of new schedules, and the new one before the oldest
+// is deleted.
 inline constexpr std::uint64_t kScheduledEpochsMax = 400;
 
 // Fails with `bad_config`, naming the setting and its valid values, or with `too_large` for the documents.

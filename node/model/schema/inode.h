@@ -46,7 +46,8 @@ struct Attributes {
   // that time and `changed` itself.
   FileTime accessed = 0, modified = 0, changed = 0, born = 0;
   std::vector<Xattr> xattrs;  // sorted by name
-  // Of regular files. A request may name a label, which the file gets if that keeps the versions of its key in order.
+  // Only regular files have these two. A request may name a label, which the file gets if that keeps the versions of
+  // its key in order.
   std::optional<ObjectInfo> object;
   std::optional<VersionLabel> label;
   bool operator==(const Attributes&) const = default;
@@ -76,7 +77,7 @@ struct Inode {
   std::optional<ObjectLock> lock;
   std::optional<DirectoryLock> locking;
   bool stored_whole = false;  // its content has come in one piece, and was not changed in place since
-  // As in the header of a directory; none if that has none.
+  // The settings in the header of a directory, if it has any.
   std::optional<DirectorySettings> settings;
   std::optional<std::uint64_t> salt;
 
@@ -123,7 +124,8 @@ struct DirectoryHeader {
   Id parent;                  // the root is its own parent
   std::uint64_t version = 0;  // of its attributes
   Attributes attributes;
-  // For the ids of new chunks; a secret of each tenant. New directories copy it, so that it depends on no cache.
+  // The salt for the ids of new chunks; a secret of each tenant. New directories copy it, so that it depends on no
+  // cache.
   std::uint64_t salt = 0;
   std::string name;  // in the parent
   std::optional<DirectoryLock> locking;

@@ -19,13 +19,14 @@ constexpr const char* to_string(ChangeKind kind) {
   return kNames[static_cast<std::size_t>(kind)];
 }
 
-// As it was after the change. Of a directory or a removed name, only the first two fields are certain to be set.
+// A file as it was after the change. For a directory or a removed name, only the first two fields are certain to be
+// set.
 struct ChangedFile {
   Id id;
   FileType type = FileType::regular;
   std::uint64_t version = 0, size = 0;
   chunker::Etag etag{};
-  // For the events of S3:
+  // The events of S3 need the following fields.
   std::optional<VersionLabel> label;
   std::string object_etag;
   ObjectOrigin origin = ObjectOrigin::other;

@@ -61,8 +61,8 @@ struct ObjectLock {
   VORTEX_FIELDS(retention, legal_hold, draft_until, writer, kExtensions)
 };
 
-// Of a directory whose files can be locked by all who may store them. New subdirectories get one, too. Such a directory
-// cannot be renamed.
+// This marks a directory whose files can be locked by all who may store them. New subdirectories get one, too. Such a
+// directory cannot be renamed.
 struct DirectoryLock {
   bool own = false;  // false: the default retention is that of the parent
   // The default retention of new files.

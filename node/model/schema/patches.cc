@@ -15,7 +15,7 @@ struct EncodedPatch {
   VORTEX_FIELDS(offset, bytes)
 };
 
-// In the place of the number of patches: a log precedes them.
+// This value replaces the number of patches if a log precedes them.
 constexpr std::uint32_t kLogFollows = UINT32_MAX;
 
 // Reads the log if there is one, and leaves `bytes` with the rest. False if it is invalid.

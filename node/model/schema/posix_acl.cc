@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::uint32_t kAclVersion = 2;
 constexpr std::size_t kAclHeaderBytes = 4, kAclEntryBytes = 8;
-// In the order of the entries.
+// The entries of an ACL are in the order of these tags.
 constexpr unsigned kOwnerTag = 0x01, kNamedUserTag = 0x02, kGroupTag = 0x04, kNamedGroupTag = 0x08, kMaskTag = 0x10,
                    kOthersTag = 0x20;
 constexpr unsigned kNamedTags = kNamedUserTag | kNamedGroupTag, kRequiredTags = kOwnerTag | kGroupTag | kOthersTag;

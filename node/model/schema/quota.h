@@ -9,7 +9,7 @@
 
 namespace vnetfs::node {
 
-// As a limit: there is none.
+// The value of a limit that is not set.
 inline constexpr std::uint64_t kUnlimited = UINT64_MAX;
 
 // What is below a directory, or may be.

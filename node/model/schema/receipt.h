@@ -39,7 +39,7 @@ class ReceiptSealer {
   // The current keys, newest first: the first signs, all of them verify. None while the node belongs to no cluster.
   using Keys = std::function<std::vector<Id>()>;
   explicit ReceiptSealer(Keys keys) : keys_(std::move(keys)) {}
-  // With a single key that never changes.
+  // Uses a single key that never changes.
   explicit ReceiptSealer(ByteView secret);
   // Derives a key from the cluster secret.
   static Id key_of(ByteView secret);

@@ -26,8 +26,8 @@ struct SnapshotContents {
   VORTEX_FIELDS(files, bytes, indexed, kExtensions)
 };
 
-// In the partition of the directory. As long as it exists, the directory cannot be removed, and the cluster keeps all
-// records of the epoch.
+// The record of a snapshot, in the partition of its directory. As long as it exists, the directory cannot be removed,
+// and the cluster keeps all records of the epoch.
 struct SnapshotRecord {
   static constexpr std::uint8_t kFormat = 1;
   dht::SnapshotEpoch epoch = 0;
@@ -56,7 +56,7 @@ struct SnapshotPath {
 };
 // Nothing if no component is `.snapshots`. Ignores the first bytes, which may be a handle.
 std::optional<SnapshotPath> snapshot_path_in(std::string_view path, std::size_t ignored);
-// For changes in a snapshot, and for attempts to create or delete one like an ordinary directory.
+// The error for changes in a snapshot, and for attempts to create or delete one like an ordinary directory.
 Error snapshots_are_read_only();
 
 }  // namespace vnetfs::node

@@ -66,11 +66,11 @@ class AccessRegistry {
   Task<Result<bool>> change(Rights caller, Change apply, Duration timeout);
   Task<Status> revoke_key(std::string id, Duration timeout);
   Task<Status> sign_out(std::string key, std::uint64_t session, Duration timeout);
-  // With what bucket policies make of its rights. `id` may be that of a GatewayCredential.
+  // Returns the key with its rights as bucket policies modify them. `id` may be that of a GatewayCredential.
   Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
   // Reads the records only if they have changed. While they cannot be read, returns the last policies, if any.
   Task<Result<std::shared_ptr<const BucketPolicies>>> policies(Duration timeout);
-  // For records that were just read.
+  // Rebuilds the cached policies from records that were just read.
   std::shared_ptr<const BucketPolicies> renew_policies(const AccessRecords& records);
   // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
   // `not_leader` if this node has no replica of it.
@@ -81,7 +81,7 @@ class AccessRegistry {
   std::vector<dht::Write> restoring(const net::AccessKey& key) const;
   // The partition key of all access keys.
   static Id keys_partition_key();
-  // The same for the traffic of tenants.
+  // The partition key of the records of the tenants' traffic.
   static Id traffic_partition_key();
 
   // `exists` when there is a token with this secret.

@@ -154,7 +154,7 @@ bool PeerChecks::judge(Duration round) {
   bool doubt = false;
   failing_.clear();
   for (const auto& [id, other_id] : duties_.observed) {
-    // So two members always remain that are not impaired.
+    // This condition ensures that two members always remain that are not impaired.
     if (!directory_.works(other_id) || directory_.impairment(membership_.id())) continue;
     Peer &peer = peers_.at(id), &other = peers_.at(other_id);
     const bool impaired = directory_.impairment(id).has_value();

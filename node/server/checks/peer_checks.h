@@ -20,7 +20,7 @@ class PeerChecks {
   // Registers its messages; the dispatcher must not be in use yet. The references must outlive it.
   PeerChecks(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, std::list<DiskProbe> disks,
              net::ReportProblems report);
-  // Until it is cancelled.
+  // Probes the disks and checks the peers until it is cancelled.
   Task<void> run();
 
  private:

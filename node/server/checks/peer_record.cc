@@ -18,7 +18,7 @@ constexpr Duration kOutageWindow = seconds(20);
 // Slow means slower than all three: a fixed time, a multiple of the member's usual time, and one of the reference's.
 constexpr Duration kSlowResponseMin = milliseconds(100);
 constexpr int kTimesUsual = 10, kTimesReference = 5;
-// For a disk that is slow from the first check on.
+// The usual time of a disk is capped at this, to detect one that is slow from the first check on.
 constexpr Duration kUsualDiskMax = milliseconds(50);
 // A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
 constexpr Duration kStarvedWaitingMin = milliseconds(200);

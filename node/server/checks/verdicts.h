@@ -17,7 +17,7 @@ class Verdicts {
   // A new one. It lasts twice as long each time that the member fails again soon after its return.
   net::ImpairmentVerdict make(const net::ImpairedMember& member) const;
   void accept(const net::ImpairmentVerdict& verdict);
-  // With the time that remains.
+  // Returns the verdict on the node, with the time for which it remains valid.
   std::optional<net::ImpairmentVerdict> find(const NodeId& id) const;
   void expire();
 

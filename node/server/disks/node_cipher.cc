@@ -104,7 +104,7 @@ Task<Result<std::unique_ptr<Cipher>>> open_node_cipher(Env& env, std::string dat
   CO_RETURN_IF_ERROR(co_await disk.make_directories(metadata));
   for (const KeyBlockWrite& write : writes)
     CO_RETURN_IF_ERROR(co_await overwrite_blocks(disk, write.directory + kDataKeyFile, block, write.which));
-  // Also without writes: an earlier start may have been killed before it synced its own.
+  // Sync even if nothing was written: an earlier start may have been killed before it synced its writes.
   CO_RETURN_IF_ERROR(co_await sync_data_key(disk, data));
   CO_RETURN_IF_ERROR(co_await sync_data_key(disk, metadata));
   if (options.keys.size() > 1) env.log().info("node", "this node no longer needs the old encryption key");

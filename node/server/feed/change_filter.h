@@ -16,7 +16,7 @@ inline constexpr std::size_t kChangesBytesMax = 256 * kKiB;
 
 std::size_t estimated_size(const std::vector<FeedChange>& changes);
 
-// For one request: it reads the place of each directory once.
+// A ChangeFilter serves one request: it reads the place of each directory once.
 class ChangeFilter {
  public:
   // The references must outlive it.

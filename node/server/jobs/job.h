@@ -50,7 +50,8 @@ struct Job {
   std::function<Task<void>()> resign;
 };
 
-// For a run that continues after errors. A lost leadership is no error: the next leader finds the same work.
+// Keeps the first error of a run that continues after errors. A lost leadership is no error: the next leader finds the
+// same work.
 inline void keep_job_error(Status& first, const Status& step) {
   if (first.ok() && !step.is(Code::not_leader)) first = step;
 }

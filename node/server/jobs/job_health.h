@@ -14,7 +14,7 @@ class JobHealth {
   // A job is failing after this number of failed runs in a row, if they span one of the times below.
   static constexpr std::uint64_t kFailuresMin = 3;
   static constexpr Duration kFailingAfter = std::chrono::minutes(1);
-  // For errors that an election or the restart of a node can cause.
+  // A job counts as failing only after this time if an election or the restart of a node can cause its errors.
   static constexpr Duration kTransientFailingAfter = std::chrono::minutes(15);
 
   JobHealth(Env& env, Metrics& metrics, const std::string& name);

@@ -302,7 +302,7 @@ Task<Status> ClientLeases::recall(std::vector<Id> parts) {
   for (const auto& [name, client] : clients_) {
     for (const Id& part : parts)
       if (client->directories.contains(part)) recall(*client, part);
-    // Also those that were recalled before, and may still be in use.
+    // Include the leases that were recalled before, and may still be in use.
     for (Recall& recalled : client->recalls) {
       if (!std::ranges::binary_search(parts, recalled.part)) continue;
       if (!recalled.awaited) recalled.awaited = began;

@@ -37,7 +37,7 @@ Task<Result<bool>> has_versions(Tree& tree, const ChangeTarget& directory, Durat
   co_return state != Versioning::off;
 }
 
-// Also corrects its times.
+// Validates the batch, and clamps its times to a range around `now`.
 Status check_batch(op::ChangeEntries& batch, FileTime now) {
   if (batch.entries.size() + batch.changes.size() > op::ChangeEntries::kMax) return Code::too_large;
   auto correct = [now](FileTime& time) {

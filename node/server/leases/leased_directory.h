@@ -10,7 +10,7 @@
 
 namespace vnetfs::node {
 
-// For one request.
+// A LeasedDirectory serves one request.
 class LeasedDirectory {
  public:
   // The tree must observe write leases. Only session and hold of the lease count, unless it is granted.

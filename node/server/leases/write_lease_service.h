@@ -57,7 +57,7 @@ class WriteLeaseService {
   Result<ClientPtr> find_or_add(const Id& session, const std::string& key);
   // Adds the lease to those of the client, unless it has too many.
   Task<Status> count(ClientPtr client, net::LeasedFile lease, Duration timeout);
-  // The same for a session, which must not have ended.
+  // Like count(), for the client of a session, which must not have ended.
   Task<Result<ClientPtr>> admit(Id session, std::string key, net::LeasedFile lease, Duration timeout);
   WriteLease lease_of(const Caller& caller, const Id& secret, const Id& hold) const;
   Task<Result<net::NewEntryDefaults>> defaults_for(const Caller& caller, Id directory, Duration timeout);

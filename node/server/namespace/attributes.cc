@@ -167,7 +167,7 @@ Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Chang
   auto set = co_await run_with_retries(*this, at, change, attempt);
   // Gateways cache whether a bucket has object lock.
   const bool locks_bucket = attributes.locking && attributes.locking->own && is_bucket_path(at.path.to_string());
-  // Also if nothing has changed: the request that changed it may still be waiting.
+  // Wait for the caches even if nothing has changed: the request that changed the setting may still be waiting.
   const bool is_cached = locks_bucket || attributes.settings.has_cached_settings();
   if (set.ok() && (is_cached || (attributes.policy && set->settings))) (void)(co_await await_settings(env_)).ok();
   co_return set;

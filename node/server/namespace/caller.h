@@ -29,7 +29,7 @@ struct Caller {
   bool may(Permission permission, const Path& path) const;
   // With everything below it, of which a bucket policy may deny a part.
   bool may_all(Permission permission, const Path& path) const;
-  // For a directory that it may read.
+  // Fails if the caller may not list a directory that it may otherwise read.
   Status check_listing(const Path& directory) const;
   std::string share() const { return net::share_of(rights.get(), key); }
   bool belongs_to_tenant() const { return rights && !rights->tenant().empty(); }

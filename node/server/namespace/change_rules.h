@@ -59,7 +59,7 @@ class KnownRules {
   Task<Result<std::string>> path_of(const NamespacePlan& plan, Id directory, Duration timeout);
 
   Tree& tree_;
-  // By bin. Shared with the commits that use them while they are replaced.
+  // The rules of each bin. They are shared with the commits that use them while they are replaced.
   std::map<Id, StoredRecord<std::shared_ptr<const ChangeRules>>> known_;
 };
 

@@ -143,7 +143,7 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
       note(outcome.first_written, committed->versions.front());
     if (tree_.contents.released) std::ranges::for_each(plan.releases(), tree_.contents.released);
     if (tree_.contents.committed) std::ranges::for_each(plan.version_uploads, tree_.contents.committed);
-    // Until no node takes the directory for one that is not audited.
+    // Wait until no node takes the directory for one that is not audited.
     if (outcome.extends_audit) (void)(co_await sleep_for(tree_.env(), 2 * AuditCache::kUnauditedFor)).ok();
     co_return outcome;
   }

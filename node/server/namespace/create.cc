@@ -270,7 +270,7 @@ Task<Attempt> try_make_unnamed(TreeTransaction& tx, NamespacePlan& plan, EntryLo
   co_return inode;
 }
 
-// For a file whose name is free.
+// Plans the version label of a file whose name is free.
 Task<Status> plan_first_label(TreeTransaction& tx, NamespacePlan& plan, const Change& change, const ChangeTarget& at,
                               Inode& inode) {
   VersionKeeper keeper(tx, plan, change);
@@ -361,7 +361,7 @@ Task<Attempt> try_put(TreeTransaction& tx, const PutRequest& put) {
   co_return co_await try_create(tx, put, std::move(slot.location));
 }
 
-// For a file that is all in its inode: a symbolic link or a special file.
+// Creates a file that is all in its inode: a symbolic link or a special file.
 Task<Attempt> try_make_inode(TreeTransaction& tx, const ChangeTarget& at, const Change& change, Inode inode) {
   if (tx.seen) co_return Code::exists;
   CO_ASSIGN_OR_RETURN(EntryLocation location, co_await tx.location_to_change(at.directory, at.name));

@@ -58,7 +58,7 @@ class DirectoryParts {
   // The version of the part's header with which the directory has this place, as far as known. Commits detect an
   // outdated one.
   dht::Version version_at(const Id& partition_key, const FoundDirectory& place) const;
-  // The same for any place.
+  // Like version_at(), whichever place the directory has.
   dht::Version known_version(const Id& partition_key) const;
   void note_parent(const Id& partition_key, const FoundDirectory& place, dht::Version header);
   void forget_parent(const Id& partition_key) { places_.erase(partition_key); }

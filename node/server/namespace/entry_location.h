@@ -44,7 +44,7 @@ struct ChangeTarget {
   ChangeTarget inside(const Id& id, std::string_view entry) const;
   ChangeTarget parent() const;
 
-  // For the member's own work, which knows no path.
+  // A target for the member's own work, which knows no path.
   static ChangeTarget of_member(const FoundDirectory& in, std::string entry = std::string()) {
     return {Caller::root(), Path(), in, std::move(entry)};
   }

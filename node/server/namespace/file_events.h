@@ -37,7 +37,7 @@ struct RecordedEvents {
   bool may_wait = false;       // for space in the backlog
   bool extends_audit = false;  // a directory is moved into an audited one
 };
-// Those events of the plan that are to be recorded.
+// Returns the events of the plan that are to be recorded.
 Task<Result<RecordedEvents>> select_events(TreeTransaction& tx, NamespacePlan& plan);
 
 }  // namespace vnetfs::node

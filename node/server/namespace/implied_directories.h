@@ -17,10 +17,10 @@ struct PlannedName {
 
 class ImpliedDirectories {
  public:
-  // So many are created or removed in one commit.
+  // One commit creates or removes at most this many levels of directories.
   static constexpr std::size_t kLevelsMax = 16;
 
-  // For one attempt of an operation. All methods fail with `stale` if that must be repeated.
+  // An instance serves one attempt of an operation. All methods fail with `stale` if that must be repeated.
   ImpliedDirectories(TreeTransaction& tx, NamespacePlan& plan) : tx_(tx), plan_(plan) {}
 
   enum class Missing {

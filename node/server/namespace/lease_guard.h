@@ -24,7 +24,7 @@ class LeaseGuard {
   virtual ~LeaseGuard() = default;
   // Asks the holder to return the lease, and revokes it if it does not.
   virtual void recall(const FoundLease& found) = 0;
-  // Also waits until the record has lost this lease. `busy` if it has not by that time.
+  // Recalls the lease, and waits until the record has lost it. `busy` if it has not by that time.
   virtual Task<Status> await_end(FoundLease found, Instant until) = 0;
 };
 

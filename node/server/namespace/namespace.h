@@ -113,10 +113,10 @@ class Namespace {
   Task<Status> unlink(Caller caller, std::string path, Change change);
   Task<Status> rmdir(Caller caller, std::string path, Change change);
   Task<Result<Inode>> delete_object(Caller caller, std::string path, ObjectDeletion deletion, Change change);
-  // As RemoveWhat::implied_directories.
+  // Implements RemoveWhat::implied_directories.
   Task<Status> remove_implied(Caller caller, std::string path, Change change);
   Task<Status> rename(Caller caller, std::string path, std::string to, RenameOptions options, Change change);
-  // As op::Restore.
+  // Implements op::Restore.
   Task<Result<Inode>> restore(Caller caller, TrashKey item, std::string path, Change change);
   // Removes a file, or a directory with its contents, about `max` entries in one call. Any caller can continue at any
   // time. The operation id stands for the whole removal: after it was completed, a retry does not remove what was
@@ -131,8 +131,9 @@ class Namespace {
   Task<Status> try_remove_tree(const Caller& caller, std::string path, const Change& change, std::uint64_t max,
                                RemovedTree& removed);
 
-  // For the handle of a file. `not_found` if the file has lost the name in the handle, unless a client session of the
-  // caller's access key has it open: its present path is unknown, and the caller may have no access to that.
+  // Checks a file that was found by its handle. `not_found` if the file has lost the name in the handle, unless a
+  // client session of the caller's access key has it open: its present path is unknown, and the caller may have no
+  // access to that.
   Task<Status> check_in_reach(const Caller& caller, Resolved& file, Duration timeout);
   struct Walk;
   Task<Result<Slot>> next_slot(Walk& walk, const std::string& name, Duration timeout);

@@ -37,7 +37,7 @@ std::invoke_result_t<Function, Namespace&, Caller&, std::string&, Change&, Args&
   }
 }
 
-// For a name with a trailing slash.
+// A name with a trailing slash must be that of a directory.
 Task<Status> require_directory(Tree& tree, const Resolved& at, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(at.directory.id, at.name, timeout));
   if (!entry) co_return Code::not_found;
@@ -140,7 +140,7 @@ Task<Result<Inode>> resolve_and_restore(Namespace& names, const Caller& caller, 
                                         const TrashKey& item) {
   Tree& tree = names.tree();
   if (tree.partition_keys().bins().empty()) co_return Error(Code::busy, "the node is starting");
-  // The same error for what is missing and for what the caller may not know of.
+  // A missing item and one that the caller may not know of give the same error.
   const Error missing(Code::expired, "it is not in the trash any more");
   if (item.partition >= tree.partition_keys().bins().size() || !trash_label_in(item.name) ||
       !is_listed_in_trash(item.name))

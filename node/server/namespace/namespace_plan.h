@@ -75,7 +75,7 @@ class NamespacePlan : public BatchPlan {
   Fate fate_of(const Id& file) const;
   std::vector<UploadKey> version_uploads;  // that it commits for copies of files
 
-  // For all other records.
+  // These two change records other than entries, inodes and directory headers.
   void write(dht::Key key, ByteVector value);
   void erase(dht::Key key);
 
@@ -102,7 +102,7 @@ class NamespacePlan : public BatchPlan {
   // Requires that the operation was not executed before, and records it with its result.
   void operation(const EntryLocation& location, const Change& change, const Id& id, std::uint64_t version,
                  FileTime now);
-  // The same for a change of a file's content, which is a part of the result.
+  // This overload is for a change of a file's content: it also records the size, ETag and label.
   void operation(const EntryLocation& location, const Change& change, const Inode& result, FileTime now);
   // Changes the versions of all part headers of a directory, so that changes fail that rely on its old path, or on what
   // it passed on to new entries.

@@ -76,7 +76,7 @@ Task<Result<EntryLocation>> ObjectHistory::add(EntryKind kind, Inode file) {
   plan_.in_part(location);
   plan_.modified(location, tx_.now());
   PlannedChange& planned = plan_.add(Action::keep, *place->target, location, kind, std::move(file));
-  // So it takes the place of the file that it was.
+  // In quotas, the version takes the place of the file that it was.
   if (!plan_.new_directory(top_.directory.id)) planned.charged_to = top_.directory.id;
   if (!plan_.new_directory(location.directory)) tx_.tree().entry_made(location);
   co_return location;

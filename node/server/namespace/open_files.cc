@@ -42,7 +42,7 @@ Task<Result<FoundDeparture>> find_departure(TreeTransaction& tx, Id directory, s
   co_return out_of_reach();
 }
 
-// For a file whose last departure is a removal. `stale` if it has left the trash meanwhile.
+// Finds a file whose last departure is a removal. `stale` if it has left the trash meanwhile.
 Task<Result<FileToPin>> find_removed(TreeTransaction& tx, FoundDeparture found, Id file, const PinOptions& how) {
   const dht::Key own_key = key_of(file, RecordKind::header);
   CO_ASSIGN_OR_RETURN(const auto own, co_await read_stored<Inode>(tx.records(), own_key, tx.left()));

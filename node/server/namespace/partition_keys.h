@@ -14,7 +14,7 @@ class PartitionKeys {
   // `partitions` returns their number, or 0 while it is not known. If it is empty, there are no bins.
   explicit PartitionKeys(std::function<std::uint32_t()> partitions) : partitions_(std::move(partitions)) {}
 
-  // By partition.
+  // The bins, indexed by partition.
   const std::vector<Id>& bins() {
     if (bins_.empty() && partitions_) bins_ = trash_bins(partitions_());
     return bins_;

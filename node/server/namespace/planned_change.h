@@ -62,7 +62,7 @@ struct PlannedChange {
 
   std::optional<Id> charged_to;  // for quotas, in place of the directory of `at`
 
-  // For the ledger. What they point to must outlive the plan.
+  // The following details go into the ledger. What they point to must outlive the plan.
   const AttributeChange* requested = nullptr;
   std::span<const ChangeStep> steps;
   const char* administration = nullptr;  // if set, the change is recorded under this name, in any directory

@@ -128,7 +128,7 @@ Status check_versions(NamespacePlan& plan) {
       plan.manages("add versions of objects");
     if (!alters(change) || !change.before->attributes.label) continue;
     const Fate fate = plan.fate_of(change.before->id);
-    // Not by its path, which a handle or the id of a directory can hide.
+    // A version is not recognized by its path, which a handle or the id of a directory can hide.
     const bool noncurrent = is_noncurrent(*change.before, name_before(change));
     const bool changes_content =
         change.action == Action::write || change.action == Action::lease || change.action == Action::link;

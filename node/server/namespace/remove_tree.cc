@@ -20,7 +20,7 @@ constexpr std::size_t kRemovalsAtOnce = 128;
 constexpr std::size_t kBranchesAtOnce = 96;
 // Directories down to this depth are emptied recursively. Each level then holds a listing and copies of its path.
 constexpr std::size_t kRecursionDepthMax = 32;
-// The same where directories stay for their versions. No key of S3 has more.
+// The depth limit where directories stay for their versions. No key of S3 has more levels.
 constexpr std::size_t kVersionedDepthMax = 520;
 // A request returns after this part of its timeout if it has removed so many entries. The client then sends another.
 constexpr int kStepsPerTimeout = 4;

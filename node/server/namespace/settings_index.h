@@ -12,7 +12,7 @@ struct IndexedSettings {
   Result<DirectorySettings> settings;  // an error if the record cannot be decoded
 };
 
-// For one request. The order is by partition, and then by id.
+// A SettingsIndex serves one request. The order is by partition, and then by id.
 class SettingsIndex {
  public:
   // Begins behind the directory `after`, which need not exist. The tree must outlive it.

@@ -190,7 +190,7 @@ Task<Status> Snapshots::remove(Location place, Change change) {
   auto removed = co_await records_.commit(std::move(batch), change.timeout);
   if (!removed.ok()) co_return removed.error();
   if (!removed->done && removed->failed == 0 && removed->found) {
-    // The same snapshot, whose contents were noted meanwhile.
+    // The record may still be that of the same snapshot, whose contents were noted meanwhile.
     CO_ASSIGN_OR_RETURN(const SnapshotRecord now, decode_record<SnapshotRecord>(removed->found->value));
     if (now.epoch == there.value.epoch) co_return co_await remove(std::move(place), std::move(change));
   }

@@ -9,19 +9,19 @@ namespace vnetfs::node {
 
 class TrashChanges {
  public:
-  // For one attempt of an operation.
+  // An instance serves one attempt of an operation.
   TrashChanges(TreeTransaction& tx, NamespacePlan& plan) : tree_(tx.tree()), plan_(plan), tx_(tx) {}
 
   // Keeps the last name of a file, unlisted unless the target has a trash time. Returns false if it is not kept.
   // `entry`: as it is to be restored.
   bool keep_file(const EntryLocation& from, const Entry& entry, std::uint64_t size, const Tree::Trash& target);
-  // The same for one of several names, which is only kept for the trash.
+  // Like keep_file(), for one of several names, which is only kept for the trash.
   bool keep_name(const EntryLocation& from, const Entry& entry, const Tree::Trash& target);
-  // For the mounts that may have the file open.
+  // Records where the file has moved, for the mounts that may have it open.
   void note_move(const Id& partition_key, std::string_view name, const Id& file, const EntryLocation& to);
   // Gives the file of this record an inode record of its own, and returns whether it had one.
   Task<Result<bool>> separate_inode(const dht::Record& trashed);
-  // The same for a directory.
+  // Keeps a removed directory in the trash, if it has a target there.
   void keep_directory(const EntryLocation& from, const DirectoryHeader& header, const Tree::Trash& target);
   // Requires that the number of names that an inode record has in the trash is unchanged, and adds -1, 0 or 1 to it.
   // Returns whether there are any then.

@@ -17,7 +17,7 @@ struct TrashOptions {
   Duration departed_kept{0};
 };
 
-// For the names that are removed from one directory.
+// Describes how the trash keeps the names that are removed from one directory.
 struct TrashTarget {
   Path directory;
   std::uint32_t kept_s = 0;

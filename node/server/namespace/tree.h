@@ -42,7 +42,7 @@ struct TreeOptions {
   // If set, changes observe its quotas. Must outlive the tree.
   QuotaGuard* quotas = nullptr;
   LeaseGuard* leases = nullptr;  // the same for write leases
-  // For object locks. If not set, the clock of this node decides.
+  // The time by which object locks expire. If not set, the clock of this node decides.
   std::function<Task<Result<ClusterTime>>()> cluster_time;
   // The records never change. So one that is missing is no sign of a concurrent change: a recovery has lost it.
   bool is_snapshot = false;

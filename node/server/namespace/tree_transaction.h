@@ -47,7 +47,7 @@ class TreeTransaction {
   Task<Result<Slot>> known_or_found(std::optional<Slot>& known, const Id& directory, const std::string& name,
                                     const std::optional<Id>& file);
   Task<Result<Slot>> find_to_change(const FoundDirectory& directory, std::string name);
-  // Also finds a file that has lost this name, but has an inode record of its own.
+  // Like find_to_change(), but also finds a file that has lost this name and has an inode record of its own.
   Task<Result<Slot>> find_file_to_change(const FoundDirectory& directory, std::string name, std::optional<Id> file);
   // Whether reading the name is likely to save a commit that would find it taken.
   bool seems_taken(const Id& directory, const std::string& name);
@@ -59,8 +59,8 @@ class TreeTransaction {
   Task<Result<Inheritance>> inheritance(EntryLocation& location);
   // Recalls the write lease that the directory was found to have, if any, and waits until it has ended.
   Task<Status> await_lease(Id directory, std::optional<WriteLease> lease);
-  // For a change of a file's names, which stay as they are while it has a write lease. Waits until that has ended, and
-  // then fails with `stale`.
+  // The names of a file must not change while it has a write lease. Waits until that has ended, and then fails with
+  // `stale`.
   Task<Status> require_unleased(const LoadedInode& loaded);
   Error removed(const FoundDirectory& directory);
   // The current version of a record; 0 if it does not exist.

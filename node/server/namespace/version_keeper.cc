@@ -70,8 +70,8 @@ Task<Result<ChangeTarget>> present_name_of(TreeTransaction& tx, const ChangeTarg
   co_return ChangeTarget{at.caller, at.path, name->directory, name->name};
 }
 
-// For a file that has become a noncurrent version while it was open. A copy takes its place, so that it can be changed
-// like any file that was removed.
+// Handles a file that has become a noncurrent version while it was open. A copy takes its place, so that it can be
+// changed like any file that was removed.
 Task<Status> detach_from_version(TreeTransaction& tx, NamespacePlan& plan, const ChangeTarget& version,
                                  const ChangeInPlace& file) {
   CO_ASSIGN_OR_RETURN(const Slot slot, co_await tx.find_to_change(version.directory, version.name));

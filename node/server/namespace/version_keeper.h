@@ -8,13 +8,14 @@ namespace vnetfs::node {
 
 class VersionKeeper {
  public:
-  // For one attempt of an operation. All methods fail with `stale` if that must be repeated.
+  // An instance serves one attempt of an operation. All methods fail with `stale` if that must be repeated.
   VersionKeeper(TreeTransaction& tx, NamespacePlan& plan, const Change& change)
       : tx_(tx), plan_(plan), change_(change) {}
 
   // Finds out whether the name has versions. The target must outlive the plan. `file`: what has the name, or null.
   Task<Status> open(const ChangeTarget& at, const Inode* file);
-  // The same for a key. `home`: any name in the directory from which its places begin.
+  // Opens the versions of a key whose versioning state is known. `home`: any name in the directory from which its
+  // places begin.
   void open(const ChangeTarget& home, ObjectPlaces places, Versioning state);
   // For a removal or rename through a handle. Programs create and remove files all the time, and expect to remove their
   // directories afterwards. So what they have written gets no versions, unless its key has some.
@@ -34,7 +35,8 @@ class VersionKeeper {
   Task<Status> keep_copy(const LoadedInode& loaded);
   // Gives a file that gets the name its label, or takes it away. It keeps the one that it has if that is possible.
   Task<Status> label(Inode& file, EntryKind kind);
-  // For a name that is left without a file. Returns the marker, which gets the time and label of `given`, if any.
+  // Adds a delete marker for a name that is left without a file. Returns the marker, which gets the time and label of
+  // `given`, if any.
   Task<Result<Inode>> add_marker(Attributes given);
   // The same, unless the object has no version that the marker would hide.
   Task<Status> mark_deleted();

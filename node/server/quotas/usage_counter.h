@@ -36,7 +36,7 @@ class UsageCounter {
  public:
   // A step ends after this much work, so that it does not block the event loop.
   static constexpr std::uint64_t kStepWork = 4096;
-  // So many files with several names are counted once; further ones for each of their names.
+  // Up to this many files with several names are counted once; further ones count for each of their names.
   static constexpr std::size_t kLinkedMax = 262'144;
 
   // The arguments must outlive it. Without `leaders`, this node reads all records.

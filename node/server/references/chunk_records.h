@@ -35,7 +35,7 @@ class ChunkRecords {
   // -- stores --
   // Takes the protection, the required copies and the access key from `upload_record`.
   Task<Result<UploadKey>> open_upload(Id partition_key, Upload upload_record, Duration timeout);
-  // The same with a given key, whose id must be new.
+  // Like open_upload(), with a given key, whose id must be new.
   Task<Status> open_upload_as(UploadKey upload, Upload upload_record, Duration timeout);
   // `expired` when the upload is not open any more.
   Task<Result<Upload>> open_upload_record(UploadKey upload, Duration timeout);

@@ -7,7 +7,7 @@
 
 namespace vnetfs::node {
 
-// Of a record that does not exist, the version is 0 and the value is the default.
+// If the record does not exist, the version is 0 and the value is the default.
 template <class T>
 struct StoredRecord {
   dht::Version version = 0;

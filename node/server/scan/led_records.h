@@ -19,7 +19,7 @@ class LedRecords {
   // The state of a partition; null if this node does not lead it. Valid until the next co_await. It may be outdated, so
   // all changes that are based on it must be conditional.
   virtual const dht::Partition* state(dht::PartitionNumber partition) const = 0;
-  // The same for a replica that follows a known leader.
+  // Like state(), for a replica that follows a known leader.
   virtual const dht::Partition* followed(dht::PartitionNumber) const { return nullptr; }
   // All partitions of which this node has a replica, leading or not, with the latest version in each.
   using Newest = std::pair<dht::PartitionNumber, dht::Version>;
@@ -48,7 +48,7 @@ inline constexpr Duration kWalkPause = milliseconds(1);
 constexpr dht::Section section_of(RecordKind kind) { return dht::section_of(static_cast<std::uint8_t>(kind)); }
 // The records in the section of this kind, from a partition key on.
 dht::RecordRange section_with(RecordKind kind, const Id& from = Id());
-// Those of one kind and partition key.
+// The records of one kind and partition key.
 dht::RecordRange all_of_kind(const Id& partition_key, RecordKind kind);
 
 using VisitRecord = std::function<bool(const dht::PackedRecord&)>;

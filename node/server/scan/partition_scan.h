@@ -79,7 +79,7 @@ struct SessionProperty {
   std::vector<Id> sessions;  // empty if the record is too large to be in memory
 };
 
-// For the garbage collector.
+// What a scan has found for the garbage collector.
 struct Garbage {
   std::vector<StaleUpload> uploads;  // committed, aborted, or not renewed
   std::vector<dht::Key> releases;

@@ -19,7 +19,7 @@ constexpr std::size_t kMessageBytesMax = 512;
 // The result of a change must not wait for long for what only comes with it.
 constexpr Duration kDirectoryAfterTimeout = milliseconds(100);
 
-// With a slash at the end.
+// Returns the path up to and including its last slash.
 std::string directory_part(const std::string& path) { return path.substr(0, path.rfind('/') + 1); }
 
 // Executes one change. The arguments must outlive it.

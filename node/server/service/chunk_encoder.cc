@@ -14,9 +14,9 @@ namespace vnetfs::node {
 
 namespace {
 
-// For new chunks. The bytes of those that wait count for the limits of their senders.
+// The limits for encoding new chunks. The bytes of those that wait count for the limits of their senders.
 constexpr std::size_t kArrivingRequestsMax = 512, kArrivingBytesMax = 96 * kMiB;
-// For the node's own copies, and the same again for urgent ones.
+// The limits for encoding the node's own copies. Urgent conversions have a second budget of this size.
 constexpr std::size_t kConversionsMax = 32, kConversionBytesMax = 32 * kMiB;
 constexpr Duration kStageShardTimeout = seconds(20);
 // Asking a busy target again costs less than giving up the whole stripe.

@@ -17,7 +17,7 @@ Status EditMemory::Part::resize(std::size_t bytes) {
     const std::size_t all = memory_.bytes_max_;
     const bool uses_reserve = administrator_ || bytes <= all / kSmallShare;
     const std::size_t limit = uses_reserve ? all : all - all / kReservedShare;
-    // So there is always something left for another key.
+    // A key gets only half, so that something is always left for another key.
     const std::size_t share = administrator_ ? 1 : 2;
     if (bytes > limit / share)
       return Error(Code::too_large, "the change concerns too many chunks of the file; make it in several steps");

@@ -14,7 +14,7 @@ namespace vnetfs::node {
 
 class EditMemory {
  public:
-  // For all changes together. A single access key gets half of what the others leave. A part is reserved for
+  // The memory for all changes together. A single access key gets half of what the others leave. A part is reserved for
   // administrators and small changes.
   static constexpr std::size_t kBytesMax = 512 * kMiB;
   explicit EditMemory(std::size_t bytes_max = kBytesMax) : bytes_max_(bytes_max) {}

@@ -66,7 +66,7 @@ class FileService::Edit {
   // `collected`: the patches contain this change already; `end` is the size that it leaves.
   Task<Result<NewContent>> apply_in_chunks(OpenedFile file, Patches patches, bool collected, std::uint64_t size,
                                            std::uint64_t end);
-  // The same for a file that has a write log, or gets one.
+  // Like apply_in_chunks(), for a file that has a write log, or gets one.
   Task<Result<NewContent>> apply_in_log(OpenedFile file, Patches patches, bool collected, std::uint64_t size,
                                         std::uint64_t end);
   static bool begins_log(const Inode& inode, const Patches& patches);

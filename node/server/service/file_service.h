@@ -134,15 +134,15 @@ class FileService {
   // that were changed with this access key.
   std::shared_ptr<FileTask> consolidate(const Id& directory, std::string name, const Id& file,
                                         const std::string& access_key);
-  // The same if the file's list of uploads is nearly full.
+  // Calls consolidate() if the file's list of uploads is nearly full.
   void consolidate_early(const Id& directory, std::string name, const Inode& file, const std::string& access_key);
-  // As Tree::Contents::refer.
+  // Implements Tree::Contents::refer.
   Task<Result<UploadKey>> refer_for_version(ChangeTarget at, Inode file, Duration timeout);
   // Has the file's write log compacted when that is due. Null as for consolidate().
   std::shared_ptr<FileTask> compact(const Id& directory, std::string name, const Id& file,
                                     const std::string& access_key);
   Task<void> compact_later(Id directory, std::string name, Id file, std::string access_key);
-  // The same for a patched file that is being read: the member that changed it may have failed, or lost its name.
+  // Has a patched file that is being read compacted: the member that changed it may have failed, or lost its name.
   Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
   // Opens an upload with this id, for what this member stores for the file with this name.
   Task<Result<OpenedUpload>> open_own_upload(Id directory, std::string name, Id upload, Duration timeout);

@@ -23,7 +23,7 @@ net::ChunkTokens tokens_for(const ChunkTokenSealer& sealer, const OpenedFile& fi
   return layout ? sealer.issue(*layout, client.credential) : net::ChunkTokens();
 }
 
-// For a response with the content of the file. Returns the tokens for its chunks, if it has any.
+// Prepares a response with the content of the file. Returns the tokens for its chunks, if it has any.
 net::ChunkTokens prepare_reading(FileService& service, const OpenedFile& file, const net::PeerInfo& client,
                                  CopyThrottle::ClientRequest& timed) {
   kill_point(service.env(), kill_points::kFileOpened);

@@ -25,7 +25,7 @@ class ResponseMemory {
 
   // Waits until the bytes are free, behind the earlier requests of this access key. Fails only with `cancelled`.
   Task<Result<std::unique_ptr<Reservation>>> reserve(std::string access_key, std::size_t bytes);
-  // The same for a page of a directory with at most so many entries.
+  // Like reserve(), for a page of a directory with at most so many entries.
   Task<Result<std::unique_ptr<Reservation>>> reserve_listing(std::string access_key, std::size_t entries);
 
  private:

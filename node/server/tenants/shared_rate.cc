@@ -29,7 +29,7 @@ Duration RateSchedules::reserve_here(const std::string& limit, Duration length) 
   return std::max(begin - now - kBurst, Duration(0));
 }
 
-// By rendezvous hashing.
+// Chooses the member that keeps this limit, by rendezvous hashing.
 net::Target RateSchedules::keeper_of(const std::string& limit) const {
   net::Target keeper(membership_.id(), membership_.address());
   std::uint64_t highest = 0;

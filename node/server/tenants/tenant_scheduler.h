@@ -20,7 +20,7 @@ class TenantScheduler final : public net::RequestScheduler {
   Task<Status> run(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes,
                    Task<void> handler) override;
   void responded(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes) override;
-  // For chunks that the node's own gateway transfers without a connection.
+  // Counts the chunks that the node's own gateway transfers without a connection.
   void count(const net::PeerInfo& client, std::size_t bytes_in, std::size_t bytes_out);
 
  private:

@@ -33,9 +33,9 @@ class TierStore {
   }
 
   Task<Status> put(ChunkId chunk, TierObject object, Buffer stored);
-  // With one request. The range must exist and not be empty.
+  // Reads a range of the object with one request. The range must exist and not be empty.
   Task<Result<Buffer>> read(ChunkId chunk, TierObject object, std::size_t offset, std::size_t length);
-  // Also compares the chunk with its id.
+  // Reads the whole object, and compares the chunk with its id.
   Task<Result<Buffer>> read_all(ChunkId chunk, TierObject object);
   Task<Status> erase(const ChunkId& chunk, const TierObject& object) { return erase_name(format_.name(chunk, object)); }
 
