@@ -127,23 +127,18 @@ bool PathReader::seems_to_exist(const dht::Key& key) {
 // What is missing is brought into the cache. Otherwise a directory that is only read could stay cold, and each request
 // would begin at the root.
 Task<Result<net::ReadPathResponse>> PathReader::read(net::ReadPathRequest request) {
-  // A large header, as that of a bucket with documents, is in no cache. So the version that had the name is remembered,
-  // under the path of the directory.
-  const std::string path = "/" + request.name_in_root;
   for (std::size_t reads = 0;; ++reads) {
     const dht::Partition* state = leads(request.directory);
     if (!state) co_return net::ReadPathResponse();
-    const PathStep* confirmed = top_directories_.find(path);
+    const ConfirmedHeader* confirmed = confirmed_headers_.find(request.name_in_root);
     PathWalk walk(*state, table_.partitions(),
-                  confirmed && confirmed->entry->id == request.directory ? confirmed->version : 0);
+                  confirmed && confirmed->directory == request.directory ? confirmed->version : 0);
     net::ReadPathResponse response = walk.read(request);
     if (!walk.missed() || reads == kDiskReadsMax) co_return response;
     CO_ASSIGN_OR_RETURN(const auto record, co_await dht::read_record(state->records().view(), *walk.missed()));
     if (request.name_in_root.empty() || response.in_root) continue;
     if (!record || !is_header_in_root(*record, request.name_in_root)) co_return response;
-    top_directories_.put(path,
-                         PathStep{.version = record->version(),
-                                  .entry = entry_of(EntryKind::directory, request.directory, FileType::directory)});
+    confirmed_headers_.put(request.name_in_root, ConfirmedHeader{request.directory, record->version()});
   }
 }
 

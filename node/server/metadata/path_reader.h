@@ -34,6 +34,13 @@ class PathReader final : public PathSource {
   const dht::AddressOf address_of_;
   static constexpr std::size_t kTopDirectoriesMax = 4096;
   LruCache<std::string, PathStep> top_directories_{kTopDirectoriesMax};  // by their names in the root; may be outdated
+  // A large header, as that of a bucket with documents, is in no cache. So the leader remembers which version of it
+  // had the name.
+  struct ConfirmedHeader {
+    Id directory;
+    dht::Version version = 0;
+  };
+  LruCache<std::string, ConfirmedHeader> confirmed_headers_{kTopDirectoriesMax};  // by the names in the root
 };
 
 }  // namespace vnetfs::node
