@@ -182,6 +182,7 @@ Task<JobRun> MaintenanceScanner::collect_garbage() {
     const auto next = next_to_collect();
     if (!next) break;
     collected_last_ = *next;
+    CHECK_MSG(!collecting_.contains(*next) && garbage_.contains(*next), "one task collects the garbage of a partition");
     collecting_.insert(*next);
     tasks_.spawn(collect(*next, std::move(garbage_.extract(*next).mapped())));
   }

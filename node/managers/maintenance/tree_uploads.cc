@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "base/decrease.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -93,7 +94,7 @@ class UploadFinder {
       shards_[shard - first_shard_].push_back(upload.prefix());
       ++uploads_;
     }
-    for (; uploads_ > uploads_max_ && shards_.size() > 1; shards_.pop_back()) uploads_ -= shards_.back().size();
+    for (; uploads_ > uploads_max_ && shards_.size() > 1; shards_.pop_back()) decrease(uploads_, shards_.back().size());
   }
 
   Env& env_;

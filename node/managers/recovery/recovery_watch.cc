@@ -98,6 +98,7 @@ void RecoveryWatch::poll() {
 }
 
 void RecoveryWatch::begin_round() {
+  CHECK_MSG(!round_ && !connected_, "only a node that is out of contact begins a round, and one at a time");
   std::vector<dht::Member> members = current_members(membership_);
   std::erase_if(members, [this](const dht::Member& member) { return member.id == membership_.id(); });
   round_ = Round{};
@@ -110,6 +111,7 @@ void RecoveryWatch::begin_round() {
 }
 
 void RecoveryWatch::end_round() {
+  CHECK_MSG(round_.has_value(), "the node would serve again without having asked for recoveries");
   awake_ = true;
   connected_ = round_->answered;
   round_.reset();
@@ -121,6 +123,7 @@ void RecoveryWatch::ask(const NodeId& member) {
 }
 
 Task<void> RecoveryWatch::compare_with(NodeId member) {
+  CHECK_MSG(asking_.contains(member), "the request would not count towards the limit");
   const std::uint64_t absences = absences_;
   auto current = co_await fetch(member);
   asking_.erase(member);

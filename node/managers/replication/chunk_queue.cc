@@ -29,6 +29,7 @@ Task<void> ChunkQueue::run(Work work) {
                          kRequeuePerChunk * std::ssize(failed_);
     if (!due_.empty()) {
       const ChunkId chunk = due_.extract(due_.begin()).value();
+      CHECK_MSG(!failed_.contains(chunk), "a chunk is either due or waits for its retry");
       status = co_await work(chunk);
       if (!status.ok() && failed_.empty()) requeued = env_.now();
       if (!status.ok() && !due_.contains(chunk)) failed_.insert(chunk);

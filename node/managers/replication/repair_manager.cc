@@ -71,6 +71,7 @@ void RepairManager::needs(dht::PartitionNumber partition, std::vector<RepairTask
 }
 
 void RepairManager::keep_only(const std::vector<dht::PartitionNumber>& led) {
+  CHECK_MSG(std::ranges::is_sorted(led), "the tasks of a partition that this node leads would be discarded");
   for (const auto& [partition, known] : by_partition_)
     if (!std::ranges::binary_search(led, partition)) forget(partition);
 }
@@ -209,6 +210,7 @@ Task<void> RepairManager::work() {
 }
 
 void RepairManager::end(Counters& count) {
+  CHECK_MSG(count.bytes_left == 0, "bytes are left without a task");
   count.active = false;
   count.idle_since = env_.now();
   count.rate = 0;
@@ -232,6 +234,7 @@ Task<void> RepairManager::measure() {
       count->rate = count->rate * kRateMemory + lately * (1 - kRateMemory);
       if (count->left > 0) count->active = true;
       if (count->active && count->running == 0 && count->left == 0) end(*count);
+      CHECK_MSG(count->active || count->running == 0, "the counters would be reset under a running task");
       if (!count->active && env_.now() - count->idle_since >= kResetCountsAfter) *count = Counters();
     }
     retry_after_backoff();
@@ -248,6 +251,7 @@ void RepairManager::set_backlog(std::uint64_t bytes, std::uint64_t capacity) {
 
 // An encoder does not tell which of its targets was full.
 void RepairManager::note_full(const std::vector<NodeId>& candidates) {
+  CHECK_MSG(!candidates.empty(), "a request that found no space had a target");
   const NodeId node = *std::ranges::min_element(candidates, {}, free_space);
   if (!placement_.full(node) && on_event) on_event("full", "node " + placement_.name(node) + " has no space left");
   placement_.note_full(node);

@@ -64,6 +64,7 @@ Task<Result<Buffer>> StripeFetch::run() {
 }
 
 std::vector<NodeId> StripeFetch::lacking(const std::vector<Buffer>& right) const {
+  CHECK_MSG(shards_.size() == sources_.size(), "a wrong shard would be blamed on another holder");
   std::vector<NodeId> nodes = missing_;
   for (std::size_t i = 0; i < shards_.size(); ++i)
     if (!equal(shards_[i].view(), right.at(static_cast<std::size_t>(shard_index(sources_[i].shard))).view()))

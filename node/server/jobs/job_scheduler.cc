@@ -94,6 +94,7 @@ Task<void> JobRunner::run() {
 }
 
 Task<JobRun> JobRunner::run_watched() {
+  CHECK_MSG(watchdog_ == kNoTimer && !report().stalled, "the watchdog has outlived the previous run");
   progressed_at_ = env_.now();
   check_progress();
   JobRun ended = co_await job_.run_once();
@@ -161,6 +162,7 @@ JobScheduler::~JobScheduler() = default;
 
 JobHandle JobScheduler::start(Job job) {
   CHECK(job.delay > Duration(0));
+  CHECK_MSG(job.stalled_after > Duration(0), "every run would be reported as stalled");
   for (const auto& other : runners_) CHECK(other->report().name != job.name);
   JobRunner& runner = *runners_.emplace_back(std::make_unique<JobRunner>(*this, std::move(job)));
   watched_ |= runner.sections();

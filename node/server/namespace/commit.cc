@@ -91,6 +91,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   auto is_visible = [](const PlannedChange& change) { return change.action != Action::internal; };
   if (permitted.ok() && std::ranges::any_of(plan.changes(), is_visible) && tree_.options().trash.partitions) {
     CO_RETURN_IF_ERROR(first_bin(tree_));
+    CHECK_MSG(!batch.writes.empty(), "a change is described, but nothing is written");
     outcome.rules_bin = tree_.partition_keys().bin_near(batch.writes.front().key.partition_key);
     outcome.rules_condition = batch.conditions.size();
     const auto rules = tree_.rules().require(outcome.rules_bin, batch);

@@ -134,6 +134,7 @@ void NamespacePlan::erase_inode(const Inode& file) {
 }
 
 void NamespacePlan::write_root(const DirectoryHeader& header) {
+  CHECK_MSG(header.id == kRootDirectory, "any other directory needs an entry and a description");
   require_absent(key_of(kRootDirectory, RecordKind::header));
   write_directory(header);
 }

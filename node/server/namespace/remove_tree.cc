@@ -67,11 +67,12 @@ class Descent {
     left.entry.id = std::exchange(directory_, levels_.back().parent);
     levels_.pop_back();
     if (omitted_ > 0) {
+      CHECK_MSG(bytes_ > kPathMax, "names are omitted only beyond the longest path");
       --omitted_;
     } else {
       CHECK(path_.names.back() == left.name);
       path_.names.pop_back();
-      bytes_ -= 1 + left.name.size();
+      decrease(bytes_, 1 + left.name.size());
     }
     return left;
   }

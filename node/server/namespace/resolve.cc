@@ -123,6 +123,7 @@ Task<Result<Slot>> Namespace::next_slot(Walk& walk, const std::string& name, Dur
     CO_ASSIGN_OR_RETURN(walk.ahead, co_await tree_.slots(walk.directories.back().id, std::move(names), timeout));
     std::ranges::reverse(walk.ahead);
   }
+  CHECK_MSG(!walk.ahead.empty(), "even a missing name has a slot");
   Slot slot = std::move(walk.ahead.back());
   walk.ahead.pop_back();
   co_return slot;

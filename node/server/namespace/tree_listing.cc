@@ -79,6 +79,7 @@ class TreeLister {
 };
 
 void TreeLister::Room::take(const Item& item) {
+  CHECK_MSG(any() && item.entry, "the limits of the page would wrap around");
   entries = item.ends_page ? 0 : entries - 1;
   files -= item.entry->kind != EntryKind::directory;
   bytes -= std::min(bytes, item.bytes);
@@ -118,6 +119,7 @@ bool TreeLister::change_entries(Items::iterator rest, std::vector<Listed> entrie
 }
 
 Task<Status> TreeLister::read_rest(Items::iterator rest, std::size_t max, std::size_t bytes) {
+  CHECK_MSG(!rest->entry, "an entry would be taken for the unread rest of a directory");
   const bool only_first = rest->depth > 0 && query_.below == Below::first_entries;
   if (only_first) max = 1;
   ListOptions how;
@@ -147,6 +149,7 @@ Task<Status> TreeLister::read_next() {
     if (!full) room.take(*item);
   }
   next_.erase(item, next_.end());
+  CHECK_MSG(!unread.empty(), "the listing would loop without progress");
   BoundedTasks tasks(tree_.env().loop(), kDirectoriesAtOnce);
   std::size_t max = std::min(room_.entries, room_.files), bytes = room_.bytes;
   for (Items::iterator rest : unread) {
