@@ -148,7 +148,8 @@ Task<Status> SegmentWriter::write_to(std::shared_ptr<Segment> segment, std::span
     Status undone = co_await undo_write(segment, first);
     // If the write cannot be undone, memory and disk disagree.
     if (!undone.ok() && core_.broken.ok())
-      core_.broken = Error(undone.error()).with_context("value store: cannot undo a failed write; restart to recover");
+      core_.broken =
+          as_disk_error(undone.error()).with_context("value store: cannot undo a failed write; restart to recover");
     co_return written;
   }
   core_.catalog.grow(*segment, begin + layout.bytes());
@@ -179,7 +180,8 @@ Task<Status> Appender::append(PendingRecord& record) {
   queue_.push_back(&record);
   queued_bytes_ += record.value.size() + kRecordHeaderBytes;
   if (idle_ > 0 && (quick_ == 0 || queued_bytes_ >= kQuickBytes)) work_.notify_one();
-  co_return co_await record.outcome.wait_uncancellable();
+  const Status written = co_await record.outcome.wait_uncancellable();
+  co_return written.ok() ? written : Status(as_disk_error(written.error()));
 }
 
 std::vector<PendingRecord*> Appender::take() {

@@ -26,7 +26,7 @@ StoreCore::StoreCore(Env& e, std::string directory_path, ValueStoreOptions o)
 
 void StoreCore::fail(const Error& error) {
   if (!broken.ok()) return;
-  broken = Error(error).with_context("value store");
+  broken = as_disk_error(error).with_context("value store");
   // Not a failure: the process is shutting down.
   if (error.is(Code::cancelled)) return;
   env.log().error(options.name, "sync failed; recent writes may be lost", Field("directory", directory),

@@ -91,6 +91,12 @@ bool maybe_damaged(const Result<T>& result) {
   return result.is(Code::damaged) || result.is(Code::io_error);
 }
 
+// An error of the disk, as the store reports it. If the system denies access to a file, the disk is unusable; a client
+// would take `permission_denied` for a lack of rights, and not try another node.
+inline Error as_disk_error(Error error) {
+  return error.is(Code::permission_denied) ? Error(Code::io_error, std::string(error.message())) : error;
+}
+
 struct StoredValue {
   RecordHeader header;
   Buffer bytes;

@@ -238,7 +238,7 @@ Task<Result<std::optional<PutResult>>> ValueStore::touch_locked(Id id, Buffer kn
     if (damaged) co_return none;
     co_return Error(Code::io_error, "transient read error");
   }
-  if (!stored.ok()) co_return std::move(stored).error();
+  if (!stored.ok()) co_return as_disk_error(std::move(stored).error());
   if (core.options.matches_id && !core.verified.contains(id)) {
     // Comparing bytes is much faster than computing an id.
     auto work = [&core, &id, &known, form = stored->header.form, value = stored->bytes] {
@@ -314,7 +314,7 @@ Task<Result<Value>> ValueStore::get(Id id, std::uint64_t offset, std::uint64_t l
       co_return Error(Code::damaged, std::string(stored.error().message()));
     if (attempt < (moved ? 8 : 1)) continue;
     if (maybe_damaged(stored)) group_.spawn(core.quarantine.recheck(id, location));
-    co_return std::move(stored).error();
+    co_return as_disk_error(std::move(stored).error());
   }
 }
 
@@ -336,7 +336,7 @@ Task<Result<ValueInfo>> ValueStore::stat(Id id) {
   if (!has(id)) co_return Code::not_found;
   auto header = co_await read_header(core, core.catalog.at(location.ordinal()), id, location);
   if (maybe_damaged(header)) group_.spawn(core.quarantine.recheck(id, location));
-  if (!header.ok()) co_return std::move(header).error();
+  if (!header.ok()) co_return as_disk_error(std::move(header).error());
   const CopyNumber number = CopyNumber::unpack(std::max(header->number, core.catalog.touch_number(id)));
   co_return ValueInfo{header->length, header->form, number};
 }
@@ -382,7 +382,7 @@ Task<Result<Erased>> ValueStore::erase_locked(Id id, CopyNumber up_to) {
     const bool damaged = co_await core.quarantine.verify(id);
     if (damaged) header = core.quarantine.find(id)->header;
   }
-  if (!header.ok()) co_return std::move(header).error();
+  if (!header.ok()) co_return as_disk_error(std::move(header).error());
   header->number = std::max(header->number, core.catalog.touch_number(id));
   if (header->number > up_to.packed()) co_return Erased::newer;
   CO_RETURN_IF_ERROR(co_await append_erasure(core, RecordKind::tombstone, *header, segment->number, location.offset()));

@@ -167,6 +167,14 @@ TEST_CASE("a full disk at any single disk call is reported, and no acknowledged 
   sweep(sim::DiskEffect::no_space);
 }
 
+TEST_CASE("a disk that denies access is reported as failing, and not as a lack of rights") {
+  StoreRig rig;
+  REQUIRE(rig.open().ok());
+  REQUIRE(rig.put(model_id(1), model_bytes(1)).ok());
+  rig.machine.drive().set_read_only(true);
+  EXPECT(rig.put(model_id(2), model_bytes(2)).is(Code::io_error));
+}
+
 TEST_CASE("a kill at any single disk call loses no acknowledged value") { sweep(sim::DiskEffect::kill); }
 
 TEST_CASE("a power cut at any single disk call loses no acknowledged value") { sweep(sim::DiskEffect::power_cut); }
