@@ -42,6 +42,11 @@ const QuarantinedCopy* Quarantine::find(const Id& id) const {
   return found == copies_.end() ? nullptr : &found->second;
 }
 
+std::uint64_t Quarantine::damaged() const {
+  auto is_damaged = [](const auto& entry) { return !entry.second.may_be_torn(); };
+  return static_cast<std::uint64_t>(std::ranges::count_if(copies_, is_damaged));
+}
+
 Task<void> Quarantine::add(Id id, std::string reason) {
   const Location location = core_.catalog.find(id);
   QuarantinedCopy copy{.segment = core_.catalog.at(location.ordinal()), .location = location};

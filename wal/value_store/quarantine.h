@@ -34,9 +34,11 @@ class Quarantine {
  public:
   explicit Quarantine(StoreCore& core);
 
-  // These two need no lock. The copy is valid until it leaves the quarantine.
+  // These three need no lock. The copy is valid until it leaves the quarantine.
   const QuarantinedCopy* find(const Id& id) const;
   std::size_t size() const { return copies_.size(); }
+  // Counts the copies, except those that may be torn.
+  std::uint64_t damaged() const;
 
   // Reads the copy, and quarantines or releases it accordingly. Returns whether it is quarantined now.
   Task<bool> verify(Id id);

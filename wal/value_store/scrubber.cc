@@ -29,7 +29,8 @@ class Scrub {
       ++report_.segments;
     }
     CO_RETURN_IF_ERROR(std::move(failure));
-    report_.damaged += core_.damage_count - damage_count;
+    // A copy is reported only once, but counts in each pass until it is repaired.
+    report_.damaged += std::max(core_.damage_count - damage_count, core_.quarantine.damaged());
     co_return report_;
   }
 

@@ -487,7 +487,7 @@ TEST_CASE("a scrub finds damaged values, and continues where an earlier one stop
   EXPECT_EQ(second->damaged, 2);
   auto whole = rig.run([&](Env&) { return rig.store->scrub(ScrubOptions()); });
   REQUIRE(whole.ok());
-  EXPECT_EQ(whole->damaged, 1);
+  EXPECT_EQ(whole->damaged, 3);
   REQUIRE_EQ(rig.damages.size(), 3);
   for (auto& damage : rig.damages) EXPECT((damage.id && !rig.store->has(*damage.id)));
   EXPECT_EQ(rig.store->stats().quarantined, 3);
