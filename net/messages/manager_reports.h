@@ -66,8 +66,9 @@ struct MaintenanceReport {
   ScrubWork scrub;
   std::uint64_t ring = 0;                  // the digest of the ring by which the chunks were counted
   std::vector<std::string> failing_tiers;  // for this node
+  bool recovery_unchecked = false;         // `counts` may lack chunks whose records were lost
   VORTEX_FIELDS(node, partitions_led, partitions_seen, counts, under_peak, repair, rebalance, conversion, scrub, ring,
-                kExtensions, failing_tiers)
+                kExtensions, failing_tiers, recovery_unchecked)
 };
 
 struct EventReport {

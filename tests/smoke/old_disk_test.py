@@ -112,7 +112,7 @@ def restore_majority(cluster, programs):
     try:
         cluster.wait_healthy()
         must(cluster.run("cat", "/newest", node=1) == b"known to node 3", "the newest data was not used")
-        until("the files are not checked", lambda: rollback_is_checked(cluster))
+        must(rollback_is_checked(cluster), "healthy before the files are checked")
         must(b"continued with old data" in cluster.run("recover"), "recover does not show the rollback")
     finally:
         for process in direct:

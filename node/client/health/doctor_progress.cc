@@ -37,6 +37,10 @@ std::vector<Finding> diagnose_progress(const ClusterSummary& state) {
     tiers.insert(report.failing_tiers.begin(), report.failing_tiers.end());
   for (const std::string& tier : tiers)
     findings.push_back({Finding::Severity::degraded, "tier " + tier + " is failing", "repair its store"});
+  if (std::ranges::any_of(state.maintenance, &net::MaintenanceReport::recovery_unchecked))
+    findings.push_back({Finding::Severity::pending,
+                        "the check after a recovery is not complete: files may be lost, and deleted data is not erased",
+                        "wait; 'vortex recover' then lists what is lost. If this lasts, see 'vortex events'"});
   auto pending = [&findings](std::uint64_t count, const char* one, const char* many, const char* what) {
     if (count > 0) findings.push_back({Finding::Severity::pending, counted(count, one, many) + what, ""});
   };

@@ -425,6 +425,7 @@ net::MaintenanceReport Managers::report() const {
   report.partitions_led = static_cast<std::uint32_t>(seen.led);
   report.partitions_seen = static_cast<std::uint32_t>(seen.current);
   report.counts = scanner_.counts();
+  report.recovery_unchecked = metadata_.host().recovery().known().unchecked();
   report.under_peak = std::max(under_peak_, report.counts.under);
   report.repair = repair_.repair();
   report.repair.waits = delay_reason(repair_.blocked_reason(), report.repair.left > 0);

@@ -76,6 +76,13 @@ TEST_CASE("a healthy cluster has no findings") {
   EXPECT(diagnose(state, same_views(state)).empty());
 }
 
+TEST_CASE("a cluster is not healthy until its files are checked after a recovery") {
+  remote::ClusterState state = well(3);
+  state.maintenance.emplace_back().recovery_unchecked = true;
+  EXPECT(says(diagnose(state, {}), Finding::Severity::pending, "check after a recovery", "vortex recover"));
+  EXPECT(!state.healthy());
+}
+
 TEST_CASE("a dead node is reported with the command to use, and is severe until it is given up") {
   remote::ClusterState state = well(5);
   net::Member& dead = state.members.members[2];
