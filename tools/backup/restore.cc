@@ -1,6 +1,7 @@
 #include "tools/backup/restore.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <utility>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "node/client/transfer/storer.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/protocol/directory_address.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/backup/accounts.h"
@@ -180,14 +182,15 @@ FileRestorer::FileRestorer(remote::Remote& to, node::TreeWriter& writer, const R
       requests_(to.env.loop(), kRequestsAtOnce) {}
 
 Status FileRestorer::failed(const std::string& path, const Error& error) {
-  for (const Code code : {Code::damaged, Code::exists, Code::is_directory, Code::not_directory, Code::not_found,
-                          Code::invalid_path, Code::unsupported}) {
-    if (!error.is(code)) continue;
-    restored_.problems.add(path, error);
-    restored_.damaged = restored_.damaged || code == Code::damaged;
-    return Status();
-  }
-  return to_.failed(remote::Attempt::create, path, error);
+  constexpr std::array kOfOneFile = {Code::damaged,   Code::exists,       Code::is_directory, Code::not_directory,
+                                     Code::not_found, Code::invalid_path, Code::unsupported};
+  // A key that may not add versions can still restore the current ones.
+  const bool of_version = error.is(Code::permission_denied) && node::names_versions_directory(path);
+  if (!of_version && std::ranges::count(kOfOneFile, error.code()) == 0)
+    return to_.failed(remote::Attempt::create, path, error);
+  restored_.problems.add(path, error);
+  restored_.damaged = restored_.damaged || error.is(Code::damaged);
+  return Status();
 }
 
 Status FileRestorer::finished(const std::string& path, node::FileType type, std::uint64_t size, const Status& status) {
@@ -573,8 +576,12 @@ Task<Status> restore_policies(remote::Remote& to, std::string path, node::Direct
   if (all.empty()) co_return Status();
   const auto together = co_await to.names.change_settings(path, all, to.timeout, mirror_token);
   if (together.ok()) co_return Status();
+  const auto present = co_await to.names.stat(path, false, to.timeout);
+  const auto missing =
+      present.ok() && present->settings ? node::SettingsChange::between(*present->settings, settings) : all;
   // One setting must not cost the others: some need more rights, and the cluster may have no capacity for a schedule.
   for (const std::string& name : all.names) {
+    if (!missing.has(name)) continue;
     node::SettingsChange one = all;
     one.names.assign(1, name);
     const auto set = co_await to.names.change_settings(path, std::move(one), to.timeout, mirror_token);

@@ -21,6 +21,8 @@ struct ObjectPlaces {
 
 // Whether the path is that of a directory with noncurrent versions, or of something in it.
 bool is_among_versions(const Path& path);
+// The same for the text of a path, or a part of it that begins with a slash.
+bool names_versions_directory(const std::string& path);
 // The directory with the noncurrent versions of the object that has this path in any of its places.
 std::string versions_directory_of(const Path& object);
 // Its escaped path.
