@@ -155,13 +155,16 @@ Task<Result<net::EmptyTrashResponse>> TrashService::answer(Caller caller, net::E
 
 Task<Result<net::GetSettingsResponse>> TrashService::answer(Caller caller, net::GetSettingsRequest request,
                                                             Duration timeout) {
-  CO_ASSIGN_OR_RETURN(Namespace::Base directory, co_await files_.names().find_directory(caller, std::move(request.path),
-                                                                                        Permission::read, timeout));
-  CO_ASSIGN_OR_RETURN(const Inode inode, co_await tree_.directory(directory.id, timeout));
+  CO_ASSIGN_OR_RETURN(const FileService::ReadAt at, co_await files_.read_at(caller, std::move(request.path), timeout));
+  if (at.list_of) co_return Error(Code::unsupported, "the list of snapshots has no settings");
+  Tree& tree = at.names->tree();
+  CO_ASSIGN_OR_RETURN(const auto directory,
+                      co_await at.names->find_directory(caller, at.path, Permission::read, timeout));
+  CO_ASSIGN_OR_RETURN(const Inode inode, co_await tree.directory(directory.id, timeout));
   net::GetSettingsResponse response;
   if (inode.settings) response.own = *inode.settings;
   CO_ASSIGN_OR_RETURN(response.applied,
-                      co_await tree_.ancestors().settings_in(directory.id, Ancestors::Source::records, timeout));
+                      co_await tree.ancestors().settings_in(directory.id, Ancestors::Source::records, timeout));
   response.default_trash = !response.applied.trash_s;
   response.applied.trash_s = tree_.trash().kept_s(response.applied);
   co_return response;
