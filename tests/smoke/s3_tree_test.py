@@ -11,7 +11,6 @@ import sys
 from cluster import Cluster
 from http_test import connect, expect, expect_refusal, expect_status, list_keys
 from mounts import mounted
-from other_store_test import fails
 from s3_client import S3
 from s3_test import password, put, set_versioning, upload_in_parts, versions
 
@@ -221,7 +220,8 @@ def settings_of_buckets(cluster, s3):
     set_versioning(s3, "configured", "Enabled")
     tags = b"<Tagging><TagSet><Tag><Key>team</Key><Value>blue</Value></Tag></TagSet></Tagging>"
     expect_status(writer.ask("PUT", "/configured", {"tagging": ""}, body=tags), 200, "tags need no right to manage")
-    fails(cluster, "right m", "--key", made["key"], "cp", "-r", "/configured", "/unmanaged")
+    copied = cluster.json("--key", made["key"], "cp", "-r", "/configured", "/unmanaged")
+    expect("right m" in str(copied["warnings"]), f"the copy names what it lacks: {copied}")
     expect("versioning" not in settings("/unmanaged"), "a copy needs the right to set versioning")
     cluster.run("cp", "-r", "/configured", "/managed")
     cluster.run("rm", "-r", "/configured")

@@ -121,6 +121,7 @@ Task<Status> mv(Remote& to, const cli::Invocation& invocation, cli::Output&) {
 
 Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output& out) {
   std::uint64_t entries = 0;
+  std::vector<std::string> warnings;
   const std::size_t sources = invocation.arguments.size() - 1;
   CO_ASSIGN_OR_RETURN(remote::Target target, co_await remote::find_target(to, invocation.arguments.back(), sources));
   for (std::size_t i = 0; i < sources; ++i) {
@@ -132,6 +133,10 @@ Task<Status> cp(Remote& to, const cli::Invocation& invocation, cli::Output& out)
       options.timeout = to.timeout;
       options.explain = std::bind_front(&Remote::failed, &to, remote::Attempt::copy);
       options.omit = std::bind_front(&Remote::omit, &to);
+      options.warn = [&](const std::string& warning) {
+        out.warn(warnings.emplace_back(remote::printable(warning)));
+        out.put("warnings", warnings);
+      };
       auto top = co_await to.names.stat(source, false, to.timeout);
       if (!top.ok()) co_return options.explain(source, top.error());
       CO_ASSIGN_OR_RETURN(std::uint64_t count, co_await node::copy_tree(to.env, to.names, source, *top, path, options));
@@ -178,7 +183,7 @@ std::vector<cli::Command> file_commands() {
       "No data is transferred: the copy refers to the same chunks.\n"
       "\n"
       "-r keeps owners, modes, times and links. It merges into an existing directory, and replaces files there.\n"
-      "Replaced content becomes no version of an S3 bucket.\n"
+      "Noncurrent versions and most settings of directories are copied only with the right m.\n"
       "If SRC ends in /. its contents are copied: 'vortex cp -r /a/.snapshots/monday/. /a' restores a snapshot."));
   all.push_back(cli::declare("Files", "ln", "SRC PATH", "create a hard link, or a symbolic link with -s",
                              remote::with_files(ln),

@@ -1,12 +1,14 @@
 #include "node/client/remote/copy_tree.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/bounded_tasks.h"
 #include "node/client/remote/readable_entries.h"
 #include "node/client/remote/tree_writer.h"
 #include "node/model/schema/content_attributes.h"
 #include "node/model/schema/object_names.h"
+#include "node/model/schema/object_places.h"
 #include "node/model/schema/path.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/model/schema/snapshot.h"
@@ -66,6 +68,12 @@ class TreeCopy {
   Task<Status> copy_file(std::string from, std::string to, Inode inode, bool fresh);
   // `copied` receives the attributes that a regular file has got.
   Task<Status> make(std::string from, std::string to, const Inode& inode, Attributes& copied);
+  Task<Status> copy_settings(std::string to, DirectorySettings settings);
+  // Without the right to add versions, only the current ones are copied.
+  bool skips_version(const std::string& to, const Error& error);
+  void warn_once(const std::string& what, const Error& error) {
+    if (warned_.insert(what).second) options_.warn("not all " + what + " were copied: " + std::string(error.message()));
+  }
   Error failed(const std::string& paths, const Error& error) const {
     return options_.explain ? options_.explain(paths, error) : error;
   }
@@ -74,6 +82,8 @@ class TreeCopy {
   const CopyTreeOptions options_;
   const bool in_snapshot_;
   std::optional<Id> top_;  // the first directory of the target
+  std::string target_;
+  std::set<std::string> warned_;
   std::uint64_t entries_ = 0;
   TreeWriter writer_;
   BoundedTasks files_;
@@ -92,6 +102,27 @@ Task<Status> TreeCopy::make(std::string from, std::string to, const Inode& inode
   co_return co_await writer_.create_special(inode, std::move(to));
 }
 
+bool TreeCopy::skips_version(const std::string& to, const Error& error) {
+  if (!error.is(Code::permission_denied) || !names_versions_directory(to) || names_versions_directory(target_))
+    return false;
+  warn_once("noncurrent versions", error);
+  return true;
+}
+
+Task<Status> TreeCopy::copy_settings(std::string to, DirectorySettings settings) {
+  // A schedule would spend the snapshots of the cluster on each copy.
+  settings.snapshots.clear();
+  // Users copy directories whose quotas only an administrator could set.
+  settings.quota_bytes = settings.quota_files = std::nullopt;
+  if (settings.empty()) co_return Status();
+  const auto set = co_await names_.change_settings(to, SettingsChange::of(settings), options_.timeout);
+  if (set.ok()) co_return Status();
+  if (!set.is(Code::permission_denied)) co_return options_.omit(failed(to, set.error()));
+  warn_once("settings", set.error());
+  if (settings == settings.only_unmanaged()) co_return Status();
+  co_return co_await copy_settings(std::move(to), settings.only_unmanaged());
+}
+
 Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, bool fresh) {
   const bool regular = inode.type == FileType::regular;
   Result<std::optional<Inode>> there = std::optional<Inode>();
@@ -106,6 +137,7 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, 
   if (!made.ok()) {
     --entries_;
     writer_.omit_links(inode.id);
+    if (skips_version(to, made.error())) co_return Status();
     co_return options_.omit(failed(from + " to " + to, made.error()));
   }
   if (!regular || !options_.archive || has_attributes_of(copied, inode.attributes)) co_return Status();
@@ -118,23 +150,16 @@ Task<Status> TreeCopy::copy_file(std::string from, std::string to, Inode inode, 
 
 Task<Status> TreeCopy::copy_directory(std::string from, std::string to, Inode inode) {
   auto made = co_await names_.make_directory(to, false, inode.attributes, options_.timeout);
-  // Without the right to add versions, only the current ones are copied.
-  if (top_ && made.is(Code::permission_denied) && to.ends_with("/" + std::string(kVersionsDirectory)))
-    co_return Status();
+  if (!made.ok() && skips_version(to, made.error())) co_return Status();
   const bool fresh = made.ok();
   if (made.is(Code::exists)) made = co_await names_.stat(to, !top_, options_.timeout);
   if (made.ok() && made->type != FileType::directory) made = Error(Code::exists, "it is not a directory");
   if (!made.ok()) co_return failed(from + " to " + to, made.error());
   if (!top_) top_ = made->id;
   if (!in_snapshot_ && (inode.id == *top_ || inode.id == made->id)) co_return failed(from + " to " + to, into_itself());
-  // A schedule would spend the snapshots of the cluster on each copy. The settings of the root are the defaults.
-  if (inode.settings) inode.settings->snapshots.clear();
-  // Users copy directories whose quotas only an administrator could set.
-  if (inode.settings) inode.settings->quota_bytes = inode.settings->quota_files = std::nullopt;
-  if (options_.archive && fresh && inode.settings && !inode.settings->empty() && inode.id != kRootDirectory) {
-    auto set = co_await names_.change_settings(to, SettingsChange::of(*inode.settings), options_.timeout);
-    if (!set.ok()) CO_RETURN_IF_ERROR(options_.omit(failed(to, set.error())));
-  }
+  // The settings of the root are the defaults.
+  if (options_.archive && fresh && inode.settings && inode.id != kRootDirectory)
+    CO_RETURN_IF_ERROR(co_await copy_settings(to, *inode.settings));
   for (std::optional<std::string> after = std::string(); after;) {
     auto page = co_await list_readable(names_, from, *after, options_.timeout);
     if (!page.ok()) page = ReadableEntries{.gap = page.error()};
@@ -172,6 +197,7 @@ Task<Status> TreeCopy::copy(std::string from, std::string to, Inode inode, bool 
 }
 
 Task<Result<std::uint64_t>> TreeCopy::run(std::string from, std::string to, Inode inode) {
+  target_ = to;
   auto source = Path::parse(from), target = Path::parse(to);
   auto there = co_await names_.stat(to, false, options_.timeout);
   // Symbolic links in the paths may hide that one is below the other; then the copy finds that out later.

@@ -15,6 +15,8 @@ struct CopyTreeOptions {
   std::function<Error(const std::string& paths, const Error& error)> explain;
   // Gets the error for a file or a listing. If it succeeds, the copy continues without that.
   std::function<Status(const Error& error)> omit = [](const Error& error) { return Status(error); };
+  // Is told once about settings, and once about noncurrent versions, that the access key may not copy.
+  std::function<void(const std::string& warning)> warn = [](const std::string&) {};
 };
 
 // Copies the file or directory `inode`, which was found at `from`, with its contents. Symbolic links in it are not

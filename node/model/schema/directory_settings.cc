@@ -265,6 +265,9 @@ DirectorySettings DirectorySettings::without_storage() const {
 DirectorySettings DirectorySettings::only_bucket() const {
   return select_settings(*this, [](const SettingRow& row) { return row.is_of_bucket(); });
 }
+DirectorySettings DirectorySettings::only_unmanaged() const {
+  return select_settings(*this, [](const SettingRow& row) { return !row.managed; });
+}
 DirectorySettings DirectorySettings::only_indexed() const {
   return select_settings(*this, [](const SettingRow& row) { return row.is_indexed(); });
 }

@@ -66,6 +66,8 @@ struct DirectorySettings {
   DirectorySettings only_storage() const;
   DirectorySettings without_storage() const;
   DirectorySettings only_bucket() const;
+  // Those that can be set without the right to manage.
+  DirectorySettings only_unmanaged() const;
   // Storage and bucket settings are copied with their directory. The others are found through the index.
   DirectorySettings only_indexed() const;
   DirectorySettings without_indexed() const;
