@@ -27,6 +27,7 @@ SCENARIOS = {"records": [("records-local", 40), ("records", 4)], "disks": [("old
 # By folder: the program and the source of a test that compares with a model, on a simulated disk.
 MODEL_TESTS = {"tables": ("test_dht", "tables_test.cc"), "backups": ("test_tools", "backup_test.cc")}
 ROUNDS = int(os.environ.get("VORTEX_MUTANT_ROUNDS", "50"))
+ROUNDS_ALONE = min(ROUNDS, 5)
 # {name: folder}
 PATCHES = {file[:-6]: folder for folder in SCENARIOS | MODEL_TESTS for file in sorted(os.listdir(os.path.join(HERE, folder)))}
 
@@ -94,14 +95,12 @@ def hunt(program, scenarios, rounds):
     began = time.monotonic()
     for number in range(rounds):
         for scenario, step in scenarios:
-            first = 1 + number * step
-            ended = subprocess.run([program, "--scenario", scenario, "--seeds", f"{first}..{first + step - 1}"],
-                                   capture_output=True, text=True, check=False)
-            if ended.returncode == 0:
-                continue
-            seen = re.findall(r"seed (\d+): (.*)", ended.stdout + ended.stderr)
-            seed, text = min((int(number), text[:140]) for number, text in seen) if seen else ("?", "failed")
-            return f"seed {seed} of '{scenario}'", time.monotonic() - began, text
+            for seed in range(1 + number * step, 1 + (number + 1) * step):
+                ended = subprocess.run([program, "--scenario", scenario, "--seeds", f"{seed}..{seed}"],
+                                       capture_output=True, text=True, check=False)
+                if ended.returncode != 0:
+                    seen = re.search(r"seed \d+: (.{,140})", ended.stdout + ended.stderr)
+                    return f"seed {seed} of '{scenario}'", time.monotonic() - began, seen.group(1) if seen else "failed"
     return None
 
 
@@ -123,7 +122,7 @@ def plant_each(build, names):
                 program, source = MODEL_TESTS[folder]
                 return name, compare_with_model(build_mutant(build, program, patch, scratch, whole_unit=True), source)
             # The patched file alone compiles five times as fast, but its unit may have inlined the original functions.
-            return name, (hunt(build_mutant(build, "vortex-sim", patch, scratch, whole_unit=False), scenarios, 1)
+            return name, (hunt(build_mutant(build, "vortex-sim", patch, scratch, whole_unit=False), scenarios, ROUNDS_ALONE)
                           or hunt(build_mutant(build, "vortex-sim", patch, scratch, whole_unit=True), scenarios, ROUNDS))
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
