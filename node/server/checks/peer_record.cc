@@ -33,6 +33,10 @@ void follow_usual(Duration& usual, Duration time) {
   if (time < kTimesUsual * usual) usual += (time - usual) / (time < usual ? 4 : 256);
 }
 
+bool is_late(const CheckResult& result, Duration usual) {
+  return result.response > std::max(kSlowResponseMin, kTimesUsual * usual);
+}
+
 }  // namespace
 
 void PeerRecord::add(const CheckResult& result, Instant now) {
@@ -94,7 +98,21 @@ void PeerRecord::note_outage(Instant now) {
   outage_ = now;
 }
 
+// Lost packets delay only some responses, so one round says little. If that happens to the reference, too, the whole
+// network loses them. This excuses no member whose responses are all late, or whose own timers are.
+void PeerRecord::excuse_common_losses(const PeerRecord& reference) {
+  auto late = [this](const Check& each) { return is_late(each.result, usual_response_); };
+  auto late_there = [&reference](const Check& each) { return is_late(each.result, reference.usual_response_); };
+  const bool sporadic = !std::all_of(std::ranges::find_if(checks_, late), checks_.end(), late);
+  const bool common =
+      std::ranges::count_if(checks_, late) < kTimesReference * std::ranges::count_if(reference.checks_, late_there);
+  if (!sporadic || !common || (delayed_ && *delayed_ >= checks_.front().at)) return;
+  for (Check& check : checks_)
+    if (check.failure == net::Impairment::network) check.failure.reset();
+}
+
 bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
+  excuse_common_losses(reference);
   // The fault may be that of this node.
   if (reference.checks_.back().result.outcome != CheckOutcome::completed) return false;
   Check& check = checks_.back();

@@ -50,6 +50,7 @@ class PeerRecord {
   MachineTraffic traffic() const;
   bool has_busier_link(const PeerRecord& reference) const;
   void note_outage(Instant now);
+  void excuse_common_losses(const PeerRecord& reference);
 
   std::deque<Check> checks_;  // of the last seconds
   Duration usual_response_{0}, usual_disk_{0};
