@@ -91,7 +91,6 @@ Task<Result<net::GetRecordResponse>> RecordsServer::serve(net::GetRecordRequest 
   co_return response;
 }
 
-// The replica may have been removed during the read. If it is damaged, another one is about to lead.
 Error RecordsServer::read_failure(PartitionNumber partition, const Error& error) const {
   const auto view = host_.view(partition);
   if (error.is(Code::cancelled) || (view && view->configuration.members().size() == 1)) return error;

@@ -57,6 +57,9 @@ class RecordsServer final : public RecordsService {
   void on_announcement(std::function<void(PartitionNumber)> observer) { on_announcement_ = std::move(observer); }
   // The location of a partition as known to its replica on this node, or else from the table.
   std::optional<net::PartitionLocation> location_of(PartitionNumber partition);
+  // What a caller gets if this node's replica cannot be read: `busy`, unless it is the only one. It may have been
+  // removed during the read. If it is damaged, another one is about to lead.
+  Error read_failure(PartitionNumber partition, const Error& error) const;
 
  private:
   // Whether the partition accepts the command now, if this node leads it.
@@ -66,7 +69,6 @@ class RecordsServer final : public RecordsService {
                               Instant deadline);
   bool may_be_unreadable(PartitionNumber partition, const Command& command);
   Task<Status> check_readable(PartitionNumber partition, Command command);
-  Error read_failure(PartitionNumber partition, const Error& error) const;
   PartitionMachine* machine(PartitionNumber partition);
   net::PartitionLocation redirect(PartitionNumber partition);
   std::optional<net::PartitionLocation> local_location(PartitionNumber partition);

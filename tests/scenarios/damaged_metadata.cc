@@ -22,6 +22,7 @@ class DamagedMetadata {
   Task<Status> scrub(node::ClientParts& client) { return scrub_everywhere(client); }
   Task<Status> check_intact(node::ClientParts& client);
   Task<Status> recover(node::ClientParts& client) { return recover_all(client, run_, named_); }
+  Task<Status> search_losses(node::ClientParts& client) { return accept_lost_data(client, named_); }
 
   std::vector<std::string> files_of(std::size_t machine, std::string_view pattern);
   bool heals();
@@ -129,6 +130,9 @@ bool DamagedMetadata::damage_everywhere() {
     }
   }
   if (dice_.one_in(2)) cut_power_and_restart(world_, plan_);
+  const bool gave_up = plan_.nodes > 1 && dice_.one_in(2) && client_.attempt(&Self::search_losses).is(Code::damaged);
+  if (!run_.expect(!gave_up, FailureKind::liveness, "reading all records ends at damage that only the leader has"))
+    return false;
   return client_.eventually(&Self::change_some, FailureKind::liveness, "changing files beside damage") && heals();
 }
 

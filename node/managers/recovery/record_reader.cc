@@ -33,7 +33,7 @@ Task<Result<std::vector<dht::Record>>> ClusterRecordReader::next() {
 Task<Result<net::ReadRecordsResponse>> ClusterRecordReader::read(net::ReadRecordsRequest request) {
   const Instant deadline = env_.now() + kRecordPageTimeout;
   auto here = [this, deadline](net::ReadRecordsRequest own) {
-    return read_led_records(env_, metadata_.host(), std::move(own), deadline);
+    return read_led_records(env_, metadata_, std::move(own), deadline);
   };
   for (Backoff backoff(env_, deadline, milliseconds(50), seconds(1));;) {
     auto page = co_await call_leader<net::ReadRecords>(env_, membership_, metadata_, request, here, kRecordPageTimeout);

@@ -56,7 +56,7 @@ void Administration::serve(net::Dispatcher& dispatcher) {
         return act(event_by(context.peer->rights.get(), ""), std::move(request), context.deadline - env_.now());
       });
   dispatcher.on<net::ReadRecords>([this](net::RequestContext context, auto request) {
-    return read_led_records(env_, metadata_.host(), std::move(request), context.deadline);
+    return read_led_records(env_, metadata_, std::move(request), context.deadline);
   });
   dispatcher.on<net::ListTokens>([this](net::RequestContext context, auto request) {
     return answer(std::move(request), context.deadline - env_.now());

@@ -53,9 +53,9 @@ Task<Status> await_transactions(Env& env, const LedRecords& led, dht::PartitionN
 
 }  // namespace
 
-Task<Result<net::ReadRecordsResponse>> read_led_records(Env& env, dht::groups::Host& host,
-                                                        net::ReadRecordsRequest request, Instant deadline) {
-  HostRecords led(host);
+Task<Result<net::ReadRecordsResponse>> read_led_records(Env& env, Metadata& metadata, net::ReadRecordsRequest request,
+                                                        Instant deadline) {
+  HostRecords led(metadata.host());
   if (request.name.empty()) CO_RETURN_IF_ERROR(co_await await_transactions(env, led, request.partition, deadline));
   const dht::Partition* state = led.state(request.partition);
   if (!state) co_return Code::not_leader;
@@ -73,6 +73,7 @@ Task<Result<net::ReadRecordsResponse>> read_led_records(Env& env, dht::groups::H
   const auto cursor = std::make_unique<dht::RecordCursor>(state->records().view(), range, std::move(options));
   auto page = co_await read_page_of_records(env, *cursor);
   if (!page.is(Code::cancelled) && !led.state(request.partition)) co_return Code::not_leader;
+  if (!page.ok()) co_return metadata.server().read_failure(request.partition, page.error());
   co_return std::move(page);
 }
 
