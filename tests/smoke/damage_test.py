@@ -231,6 +231,11 @@ def known_places(image, port):
     assert trial(image)[0] == set()
     gap_in_ledger(image)
     image.restore()
+    # Among the directory entries, which `recover` is the first to read after a start.
+    table = max(image.data.glob("meta/ck/*/table-*"), key=os.path.getsize)
+    damage(table, table.stat().st_size // 4, "bit")
+    trial(image)
+    image.restore()
     damage(*image.find("meta/ck/*/values-*", image.files[IN_VALUE_FILE]), "bit")
     assert trial(image) == ({IN_VALUE_FILE}, {IN_VALUE_FILE})
     frees_space_and_grows(image, port)

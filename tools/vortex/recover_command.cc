@@ -289,8 +289,7 @@ Task<Status> conclude(remote::Remote& at, net::ReportRecoveryResponse report, bo
 }
 
 Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse report, std::set<std::uint32_t> named,
-                           bool all, cli::Output& out) {
-  std::vector<net::Recovery> rebuilt;
+                           bool all, std::vector<net::Recovery>& rebuilt, cli::Output& out) {
   Status done;
   while (done.ok() && !named.empty()) {
     net::RecoverPartitionsRequest request;
@@ -323,6 +322,32 @@ Task<Status> recover_named(remote::Remote& at, net::ReportRecoveryResponse repor
   co_return done;
 }
 
+// Shows the report, and rebuilds what the command line accepts.
+Task<Status> act_on_report(remote::Remote& at, const cli::Invocation& invocation, net::ReportRecoveryResponse report,
+                           std::set<std::uint32_t> named, std::vector<net::Recovery>& rebuilt, cli::Output& out) {
+  if (invocation.has("--all"))
+    for (const net::PartitionForecast& forecast : report.partitions) named.insert(forecast.partition);
+  if (!invocation.arguments.empty())
+    std::erase_if(report.partitions, [&named](const auto& forecast) { return !named.contains(forecast.partition); });
+  if (report.partitions.empty() && invocation.arguments.empty()) out.text("all partitions have a majority\n");
+  show_forecast(report, node::NodeNames(at.session.members().members), out);
+  if (invocation.has("--yes-lose-data") && !named.empty())
+    co_return co_await recover_named(at, std::move(report), std::move(named), invocation.has("--all"), rebuilt, out);
+  show_rebuilt({}, out);
+  CO_RETURN_IF_ERROR(co_await conclude(at, report, invocation.has("--yes-lose-data"), out));
+  if (named.empty() && !report.partitions.empty()) show_warning(report, out);
+  if (named.empty()) co_return Status();
+  out.hint("add --yes-lose-data if the missing nodes are lost for good, and switched off");
+  co_return Error(Code::invalid_argument, "nothing was rebuilt, since that can lose data");
+}
+
+// --all does not stand for a partition that loses its majority while the command runs.
+bool shows_only_new_damage(const net::ReportRecoveryResponse& report, const std::set<std::uint32_t>& shown) {
+  return !report.partitions.empty() && std::ranges::all_of(report.partitions, [&shown](const auto& forecast) {
+    return is_salvaged(forecast) && forecast.missing_voters.empty() && !shown.contains(forecast.partition);
+  });
+}
+
 Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, cli::Output& out) {
   CO_RETURN_IF_ERROR(check_recover_flags(invocation, out));
   Status connected = co_await at.connect(at.timeout);
@@ -333,23 +358,22 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
         "use an administration key, or the recovery.key of the node that you connect to; no other node accepts that "
         "one: --connect ITS_ADDRESS --key DATA/recovery.key");
   CO_RETURN_IF_ERROR(std::move(connected));
-  CO_ASSIGN_OR_RETURN(std::set<std::uint32_t> named,
+  CO_ASSIGN_OR_RETURN(const std::set<std::uint32_t> named,
                       partitions_named(invocation, at.session.members().settings.partitions));
   CO_ASSIGN_OR_RETURN(net::ReportRecoveryResponse report, co_await read_recovery_report(at));
-  if (invocation.has("--all"))
-    for (const net::PartitionForecast& forecast : report.partitions) named.insert(forecast.partition);
-  if (!invocation.arguments.empty())
-    std::erase_if(report.partitions, [&named](const auto& forecast) { return !named.contains(forecast.partition); });
-  if (report.partitions.empty() && invocation.arguments.empty()) out.text("all partitions have a majority\n");
-  show_forecast(report, node::NodeNames(at.session.members().members), out);
-  if (invocation.has("--yes-lose-data") && !named.empty())
-    co_return co_await recover_named(at, std::move(report), std::move(named), invocation.has("--all"), out);
-  show_rebuilt({}, out);
-  CO_RETURN_IF_ERROR(co_await conclude(at, report, invocation.has("--yes-lose-data"), out));
-  if (named.empty() && !report.partitions.empty()) show_warning(report, out);
-  if (named.empty()) co_return Status();
-  out.hint("add --yes-lose-data if the missing nodes are lost for good, and switched off");
-  co_return Error(Code::invalid_argument, "nothing was rebuilt, since that can lose data");
+  std::vector<net::Recovery> rebuilt;
+  // The check and the search for losses read all records, and so can be the first to meet a damaged block.
+  for (std::set<std::uint32_t> shown;;) {
+    for (const net::PartitionForecast& forecast : report.partitions) shown.insert(forecast.partition);
+    const Status done = co_await act_on_report(at, invocation, std::move(report), named, rebuilt, out);
+    const bool may_have_met_damage = done.is(Code::damaged) || done.is(Code::busy) || !rebuilt.empty();
+    if (!named.empty() || !may_have_met_damage) co_return done;
+    auto later = co_await read_recovery_report(at);
+    if (!later.ok() || !shows_only_new_damage(*later, shown)) co_return done;
+    out.text("\nreading all records has revealed damage that was not known\n");
+    out.hint("");
+    report = std::move(*later);
+  }
 }
 
 }  // namespace
