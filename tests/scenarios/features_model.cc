@@ -49,8 +49,13 @@ std::uint64_t size_among(const std::set<std::string>& contents, bool largest) {
   return largest ? sizes.max.size() : sizes.min.size();
 }
 
-std::uint64_t needed_at(const std::string& path, const std::set<std::string>& contents) {
-  return is_below(path, kQuotaBucket) ? std::max<std::uint64_t>(size_among(contents, true), 1) : 0;
+// A symbolic link has the size of its target's path.
+std::uint64_t size_for_quota(const File& file, bool largest) {
+  return size_among(file.contents, largest) + file.target.size();
+}
+
+std::uint64_t needed_at(const std::string& path, std::uint64_t size) {
+  return is_below(path, kQuotaBucket) ? std::max<std::uint64_t>(size, 1) : 0;
 }
 
 std::string summary_of(const std::string& content) {
@@ -156,7 +161,7 @@ std::uint64_t Model::usage(bool largest) const {
   std::uint64_t bytes = 0;
   for (const auto& [path, file] : names)
     if (is_below(path, kQuotaBucket) && !is_in_snapshot(path) && counted.insert(file).second)
-      bytes += size_among(files[file].contents, largest);
+      bytes += size_for_quota(files[file], largest);
   return bytes;
 }
 
@@ -185,7 +190,7 @@ Resolution Model::resolve(Key key, Right right, const std::string& path) const {
 Expected Model::store(const Caller& caller, const std::string& path, const std::set<std::string>& contents) const {
   if (!may(caller.key, Right::write, path)) return forbid(lacks(caller.key, Right::write, path));
   Expected expected = permit(with_content(*this, caller, path, contents), is_optional(*this, caller.key, path));
-  expected.quota_needed = needed_at(path, contents) * (caller.uploads_in_parts ? 2 : 1);
+  expected.quota_needed = needed_at(path, size_among(contents, true)) * (caller.uploads_in_parts ? 2 : 1);
   // A symbolic link is replaced, or followed.
   const Resolution end = resolve(caller.key, Right::write, path);
   if (end.through_link && end.forbidden.empty() && has_parent(end.path))
@@ -216,7 +221,7 @@ Expected Model::make_symlink(const Caller& caller, const std::string& target, co
   link.authors = {caller.key};
   add_file(after, path, std::move(link));
   Expected expected = permit(std::move(after), is_optional(*this, caller.key, path));
-  expected.quota_needed = needed_at(path, {target});
+  expected.quota_needed = needed_at(path, target.size());
   return expected;
 }
 
@@ -227,7 +232,7 @@ Expected Model::link(const Caller& caller, const std::string& from, const std::s
   add_name(after, caller.key, names.at(from), from, to);
   Expected expected =
       permit(std::move(after), is_optional(*this, caller.key, from) || is_optional(*this, caller.key, to));
-  expected.quota_needed = needed_at(to, file_at(from)->contents);
+  expected.quota_needed = needed_at(to, size_for_quota(*file_at(from), true));
   return expected;
 }
 
@@ -242,7 +247,7 @@ Expected Model::rename(const Caller& caller, const std::string& from, const std:
       permit(std::move(after), is_optional(*this, caller.key, from) || is_optional(*this, caller.key, to));
   // A mount first stores what it has buffered.
   if (!is_below(from, kQuotaBucket) || file_at(from)->buffered)
-    expected.quota_needed = needed_at(to, file_at(from)->contents);
+    expected.quota_needed = needed_at(to, size_for_quota(*file_at(from), true));
   return expected;
 }
 
@@ -309,7 +314,7 @@ Expected Model::restore(const Caller& caller, std::size_t item) const {
   add_name(after, caller.key, trashed.file, trashed.path, trashed.path);
   after.trash.erase(after.trash.begin() + static_cast<std::ptrdiff_t>(item));
   Expected expected = permit(std::move(after), false);
-  expected.quota_needed = needed_at(trashed.path, files[trashed.file].contents);
+  expected.quota_needed = needed_at(trashed.path, size_for_quota(files[trashed.file], true));
   return expected;
 }
 
