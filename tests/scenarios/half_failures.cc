@@ -198,6 +198,7 @@ class HalfFailureRun {
     if (failure_.fault.action == "cut") expect(!summary->healthy(), "the link is not reported");
     if (!cause) return;
     expect(!summary->healthy() && summary->tolerates().machines == 0, "the status counts on the node");
+    expect(summary->metadata_tolerates.machines == 0, "the leaders, and so the metrics, count on its votes");
     if (cause == net::Impairment::unreachable) expect(summary->nodes_alive < plan_.nodes, "the node counts as alive");
     expect(gauge(victim_, "vortex_raft_groups_leading") == 0, "the node still leads");
     // Without descriptors, it accepts neither its verdict nor the question whether it is ready.

@@ -149,6 +149,14 @@ void summarize(ClusterSummary& state) {
   }
 }
 
+net::FailureTolerance tolerance_without(const net::FailureTolerance& all, const dht::Spread& nodes) {
+  auto left = [&nodes](std::size_t failures, dht::Spread::Level level) {
+    return static_cast<std::uint8_t>(failures - std::min<std::size_t>(failures, nodes.distinct(level)));
+  };
+  return {left(all.disks, dht::Spread::kDisk), left(all.machines, dht::Spread::kMachine),
+          left(all.zones, dht::Spread::kZone)};
+}
+
 }  // namespace
 
 std::vector<SharedDevice> ClusterSummary::shared_devices() const {
@@ -184,19 +192,15 @@ std::vector<SharedDevice> ClusterSummary::shared_devices() const {
 }
 
 net::FailureTolerance ClusterSummary::tolerates() const {
-  net::FailureTolerance all = metadata_tolerates;
-  all.lower_to(chunks_tolerate);
-  // The leaders count on a node until it is confirmed dead.
-  dht::Spread suspects;
-  for (const net::Member& member : members.members)
-    if (member.health == net::Health::suspect || (member.health == net::Health::alive && members.impairment(member.id)))
-      suspects.add(member.domains());
-  auto subtract = [&](std::uint8_t& failures, dht::Spread::Level level) {
-    failures -= static_cast<std::uint8_t>(std::min<std::size_t>(failures, suspects.distinct(level)));
-  };
-  subtract(all.disks, dht::Spread::kDisk);
-  subtract(all.machines, dht::Spread::kMachine);
-  subtract(all.zones, dht::Spread::kZone);
+  // The leaders count on a node until it is confirmed dead. Of an impaired one they count the copies, but no votes.
+  dht::Spread doubtful_voters, doubtful_holders;
+  for (const net::Member& member : members.members) {
+    const bool suspect = member.health == net::Health::suspect, impaired = members.impairment(member.id).has_value();
+    if (suspect && !impaired) doubtful_voters.add(member.domains());
+    if (suspect || (impaired && member.health == net::Health::alive)) doubtful_holders.add(member.domains());
+  }
+  net::FailureTolerance all = tolerance_without(metadata_tolerates, doubtful_voters);
+  all.lower_to(tolerance_without(chunks_tolerate, doubtful_holders));
   // At worst, a shared device fails like its whole machine, or like all machines on its host.
   for (const SharedDevice& device : shared_devices())
     all.disks = device.several_machines ? 0 : std::min(all.disks, all.machines);

@@ -489,8 +489,9 @@ class Doctor {
     const FailureTolerance metadata = majority_tolerance(state_.members, state_.members.settings.metadata_replicas);
     const FailureTolerance chunks = majority_tolerance(state_.members, state_.members.settings.replicas);
     const std::string fix =
-        any_dead()
-            ? "restart the nodes that are down, or replace them where they are"
+        any_dead() ? "restart the nodes that are down, or replace them where they are"
+        : !state_.members.impaired.empty()
+            ? "repair or replace the nodes that are impaired"
             : "wait until all copies are in place ('vortex wait healthy'); if this persists, "
               "check that all machines reach each other, and add nodes or free space in the smallest zone or machine";
     auto check = [&](std::uint8_t FailureTolerance::*level, const char* one, const char* many) {

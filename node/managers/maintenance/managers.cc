@@ -64,7 +64,7 @@ static_assert(2 * kCountWithin < kMembersAnswerWithin);
 
 // During a change of the configuration, both the old and the new voters need a majority.
 net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::GroupId group,
-                                         const Placement& placement, const dht::FailureDetector& links) {
+                                         const Placement& placement, dht::Membership& membership) {
   net::FailureTolerance tolerance;
   const auto view = host.view(group);
   if (!view) return tolerance;
@@ -73,7 +73,7 @@ net::FailureTolerance tolerance_of_group(dht::groups::Host& host, dht::groups::G
     dht::Spread available;
     for (const dht::raft::Replica& voter : *voters)
       if (placement.health(voter.node) == HolderState::available && std::ranges::count(lost, voter) == 0 &&
-          !links.link_is_down(voter.node))
+          !membership.failure_detector().link_is_down(voter.node) && !membership.directory().impairment(voter.node))
         available.add(placement.domains(voter.node));
     if (!voters->empty()) tolerance.lower_to(tolerance_of(available, voters->size() / 2 + 1));
   }
@@ -452,7 +452,7 @@ net::ReplicationReport Managers::replication_report() const {
   own.degraded = counts.degraded;
   own.unreadable = counts.unreadable;
   for (dht::PartitionNumber partition : records_.led())
-    own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_, membership_.failure_detector()));
+    own.metadata.lower_to(tolerance_of_group(metadata_.host(), partition, placement_, membership_));
   // A leader does not know of a broken link between its followers.
   const dht::FailureDetector& links = membership_.failure_detector();
   auto is_cut_off = [&links](const dht::raft::Replica& voter) { return links.link_is_down(voter.node); };
@@ -463,14 +463,14 @@ net::ReplicationReport Managers::replication_report() const {
   for (dht::groups::GroupId group : metadata_.host().groups()) {
     const auto view = metadata_.host().view(group);
     if (view && view->leader && std::ranges::any_of(view->configuration.voters, is_cut_off))
-      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_, links));
+      own.metadata.lower_to(tolerance_of_group(metadata_.host(), group, placement_, membership_));
   }
   if (membership_.directory().alive() == membership_.directory().member_count()) return own;
   // Without a majority, no node would report on the partition. Other replicas without a leader may have been removed.
   for (dht::groups::GroupId group : metadata_.host().groups()) {
     const auto view = metadata_.host().view(group);
     if (!view || view->leader || view->damaged) continue;
-    const auto tolerance = tolerance_of_group(metadata_.host(), group, placement_, links);
+    const auto tolerance = tolerance_of_group(metadata_.host(), group, placement_, membership_);
     if (tolerance.disks == 0) own.metadata.lower_to(tolerance);
   }
   return own;
