@@ -1,11 +1,14 @@
 // Preloaded (LD_PRELOAD) into a node, which does not know about it. A sector that begins with kMark cannot be read. As
-// on a disk, that lasts until it is written.
+// on a disk, that lasts until it is written. With BAD_SECTOR_SECONDS, the first errors take that long to arrive.
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
+#include <cstdlib>
 #include <string_view>
+#include <thread>
 
 namespace {
 
@@ -18,6 +21,12 @@ bool is_bad(int descriptor, off_t offset) {
   return got > 0 && std::string_view(sector, static_cast<std::size_t>(got)).starts_with(kMark);
 }
 
+void wait_for_drive() {
+  static const char* const seconds = std::getenv("BAD_SECTOR_SECONDS");
+  static const auto first_read = std::chrono::steady_clock::now();
+  if (seconds) std::this_thread::sleep_until(first_read + std::chrono::seconds(std::strtol(seconds, nullptr, 10)));
+}
+
 }  // namespace
 
 extern "C" ssize_t pread(int descriptor, void* into, std::size_t size, off_t offset) {
@@ -27,6 +36,7 @@ extern "C" ssize_t pread(int descriptor, void* into, std::size_t size, off_t off
   const bool marked =
       std::string_view(static_cast<char*>(into), static_cast<std::size_t>(got)).find(kMark) != std::string_view::npos;
   if (!marked && !is_bad(descriptor, offset) && !is_bad(descriptor, offset + got - 1)) return got;
+  wait_for_drive();
   errno = EIO;
   return -1;
 }

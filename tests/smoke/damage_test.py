@@ -8,6 +8,7 @@ missing or outdated after `vortex recover` was named by it. Then the server is h
 frees the space of deleted files, and grows. A lost sector is zeroed, or cannot be read.
 
 Without numbers, the damage is in known records. With them, these trials choose any file and any place that is in use.
+They follow one with a sector that is slow to fail, which takes a minute.
 """
 
 import collections
@@ -20,7 +21,7 @@ import shutil
 import sys
 import tempfile
 
-from cluster import until
+from cluster import WAIT_SECONDS, until
 from ports import reserve_ports
 from standalone_test import PROGRAMS, Server
 
@@ -109,10 +110,16 @@ def damage(path, offset, kind):
         os.pwrite(file.fileno(), sector, begin)
 
 
+def diagnose(server, *words):
+    """Runs a command with the key that needs no metadata."""
+    done = server.attempt("--timeout", str(WAIT_SECONDS), "--key", server.disks[0] + "/recovery.key", "--json", *words)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
 def recover(server):
     """Returns what it says about each path. The empty path stands for whole partitions."""
-    own = ("--key", server.disks[0] + "/recovery.key", "--json")
-    result = json.loads(server.vortex(*own, "recover", "--all", "--yes-lose-data"))
+    result = diagnose(server, "recover", "--all", "--yes-lose-data")
     assert not any(each["empty"] for each in result["rebuilt"]), result
     until("the damaged files are not kept", lambda: not result["rebuilt"] or list(pathlib.Path(server.disks[0]).glob("meta/damaged/*/*")))
     named = collections.defaultdict(str)
@@ -241,6 +248,21 @@ def known_places(image, port):
     frees_space_and_grows(image, port)
 
 
+def slow_sector(image):
+    """The replay of the log needs a sector that fails only after `recover` has found all partitions in order."""
+    server, copy = image.server, image.scratch / "copy"
+    path = next(path for path, content in image.files.items() if image.find("meta/ck/*/table-*", content))
+    copy.write_bytes(image.files[path])
+    server.start().vortex("store", "--offset", "0", copy, path)
+    server.stop()
+    damage(*image.find("meta/ck/*/table-*", image.files[path]), "unreadable")
+    server.start(BAD_SECTOR_SECONDS="10")
+    until("the partitions have no leaders", lambda: len(diagnose(server, "partitions")["partitions"]) == 4)
+    assert recover(server), "the damage was overlooked"
+    server.stop()
+    trial(image)
+
+
 def random_places(image, port, first, last):
     for number in range(first, last + 1):
         image.restore()
@@ -259,6 +281,7 @@ def main(numbers):
         try:
             image = Image(server, pathlib.Path(cleanup.enter_context(tempfile.TemporaryDirectory())))
             if numbers:
+                slow_sector(image)
                 random_places(image, port, *numbers)
             else:
                 known_places(image, port)

@@ -366,7 +366,8 @@ Task<Status> run_recover(remote::Remote& at, const cli::Invocation& invocation, 
   for (std::set<std::uint32_t> shown;;) {
     for (const net::PartitionForecast& forecast : report.partitions) shown.insert(forecast.partition);
     const Status done = co_await act_on_report(at, invocation, std::move(report), named, rebuilt, out);
-    const bool may_have_met_damage = done.is(Code::damaged) || done.is(Code::busy) || !rebuilt.empty();
+    // Any error counts: a partition that needs the block to replay its log just does not respond.
+    const bool may_have_met_damage = !done.ok() || !rebuilt.empty();
     if (!named.empty() || !may_have_met_damage) co_return done;
     auto later = co_await read_recovery_report(at);
     if (!later.ok() || !shows_only_new_damage(*later, shown)) co_return done;
