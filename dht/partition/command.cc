@@ -65,6 +65,11 @@ Status validate(const Batch& batch) {
 Status validate(const Command& command) {
   if (command.participants.size() > kParticipantsMax)
     return Error(Code::too_large, "transaction spans too many partitions");
+  if (command.keys.size() > kBatchItemsMax) return Error(Code::too_large, "too many keys in one command");
+  if (std::ranges::any_of(command.keys, [](const Key& key) { return key.name.size() > kRecordNameMax; }))
+    return Error(Code::invalid_argument, "record name too long");
+  if (std::ranges::adjacent_find(command.keys, std::greater_equal<>()) != command.keys.end())
+    return Error(Code::invalid_argument, "the keys must be sorted and distinct");
   return validate(command.batch);
 }
 

@@ -41,8 +41,9 @@ enum class CommandKind : std::uint8_t {
   resume,  // ends a pause for the epoch
   keep,    // at the end of a pause: the records as of this command stay readable
   forget,  // the epoch is not needed (any more)
+  purge,   // removes `keys` from the epochs up to this one, except those that the present or a later epoch has
 };
-constexpr CommandKind max_enum_value(CommandKind) { return CommandKind::forget; }
+constexpr CommandKind max_enum_value(CommandKind) { return CommandKind::purge; }
 constexpr bool has_batch(CommandKind kind) { return kind == CommandKind::batch || kind == CommandKind::prepare; }
 constexpr bool concerns_epoch(CommandKind kind) { return kind >= CommandKind::pause; }
 
@@ -55,16 +56,19 @@ struct Command {
   bool commit = false;                        // decide, resolve
   std::vector<PartitionNumber> participants;  // prepare at home: all other partitions
   SnapshotEpoch epoch = 0;                    // encoded only in commands that concern one
+  std::vector<Key> keys;                      // sorted and distinct; encoded only in a purge
 
   template <class Visitor>
   void visit_fields(Visitor& v) {
     v(kind, operation, acknowledged, batch, transaction, commit, participants);
     if (concerns_epoch(kind)) v(epoch);
+    if (kind == CommandKind::purge) v(keys);
   }
   template <class Visitor>
   void visit_fields(Visitor& v) const {
     v(kind, operation, acknowledged, batch, transaction, commit, participants);
     if (concerns_epoch(kind)) v(epoch);
+    if (kind == CommandKind::purge) v(keys);
   }
 };
 

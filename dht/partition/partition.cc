@@ -71,6 +71,8 @@ Outcome Partition::apply(Version index, Command command, const Prior& prior) {
       if (epochs_.position_of(command.epoch)) note_all_changed();
       epochs_.forget(command.epoch);
       return outcome(OutcomeKind::done);
+    case CommandKind::purge:
+      return purge(command, prior);
   }
   return outcome(OutcomeKind::invalid);
 }
@@ -155,6 +157,25 @@ Outcome Partition::keep(SnapshotEpoch epoch) {
   return outcome(OutcomeKind::done, applied_);
 }
 
+// It needs no session: if it is repeated, the same epochs have nothing left to lose.
+Outcome Partition::purge(const Command& command, const Prior& prior) {
+  // A prepared write has a lower version than the purge, which would hide it.
+  if (std::ranges::any_of(command.keys, [this](const Key& key) { return intents_.writer(key).has_value(); }))
+    return outcome(OutcomeKind::busy);
+  const Version first_spared = epochs_.positions(command.epoch).front();
+  for (const std::vector<VisibleVersion>& history : prior.histories) {
+    if (history.empty() || history.front().end > first_spared) continue;
+    std::uint64_t bytes = 0;
+    for (const VisibleVersion& version : history) {
+      epochs_.note_purged(version);
+      bytes += version.record->view().bytes();
+    }
+    records_.purge(history.front().record->sort_key(), applied_, bytes);
+    note_changed(history.front().record->key());
+  }
+  return outcome(OutcomeKind::done);
+}
+
 // A blocked operation may be retried under its number; a refused one is complete.
 std::optional<Outcome> Partition::check_batch(const Command& command, const TransactionId& own, const Prior& prior) {
   std::vector<TransactionId> blockers = intents_.blocking(command.batch, own);
@@ -189,6 +210,10 @@ void Partition::put(const Key& key, Version version, const std::optional<ByteVec
                     const PackedRecord* replaced) {
   records_.put(value ? PackedRecord::make(key, version, *value, false) : PackedRecord::tombstone(key, version),
                replaced);
+  note_changed(key);
+}
+
+void Partition::note_changed(const KeyView& key) {
   changed_sections_[section_of(key.name)] = changed_slices_[key.partition_key.bytes[0]] = applied_;
 }
 

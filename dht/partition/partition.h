@@ -23,6 +23,8 @@ struct Prior {
   PackedRecordPtr found;                  // the record that violates it, if any
   std::vector<DerivedChange> derived;     // otherwise, what follows from the writes that take effect now
   std::vector<PackedRecordPtr> replaced;  // for each of these writes, then for each derived change: the record or null
+  // For each key of a purge: the versions that the present and the epochs have, the newest first.
+  std::vector<std::vector<VisibleVersion>> histories;
 };
 
 // The current record. If `writer` is set, that transaction may already be committed and have written this key: ask its
@@ -96,6 +98,7 @@ class Partition {
   Outcome finish(const Command& command);
   Outcome pause(SnapshotEpoch epoch);
   Outcome keep(SnapshotEpoch epoch);
+  Outcome purge(const Command& command, const Prior& prior);
 
   // The outcome if the batch is blocked or a condition fails; none if it can be executed.
   std::optional<Outcome> check_batch(const Command& command, const TransactionId& own, const Prior& prior);
@@ -103,6 +106,7 @@ class Partition {
   void put(const Key& key, Version version, const std::optional<ByteVector>& value, const PackedRecord* replaced);
   void resolve_here(const TransactionId& transaction, bool commit, const Prior& prior);
   void release(std::uint64_t session, std::uint64_t below);
+  void note_changed(const KeyView& key);
   void note_all_changed();
 
   PartitionNumber number_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dht/partition/limits.h"
+#include "dht/tables/table_remains.h"
 
 namespace vnetfs::dht {
 
@@ -11,7 +12,7 @@ namespace {
 constexpr std::size_t kConditionsTried = 8;
 }  // namespace
 
-PriorReader::PriorReader(const Partition& state, const Command& command) : state_(state) {
+PriorReader::PriorReader(const Partition& state, const Command& command) : state_(state), purged_(command.keys) {
   if (has_batch(command.kind)) conditions_ = command.batch.conditions;
   if (command.kind == CommandKind::batch) writes_ = command.batch.writes;
   if (command.commit && (command.kind == CommandKind::decide || command.kind == CommandKind::resolve)) {
@@ -36,6 +37,24 @@ bool PriorReader::ready() {
   derived_ = true;
   while (replaced.size() < writes_.size() + prior_.derived.size())
     if (!find_replaced(prior_.derived[replaced.size() - writes_.size()].key)) return false;
+  return read_histories();
+}
+
+bool PriorReader::read_histories() {
+  for (; !purged_.empty(); purged_ = purged_.subspan(1), cursor_.reset()) {
+    if (!cursor_) {
+      const SortKey key(purged_.front());
+      cursor_ = std::make_unique<RecordCursor>(
+          state_.records().view(), RecordRange{to_vector(key.view()), key_behind(key.view()), true},
+          CursorOptions{.positions = state_.epochs().positions(), .history = true});
+      prior_.histories.emplace_back();
+    }
+    for (;; cursor_->next()) {
+      if (!cursor_->ready()) return false;
+      if (cursor_->done()) break;
+      if (!cursor_->get().deleted()) prior_.histories.back().push_back({cursor_->record(), cursor_->successor()});
+    }
+  }
   return true;
 }
 

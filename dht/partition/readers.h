@@ -22,13 +22,15 @@ class PriorReader {
   bool check_record(const Condition& condition);
   bool check_range(const Condition& condition);
   bool find_replaced(const Key& key);
+  bool read_histories();
   void need_value(PackedRecordPtr& record, const TableList& tables);
   void violated(PackedRecordPtr found, const TableList& tables);
 
   const Partition& state_;
   std::span<const Condition> conditions_;
   std::span<const Write> writes_;
-  std::uint32_t checked_ = 0;  // conditions
+  std::span<const Key> purged_;  // whose histories are not complete yet
+  std::uint32_t checked_ = 0;    // conditions
   // The records of the conditions. Most writes replace these, in the same order.
   std::vector<std::optional<PackedRecordPtr>> known_;
   std::size_t next_known_ = 0;

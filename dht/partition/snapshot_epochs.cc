@@ -42,6 +42,12 @@ void SnapshotEpochs::forget(SnapshotEpoch epoch) {
   std::erase_if(retained_, [epoch](const RetainedEpoch& retained) { return retained.id == epoch; });
 }
 
+void SnapshotEpochs::note_purged(const VisibleVersion& version) {
+  auto epoch = std::ranges::lower_bound(retained_, version.record->version(), {}, &RetainedEpoch::position);
+  for (; epoch != retained_.end() && epoch->position < version.end; ++epoch)
+    epoch->totals.remove(version.record->view());
+}
+
 void SnapshotEpochs::set_totals(std::span<const RecordTotals> totals) {
   for (std::size_t i = 0; i < retained_.size(); ++i) retained_[i].totals = totals[i];
 }

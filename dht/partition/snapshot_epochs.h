@@ -11,6 +11,12 @@
 
 namespace vnetfs::dht {
 
+// A version of a record, which is visible at the positions from its own index up to `end`, excluding that.
+struct VisibleVersion {
+  PackedRecordPtr record;
+  Version end = 0;
+};
+
 class SnapshotEpochs {
  public:
   struct RetainedEpoch {
@@ -28,6 +34,8 @@ class SnapshotEpochs {
   bool keep(SnapshotEpoch epoch, Version index, RecordTotals totals);
   // A command for the epoch that arrives later has no effect.
   void forget(SnapshotEpoch epoch);
+  // Removes the version from the totals of the epochs that had it.
+  void note_purged(const VisibleVersion& version);
 
   // Those of the first positions().
   void set_totals(std::span<const RecordTotals> totals);

@@ -99,6 +99,13 @@ Task<Status> EpochCoordinator::seal(EpochSeal before, EpochHold hold, Duration t
   co_return Status();
 }
 
+Task<Status> EpochCoordinator::purge(PartitionNumber partition, std::vector<Key> keys, SnapshotEpoch until,
+                                     Duration timeout) {
+  Command command{.kind = CommandKind::purge, .epoch = until, .keys = std::move(keys)};
+  CO_RETURN_IF_ERROR(co_await operations_.run(partition, std::move(command), env_.now() + timeout));
+  co_return Status();
+}
+
 void EpochCoordinator::restore(Batch& batch, const EpochHold& hold) { write_hold(batch, hold); }
 
 void EpochCoordinator::release(Batch& batch, SnapshotEpoch epoch, const Key& owner) {

@@ -60,6 +60,9 @@ class EpochCoordinator {
   Task<Result<EpochSeal>> read_seal(Duration timeout);
   // Seals the epoch of this hold and all earlier ones, none of which can be pending. No effect if the seal has changed.
   Task<Status> seal(EpochSeal before, EpochHold hold, Duration timeout);
+  // Removes deleted records from the epochs up to `until`, which must be sealed. It spares the keys that the present or
+  // a later epoch has. The keys must be sorted.
+  Task<Status> purge(PartitionNumber partition, std::vector<Key> keys, SnapshotEpoch until, Duration timeout);
   // Writes a hold again that a recovery may have lost.
   static void restore(Batch& batch, const EpochHold& hold);
   static void release(Batch& batch, SnapshotEpoch epoch, const Key& owner);

@@ -99,7 +99,7 @@ void BlockCursor::next() {
   std::uint64_t shared = 0, own = 0, tag = 0;
   malformed_ = !take_varint(rest_, shared) || !take_varint(rest_, own) || !take_varint(rest_, version_) ||
                !take_varint(rest_, tag) || shared > key_.view().size() || own > kSortKeyMax - shared ||
-               own > rest_.size() || tag >> 2 > rest_.size() - own || (tag & 3) > std::size_t(ValueKind::tombstone);
+               own > rest_.size() || tag >> 2 > rest_.size() - own;
   if (malformed_) return;
   shared_ = shared;
   key_.assign(shared, rest_.first(own));
@@ -203,7 +203,7 @@ bool Block::parse() {
 bool Block::is_valid(const RecordVersion& record) const {
   if (kind_ == BlockKind::index || kind_ == BlockKind::top) return record.value.size() == kHandleBytes;
   if (!is_sort_key(record.key) || record.version == 0) return false;
-  if (record.kind == ValueKind::tombstone) return record.value.empty();
+  if (record.deleted()) return record.value.empty();
   if (record.kind == ValueKind::location && (kind_ != BlockKind::data || record.value.size() != kValueLocationBytes))
     return false;
   return record.value_size() <= kRecordValueMax;

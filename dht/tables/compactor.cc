@@ -50,14 +50,15 @@ Status Compactor::restore(const TreeManifest& manifest) {
   files_.keep(files_of(tables));
   usage_ = usage_of(tables);
   present_bytes_ = manifest.totals.bytes;
+  purged_bytes_ = 0;
   remainder_ = {.positions = positions_(), .retained_bytes = manifest.retained_bytes};
   tree_.restore(manifest.totals, std::move(tables), manifest.complete_after);
   return Status();
 }
 
 std::uint64_t Compactor::retained_bytes() const {
-  if (remainder_.retained_bytes == 0) return 0;
-  return std::ranges::includes(positions_(), remainder_.positions) ? remainder_.retained_bytes : 0;
+  if (remainder_.retained_bytes == 0 || !std::ranges::includes(positions_(), remainder_.positions)) return 0;
+  return saturating_minus(remainder_.retained_bytes + remainder_.purged_bytes, purged_bytes_);
 }
 
 // A replica that needs more tombstones than there are records is better served with all records. While tables are
@@ -85,7 +86,8 @@ void Compactor::release(const MergePlan& plan) {
   for (const TablePtr& table : *plan.input.tables) claimed_.erase(table->info().number);
 }
 
-Task<Result<Merged>> Compactor::carry_out(const MergePlan& plan, std::uint64_t present_bytes) {
+Task<Result<Merged>> Compactor::carry_out(const MergePlan& plan, std::uint64_t present_bytes,
+                                          std::uint64_t purged_bytes) {
   const bool has_newest = !plan.input.buffers.empty() || plan.input.tables->front() == tree_.view().tables->front();
   Result<Merged> merged = co_await merge(files_, plan);
   release(plan);
@@ -95,7 +97,7 @@ Task<Result<Merged>> Compactor::carry_out(const MergePlan& plan, std::uint64_t p
   if (has_newest && plan.older.tables->empty()) {
     const std::uint64_t bytes = merged->table ? merged->table->info().bytes : 0;
     remainder_ = {plan.positions, saturating_minus(bytes, present_bytes + merged->late_bytes), merged->late_bytes,
-                  merged->late_until};
+                  merged->late_until, purged_bytes};
   }
   co_return merged;
 }
@@ -110,7 +112,7 @@ Compactor::Flush Compactor::begin_flush() {
     if (sealed == 0 || !small || claimed_.contains(table->info().number) || files_.damage()) break;
     ++absorbed;
   }
-  Flush flush{claim(0, absorbed), tree_.totals(), obsolete_bytes_};
+  Flush flush{claim(0, absorbed), tree_.totals(), obsolete_bytes_, tree_.purged_bytes()};
   flush.plan.input.buffers.assign(tree_.view().buffers.begin() + 1, tree_.view().buffers.end());
   return flush;
 }
@@ -125,7 +127,7 @@ Task<Result<Compactor::Flushed>> Compactor::flush(Flush begun) {
   Flushed flushed{.manifest = {begun.totals, plan.input.complete_after}, .obsolete_bytes = begun.obsolete_bytes};
   std::vector<TablePtr> tables = *plan.older.tables;
   if (!plan.input.buffers.empty()) {
-    Result<Merged> merged = co_await carry_out(plan, begun.totals.bytes);
+    Result<Merged> merged = co_await carry_out(plan, begun.totals.bytes, begun.purged_bytes);
     if (!merged.ok()) {
       tree_.unseal();
       // On a full disk, everything else needs the space.
@@ -138,6 +140,7 @@ Task<Result<Compactor::Flushed>> Compactor::flush(Flush begun) {
     release(plan);
   }
   present_bytes_ = begun.totals.bytes;
+  purged_bytes_ = begun.purged_bytes;
   flushed.manifest.retained_bytes = retained_bytes();
   for (const TablePtr& table : tables) flushed.manifest.tables.push_back(table->info());
   flushed.files = files_of(tables);
@@ -168,7 +171,8 @@ void Compactor::maintain(Version horizon, bool eager) {
   horizon_ = horizon;
   eager_ = eager;
   // Deleting large values adds little to the log, and merges see nothing of it before the next checkpoint.
-  const std::uint64_t deleted = saturating_minus(present_bytes_, tree_.totals().bytes);
+  const std::uint64_t deleted =
+      saturating_minus(present_bytes_, tree_.totals().bytes) + saturating_minus(tree_.purged_bytes(), purged_bytes_);
   if (deleted > std::max(present_bytes_ / kDeletedOneIn, kDeletedBlocks * files_.store().data_block_bytes))
     obsolete_bytes_ = std::max(obsolete_bytes_, deleted);
   start_tasks();
@@ -227,7 +231,7 @@ Task<void> Compactor::merge_tables(bool is_long) {
       }
     }
     const TableUsage before = usage_of(*plan.input.tables);
-    const Result<Merged> merged = co_await carry_out(plan, present_bytes_);
+    const Result<Merged> merged = co_await carry_out(plan, present_bytes_, purged_bytes_);
     if (merged.is(Code::cancelled)) break;
     if (merged.ok()) {
       store.metrics.merges.add();

@@ -40,7 +40,7 @@ class Compactor {
   struct Flush {
     MergePlan plan;
     RecordTotals totals;
-    std::uint64_t obsolete_bytes = 0;
+    std::uint64_t obsolete_bytes = 0, purged_bytes = 0;
   };
   // One at a time. Each must be followed by flush() or cancel_flush().
   Flush begin_flush();
@@ -63,7 +63,8 @@ class Compactor {
   void end_repair(const MergePlan& plan, const Result<Merged>& repaired);
 
   const TableUsage& usage() const { return usage_; }
-  // The size of versions that can be read only at earlier positions, as the last merge of all tables has found.
+  // The size of versions that can be read only at earlier positions, as the last merge of all tables has found,
+  // less what was purged since.
   std::uint64_t retained_bytes() const;
 
  private:
@@ -75,11 +76,12 @@ class Compactor {
     Positions positions;
     std::uint64_t retained_bytes = 0, late_bytes = 0;
     Version late_until = 0;
+    std::uint64_t purged_bytes = 0;  // by the purges that the merge has seen
   };
   MergePlan claim(std::size_t first, std::size_t count);
   void release(const MergePlan& plan);
-  // `present_bytes`: of the present records in the input and the older tables.
-  Task<Result<Merged>> carry_out(const MergePlan& plan, std::uint64_t present_bytes);
+  // The sizes are those of the present records, and of what was purged, in the input and the older tables.
+  Task<Result<Merged>> carry_out(const MergePlan& plan, std::uint64_t present_bytes, std::uint64_t purged_bytes);
   Version horizon() const;
   std::optional<Choice> choose(bool is_long) const;
   void start_tasks();
@@ -92,6 +94,7 @@ class Compactor {
   const std::function<Positions()> positions_;
   TableUsage usage_;                 // of the tables of the tree
   std::uint64_t present_bytes_ = 0;  // of the records that would be present without the buffers
+  std::uint64_t purged_bytes_ = 0;   // RecordTree::purged_bytes() without the buffers
   Remainder remainder_;
   std::uint64_t obsolete_bytes_ = 0;
   std::set<std::uint32_t> claimed_;  // tables that are being merged

@@ -22,9 +22,10 @@ Task<Result<Excerpt>> read_excerpt(Env& env, ReadableRecords records, Version se
     excerpt.complete = excerpt.complete && !inside;
     excerpt.end = std::min(excerpt.end, inside ? own.end : own.from);
   }
-  // The other replica may be behind because of its damage. It then needs versions that are replaced here.
+  // The other replica may be behind because of its damage. It then needs versions that are replaced or purged here.
   records.positions.insert(std::ranges::lower_bound(records.positions, wanted.newest), wanted.newest);
-  const CursorOptions options{.positions = records.positions, .history = true, .caching = Caching::bypass};
+  const CursorOptions options{
+      .positions = records.positions, .history = true, .caching = Caching::bypass, .purges_until = wanted.newest};
   RecordCursor cursor(std::move(records.view), RecordRange{wanted.from, excerpt.end}, options);
   BlockBuilder block;
   for (std::size_t examined = 0;; cursor.next()) {

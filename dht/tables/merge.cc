@@ -29,6 +29,7 @@ class Merger {
   // Tombstones of one key, behind which no older version has followed yet; the newest first.
   SortKey deleted_key_;
   std::vector<Version> tombstones_;
+  Version purge_ = 0;  // the one among them that is a purge, or 0
 };
 
 Task<Status> Merger::run() {
@@ -40,9 +41,10 @@ Task<Status> Merger::run() {
     if (cursor.done()) break;
     if (writer_.must_write()) CO_RETURN_IF_ERROR(co_await writer_.write());
     const RecordVersion record = cursor.get();
-    if (record.kind == ValueKind::tombstone) {
+    if (record.deleted()) {
       deleted_key_.assign(0, record.key);
       tombstones_.push_back(record.version);
+      if (record.kind == ValueKind::purge) purge_ = record.version;
       continue;
     }
     add_tombstones();
@@ -63,8 +65,10 @@ Task<Status> Merger::add_moved(RecordVersion record) {
 }
 
 void Merger::add_tombstones() {
-  for (const Version version : tombstones_) writer_.add({deleted_key_.view(), version, ValueKind::tombstone, {}});
+  for (const Version version : tombstones_)
+    writer_.add({deleted_key_.view(), version, version == purge_ ? ValueKind::purge : ValueKind::tombstone, {}});
   tombstones_.clear();
+  purge_ = 0;
 }
 
 // Many records live only for a moment. Their tombstones would slow down scans until they reach the oldest table.

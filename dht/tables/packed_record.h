@@ -62,6 +62,7 @@ enum class ValueKind : std::uint8_t {
   value,
   location,   // a ValueLocation in place of the value
   tombstone,  // the record was deleted
+  purge,      // a tombstone that also hides all older versions at earlier positions
 };
 
 // Size is that of the value, and the checksum that of the bytes in the file, which may be encrypted.
@@ -81,6 +82,7 @@ struct RecordVersion {
   ValueKind kind = ValueKind::value;
   ByteView value;
 
+  bool deleted() const { return kind >= ValueKind::tombstone; }
   // The size of the value, wherever it is stored.
   std::size_t value_size() const;
   // The size of key and value, wherever that is stored.
@@ -106,7 +108,7 @@ class PackedRecord {
   Version version() const { return version_; }
   ByteView value() const { return {bytes() + key_size_, value_size_}; }
   bool in_file() const { return static_cast<ValueKind>(kind_) == ValueKind::location; }
-  bool deleted() const { return static_cast<ValueKind>(kind_) == ValueKind::tombstone; }
+  bool deleted() const { return view().deleted(); }
   // Size of the value, wherever it is stored.
   std::size_t size() const { return view().value_size(); }
   // Bytes in memory.

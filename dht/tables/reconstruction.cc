@@ -148,7 +148,7 @@ Task<Result<std::vector<RecordTotals>>> count_records(Env& env, RecordView view,
     if (cursor.is_newest()) uncounted = positions.size();
     const RecordVersion record = cursor.get();
     for (; uncounted > 0 && positions[uncounted - 1] >= record.version; --uncounted)
-      if (record.kind != ValueKind::tombstone) totals[uncounted - 1].add(record);
+      if (!record.deleted()) totals[uncounted - 1].add(record);
   }
 }
 

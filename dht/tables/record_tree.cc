@@ -27,12 +27,28 @@ void RecordTree::put(PackedRecordPtr record, const PackedRecord* replaced) {
   if (record->deleted() && !replaced) return;
   if (replaced) totals_.remove(replaced->view());
   if (!record->deleted()) totals_.add(record->view());
+  if (!replaced && would_overwrite_purge(record->sort_key())) preserve();
   gaps_->note_change(*record);
   view_.buffers.front().put(std::move(record));
 }
 
 void RecordTree::preserve() {
   if (seal() > 0) preserved_[1] = true;
+  purges_.unpreserved = false;
+}
+
+void RecordTree::purge(ByteView sort_key, Version version, std::uint64_t bytes) {
+  view_.buffers.front().put(PackedRecord::make({sort_key, version, ValueKind::purge, ByteView()}));
+  purges_ = {purges_.bytes + bytes, true};
+}
+
+// A buffer has one version of each key. Without the purge, the older versions would be visible again.
+bool RecordTree::would_overwrite_purge(ByteView sort_key) const {
+  auto has_purge = [sort_key](const RecordMap& buffer) {
+    const PackedRecord* found = buffer.find(sort_key);
+    return found && found->view().kind == ValueKind::purge;
+  };
+  return purges_.unpreserved && std::ranges::any_of(view_.buffers, has_purge);
 }
 
 std::size_t RecordTree::seal() {

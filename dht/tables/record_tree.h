@@ -26,7 +26,8 @@ struct RecordTotals {
 class RecordTree {
  public:
   RecordTree() { view_.buffers.emplace_back(); }
-  RecordTree(const RecordTree& other) : view_(other.view_), preserved_(other.preserved_), totals_(other.totals_) {}
+  RecordTree(const RecordTree& other)
+      : view_(other.view_), preserved_(other.preserved_), totals_(other.totals_), purges_(other.purges_) {}
   RecordTree(RecordTree&&) = default;
   RecordTree& operator=(const RecordTree& other) { return *this = RecordTree(other); }
   RecordTree& operator=(RecordTree&&) = default;
@@ -35,6 +36,8 @@ class RecordTree {
   void put(PackedRecordPtr record, const PackedRecord* replaced);
   // The present records stay readable at the current position, as long as merges are told so.
   void preserve();
+  // Removes a key that has no present record from all earlier positions. `bytes`: of the versions that they have.
+  void purge(ByteView sort_key, Version version, std::uint64_t bytes);
 
   const RecordView& view() const { return view_; }
   // The present records with this partition key and a name in [from, end).
@@ -46,6 +49,8 @@ class RecordTree {
   const RecordTotals& totals() const { return totals_; }
   std::uint64_t size() const { return totals_.records; }
   std::size_t buffer_bytes() const;
+  // The sum since restore().
+  std::uint64_t purged_bytes() const { return purges_.bytes; }
 
   // --- for checkpoints, merges and snapshots ---
   // Later changes go to a new buffer. Returns the number of those before it.
@@ -60,9 +65,15 @@ class RecordTree {
   void restore(RecordTotals totals, std::vector<TablePtr> tables, Version complete_after);
 
  private:
+  bool would_overwrite_purge(ByteView sort_key) const;
+
   RecordView view_;
   std::vector<bool> preserved_{false};  // for each buffer: the next one must not overwrite its records
   RecordTotals totals_;
+  struct Purges {
+    std::uint64_t bytes = 0;
+    bool unpreserved = false;  // there was one since preserve()
+  } purges_;
   std::shared_ptr<Gaps> gaps_ = std::make_shared<Gaps>();  // shared with cursors
 };
 

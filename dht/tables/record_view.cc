@@ -187,9 +187,13 @@ bool RecordCursor::examine() {
   version_ = record.version;
   if (!same_key) key_.assign(0, record.key);
   key_returned_ = key_returned_ && same_key;
+  key_purged_ = key_purged_ && same_key;
+  if (key_purged_) return false;
+  key_purged_ = record.kind == ValueKind::purge && record.version <= options_.purges_until;
+  if (key_purged_) return options_.history && record.version > options_.after;
   const auto position = std::ranges::lower_bound(options_.positions, record.version);
   if (position == options_.positions.end() || *position >= successor_ || record.version <= options_.after) return false;
-  return options_.history || (record.kind != ValueKind::tombstone && !std::exchange(key_returned_, true));
+  return options_.history || (!record.deleted() && !std::exchange(key_returned_, true));
 }
 
 void RecordCursor::advance() {

@@ -69,11 +69,12 @@ struct RecordRange {
 struct CursorOptions {
   Positions positions{kPresent};
   // False: for each key only the newest version that is visible at a position and is no tombstone. True: all versions
-  // that are visible at one.
+  // that are visible at one, and its latest purge.
   bool history = false;
   Version after = 0;  // earlier versions are left out
   Caching caching = Caching::keep;
-  std::shared_ptr<Gaps> gaps;  // only for the present records of one partition key; may be null
+  std::shared_ptr<Gaps> gaps;       // only for the present records of one partition key; may be null
+  Version purges_until = kPresent;  // later purges hide nothing
 };
 
 // Merges buffers and tables, in the order of a data block.
@@ -92,7 +93,7 @@ class RecordCursor {
   PackedRecordPtr record() const;
   // No later version exists.
   bool is_newest() const { return successor_ > kPresent; }
-  // The next later version, unless is_newest().
+  // The next later version; above kPresent if there is none.
   Version successor() const { return successor_; }
   void next();
 
@@ -126,7 +127,7 @@ class RecordCursor {
   std::vector<Source*> waiting_;  // not known to be ready
   Version version_ = 0;           // examined last, with key_
   Version successor_ = 0;         // the version of that key before it
-  bool key_returned_ = false, at_record_ = false;
+  bool key_returned_ = false, key_purged_ = false, at_record_ = false;
   std::size_t steps_ = 0, skipped_ = 0;
   SortKey key_;
 };

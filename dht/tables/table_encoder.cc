@@ -42,7 +42,7 @@ void TableEncoder::add(RecordVersion record) {
   info_.newest = std::max(info_.newest, record.version);
   info_.sections |= static_cast<std::uint16_t>(1 << record.key.front());
   info_.bytes += record.bytes();
-  if (record.kind == ValueKind::tombstone) info_.tombstone_bytes += record.bytes();
+  if (record.deleted()) info_.tombstone_bytes += record.bytes();
   data_.add(record);
 }
 

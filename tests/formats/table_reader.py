@@ -9,7 +9,7 @@ from xxh3 import u32, u64, xxh3
 
 CHECKPOINT_BLOCK, CHECKPOINT_HEADER, BLOCK_HEADER = 4096, 48, 22
 DATA, INDEX, TOP = 0, 1, 2
-LOCATION, TOMBSTONE = 1, 2
+LOCATION, TOMBSTONE, PURGE = 1, 2, 3
 
 
 class Input:
@@ -140,7 +140,7 @@ def present_records(checkpoint):
                 files[number] = contents(os.path.join(directory, f"values-{number}"))
             value = files[number][offset:offset + length]
             assert xxh3(value) == checksum
-        if kind != TOMBSTONE:
+        if kind not in (TOMBSTONE, PURGE):
             assert key[0] == (key[33] >> 4 if len(key) > 33 else 0)
             present[key[1:33], key[33:]] = value
             digest -= xxh3(key) * (2 * version + 1)

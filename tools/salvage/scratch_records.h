@@ -76,7 +76,7 @@ class ScratchRecords {
   }
   static dht::PackedRecordPtr present(ByteView key, ByteView stored) {
     const dht::RecordVersion record = unpacked(key, stored);
-    return record.kind == dht::ValueKind::tombstone ? dht::PackedRecordPtr() : dht::PackedRecord::make(record);
+    return record.deleted() ? dht::PackedRecordPtr() : dht::PackedRecord::make(record);
   }
   dht::PackedRecordPtr present_from(std::optional<ScratchMap::Item> item) const {
     for (; item; item = map_.after(item->key))

@@ -50,7 +50,7 @@ Task<Status> walk_records(Env& env, const dht::Partition& state, dht::RecordRang
     while (!cursor->ready()) CO_RETURN_IF_ERROR(co_await cursor->fetch(env));
     if (cursor->done()) co_return Status();
     if (seen % kWalkSlice == 0) CO_RETURN_IF_ERROR(co_await sleep_for(env, kWalkPause));
-    if (cursor->get().kind == dht::ValueKind::tombstone) continue;
+    if (cursor->get().deleted()) continue;
     if (!cursor->is_newest()) {
       const auto first = std::ranges::lower_bound(epochs, cursor->get().version, {}, &Epoch::position);
       const auto end = std::ranges::lower_bound(epochs, cursor->successor(), {}, &Epoch::position);

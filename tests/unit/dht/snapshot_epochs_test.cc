@@ -76,6 +76,22 @@ TEST_CASE("a range can be required to be unused only after an epoch") {
   EXPECT(is_unused_after(7));
 }
 
+TEST_CASE("a purge waits for a transaction that creates one of its records again") {
+  EpochsRig rig;
+  rig.batch({}, {put("a", "1"), put("b", "1")});
+  rig.keep(5);
+  rig.batch({}, {without("a"), without("b")});
+  REQUIRE(rig.prepare(rig.transaction(), {}, {put("a", "2")}).kind == OutcomeKind::done);
+  Command purge{.kind = CommandKind::purge, .epoch = 5, .keys = {key("a"), key("b")}};
+  EXPECT(rig.apply(purge).kind == OutcomeKind::busy);
+  purge.keys = {key("b"), key("b")};
+  EXPECT(validate(purge).is(Code::invalid_argument));
+  purge.keys = {key("b")};
+  EXPECT(rig.apply(purge).kind == OutcomeKind::done);
+  const EpochsRig::Content left = {{"a", "1"}};
+  EXPECT(rig.at(5) == left);
+}
+
 TEST_CASE("an epoch shows replaced, deleted and unchanged records, and no later ones") {
   EpochsRig rig;
   rig.batch({}, {put("a", "1"), put("b", "1"), put("c", "1")});

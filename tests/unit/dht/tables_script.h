@@ -1,7 +1,9 @@
 // Random commands for a partition, and the model of their results.
 #pragma once
 
+#include <algorithm>
 #include <map>
+#include <set>
 
 #include "dht/partition/partition.h"
 #include "tests/sim/dice.h"
@@ -123,6 +125,22 @@ class Script {
     return list;
   }
 
+  SnapshotEpoch any_epoch() {
+    return std::next(model_.epochs.begin(), std::ptrdiff_t(dice_.below(model_.epochs.size())))->first;
+  }
+
+  void purge() {
+    const SnapshotEpoch until = any_epoch();
+    std::set<Key> keys;
+    for (std::size_t i = 0; i < keys_ / 3; ++i) keys.insert(any_key());
+    for (const Key& key : keys) {
+      auto spares = [&](const auto& epoch) { return epoch.first > until && epoch.second.contains(key); };
+      if (model_.present.contains(key) || std::ranges::any_of(model_.epochs, spares)) continue;
+      for (auto& epoch : model_.epochs) epoch.second.erase(key);
+    }
+    add({.kind = CommandKind::purge, .epoch = until, .keys = {keys.begin(), keys.end()}});
+  }
+
   void step() {
     const Version index = commands.size() + 1;
     const std::uint64_t kind = dice_.below(40);
@@ -132,10 +150,11 @@ class Script {
       return add({.kind = CommandKind::keep, .epoch = index});
     }
     if (kind == 1 && !model_.epochs.empty()) {
-      const auto epoch = std::next(model_.epochs.begin(), std::ptrdiff_t(dice_.below(model_.epochs.size())))->first;
+      const SnapshotEpoch epoch = any_epoch();
       model_.epochs.erase(epoch);
       return add({.kind = CommandKind::forget, .epoch = epoch});
     }
+    if (kind >= 38 && !model_.epochs.empty()) return purge();
     Command command{.operation = {1, sequence_}, .acknowledged = sequence_, .batch = {.writes = any_writes()}};
     ++sequence_;
     if (kind < 8) {

@@ -5,6 +5,7 @@
 #include "dht/partition/loss.h"
 #include "dht/partition/partition_machine.h"
 #include "dht/partition/readers.h"
+#include "dht/partition/table_repair.h"
 #include "tests/sim/dice.h"
 #include "tests/sim/drive.h"
 #include "tests/sim/program.h"
@@ -144,6 +145,9 @@ class Replica {
       CO_ASSIGN_OR_RETURN(const Content then, co_await read_all(*machine().state().epochs().position_of(epoch.first)));
       if (then != epoch.second) co_return mismatch("wrong records of epoch " + std::to_string(epoch.first));
     }
+    CO_ASSIGN_OR_RETURN(const bool matches,
+                        co_await matches_totals(env_, machine().state().records().view(), machine().state()));
+    if (!matches) co_return mismatch("wrong totals");
     for (std::uint64_t number = 0; number < 60; ++number) {
       const Key key = Script::key_number(number);
       CO_ASSIGN_OR_RETURN(const PackedRecordPtr record, co_await read_record(machine().state().records().view(), key));
@@ -510,6 +514,30 @@ TEST_CASE("the space of replaced and deleted records returns") {
     };
     expect_of_replica(world, kAmple, body, bytes);
   }
+}
+
+TEST_CASE("the space of purged records returns, although a merge has found that an epoch has them") {
+  sim::World world(1);
+  auto body = [](Replica& replica) -> Task<Status> {
+    CO_RETURN_IF_ERROR(co_await write_range(replica, 0, 400, 4096));
+    Command command{.kind = CommandKind::pause, .epoch = 1};
+    CO_RETURN_IF_ERROR(co_await replica.apply(encode_command(command)));
+    command.kind = CommandKind::keep;
+    CO_RETURN_IF_ERROR(co_await replica.apply(encode_command(command)));
+    CO_RETURN_IF_ERROR(co_await write_range(replica, 0, 400, std::nullopt));
+    CO_RETURN_IF_ERROR(co_await replica.settle());
+    EXPECT_GT(replica.stored_bytes(), 400 * 4096);
+    command.kind = CommandKind::purge;
+    for (std::uint32_t i = 100; i < 400; ++i) command.keys.push_back(numbered(i, std::nullopt).key);
+    CO_RETURN_IF_ERROR(co_await replica.apply(encode_command(command)));
+    replica.machine().maintain(replica.applied(), true);
+    EXPECT(replica.machine().wants_checkpoint());
+    CO_RETURN_IF_ERROR(co_await replica.settle());
+    replica.machine().maintain(replica.applied(), true);
+    EXPECT_LT(replica.stored_bytes(), 120 * 4096);
+    co_return Status();
+  };
+  expect_of_replica(world, kAmple, body);
 }
 
 TEST_CASE("a checkpoint that does not fit the disk leaves nothing behind") {
