@@ -164,8 +164,9 @@ Task<Result<node::ConsistencyReport>> deep_check(Env& env, ClusterPlan plan, nod
   co_return report;
 }
 
-Task<Result<std::vector<dht::Record>>> read_all_records(FullClient& admin, std::uint32_t partitions) {
-  LedByNodes source(admin, partitions);
+Task<Result<std::vector<dht::Record>>> read_all_records(FullClient& admin, std::uint32_t partitions,
+                                                        dht::SnapshotEpoch epoch) {
+  LedByNodes source(admin, partitions, epoch);
   std::vector<dht::Record> all;
   while (true) {
     CO_ASSIGN_OR_RETURN(const std::vector<dht::Record> records, co_await source.more());

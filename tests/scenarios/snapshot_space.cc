@@ -1,6 +1,6 @@
 // A client moves, links, copies, edits and removes files inside and outside of trees with snapshots, while nodes fail.
 // Then it removes all files. Exactly the chunks that the remaining snapshots show must stay, after each deletion of
-// one.
+// one, and only the small files of their directories.
 #include <algorithm>
 #include <set>
 
@@ -8,6 +8,7 @@
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/manifest_walk.h"
 #include "node/model/schema/session.h"
+#include "node/model/schema/snapshot.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "tests/scenarios/deep_check.h"
 #include "tests/scenarios/killed_at_end.h"
@@ -42,7 +43,7 @@ class SpaceClient {
       const std::string directory = new_path(place);
       CO_RETURN_IF_ERROR(co_await client_.names.make_directory(directory, true, usual, kSpaceTimeout));
       CO_RETURN_IF_ERROR(co_await store(directory + "/file", false));
-      for (int i = 0; i < 4; ++i) CO_RETURN_IF_ERROR(co_await store(new_path(place), false));
+      for (int i = 0; i < 6; ++i) CO_RETURN_IF_ERROR(co_await store(new_path(place), false));
     }
     CO_RETURN_IF_ERROR(co_await client_.names.create_snapshot("/home", "first", kSpaceTimeout));
     co_return Status();
@@ -79,6 +80,7 @@ class SpaceClient {
     while (true) {
       CO_RETURN_IF_ERROR(co_await await_only_chunks_of(snapshots));
       if (snapshots.empty()) co_return Status();
+      CO_RETURN_IF_ERROR(co_await await_only_small_files_of(snapshots));
       for (const std::size_t left = snapshots.size() / 3; snapshots.size() > left;) {
         const auto gone = snapshots.begin() + (random_.chance(0.7) ? 0 : std::ssize(snapshots) / 2);
         CO_RETURN_IF_ERROR(co_await client_.names.delete_snapshot(gone->tree, gone->name, kSpaceTimeout));
@@ -105,7 +107,7 @@ class SpaceClient {
 
   // Some contents are equal, so that files share chunks.
   Task<Status> store(std::string path, bool in_place) {
-    ByteVector content(70'000);
+    ByteVector content(!in_place && random_.chance(0.35) ? 600 : 70'000);
     Dice(random_.chance(0.2) ? random_.below(3) : random_.next()).fill(content);
     node::MemorySource source(content);
     node::StoreOptions options;
@@ -160,19 +162,20 @@ class SpaceClient {
 
   Task<Status> add_chunks(std::string path, std::set<ChunkId>* chunks) {
     CO_ASSIGN_OR_RETURN(const node::Inode file, co_await client_.names.stat(path, false, kSpaceTimeout));
+    if (!file.manifest) co_return Status();
     node::ChunkReader nodes(client_.env, client_.files, client_.holders);
     node::ManifestWalk walk(client_.env, nodes, std::bind_front(insert, chunks));
     CO_RETURN_IF_ERROR(co_await walk.run(file.manifest.value()));
     co_return Status();
   }
 
-  // Reads all files below the directory, and adds their chunks.
-  Task<Status> read_tree(std::string directory, std::set<ChunkId>* chunks) {
+  // Reads all files below the directory, and adds their chunks and their ids.
+  Task<Status> read_tree(std::string directory, std::set<ChunkId>* chunks, std::set<Id>* files = nullptr) {
     CO_ASSIGN_OR_RETURN(const auto all, co_await list(directory));
     for (const auto& entry : all) {
       const std::string path = directory + "/" + entry.name;
       if (entry.inode.type == node::FileType::directory) {
-        CO_RETURN_IF_ERROR(co_await read_tree(path, chunks));
+        CO_RETURN_IF_ERROR(co_await read_tree(path, chunks, files));
         continue;
       }
       node::MemorySink sink;
@@ -180,6 +183,7 @@ class SpaceClient {
       const auto fetched = co_await client_.fetcher.fetch(path, sink, options);
       if (!run_.expect(fetched.ok(), FailureKind::safety, path + " cannot be read")) co_return fetched.error();
       CO_RETURN_IF_ERROR(co_await add_chunks(path, chunks));
+      if (files) files->insert(entry.inode.id);
     }
     co_return Status();
   }
@@ -228,6 +232,36 @@ class SpaceClient {
         co_return Error(Code::timed_out, std::to_string(surplus) + " chunks or records stay that none of " +
                                              std::to_string(snapshots.size()) + " snapshots needs");
     }
+  }
+
+  Task<Result<std::vector<dht::Record>>> records_at(Taken taken) {
+    CO_ASSIGN_OR_RETURN(const auto present, co_await read_all_records(client_, partitions_));
+    for (const dht::Record& record : present) {
+      if (record.key != node::snapshot_key(record.key.partition_key, taken.name)) continue;
+      CO_ASSIGN_OR_RETURN(const auto snapshot, node::decode_record<node::SnapshotRecord>(record.value));
+      co_return co_await read_all_records(client_, partitions_, snapshot.epoch);
+    }
+    co_return Code::not_found;
+  }
+
+  // Reads each snapshot after the records of its epoch, and so after all purges that these show.
+  Task<Status> await_only_small_files_of(std::vector<Taken> snapshots) {
+    for (const Instant end = client_.env.now() + kSpaceReturnsWithin; client_.env.now() < end;) {
+      std::set<Id> kept, needed;  // the partition keys of content records
+      for (const Taken& taken : snapshots) {
+        CO_ASSIGN_OR_RETURN(const auto records, co_await records_at(taken));
+        std::set<Id> chunks, files;
+        CO_RETURN_IF_ERROR(co_await read_tree(taken.tree + "/.snapshots/" + taken.name, &chunks, &files));
+        for (const dht::Record& record : records) {
+          const auto file = node::name_in(record.key, node::RecordKind::content);
+          if (file) kept.insert(record.key.partition_key);
+          if (file && files.contains(*decode<Id>(*file))) needed.insert(record.key.partition_key);
+        }
+      }
+      if (kept == needed) co_return Status();
+      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(30)));
+    }
+    co_return Error(Code::timed_out, "small files stay whose directories no snapshot has");
   }
 
   FullClient client_;

@@ -10,13 +10,16 @@ import sys
 
 from cluster import Cluster, until
 
-SIZE = 200_000
+SIZE, SMALL_SIZE, SMALL_FILES = 200_000, 60_000, 200
 
 
 def main(programs):
-    with Cluster(programs, 3, transport="plain", flags=("--trash", "0", "--reclaim-grace", "1s")) as cluster:
+    with Cluster(programs, 3, transport="plain", flags=("--trash", "0", "--reclaim-grace", "1s", "--metadata-memory", "16MiB")) as cluster:
         def chunks():
             return cluster.json("doctor", "--deep")["chunks"]
+
+        def metadata_bytes():
+            return [node["metadata_bytes"] for node in cluster.json("top", "--every", "0.1")["nodes"]]
 
         def snapshots():
             return cluster.json("snapshot", "list", "/home")["snapshots"]
@@ -24,28 +27,37 @@ def main(programs):
         cluster.run("mkdir", "-p", "/home/directory")
         cluster.run("mkdir", "/cache")
         files = {name: os.urandom(SIZE) for name in ("moved", "linked", "copied", "directory/file")}
+        files |= {name + "-small": os.urandom(SMALL_SIZE) for name in files}
         for name, content in files.items():
             cluster.run("store", "-", f"/home/{name}", stdin=content)
         of_home = chunks()
         for name in ("stays", "enters"):
             cluster.run("store", "-", f"/cache/{name}", stdin=os.urandom(SIZE))
         assert chunks() > of_home > 0
-        cluster.run("ln", "/home/linked", "/cache/linked")
-        cluster.run("cp", "/home/copied", "/cache/copied")
+        for suffix in ("", "-small"):
+            cluster.run("ln", "/home/linked" + suffix, "/cache/linked" + suffix)
+            cluster.run("cp", "/home/copied" + suffix, "/cache/copied" + suffix)
+        many = pathlib.Path(cluster.file("many"))
+        many.mkdir()
+        for number in range(SMALL_FILES):
+            (many / str(number)).write_bytes(os.urandom(SMALL_SIZE))
+        cluster.run("store", "-r", str(many), "/cache")
+        until("the small files are not in tables", lambda: min(metadata_bytes()) > SMALL_FILES * SMALL_SIZE / 2)
 
         cluster.run("policy", "set", "/home", "snapshots=1h:24")
         until("no snapshot is indexed", lambda: any(each["holds"] == "tree" for each in snapshots()))
         # The next hour may begin at any moment.
         cluster.run("policy", "set", "/home", "snapshots=none")
         first = snapshots()[0]
-        assert (first["files"], first["bytes"]) == (len(files), len(files) * SIZE), first
+        assert (first["files"], first["bytes"]) == (len(files), sum(map(len, files.values()))), first
 
         for source, target in (("/home/moved", "/cache/moved"), ("/home/directory", "/cache/directory"),
-                               ("/cache/enters", "/home/enters")):
+                               ("/home/moved-small", "/cache/moved-small"), ("/cache/enters", "/home/enters")):
             cluster.run("mv", source, target)
-        for path in ("/cache", "/home/linked", "/home/copied", "/home/enters"):
+        for path in ("/cache", "/home/linked", "/home/linked-small", "/home/copied", "/home/copied-small", "/home/enters"):
             cluster.run("rm", "-r", path)
         until("the chunks of /cache stay", lambda: chunks() <= of_home)
+        until("the small files of /cache stay", lambda: max(metadata_bytes()) < SMALL_FILES * SMALL_SIZE / 10)
 
         cluster.run("cp", "-r", "/home/.snapshots", "/restored")
         for name, content in files.items():

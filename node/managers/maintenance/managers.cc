@@ -198,6 +198,7 @@ Managers::Managers(Env& env, net::Dispatcher& dispatcher, dht::Membership& membe
       repair_(env, files.chunk_records(), placement_, repair_client_),
       snapshot_chunks_(env, metadata.records(), files.chunk_records(), files.snapshots(), metadata.epochs(),
                        options.maintenance.reclaim_grace),
+      small_file_collector_(env, records_, snapshot_chunks_, metadata.epochs()),
       garbage_collector_(env, metadata.records(), files.chunk_records(), files.reader(), placement_,
                          std::bind_front(&RepairClient::erase, &repair_client_)),
       scanner_(env, records_, placement_, garbage_collector_, scan_options(options.maintenance, free_space_)),
@@ -259,6 +260,7 @@ void Managers::start(JobScheduler& jobs) {
   scanner_.start(jobs);
   metadata_.host().idle_tracker().on_resume = [this] { scanner_.wake(); };
   snapshot_chunks_.start(jobs);
+  small_file_collector_.start(jobs);
   session_watch_.start();
   tiering_.start(jobs);
   repair_.start();

@@ -9,6 +9,7 @@
 #include "node/managers/maintenance/events.h"
 #include "node/managers/maintenance/leaderless.h"
 #include "node/managers/maintenance/maintenance_scan.h"
+#include "node/managers/maintenance/small_file_collector.h"
 #include "node/managers/maintenance/snapshot_chunks.h"
 #include "node/managers/removal/removal.h"
 #include "node/managers/replication/chunk_queue.h"
@@ -109,6 +110,7 @@ class Managers {
   Tiering tiering_;
   RepairManager repair_;
   SnapshotChunks snapshot_chunks_;
+  SmallFileCollector small_file_collector_;
   GarbageCollector garbage_collector_;
   MaintenanceScanner scanner_;
   SessionWatch session_watch_;

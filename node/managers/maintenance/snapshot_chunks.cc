@@ -115,26 +115,32 @@ Task<void> SnapshotChunks::run_indexer(OutdatedIndex outdated) {
   indexing_.erase(outdated.directory);
 }
 
+Task<Result<std::vector<IndexedUpload>>> SnapshotChunks::trees_with(UploadPrefix upload) {
+  std::vector<IndexedUpload> trees;
+  for (IndexReader reader(records_, upload); !reader.done();) {
+    CO_ASSIGN_OR_RETURN(const std::vector<IndexedUpload> page, co_await reader.next(kSnapshotChunksTimeout));
+    trees.insert(trees.end(), page.begin(), page.end());
+  }
+  co_return trees;
+}
+
 Task<Result<std::optional<dht::SnapshotEpoch>>> SnapshotChunks::unneeded_until(
     ChunkId chunk, std::vector<RetainedReference> references) {
   const std::shared_ptr<const SealedSnapshots> sealed = sealed_;
   if (!sealed->can_decide(references)) co_return std::nullopt;
   dht::SnapshotEpoch until = 0;
   for (const RetainedReference& reference : references) {
-    for (IndexReader reader(records_, reference.upload); !reader.done();) {
-      CO_ASSIGN_OR_RETURN(const std::vector<IndexedUpload> page, co_await reader.next(kSnapshotChunksTimeout));
-      for (const IndexedUpload& upload : page) {
-        const auto snapshot = sealed->latest_with(upload, reference.epochs);
-        if (!snapshot) continue;
-        const std::uint64_t hash = SealedSnapshots::hash_of(*snapshot);
-        CO_RETURN_IF_ERROR(co_await chunks_.note_held_by(chunk, hash, kSnapshotChunksTimeout));
-        co_return std::nullopt;
-      }
+    CO_ASSIGN_OR_RETURN(const std::vector<IndexedUpload> trees, co_await trees_with(reference.upload));
+    for (const IndexedUpload& upload : trees) {
+      const auto snapshot = sealed->latest_with(upload, reference.epochs);
+      if (!snapshot) continue;
+      const std::uint64_t hash = SealedSnapshots::hash_of(*snapshot);
+      CO_RETURN_IF_ERROR(co_await chunks_.note_held_by(chunk, hash, kSnapshotChunksTimeout));
+      co_return std::nullopt;
     }
     until = std::max(until, reference.epochs.last);
   }
-  // A recovery may have lost records of the index.
-  if (snapshots_.recoveries() != sealed->recoveries()) co_return std::nullopt;
+  if (!trusts_index(*sealed)) co_return std::nullopt;
   co_return until;
 }
 

@@ -28,6 +28,10 @@ class SnapshotChunks {
   Task<Status> refresh();
   // Begins to bring the index up to date for a directory, unless that is under way or has just failed.
   void index(OutdatedIndex outdated);
+  // The records of the index for an upload: one for each directory whose snapshots may have it.
+  Task<Result<std::vector<IndexedUpload>>> trees_with(UploadPrefix upload);
+  // False if a recovery since this list may have lost records of the index. Ask after reading them.
+  bool trusts_index(const SealedSnapshots& sealed) const { return snapshots_.recoveries() == sealed.recoveries(); }
   // `references`: all that epochs have to the chunk. Returns the epoch up to which no snapshot needs the chunk, or
   // nothing if one may. A snapshot that does is noted in the chunk record.
   Task<Result<std::optional<dht::SnapshotEpoch>>> unneeded_until(ChunkId chunk,

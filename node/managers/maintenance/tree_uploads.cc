@@ -61,7 +61,7 @@ class UploadFinder {
     CO_ASSIGN_OR_RETURN(const auto inode,
                         co_await read_stored<Inode>(records_, key_of(file, RecordKind::header), kTreeReadTimeout));
     if (!inode.exists()) co_return Code::not_found;
-    add(inode.value);
+    add(inode.value, file);
     co_return Status();
   }
 
@@ -79,7 +79,7 @@ class UploadFinder {
       if (!name_in(record.key, RecordKind::entry)) continue;
       CO_ASSIGN_OR_RETURN(const Entry entry, decode_entry(record.value));
       if (entry.inode) {
-        add(*entry.inode);
+        add(*entry.inode, record.key.partition_key);
       } else {
         unread_.push_back({.id = entry.id, .is_file = entry.kind == EntryKind::linked});
       }
@@ -87,13 +87,19 @@ class UploadFinder {
     co_return Status();
   }
 
-  void add(const Inode& file) {
-    for (const Id& upload : file.uploads) {
-      const std::size_t shard = index_shard_of(upload.prefix());
-      if (shard < first_shard_ || shard >= first_shard_ + shards_.size()) continue;
-      shards_[shard - first_shard_].push_back(upload.prefix());
-      ++uploads_;
-    }
+  // `place`: the partition key of its record, and so of its content record.
+  void add(const Inode& file, const Id& place) {
+    for (const Id& upload : file.uploads) add(upload.prefix());
+    if (file.has_content_record()) add(place.prefix());
+  }
+
+  void add(UploadPrefix upload) {
+    const std::size_t shard = index_shard_of(upload);
+    if (shard < first_shard_ || shard >= first_shard_ + shards_.size()) return;
+    std::vector<UploadPrefix>& uploads = shards_[shard - first_shard_];
+    if (!uploads.empty() && uploads.back() == upload) return;
+    uploads.push_back(upload);
+    ++uploads_;
     for (; uploads_ > uploads_max_ && shards_.size() > 1; shards_.pop_back()) decrease(uploads_, shards_.back().size());
   }
 

@@ -5,7 +5,8 @@
 
 namespace vnetfs::node {
 
-// Uploads are told apart by the first eight bytes of their ids, which a series has in common.
+// Uploads are told apart by the first eight bytes of their ids, which a series has in common. The content records
+// with one partition key count as one upload, whose id is that key.
 using UploadPrefix = std::uint64_t;
 
 inline constexpr std::size_t kIndexShards = 64;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/managers/maintenance/small_file_collector.h"
 #include "node/managers/maintenance/snapshot_indexer.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "tests/unit/node/file_rig.h"
@@ -392,6 +393,36 @@ struct SnapshotSpaceRig : SnapshotRig {
   ChunkId inside, outside;
 };
 
+// Each directory also has two small files, which a snapshot of /home outlives.
+struct SmallFilesRig : SnapshotSpaceRig {
+  SmallFilesRig() {
+    const auto paths = {"/home/a", "/home/b", "/cache/a", "/cache/b"};
+    for (const char* path : paths) REQUIRE(store(path, as_bytes(path)).ok());
+    REQUIRE(take("/home/.snapshots/s").ok());
+    for (const char* path : paths) REQUIRE(unlink(path).ok());
+  }
+  // Runs the collector, and returns the directory of each content record that only epochs have afterwards.
+  std::multiset<Id> retained() {
+    for (int round = 0; round < 4; ++round) {
+      world.run_for(seconds(10));
+      REQUIRE(run([this](Env&) { return run_collector(); }).ok());
+    }
+    std::multiset<Id> found;
+    const VisitRecord present = [](const dht::PackedRecord&) { return true; };
+    const VisitRetained note = [&found](const dht::KeyView& key, auto, auto) { found.insert(key.partition_key); };
+    const dht::RecordRange range = section_with(RecordKind::content);
+    for (dht::PartitionNumber partition : led.led())
+      REQUIRE(run([&](Env& env) { return walk_records(env, led, partition, range, present, note); }).ok());
+    return found;
+  }
+  Task<Status> run_collector() {
+    const JobRun done = co_await collector.run_once();
+    co_return *done.status;
+  }
+
+  SmallFileCollector collector{machine.env(), led, snapshot_chunks, epochs};
+};
+
 }  // namespace
 
 TEST_CASE("a snapshot holds only the chunks of its tree, and its epoch cannot be shared once others are gone") {
@@ -404,6 +435,34 @@ TEST_CASE("a snapshot holds only the chunks of its tree, and its epoch cannot be
   EXPECT(rig.share_with_cache().is(Code::stale));
   for (const auto& [partition, cursor] : rig.looked)
     for (const auto& [number, slice] : cursor.slices) EXPECT(!slice.has_findings);
+}
+
+TEST_CASE("a snapshot holds only the small files of its tree, as soon as that is indexed") {
+  SmallFilesRig rig;
+  EXPECT_EQ(rig.retained().size(), 4);
+  rig.collect();
+  EXPECT_EQ(rig.retained().count(rig.cache), 0);
+  EXPECT_EQ(rig.retained().count(rig.home), 2);
+  // Two records for the upload, and two for all small files of the directory.
+  EXPECT_EQ(rig.index().size(), 4);
+}
+
+TEST_CASE("small files go with the last snapshot of their tree, although its epoch stays") {
+  SmallFilesRig rig;
+  REQUIRE(rig.share_with_cache().ok());
+  rig.collect();
+  EXPECT_EQ(rig.retained().size(), 4);
+  REQUIRE(rig.drop("/home/.snapshots/s").ok());
+  EXPECT_EQ(rig.retained().count(rig.home), 0);
+  EXPECT_EQ(rig.retained().count(rig.cache), 2);
+}
+
+TEST_CASE("a snapshot from before a recovery holds all small files") {
+  SmallFilesRig rig;
+  rig.unlink_both();
+  rig.collect();
+  rig.snapshots.recoveries = [] { return std::uint64_t(1); };
+  EXPECT_EQ(rig.retained().size(), 4);
 }
 
 TEST_CASE("snapshots that share an epoch hold their chunks independently") {
