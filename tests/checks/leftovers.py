@@ -30,8 +30,8 @@ HOPE = re.compile(r"\bstd::this_thread::sleep_(?:for|until)\b|(?<![\w.>:])(?:usl
 
 # These may print: failed CHECKs, the log's sink, programs and tests.
 PRINTS = ("base/check.cc", "base/real/", "node/api/abort.cc", "tools/", "tests/")
-# Benchmarks whose pauses are a part of the load.
-PACED = ("tests/kill/bad_sector.cc", "tests/smoke/lease_clients.cc",)
+# Their pauses are a part of the fault or the load that they simulate.
+PACED = ("tests/kill/bad_sector.cc", "tests/smoke/lease_clients.cc")
 
 
 def check_comments(text):
