@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/hash.h"
 #include "node/client/transfer/chunk_reader.h"
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/manifest_walk.h"
@@ -107,8 +108,11 @@ class SpaceClient {
 
   // Some contents are equal, so that files share chunks.
   Task<Status> store(std::string path, bool in_place) {
-    ByteVector content(!in_place && random_.chance(0.35) ? 600 : 70'000);
+    const bool small = !in_place && random_.chance(0.35);
+    ByteVector content(small ? 600 : 70'000);
     Dice(random_.chance(0.2) ? random_.below(3) : random_.next()).fill(content);
+    // Only a change in place turns a small file into a chunk, which it may overwrite at once.
+    if (small) edited_.insert(sha256(content));
     node::MemorySource source(content);
     node::StoreOptions options;
     options.change = client_.names.change(kSpaceTimeout);
