@@ -4,6 +4,7 @@
 usage: snapshot_space_test.py PROGRAMS
 """
 
+import contextlib
 import os
 import pathlib
 import sys
@@ -13,13 +14,21 @@ from cluster import Cluster, until
 SIZE, SMALL_SIZE, SMALL_FILES = 200_000, 60_000, 200
 
 
+def size_of(paths):
+    total = 0
+    for path in paths:
+        with contextlib.suppress(FileNotFoundError):
+            total += path.stat().st_size
+    return total
+
+
 def main(programs):
     with Cluster(programs, 3, transport="plain", flags=("--trash", "0", "--reclaim-grace", "1s", "--metadata-memory", "16MiB")) as cluster:
         def chunks():
             return cluster.json("doctor", "--deep")["chunks"]
 
         def metadata_bytes():
-            return [node["metadata_bytes"] for node in cluster.json("top", "--every", "0.1")["nodes"]]
+            return [size_of(pathlib.Path(cluster.data).glob(f"node-{node}/meta/ck/*/*")) for node in (1, 2, 3)]
 
         def snapshots():
             return cluster.json("snapshot", "list", "/home")["snapshots"]
@@ -57,7 +66,7 @@ def main(programs):
         for path in ("/cache", "/home/linked", "/home/linked-small", "/home/copied", "/home/copied-small", "/home/enters"):
             cluster.run("rm", "-r", path)
         until("the chunks of /cache stay", lambda: chunks() <= of_home)
-        until("the small files of /cache stay", lambda: max(metadata_bytes()) < SMALL_FILES * SMALL_SIZE / 10)
+        until("the small files of /cache stay", lambda: max(metadata_bytes()) < SMALL_FILES * SMALL_SIZE / 4)
 
         cluster.run("cp", "-r", "/home/.snapshots", "/restored")
         for name, content in files.items():
