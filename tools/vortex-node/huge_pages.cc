@@ -20,7 +20,9 @@ constexpr std::size_t kHugePage = 2 * kMiB;
 constexpr std::size_t kSmallUpTo = 48 * kMiB;
 // Growth per second up to which a process counts as idle, and growth in total from which it counts as growing.
 constexpr std::size_t kIdleGrowthMax = 1 * kMiB, kGrowthMin = 32 * kMiB;
-constexpr int kIdleSeconds = 10;
+// Well below the 10 s between two scans of khugepaged. It refills what the allocator has returned, which looks like
+// growth, and which the allocator does not return again.
+constexpr int kIdleSeconds = 3;
 // Each region is larger than the previous one. Memory beyond the last one comes in small pages.
 constexpr std::size_t kRegionsMax = 256;
 
