@@ -25,6 +25,11 @@ constexpr std::size_t kLargePostponedMax = 4096;
 
 bool is_directory(const std::optional<Inode>& inode) { return inode && inode->type == FileType::directory; }
 
+// Such a copy takes the place of a noncurrent version that a mount still writes, and the feed does not report that.
+bool is_equal_copy(const Inode& copy, const Inode& file) {
+  return copy.etag == file.etag && copy.attributes.modified == file.attributes.modified;
+}
+
 // The source is read by the ids of its directories. A path could lead elsewhere at any time, also out of the tree.
 std::string address_in(const std::string& top, const Id& directory) {
   return std::string(snapshot_path_in(top, 0) ? top : "")
@@ -232,9 +237,12 @@ Task<Status> TreeSync::sync_file(Name& name) {
     co_return co_await sync_attributes(name);
   if (type == FileType::regular) {
     const auto opened = co_await link_.from.files.open(name.from, link_.from.timeout);
+    if (!opened.ok()) co_return opened.is(Code::not_found) ? Status() : opened.error();
     // The name may have become a symbolic link, which is followed.
-    if (opened.is(Code::not_found) || (opened.ok() && opened->inode.id != name.source->id)) co_return Status();
-    if (!opened.ok()) co_return opened.error();
+    if (opened->inode.id != name.source->id) {
+      if (is_equal_copy(opened->inode, *name.source)) result_.deferred.add(name.path);
+      co_return Status();
+    }
     name.source = opened->inode;
     Attributes attributes = mirrored_attributes(*name.source, options_.is_copy);
     const bool postpones = options_.mode == SyncMode::postpone_large && result_.large.size() < kLargePostponedMax;
