@@ -160,6 +160,11 @@ Task<Result<LoadedInode>> TreeTransaction::load_inode(Slot slot) {
     CO_ASSIGN_OR_RETURN(auto own, co_await read_stored<Inode>(records_, loaded.key, left()));
     if (!own.exists() && tree_.options().is_snapshot) co_return Error(Code::not_found, "a recovery has lost the file");
     if (!own.exists()) co_return Error(Code::stale, "the file was removed meanwhile");
+    // An open file outlives its entry, and what is written to it then has never had this name.
+    if (own.value.links == 0 && slot.version != 0 && !slot.nameless) {
+      CO_ASSIGN_OR_RETURN(const std::optional<dht::Record> entry, co_await records_.get(slot.location.key(), left()));
+      if (!entry || entry->version != slot.version) co_return Error(Code::stale, "the file was removed meanwhile");
+    }
     loaded.version = own.version;
     loaded.inode = std::move(own.value);
   }

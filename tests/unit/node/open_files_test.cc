@@ -55,6 +55,26 @@ Task<Status> use_together(Env& env, SessionRig* rig, Id file, std::uint64_t seed
 
 }  // namespace
 
+TEST_CASE("a read by name does not see what was written to an open file after it lost that name") {
+  SessionRig rig;
+  const Id session = rig.open_session(1);
+  REQUIRE(rig.put("/f", "first").ok());
+  const std::string handle = rig.look_up("/f");
+  // This gives the inode a record of its own, which a reader gets after the entry.
+  REQUIRE(rig.run([&](Env&) { return rig.names.link(rig.root, "/f", "/g", Change()); }).ok());
+  REQUIRE(rig.unlink("/g").ok());
+  const auto entry = rig.run([&](Env&) { return rig.tree.slot(kRootDirectory, "f", seconds(1)); });
+  REQUIRE(entry.ok());
+  REQUIRE(rig.unlink_open("/f", session).ok());
+  REQUIRE(rig.put(handle, "late").ok());
+  auto read = [&](Env&) { return rig.tree.read_small(kRootDirectory, "f", seconds(1), *entry); };
+  EXPECT(rig.run(read).is(Code::not_found));
+  REQUIRE(rig.put("/f", "second").ok());
+  const auto file = rig.run(read);
+  REQUIRE(file.ok());
+  EXPECT_EQ(std::string(as_text(file->bytes)), "second");
+}
+
 TEST_CASE("a removed file can be read, changed and examined by its handle until its client releases it") {
   SessionRig rig;
   const Id session = rig.open_session(1);
