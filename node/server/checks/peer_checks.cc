@@ -159,10 +159,14 @@ bool PeerChecks::judge(Duration round) {
     Peer &peer = peers_.at(id), &other = peers_.at(other_id);
     const bool impaired = directory_.impairment(id).has_value();
     if (peer.record.compare(other.record, round) && !impaired) doubt = true;
-    const std::optional<net::Impairment> cause = peer.record.failure(env_.now(), impaired);
+    const bool other_agrees = std::ranges::count(other.failing, id) > 0;
+    std::optional<net::Impairment> cause = peer.record.failure(env_.now(), impaired);
+    // Lost packets can stall the connection to one observer for long, and hardly delay that to the other.
+    if (!cause && other_agrees && peer.record.failure(env_.now(), true) == net::Impairment::network)
+      cause = net::Impairment::network;
     if (!cause || failing_.size() == kFailingMax) continue;
     failing_.push_back(id);
-    if (std::ranges::count(other.failing, id) == 0 || env_.now() < peer.declared + kVerdictRenewal) continue;
+    if (!other_agrees || env_.now() < peer.declared + kVerdictRenewal) continue;
     peer.declared = env_.now();
     tasks_.spawn(declare({id, *cause}));
   }
