@@ -7,7 +7,6 @@ usage: memory_test.py PROGRAMS   (the folder with vortex and vortex-node)
 
 import contextlib
 import os
-import re
 import struct
 import sys
 import tempfile
@@ -20,9 +19,7 @@ from native_client import OK, Fields, NativeClient, sized
 NODES = 3
 CLIENTS, FILE_BYTES = 2, 160 << 20
 # Without the pages of the program, which the nodes share and the kernel maps as it likes.
-AT_REST_KIB = 16 * 1024  # usual: 9 MiB, and 20 to 40 MiB right after the stores
-# A node that has grown by huge pages keeps a few of them, however little of each it uses.
-HUGE_AT_REST_KIB = 16 * 1024  # usual: 0 to 4 MiB
+AT_REST_KIB = 20 * 1024  # usual: 8 to 14 MiB, and 30 to 40 MiB right after the stores
 FILES, CLIENT_KIB = 40_000, 320 * 1024  # usual: 175 MiB, however many files there are
 LEVELS, LEVELS_AT_ONCE, REMOVAL_KIB = 1500, 15, 96 * 1024  # a copy of the path for each level takes 300 MiB
 READ_CHUNK, LOOK_UP_FILE = 161, 163
@@ -32,18 +29,6 @@ READS, READS_KIB = 400, 640 * 1024  # of 4 MiB each; the limits for one access k
 def memory_kib(pid, kind="RssAnon"):
     with open(f"/proc/{pid}/status") as status:
         return next(int(line.split()[1]) for line in status if line.startswith(kind))
-
-
-def allocated_kib(pid):
-    """Returns the anonymous memory in ordinary mappings, and that in mappings for huge pages."""
-    with open(f"/proc/{pid}/smaps") as smaps:
-        mappings = re.findall(r"^Anonymous: +(\d+).*?^VmFlags:(.*?)$", smaps.read(), re.M | re.S)
-    huge = sum(int(kib) for kib, flags in mappings if {"hg", "nh"} & set(flags.split()))
-    return sum(int(kib) for kib, _ in mappings) - huge, huge
-
-
-def is_at_rest(nodes):
-    return all(ordinary <= AT_REST_KIB and huge <= HUGE_AT_REST_KIB for ordinary, huge in nodes)
 
 
 def store_tree(cluster):
@@ -102,10 +87,10 @@ def main(programs):
                 store.result()
         pids = [node["pid"] for node in cluster.json("dev", "status", "--data", cluster.data)["nodes"]]
         began = time.monotonic()
-        busy = [allocated_kib(pid) for pid in pids]
-        while not is_at_rest(resting := [allocated_kib(pid) for pid in pids]):
+        busy = [memory_kib(pid) for pid in pids]
+        while max(resting := [memory_kib(pid) for pid in pids]) > AT_REST_KIB:
             if time.monotonic() - began > WAIT_SECONDS:
-                raise SystemExit(f"memory: still {resting} KiB instead of at most {AT_REST_KIB, HUGE_AT_REST_KIB}")
+                raise SystemExit(f"memory: still {resting} KiB instead of at most {AT_REST_KIB}")
             time.sleep(0.3)
         print(f"{busy} KiB after storing, {resting} KiB {time.monotonic() - began:.0f} s later", flush=True)
         used = store_tree(cluster)
