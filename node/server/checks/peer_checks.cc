@@ -160,10 +160,9 @@ bool PeerChecks::judge(Duration round) {
     const bool impaired = directory_.impairment(id).has_value();
     if (peer.record.compare(other.record, round) && !impaired) doubt = true;
     const bool other_agrees = std::ranges::count(other.failing, id) > 0;
-    std::optional<net::Impairment> cause = peer.record.failure(env_.now(), impaired);
-    // Lost packets can stall the connection to one observer for long, and hardly delay that to the other.
-    if (!cause && other_agrees && peer.record.failure(env_.now(), true) == net::Impairment::network)
-      cause = net::Impairment::network;
+    PeerRecord::Standing standing = other_agrees ? PeerRecord::Standing::suspected : PeerRecord::Standing::sound;
+    if (impaired) standing = PeerRecord::Standing::impaired;
+    const std::optional<net::Impairment> cause = peer.record.failure(env_.now(), standing);
     if (!cause || failing_.size() == kFailingMax) continue;
     failing_.push_back(id);
     if (!other_agrees || env_.now() < peer.declared + kVerdictRenewal) continue;

@@ -26,6 +26,8 @@ constexpr int kStarvedTimesRunning = 5;
 // A link that carries at least so many bytes a second, and a multiple of the reference's, may just be full.
 constexpr std::uint64_t kBusyLinkBytesMin = 100'000, kBusyLinkTimesReference = 2;
 constexpr Duration kTrafficWindow = seconds(4);
+// A member measures its traffic over a second, and reports that figure for another.
+constexpr Duration kTrafficLag = seconds(2);
 
 // Falls within seconds, and rises within minutes.
 void follow_usual(Duration& usual, Duration time) {
@@ -56,22 +58,47 @@ Duration PeerRecord::level(Duration CheckResult::*time) const {
   return std::max<Duration>(sum / std::ssize(checks_), checks_.back().result.*time);
 }
 
-MachineTraffic PeerRecord::traffic() const {
-  MachineTraffic sum;
-  std::uint64_t count = 0;
+PeerRecord::Rates PeerRecord::rates(std::uint64_t MachineTraffic::*direction) const {
+  Rates rates;
+  std::uint64_t sum = 0, count = 0;
   for (const Check& check : checks_) {
-    if (check.result.outcome != CheckOutcome::completed || check.at + kTrafficWindow < checks_.back().at) continue;
-    sum.bytes_received += check.result.traffic.bytes_received;
-    sum.bytes_sent += check.result.traffic.bytes_sent;
-    ++count;
+    if (check.result.outcome != CheckOutcome::completed) continue;
+    rates.latest = check.result.traffic.*direction;
+    rates.peak = std::max(rates.peak, rates.latest);
+    if (check.at + kTrafficWindow < checks_.back().at) continue;
+    sum += rates.latest;
+    rates.mean = sum / ++count;
   }
-  return count == 0 ? sum : MachineTraffic{sum.bytes_received / count, sum.bytes_sent / count};
+  return rates;
 }
 
-bool PeerRecord::has_busier_link(const PeerRecord& reference) const {
-  const MachineTraffic own = traffic(), other = reference.traffic();
-  return own.bytes_sent > std::max(kBusyLinkBytesMin, kBusyLinkTimesReference * other.bytes_sent) ||
-         own.bytes_received > std::max(kBusyLinkBytesMin, kBusyLinkTimesReference * other.bytes_received);
+PeerRecord::LinkLoad PeerRecord::link_load(const PeerRecord& reference) const {
+  auto load = [&](std::uint64_t MachineTraffic::*direction) {
+    const Rates own = rates(direction);
+    if (own.mean <= std::max(kBusyLinkBytesMin, kBusyLinkTimesReference * reference.rates(direction).mean))
+      return LinkLoad::ordinary;
+    return 2 * own.latest < own.peak ? LinkLoad::busy : LinkLoad::at_peak;
+  };
+  return std::max(load(&MachineTraffic::bytes_sent), load(&MachineTraffic::bytes_received));
+}
+
+// A full link carries as much as it can, or delays every response. One that loses packets does neither.
+bool PeerRecord::link_may_be_full(const PeerRecord& reference) const {
+  const LinkLoad load = link_load(reference);
+  return load == LinkLoad::at_peak || (load == LinkLoad::busy && !delays_are_sporadic());
+}
+
+bool PeerRecord::delays_are_sporadic() const {
+  auto late = [this](const Check& each) { return is_late(each.result, usual_response_); };
+  return !std::all_of(std::ranges::find_if(checks_, late), checks_.end(), late);
+}
+
+std::ptrdiff_t PeerRecord::late_responses() const {
+  return std::ranges::count_if(checks_, [this](const Check& each) { return is_late(each.result, usual_response_); });
+}
+
+bool PeerRecord::disk_has_slowed() const {
+  return level(&CheckResult::disk) > std::max(kSlowDiskMin, kTimesUsual * usual_disk_);
 }
 
 std::optional<net::Impairment> PeerRecord::judge(const CheckResult& result, const PeerRecord& reference) const {
@@ -82,7 +109,7 @@ std::optional<net::Impairment> PeerRecord::judge(const CheckResult& result, cons
   if (result.fault && !reference.checks_.back().result.fault) return result.fault;
   const bool answered = result.outcome == CheckOutcome::completed;
   const Duration slow = limit(kSlowResponseMin, answered ? usual_response_ : Duration(0), &CheckResult::response);
-  if (result.response > slow && (result.delayed || !has_busier_link(reference))) return net::Impairment::network;
+  if (result.response > slow && (result.delayed || !link_may_be_full(reference))) return net::Impairment::network;
   const Duration starved = std::max(kStarvedWaitingMin, kStarvedTimesRunning * result.running);
   if (result.waiting > limit(starved, Duration(0), &CheckResult::waiting)) return net::Impairment::processor;
   // A busy process also takes longer to notice that its disk has finished.
@@ -98,21 +125,18 @@ void PeerRecord::note_outage(Instant now) {
   outage_ = now;
 }
 
-// Lost packets delay only some responses, so one round says little. If that happens to the reference, too, the whole
-// network loses them. This excuses no member whose responses are all late, or whose own timers are.
-void PeerRecord::excuse_common_losses(const PeerRecord& reference) {
-  auto late = [this](const Check& each) { return is_late(each.result, usual_response_); };
-  auto late_there = [&reference](const Check& each) { return is_late(each.result, reference.usual_response_); };
-  const bool sporadic = !std::all_of(std::ranges::find_if(checks_, late), checks_.end(), late);
-  const bool common =
-      std::ranges::count_if(checks_, late) < kTimesReference * std::ranges::count_if(reference.checks_, late_there);
-  if (!sporadic || !common || (delayed_ && *delayed_ >= checks_.front().at)) return;
+// This excuses no member whose own timers are late.
+void PeerRecord::excuse_delays(Instant since) {
+  if (delayed_ && *delayed_ >= since) return;
   for (Check& check : checks_)
-    if (check.failure == net::Impairment::network) check.failure.reset();
+    if (check.at >= since && check.failure == net::Impairment::network) check.failure.reset();
 }
 
 bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
-  excuse_common_losses(reference);
+  // Lost packets delay only some responses, so one round says little. If that happens to the reference, too, the whole
+  // network loses them.
+  if (delays_are_sporadic() && late_responses() < kTimesReference * reference.late_responses())
+    excuse_delays(checks_.front().at);
   // The fault may be that of this node.
   if (reference.checks_.back().result.outcome != CheckOutcome::completed) return false;
   Check& check = checks_.back();
@@ -120,12 +144,15 @@ bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
     note_outage(check.at);
     return false;
   }
+  if (check.result.outcome == CheckOutcome::completed && link_load(reference) == LinkLoad::at_peak)
+    excuse_delays(check.at - kTrafficLag);
   check.failure = judge(check.result, reference);
-  check.round = round;
+  // When all disks have become slow, the occasional stall that each has lasts for seconds.
+  check.weight = check.failure == net::Impairment::slow_disk && reference.disk_has_slowed() ? round / 2 : round;
   return check.failure.has_value();
 }
 
-std::optional<net::Impairment> PeerRecord::failure(Instant now, bool impaired) const {
+std::optional<net::Impairment> PeerRecord::failure(Instant now, Standing standing) const {
   auto within = [now](const std::optional<Instant>& at, Duration window) { return at && now < *at + window; };
   std::map<net::Impairment, Duration> by_cause;
   Duration failed{0};
@@ -133,17 +160,21 @@ std::optional<net::Impairment> PeerRecord::failure(Instant now, bool impaired) c
   for (const Check& check : checks_) {
     connected = connected || check.result.outcome <= CheckOutcome::unanswered;
     if (!check.failure) continue;
-    by_cause[*check.failure] += check.round;
-    failed += check.round;
+    by_cause[*check.failure] += check.weight;
+    failed += check.weight;
   }
+  const bool delayed = within(delayed_, kCheckWindow);
+  // Lost packets can stall the connection to one observer for long, and hardly delay that to the other.
+  const bool seconded =
+      standing == Standing::suspected && !delayed && by_cause[net::Impairment::network] >= kFailedToRemain;
   net::Impairment cause = net::Impairment::network;
-  if (failed >= (impaired ? kFailedToRemain : kFailedToBegin)) {
+  if (seconded || failed >= (standing == Standing::impaired ? kFailedToRemain : kFailedToBegin)) {
     cause = std::ranges::max_element(by_cause, {}, [](const auto& entry) { return entry.second; })->first;
   } else if (!within(earlier_outage_, kOutageWindow)) {
     return std::nullopt;
   }
   if (cause == net::Impairment::unreachable && connected) cause = net::Impairment::network;
-  return cause == net::Impairment::network && within(delayed_, kCheckWindow) ? net::Impairment::processor : cause;
+  return cause == net::Impairment::network && delayed ? net::Impairment::processor : cause;
 }
 
 }  // namespace vnetfs::node

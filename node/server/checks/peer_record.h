@@ -29,28 +29,47 @@ struct CheckResult {
 
 class PeerRecord {
  public:
+  enum class Standing : std::uint8_t {
+    sound,
+    suspected,  // by the other observer
+    impaired,
+  };
+
   void add(const CheckResult& result, Instant now);
   // Judges the latest check by that of another member in the same round. It stands for the time `round`. Returns
   // whether it has failed.
   bool compare(const PeerRecord& reference, Duration round);
 
-  // Why the member should be avoided, if it should. One that is `impaired` already needs less evidence.
-  std::optional<net::Impairment> failure(Instant now, bool impaired) const;
+  // Why the member should be avoided, if it should. The worse its standing, the less evidence is needed.
+  std::optional<net::Impairment> failure(Instant now, Standing standing) const;
 
  private:
   struct Check {
     Instant at;
     CheckResult result;
     std::optional<net::Impairment> failure;
-    Duration round{0};
+    Duration weight{0};  // of its failure
   };
+  // Bytes per second in one direction.
+  struct Rates {
+    std::uint64_t latest = 0, mean = 0, peak = 0;
+  };
+  enum class LinkLoad : std::uint8_t {
+    ordinary,
+    busy,     // far more so than the link of the reference
+    at_peak,  // busy, and near its highest rate of the last seconds
+  };
+
   Duration level(Duration CheckResult::*time) const;
   std::optional<net::Impairment> judge(const CheckResult& result, const PeerRecord& reference) const;
-  // The mean of the last seconds.
-  MachineTraffic traffic() const;
-  bool has_busier_link(const PeerRecord& reference) const;
+  Rates rates(std::uint64_t MachineTraffic::*direction) const;
+  LinkLoad link_load(const PeerRecord& reference) const;
+  bool link_may_be_full(const PeerRecord& reference) const;
+  bool delays_are_sporadic() const;
+  std::ptrdiff_t late_responses() const;
+  bool disk_has_slowed() const;
   void note_outage(Instant now);
-  void excuse_common_losses(const PeerRecord& reference);
+  void excuse_delays(Instant since);
 
   std::deque<Check> checks_;  // of the last seconds
   Duration usual_response_{0}, usual_disk_{0};
