@@ -40,6 +40,7 @@ PeerChecks::PeerChecks(Env& env, net::Dispatcher& dispatcher, dht::Membership& m
 
 Result<net::Reply<net::CheckPeer>> PeerChecks::serve(net::RequestContext& context, net::CheckPeerRequest&) {
   if (const auto caller = peers_.find(context.peer->id); caller != peers_.end()) caller->second.called = env_.now();
+  resources_.exclude_check(context.payload.size());
   net::CheckPeerResponse response = own_condition();
   response.failing = failing_;
   response.verdict = verdicts_.find(context.peer->id);
@@ -140,6 +141,7 @@ Task<void> PeerChecks::check(NodeId id, Peer& peer, Buffer payload) {
               .running = Duration(response.use.running_ns),
               .waiting = Duration(response.use.waiting_ns),
               .traffic = {response.use.bytes_received, response.use.bytes_sent}};
+    resources_.exclude_check(reply->payload.size());
     peer.failing = std::move(response.failing);
     if (response.verdict) verdicts_.accept(*response.verdict);
   } else if (silent()) {

@@ -20,14 +20,16 @@ constexpr Duration kSlowResponseMin = milliseconds(100);
 constexpr int kTimesUsual = 10, kTimesReference = 5;
 // The usual time of a disk is capped at this, to detect one that is slow from the first check on.
 constexpr Duration kUsualDiskMax = milliseconds(50);
+// When all disks have become slow, the occasional stall that each has can last so long.
+constexpr Duration kStallMax = seconds(4);
 // A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
 constexpr Duration kStarvedWaitingMin = milliseconds(200);
 constexpr int kStarvedTimesRunning = 5;
 // A link that carries at least so many bytes a second, and a multiple of the reference's, may just be full.
-constexpr std::uint64_t kBusyLinkBytesMin = 100'000, kBusyLinkTimesReference = 2;
+constexpr std::uint64_t kBusyLinkBytesMin = 100'000, kBusyLinkTimesReference = 2, kBurstTimesReference = 4;
 constexpr Duration kTrafficWindow = seconds(4);
-// A member measures its traffic over a second, and reports that figure for another.
-constexpr Duration kTrafficLag = seconds(2);
+// A burst may be reported so long after it has begun: members measure their traffic every one or two seconds.
+constexpr Duration kTrafficLag = seconds(3);
 
 // Falls within seconds, and rises within minutes.
 void follow_usual(Duration& usual, Duration time) {
@@ -39,6 +41,11 @@ bool is_late(const CheckResult& result, Duration usual) {
   return result.response > std::max(kSlowResponseMin, kTimesUsual * usual);
 }
 
+bool is_busier(const MachineTraffic& own, std::uint64_t times, const MachineTraffic& other) {
+  return own.bytes_sent > std::max(kBusyLinkBytesMin, times * other.bytes_sent) ||
+         own.bytes_received > std::max(kBusyLinkBytesMin, times * other.bytes_received);
+}
+
 }  // namespace
 
 void PeerRecord::add(const CheckResult& result, Instant now) {
@@ -47,6 +54,7 @@ void PeerRecord::add(const CheckResult& result, Instant now) {
   if (result.outcome != CheckOutcome::silent) heard_ = now;
   if (result.outcome != CheckOutcome::completed) return;
   if (result.delayed) delayed_ = now;
+  latest_traffic_ = result.traffic;
   follow_usual(usual_response_, result.response);
   if (!result.fault) follow_usual(usual_disk_, result.disk);
 }
@@ -58,34 +66,26 @@ Duration PeerRecord::level(Duration CheckResult::*time) const {
   return std::max<Duration>(sum / std::ssize(checks_), checks_.back().result.*time);
 }
 
-PeerRecord::Rates PeerRecord::rates(std::uint64_t MachineTraffic::*direction) const {
-  Rates rates;
-  std::uint64_t sum = 0, count = 0;
+MachineTraffic PeerRecord::traffic() const {
+  MachineTraffic sum;
+  std::uint64_t count = 0;
   for (const Check& check : checks_) {
-    if (check.result.outcome != CheckOutcome::completed) continue;
-    rates.latest = check.result.traffic.*direction;
-    rates.peak = std::max(rates.peak, rates.latest);
-    if (check.at + kTrafficWindow < checks_.back().at) continue;
-    sum += rates.latest;
-    rates.mean = sum / ++count;
+    if (check.result.outcome != CheckOutcome::completed || check.at + kTrafficWindow < checks_.back().at) continue;
+    sum.bytes_received += check.result.traffic.bytes_received;
+    sum.bytes_sent += check.result.traffic.bytes_sent;
+    ++count;
   }
-  return rates;
+  return count == 0 ? sum : MachineTraffic{sum.bytes_received / count, sum.bytes_sent / count};
 }
 
-PeerRecord::LinkLoad PeerRecord::link_load(const PeerRecord& reference) const {
-  auto load = [&](std::uint64_t MachineTraffic::*direction) {
-    const Rates own = rates(direction);
-    if (own.mean <= std::max(kBusyLinkBytesMin, kBusyLinkTimesReference * reference.rates(direction).mean))
-      return LinkLoad::ordinary;
-    return 2 * own.latest < own.peak ? LinkLoad::busy : LinkLoad::at_peak;
-  };
-  return std::max(load(&MachineTraffic::bytes_sent), load(&MachineTraffic::bytes_received));
+bool PeerRecord::reports_burst(const PeerRecord& reference) const {
+  return is_busier(latest_traffic_, kBurstTimesReference, reference.traffic());
 }
 
-// A full link carries as much as it can, or delays every response. One that loses packets does neither.
+// A link that is full all the time delays every response, unlike one that loses packets.
 bool PeerRecord::link_may_be_full(const PeerRecord& reference) const {
-  const LinkLoad load = link_load(reference);
-  return load == LinkLoad::at_peak || (load == LinkLoad::busy && !delays_are_sporadic());
+  return is_busier(traffic(), kBusyLinkTimesReference, reference.traffic()) &&
+         (reports_burst(reference) || !delays_are_sporadic());
 }
 
 bool PeerRecord::delays_are_sporadic() const {
@@ -144,11 +144,12 @@ bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
     note_outage(check.at);
     return false;
   }
-  if (check.result.outcome == CheckOutcome::completed && link_load(reference) == LinkLoad::at_peak)
+  if (check.result.outcome == CheckOutcome::completed && reports_burst(reference))
     excuse_delays(check.at - kTrafficLag);
   check.failure = judge(check.result, reference);
-  // When all disks have become slow, the occasional stall that each has lasts for seconds.
-  check.weight = check.failure == net::Impairment::slow_disk && reference.disk_has_slowed() ? round / 2 : round;
+  const bool may_be_stall =
+      check.failure == net::Impairment::slow_disk && check.result.disk < kStallMax && reference.disk_has_slowed();
+  check.weight = may_be_stall ? round / 2 : round;
   return check.failure.has_value();
 }
 
@@ -168,9 +169,9 @@ std::optional<net::Impairment> PeerRecord::failure(Instant now, Standing standin
   const bool seconded =
       standing == Standing::suspected && !delayed && by_cause[net::Impairment::network] >= kFailedToRemain;
   net::Impairment cause = net::Impairment::network;
-  if (seconded || failed >= (standing == Standing::impaired ? kFailedToRemain : kFailedToBegin)) {
+  if (failed >= (standing == Standing::impaired ? kFailedToRemain : kFailedToBegin)) {
     cause = std::ranges::max_element(by_cause, {}, [](const auto& entry) { return entry.second; })->first;
-  } else if (!within(earlier_outage_, kOutageWindow)) {
+  } else if (!seconded && !within(earlier_outage_, kOutageWindow)) {
     return std::nullopt;
   }
   if (cause == net::Impairment::unreachable && connected) cause = net::Impairment::network;

@@ -50,20 +50,11 @@ class PeerRecord {
     std::optional<net::Impairment> failure;
     Duration weight{0};  // of its failure
   };
-  // Bytes per second in one direction.
-  struct Rates {
-    std::uint64_t latest = 0, mean = 0, peak = 0;
-  };
-  enum class LinkLoad : std::uint8_t {
-    ordinary,
-    busy,     // far more so than the link of the reference
-    at_peak,  // busy, and near its highest rate of the last seconds
-  };
-
   Duration level(Duration CheckResult::*time) const;
   std::optional<net::Impairment> judge(const CheckResult& result, const PeerRecord& reference) const;
-  Rates rates(std::uint64_t MachineTraffic::*direction) const;
-  LinkLoad link_load(const PeerRecord& reference) const;
+  // The mean of the last seconds.
+  MachineTraffic traffic() const;
+  bool reports_burst(const PeerRecord& reference) const;
   bool link_may_be_full(const PeerRecord& reference) const;
   bool delays_are_sporadic() const;
   std::ptrdiff_t late_responses() const;
@@ -73,6 +64,7 @@ class PeerRecord {
 
   std::deque<Check> checks_;  // of the last seconds
   Duration usual_response_{0}, usual_disk_{0};
+  MachineTraffic latest_traffic_;
   std::optional<Instant> heard_, delayed_;
   std::optional<Instant> outage_, earlier_outage_;  // the last silent check of each
 };

@@ -1,5 +1,6 @@
 #include "node/server/checks/resource_meter.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace vnetfs::node {
@@ -13,10 +14,13 @@ void ResourceMeter::update() {
   };
   const ProcessorTime processor = std::exchange(processor_, env_.clock().processor_time());
   const MachineTraffic traffic = std::exchange(traffic_, env_.network().traffic());
+  auto without_checks = [checks = std::exchange(check_bytes_, 0)](std::uint64_t bytes) {
+    return bytes - std::min(bytes, checks);
+  };
   latest_ = {.running_ns = per_second(processor.running.count(), processor_.running.count()),
              .waiting_ns = per_second(processor.waiting.count(), processor_.waiting.count()),
-             .bytes_received = per_second(traffic.bytes_received, traffic_.bytes_received),
-             .bytes_sent = per_second(traffic.bytes_sent, traffic_.bytes_sent)};
+             .bytes_received = per_second(traffic.bytes_received, without_checks(traffic_.bytes_received)),
+             .bytes_sent = per_second(traffic.bytes_sent, without_checks(traffic_.bytes_sent))};
 }
 
 }  // namespace vnetfs::node

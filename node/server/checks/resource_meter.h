@@ -12,6 +12,8 @@ class ResourceMeter {
 
   // To be called regularly.
   void update();
+  // Leaves out the payload of a check, which has gone both ways. On a slow link, it would hide who is busy.
+  void exclude_check(std::size_t bytes) { check_bytes_ += bytes; }
   // Between the last two measurements; zero where one of them has failed.
   const net::ResourceUse& latest() const { return latest_; }
 
@@ -20,6 +22,7 @@ class ResourceMeter {
   Instant measured_at_{};
   ProcessorTime processor_;
   MachineTraffic traffic_;
+  std::uint64_t check_bytes_ = 0;  // since the last measurement
   net::ResourceUse latest_;
 };
 

@@ -62,13 +62,14 @@ TEST_CASE("a member that waits for a processor is impaired unless it also runs m
 }
 
 TEST_CASE("a busy link whose rate collapses has become narrow if all responses are late, and lossy if some are") {
+  const node::CheckResult other = prompt_at(100'000);
   CheckedMember narrow;
-  narrow.answers(seconds(5), prompt_at(3'000'000));
+  narrow.answers(seconds(5), prompt_at(3'000'000), other);
   CheckedMember lossy = narrow;
   for (int turn = 0; turn < 4; ++turn) {
-    narrow.answers(milliseconds(1500), late_at(300'000));
-    lossy.answers(milliseconds(500), prompt_at(300'000));
-    lossy.answers(seconds(1), late_at(300'000));
+    narrow.answers(milliseconds(1500), late_at(300'000), other);
+    lossy.answers(milliseconds(500), prompt_at(300'000), other);
+    lossy.answers(seconds(1), late_at(300'000), other);
   }
   EXPECT(!narrow.failure());
   EXPECT(lossy.failure() == net::Impairment::network);
@@ -76,6 +77,7 @@ TEST_CASE("a busy link whose rate collapses has become narrow if all responses a
 
 TEST_CASE("bursts that fill a link impair no member, although their traffic is reported late") {
   CheckedMember member;
+  member.answers(seconds(5), prompt_at(3'000'000));
   for (int burst = 0; burst < 5; ++burst) {
     member.answers(seconds(2), late_at(10'000));
     EXPECT(!member.failure());
@@ -103,4 +105,8 @@ TEST_CASE("among disks that have all become slow, one must stall for twice as lo
   EXPECT(!among_slow.failure());
   among_slow.answers(seconds(1), stalled, slow);
   EXPECT(among_slow.failure() == net::Impairment::slow_disk);
+
+  CheckedMember hanging;
+  hanging.answers(seconds(3), {.disk = seconds(10)}, slow);
+  EXPECT(hanging.failure() == net::Impairment::slow_disk);
 }
