@@ -140,7 +140,8 @@ Task<Result<TableRemains>> find_remains(TablePtr damaged) {
     const std::size_t claimed = stored_block_size(bytes), size = claimed <= file.size - at ? claimed : 0;
     CO_ASSIGN_OR_RETURN(bytes, co_await reader.at(at, std::max(size, searched)));
     const Result<BlockPtr> block = Block::decode(bytes.first(size), {file.number(), at}, file.store().cipher);
-    if (block.ok()) remains->add(**block, {at, static_cast<std::uint32_t>(size)});
+    // The zeros that stand for an unreadable sector may happen to be right, but reading the block would still fail.
+    if (block.ok() && !reader.unreadable(at, at + size)) remains->add(**block, {at, static_cast<std::uint32_t>(size)});
     at += block.ok() ? size : distance_to_header(bytes);
   }
   co_return remains->finish();
