@@ -160,8 +160,8 @@ bool PeerChecks::judge(Duration round) {
     if (!directory_.works(other_id) || directory_.impairment(membership_.id())) continue;
     Peer &peer = peers_.at(id), &other = peers_.at(other_id);
     const bool impaired = directory_.impairment(id).has_value();
-    if (peer.record.compare(other.record, round) && !impaired) doubt = true;
     const bool other_agrees = std::ranges::count(other.failing, id) > 0;
+    if ((peer.record.compare(other.record, round) || other_agrees) && !impaired) doubt = true;
     PeerRecord::Standing standing = other_agrees ? PeerRecord::Standing::suspected : PeerRecord::Standing::sound;
     if (impaired) standing = PeerRecord::Standing::impaired;
     const std::optional<net::Impairment> cause = peer.record.failure(env_.now(), standing);
