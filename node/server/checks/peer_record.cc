@@ -22,6 +22,8 @@ constexpr int kTimesUsual = 10, kTimesReference = 5;
 constexpr Duration kUsualDiskMax = milliseconds(50);
 // When all disks have become slow, the occasional stall that each has can last so long.
 constexpr Duration kStallMax = seconds(4);
+// Responses that are all late need only be so many times as frequent as the late ones of the reference.
+constexpr int kTimesReferenceIfAllLate = 3;
 // A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
 constexpr Duration kStarvedWaitingMin = milliseconds(200);
 constexpr int kStarvedTimesRunning = 5;
@@ -132,11 +134,7 @@ void PeerRecord::excuse_delays(Instant since) {
     if (check.at >= since && check.failure == net::Impairment::network) check.failure.reset();
 }
 
-bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
-  // Lost packets delay only some responses, so one round says little. If that happens to the reference, too, the whole
-  // network loses them.
-  if (delays_are_sporadic() && late_responses() < kTimesReference * reference.late_responses())
-    excuse_delays(checks_.front().at);
+bool PeerRecord::judge_latest(const PeerRecord& reference, Duration round) {
   // The fault may be that of this node.
   if (reference.checks_.back().result.outcome != CheckOutcome::completed) return false;
   Check& check = checks_.back();
@@ -151,6 +149,15 @@ bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
       check.failure == net::Impairment::slow_disk && check.result.disk < kStallMax && reference.disk_has_slowed();
   check.weight = may_be_stall ? round / 2 : round;
   return check.failure.has_value();
+}
+
+bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
+  const bool failed = judge_latest(reference, round);
+  // Lost packets delay only some responses, so one round says little. If that happens to the reference, too, the whole
+  // network loses them.
+  const int times = delays_are_sporadic() ? kTimesReference : kTimesReferenceIfAllLate;
+  if (late_responses() < times * reference.late_responses()) excuse_delays(checks_.front().at);
+  return failed;
 }
 
 std::optional<net::Impairment> PeerRecord::failure(Instant now, Standing standing) const {

@@ -52,6 +52,7 @@ class PeerRecord {
   };
   Duration level(Duration CheckResult::*time) const;
   std::optional<net::Impairment> judge(const CheckResult& result, const PeerRecord& reference) const;
+  bool judge_latest(const PeerRecord& reference, Duration round);
   // The mean of the last seconds.
   MachineTraffic traffic() const;
   bool reports_burst(const PeerRecord& reference) const;

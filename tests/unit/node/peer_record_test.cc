@@ -110,3 +110,10 @@ TEST_CASE("among disks that have all become slow, one must stall for twice as lo
   hanging.answers(seconds(3), {.disk = seconds(10)}, slow);
   EXPECT(hanging.failure() == net::Impairment::slow_disk);
 }
+
+TEST_CASE("the second observer does not agree if the reference loses packets too") {
+  CheckedMember member;
+  member.answers(seconds(1), prompt_at(0), late_at(0));
+  member.answers(seconds(2), {.outcome = node::CheckResult::Outcome::unanswered, .response = seconds(1)});
+  EXPECT(!member.failure(Standing::suspected));
+}
