@@ -22,13 +22,13 @@ constexpr int kTimesUsual = 10, kTimesReference = 5;
 constexpr Duration kUsualDiskMax = milliseconds(50);
 // When all disks have become slow, the occasional stall that each has can last so long.
 constexpr Duration kStallMax = seconds(4);
-// Responses that are all late need only be so many times as frequent as the late ones of the reference.
-constexpr int kTimesReferenceIfAllLate = 3;
+// Responses that are all late need only outnumber the late ones of the reference by so many.
+constexpr int kLateInARowMore = 4;
 // A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
 constexpr Duration kStarvedWaitingMin = milliseconds(200);
 constexpr int kStarvedTimesRunning = 5;
 // A link that carries at least so many bytes a second, and a multiple of the reference's, may just be full.
-constexpr std::uint64_t kBusyLinkBytesMin = 100'000, kBusyLinkTimesReference = 2, kBurstTimesReference = 4;
+constexpr std::uint64_t kBusyLinkBytesMin = 100'000, kBusyLinkTimesReference = 2, kBurstTimesReference = 5;
 constexpr Duration kTrafficWindow = seconds(4);
 // A burst may be reported so long after it has begun: members measure their traffic every one or two seconds.
 constexpr Duration kTrafficLag = seconds(3);
@@ -54,6 +54,10 @@ void PeerRecord::add(const CheckResult& result, Instant now) {
   while (!checks_.empty() && checks_.front().at + kCheckWindow < now) checks_.pop_front();
   checks_.push_back({.at = now, .result = result});
   if (result.outcome != CheckOutcome::silent) heard_ = now;
+  auto recent_response = [now](const Check& each) {
+    return each.result.outcome == CheckOutcome::completed && now <= each.at + kTrafficWindow;
+  };
+  if (std::ranges::none_of(checks_, recent_response)) latest_traffic_ = {};
   if (result.outcome != CheckOutcome::completed) return;
   if (result.delayed) delayed_ = now;
   latest_traffic_ = result.traffic;
@@ -86,8 +90,8 @@ bool PeerRecord::reports_burst(const PeerRecord& reference) const {
 
 // A link that is full all the time delays every response, unlike one that loses packets.
 bool PeerRecord::link_may_be_full(const PeerRecord& reference) const {
-  return is_busier(traffic(), kBusyLinkTimesReference, reference.traffic()) &&
-         (reports_burst(reference) || !delays_are_sporadic());
+  if (delays_are_sporadic()) return reports_burst(reference);
+  return is_busier(latest_traffic_, kBusyLinkTimesReference, reference.traffic());
 }
 
 bool PeerRecord::delays_are_sporadic() const {
@@ -155,8 +159,9 @@ bool PeerRecord::compare(const PeerRecord& reference, Duration round) {
   const bool failed = judge_latest(reference, round);
   // Lost packets delay only some responses, so one round says little. If that happens to the reference, too, the whole
   // network loses them.
-  const int times = delays_are_sporadic() ? kTimesReference : kTimesReferenceIfAllLate;
-  if (late_responses() < times * reference.late_responses()) excuse_delays(checks_.front().at);
+  const std::ptrdiff_t there = reference.late_responses();
+  const std::ptrdiff_t telling = delays_are_sporadic() ? kTimesReference * there : there + kLateInARowMore;
+  if (there > 0 && late_responses() < telling) excuse_delays(checks_.front().at);
   return failed;
 }
 

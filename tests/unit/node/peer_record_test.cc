@@ -117,3 +117,10 @@ TEST_CASE("the second observer does not agree if the reference loses packets too
   member.answers(seconds(2), {.outcome = node::CheckResult::Outcome::unanswered, .response = seconds(1)});
   EXPECT(!member.failure(Standing::suspected));
 }
+
+TEST_CASE("the last report of a busy link does not excuse missing responses for long") {
+  CheckedMember member;
+  member.answers(seconds(5), prompt_at(3'000'000));
+  member.answers(seconds(7), {.outcome = node::CheckResult::Outcome::unanswered, .response = seconds(1)});
+  EXPECT(member.failure() == net::Impairment::network);
+}
