@@ -20,8 +20,10 @@ constexpr Duration kSlowResponseMin = milliseconds(100);
 constexpr int kTimesUsual = 10, kTimesReference = 5;
 // The usual time of a disk is capped at this, to detect one that is slow from the first check on.
 constexpr Duration kUsualDiskMax = milliseconds(50);
-// When all disks have become slow, the occasional stall that each has can last so long.
-constexpr Duration kStallMax = seconds(4);
+// When all disks have become slow, the occasional stall that each has can last for so many ordinary calls, within
+// limits.
+constexpr int kCallsInStall = 40;
+constexpr Duration kShortStall = seconds(4), kLongStall = seconds(12), kStallWeight = seconds(2);
 // Responses that are all late need only outnumber the late ones of the reference by so many.
 constexpr int kLateInARowMore = 4;
 // A starved process waits for a processor for so much of a second, and so much longer than it runs. A busy one runs.
@@ -149,9 +151,12 @@ bool PeerRecord::judge_latest(const PeerRecord& reference, Duration round) {
   if (check.result.outcome == CheckOutcome::completed && reports_burst(reference))
     excuse_delays(check.at - kTrafficLag);
   check.failure = judge(check.result, reference);
-  const bool may_be_stall =
-      check.failure == net::Impairment::slow_disk && check.result.disk < kStallMax && reference.disk_has_slowed();
-  check.weight = may_be_stall ? round / 2 : round;
+  check.weight = round;
+  if (check.failure == net::Impairment::slow_disk && reference.disk_has_slowed()) {
+    // However long a stall may be, its checks add up to the same weight, which is too little for a verdict.
+    const Duration stall = std::clamp(kCallsInStall * reference.level(&CheckResult::disk), kShortStall, kLongStall);
+    if (check.result.disk < stall) check.weight = round * (100 * kStallWeight / stall) / 100;
+  }
   return check.failure.has_value();
 }
 

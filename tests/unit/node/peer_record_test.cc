@@ -111,6 +111,15 @@ TEST_CASE("among disks that have all become slow, one must stall for twice as lo
   EXPECT(hanging.failure() == net::Impairment::slow_disk);
 }
 
+TEST_CASE("the slower all disks are, the longer one may stall") {
+  const node::CheckResult overloaded{.disk = milliseconds(350)};
+  CheckedMember member;
+  member.answers(seconds(10), {.disk = seconds(7)}, overloaded);
+  EXPECT(!member.failure());
+  member.answers(seconds(3), {.disk = seconds(13)}, overloaded);
+  EXPECT(member.failure() == net::Impairment::slow_disk);
+}
+
 TEST_CASE("the second observer does not agree if the reference loses packets too") {
   CheckedMember member;
   member.answers(seconds(1), prompt_at(0), late_at(0));
