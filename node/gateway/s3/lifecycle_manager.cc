@@ -26,6 +26,8 @@ constexpr std::string_view kPassAttribute = "user.s3.lifecycle-pass";
 constexpr int kPassesInDay = 6;
 // How often a gateway looks at the buckets between two passes.
 constexpr int kLooksInPeriod = 4;
+// A request that sets rules is answered within this time after its commit, when all nodes know them.
+constexpr Duration kRulesConfirmedWithin = 2 * node::kSettingsKnownFor;
 
 std::string_view lifecycle_in(const node::Inode& bucket) { return own_settings(bucket).lifecycle; }
 
@@ -271,8 +273,9 @@ Counter& LifecycleManager::expired(const char* kind) {
 Task<Status> LifecycleManager::record_pass(Visit& visit, const node::Inode& directory) {
   visit.recorded = env_.now();
   node::AttributeChange change;
-  const std::string now = std::to_string(env_.clock().wall_now().time_since_epoch().count());
-  change.xattrs.push_back(text_attribute(kPassAttribute, now));
+  const bool first = text_in(directory.attributes.xattrs, kPassAttribute).empty();
+  const WallTime at = env_.clock().wall_now() + (first ? kRulesConfirmedWithin : Duration(0));
+  change.xattrs.push_back(text_attribute(kPassAttribute, std::to_string(at.time_since_epoch().count())));
   const ObjectFile bucket("/" + visit.bucket, directory);
   co_return co_await set_unchanged(visit.client->parts, bucket, std::move(change));
 }
@@ -295,12 +298,14 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   CO_ASSIGN_OR_RETURN(visit.settings, std::move(settings));
   const node::Inode& directory = visit.settings->directory;
   const auto now = static_cast<std::uint64_t>(env_.clock().wall_now().time_since_epoch().count());
-  // The first pass waits as long as any other, which leaves time to correct the rules.
+  // The first pass waits as long as any other after the rules are confirmed, which leaves time to correct them.
+  const auto period = static_cast<std::uint64_t>(period_.count());
+  const auto confirming = static_cast<std::uint64_t>(kRulesConfirmedWithin.count());
   const auto changed = static_cast<std::uint64_t>(directory.attributes.changed);
   const auto recorded = parse_number(text_in(directory.attributes.xattrs, kPassAttribute));
-  const std::uint64_t last = recorded.value_or(changed);
-  // A time in the future comes from a wrong clock.
-  const bool due = std::max(now, last) - std::min(now, last) >= static_cast<std::uint64_t>(period_.count());
+  const std::uint64_t last = recorded.value_or(changed + confirming);
+  // A time far in the future comes from a wrong clock.
+  const bool due = last <= now ? now - last >= period : last - now >= period + confirming;
   if (visit.settings->lifecycle.empty() || (recorded && !due)) co_return Status();
   const LifecycleText text = split_lifecycle(lifecycle_in(directory));
   const std::string id(text.key);
