@@ -73,6 +73,9 @@ Task<Status> Log::start(Recovered recovered) {
   if (report_.new_damage.size() < report_.damaged_ranges.size())
     env_.log().warn("wal", "the log still contains damage that was reported before",
                     Field("ranges", report_.damaged_ranges.size() - report_.new_damage.size()));
+  if (report_.torn_tail)
+    env_.log().warn("wal", "the last write is incomplete, as after a power cut, and is discarded",
+                    Field("segment", report_.torn_tail->segment), Field("offset", report_.torn_tail->offset));
   for (const Damage& damage : report_.new_damage)
     env_.log().error("wal", "the log is damaged", Field("segment", damage.segment), Field("file", damage.file),
                      Field("offset", damage.offset), Field("length", damage.length), Field("what", damage.what));
