@@ -64,9 +64,10 @@ Task<Status> Node::Parts::begin() {
   CO_ASSIGN_OR_RETURN(founding, co_await is_there(kFounding));
   if (founding) CO_RETURN_IF_ERROR(co_await found());
   membership->when_taking_part([this] {
-    providing.spawn(clock->watch([this](const std::string& error) {
+    auto report_offset = [this](const std::string& error) {
       managers->events().add("clock", "the clock of the machine " + options.location.machine + " is " + error);
-    }));
+    };
+    providing.spawn(clock->watch(report_offset, status->problems_of("clock")));
     providing.spawn(checks->run());
     start_jobs();
   });

@@ -19,7 +19,7 @@ Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.
 Task<Result<std::vector<std::string>>> list_for_lifecycle(node::Node& node, WallTime now, std::string path,
                                                           std::string after) {
   if (now - node.env().clock().wall_at_least() > CorrectedClock::kErrorTolerated)
-    co_return Error(Code::busy, "the other machines do not confirm the time of this one");
+    co_return Error(Code::busy, "the clock of this machine may be ahead");
   co_return co_await node.list_names(std::move(path), std::move(after));
 }
 

@@ -253,6 +253,43 @@ void trash(Run& run) {
 
 const Registration trash_registration("trash", "what is restored from the trash has its content", trash);
 
+// --- a single server whose clock leaps ahead ---
+
+Task<Status> remove_lasting_tree(TrashClient& client, World*, Dump* dump) {
+  dump->kept.push_back(++dump->trees);
+  const std::string path = "/long/" + std::to_string(dump->trees);
+  CO_RETURN_IF_ERROR(co_await plant_tree(client, path, dump->trees));
+  CO_RETURN_IF_ERROR(co_await client.names.remove_tree(path, kTrashTimeout));
+  co_return Status();
+}
+
+void leaping_clock(Run& run) {
+  World& world = run.make_world(WorldOptions());
+  Dump dump;
+  dump.plan.nodes = 1;
+  dump.plan.partitions = 4;
+  dump.plan.encrypted = encrypts_nodes(world);
+  dump.key = start_cluster(world, dump.plan);
+  KilledAtEnd killed(world);
+  if (world.failure() != FailureKind::none || !run_at_dump(run, prepare_dump, dump)) return;
+  Dice dice = world.dice("leaps");
+  for (int round = 0; round < 3; ++round) {
+    if (!run_at_dump(run, remove_lasting_tree, dump)) return;
+    const Duration leap = std::chrono::hours(24) * static_cast<int>(2 + dice.below(1000));
+    world.machine(1).jump_wall_clock(leap);
+    if (dice.below(2) == 0) world.run_for(seconds(10));
+    for (auto starts = 1 + dice.below(2); starts > 0; --starts) {
+      cut_power_and_restart(world, dump.plan);
+      world.run_for(seconds(90));
+    }
+    if (dice.below(2) == 0) world.machine(1).jump_wall_clock(-leap);
+  }
+  (void)run_at_dump(run, clear_dump, dump);
+}
+
+const Registration leaping_clock_registration("leaping-clock", "a single server with a wrong date keeps its trash",
+                                              leaping_clock);
+
 // --- snapshots on a schedule ---
 
 constexpr std::uint32_t kScheduledEvery = 10, kScheduledKept = 3;

@@ -12,6 +12,7 @@ import json
 import os
 import pathlib
 import shutil
+import struct
 import subprocess
 import sys
 import tempfile
@@ -20,6 +21,9 @@ import time
 from cluster import WAIT_SECONDS, Cluster, until
 from ports import HTTP_OFFSET, reserve_ports
 from s3_client import S3
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "formats"))
+from value_store_reader import check as xxh3
 
 PROGRAMS = os.path.abspath(sys.argv[1])
 NAME, SECRET = "admin@example", "pass: wörd/+= 1"
@@ -262,10 +266,25 @@ def keys_of_machines(cleanup, port):
     assert not third.accepts("--timeout", "1", "key", "list")
 
 
+def clock_that_has_leapt(cleanup, port):
+    server = Server(cleanup, port, **CHOSEN).start()
+    clock = pathlib.Path(server.disks[0], "clock")
+    until("the time is not saved", clock.exists)
+    server.stop()
+    framed = bytearray(clock.read_bytes()[:-8])
+    struct.pack_into("<q", framed, 10, time.time_ns() - 400 * 86_400 * 10**9)
+    clock.write_bytes(framed + struct.pack("<Q", xxh3(framed)))
+    server.start()
+    until("the leap is not reported", lambda: "leapt ahead by 400" in server.attempt("doctor").stdout)
+    server.vortex("wait", "healthy")
+    s3 = S3(server.http, NAME, SECRET)
+    until("requests of the new time are refused", lambda: s3.ask("GET", "/").status == 200)
+
+
 def main():
     port = reserve_ports()
     for test in (chosen_key_and_growth, generated_key_and_several_disks, growth_by_peers, key_of_the_founder,
-                 keys_of_machines):
+                 keys_of_machines, clock_that_has_leapt):
         with contextlib.ExitStack() as cleanup:
             test(cleanup, port)
     key_of_the_administrator()

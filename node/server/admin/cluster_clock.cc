@@ -23,11 +23,21 @@ Task<Result<net::ReadClockResponse>> read_own_clock(CorrectedEnv& env) {
   co_return net::ReadClockResponse{env.clock().machine_time().time_since_epoch().count()};
 }
 
+std::vector<net::Problem> problems_of_leap(Duration leap) {
+  if (leap == Duration(0)) return {};
+  return {
+      {"the clock has leapt ahead by " + format_duration(std::chrono::round<std::chrono::hours>(leap)) +
+           ", so the trash, lifecycle rules and object locks do not go by it yet",
+       "check the date. If it is right, as when the machine was off for so long, this ends by itself within a day"}};
+}
+
 }  // namespace
 
-ClusterClock::ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership)
+ClusterClock::ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership,
+                           ClockLeaps leaps)
     : env_(env),
       membership_(membership),
+      leaps_(std::move(leaps)),
       offset_(env.metrics().gauge("vortex_clock_offset_seconds",
                                   "How far the clock of this machine is ahead of most others")),
       renewing_(env.loop(), 1) {
@@ -57,9 +67,10 @@ Task<void> ClusterClock::ask(dht::Member member, std::vector<Duration>& origins)
 }
 
 Task<Status> ClusterClock::renew() {
-  const Duration own = env_.clock().origin_of(env_.clock().machine_time());
   const std::vector<dht::Member> others = choose();
-  std::vector<Duration> origins(1, own);
+  if (others.empty()) CO_RETURN_IF_ERROR(co_await leaps_.load());
+  const WallTime own = env_.clock().machine_time();
+  std::vector<Duration> origins(1, env_.clock().origin_of(own));
   TaskGroup asking(env_.loop());
   for (const dht::Member& member : others)
     if (member.health != dht::Health::dead) asking.spawn(ask(member, origins));
@@ -72,6 +83,9 @@ Task<Status> ClusterClock::renew() {
   latest_ = origins[counted - 1];
   valid_until_ = env_.now() + (agreed_ ? kAgreedTimeValid : kUncertainTimeValid);
   if (agreed_) env_.clock().confine(earliest_, latest_);
+  // The node works by the new time, which may be a correction. Only what expires goes by the old one.
+  doubted_ = others.empty() ? leaps_.observe(own) : Duration(0);
+  if (doubted_ > Duration(0)) env_.clock().confine(earliest_ - doubted_, latest_);
   co_return Status();
 }
 
@@ -79,10 +93,10 @@ Task<Result<ClusterTime>> ClusterClock::read() {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await renewing_.acquire(1));
   if (!valid_until_ || *valid_until_ <= env_.now()) CO_RETURN_IF_ERROR(co_await renew());
   const Duration now = env_.now().time_since_epoch();
-  co_return ClusterTime{(earliest_ + now).count(), (latest_ + now).count(), agreed_};
+  co_return ClusterTime{(earliest_ + now).count(), (latest_ + now).count(), agreed_ && doubted_ == Duration(0)};
 }
 
-Task<void> ClusterClock::watch(std::function<void(std::string)> report) {
+Task<void> ClusterClock::watch(std::function<void(std::string)> report, net::ReportProblems report_leap) {
   auto differs = [this] { return std::chrono::abs(env_.clock().error()) >= kClockOffsetReported; };
   bool reported = false;
   for (Status slept; slept.ok();) {
@@ -93,11 +107,13 @@ Task<void> ClusterClock::watch(std::function<void(std::string)> report) {
       const Result<ClusterTime> compared = co_await read();
       if (!compared.ok()) co_return;
     }
+    report_leap(problems_of_leap(doubted_));
     const auto error = std::chrono::round<std::chrono::seconds>(env_.clock().error());
     offset_.set(error.count());
     if (!std::exchange(reported, differs()) && reported)
       report(format_duration(std::chrono::abs(error)) + (error > Duration(0) ? " ahead of" : " behind") +
              " most others");
+    co_await leaps_.save();
     slept = co_await sleep_for(env_, kClockCheckedEvery);
   }
 }

@@ -6,19 +6,21 @@
 #include "base/corrected_clock.h"
 #include "base/semaphore.h"
 #include "dht/cluster/membership.h"
+#include "net/messages/problem.h"
 #include "node/model/schema/object_lock.h"
+#include "node/server/admin/clock_leaps.h"
 
 namespace vnetfs::node {
 
 class ClusterClock {
  public:
-  // The arguments must outlive it.
-  ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership);
+  // The references must outlive it.
+  ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership, ClockLeaps leaps);
 
   // Asks other machines, unless they were asked in the last seconds. Fails only if it is cancelled.
   Task<Result<ClusterTime>> read();
   // Keeps the clock of the node corrected, and reports when that of its machine is wrong. Ends if it is cancelled.
-  Task<void> watch(std::function<void(std::string)> report);
+  Task<void> watch(std::function<void(std::string)> report, net::ReportProblems report_leap);
 
  private:
   // One node of each other machine, up to a limit; those that are alive first.
@@ -28,9 +30,11 @@ class ClusterClock {
 
   CorrectedEnv& env_;
   dht::Membership& membership_;
+  ClockLeaps leaps_;
   Gauge& offset_;
   Semaphore renewing_;              // for one task
   Duration earliest_{}, latest_{};  // origins
+  Duration doubted_{};              // how far the clock of a single server may be ahead
   bool agreed_ = false;
   std::optional<Instant> valid_until_;
 };

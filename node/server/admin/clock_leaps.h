@@ -1,0 +1,43 @@
+// A single server has no other clock to compare with, so it compares its clock with what that showed before, also
+// before a restart. After a leap ahead, nothing may expire until an administrator has had time to notice.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "base/checked_file.h"
+#include "base/codec.h"
+#include "base/env.h"
+
+namespace vnetfs::node {
+
+class ClockLeaps {
+ public:
+  static constexpr Duration kLeapMin = std::chrono::hours(24), kDoubtedFor = std::chrono::hours(24);
+
+  // `env` and `cipher`, which may be null, must outlive it.
+  ClockLeaps(Env& env, std::string path, const Cipher* cipher) : env_(env), path_(std::move(path)), cipher_(cipher) {}
+
+  // Reads the file, unless that was done before. Without a valid one, the first time observed is believed.
+  Task<Status> load();
+  // Returns how far `now` may be ahead. Must be called much more often than once in kLeapMin.
+  Duration observe(WallTime now);
+  // Writes the file, if a leap has begun or ended or the time in it is old.
+  Task<void> save();
+
+ private:
+  struct State {
+    std::int64_t seen_ns = 0;     // the latest time observed
+    std::int64_t leap_ns = 0;     // the part of it that is in doubt
+    std::int64_t doubted_ns = 0;  // for how long the node has run since the leap
+    VORTEX_FIELDS(seen_ns, leap_ns, doubted_ns, kExtensions)
+  };
+
+  Env& env_;
+  const std::string path_;
+  const Cipher* const cipher_;
+  bool loaded_ = false;
+  std::optional<State> state_, saved_;
+};
+
+}  // namespace vnetfs::node

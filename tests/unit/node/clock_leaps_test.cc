@@ -1,0 +1,30 @@
+// When a single server doubts its clock, and when it believes it again.
+#include "node/server/admin/clock_leaps.h"
+
+#include "tests/sim/world.h"
+#include "tests/unit/test.h"
+
+namespace vnetfs {
+
+TEST_CASE("a leap of the clock is doubted until it is taken back, or the node has run for a day") {
+  using std::chrono::hours;
+  constexpr Duration kWeek = hours(24 * 7);
+  sim::World world(1);
+  sim::Machine& machine = world.add_machine();
+  node::ClockLeaps leaps(machine.env(), "/clock", nullptr);
+  EXPECT(world.run(machine, [&](Env&) { return leaps.load(); }).ok());
+  WallTime now = machine.env().clock().wall_now();
+  auto doubt_after = [&](Duration step) { return leaps.observe(now += step); };
+  EXPECT(doubt_after(kWeek) == Duration(0));
+  EXPECT(doubt_after(hours(20)) == Duration(0));
+  EXPECT(doubt_after(kWeek) == kWeek);
+  EXPECT(doubt_after(hours(20)) == kWeek);
+  EXPECT(doubt_after(hours(1) - kWeek) == Duration(0));
+
+  EXPECT(doubt_after(kWeek) == kWeek);
+  EXPECT(doubt_after(hours(12)) == kWeek);
+  EXPECT(doubt_after(kWeek) == 2 * kWeek);
+  EXPECT(doubt_after(hours(12)) == Duration(0));
+}
+
+}  // namespace vnetfs
