@@ -1,5 +1,6 @@
 #include "node/server/admin/clock_leaps.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -11,6 +12,8 @@ namespace {
 constexpr FileFrame kClockFrame = {"clock", 0x4b435856, 1, FileFrame::Layout::sized, 0};  // "VXCK"
 constexpr std::size_t kClockFileMax = 4096;
 constexpr Duration kClockSavedEvery = std::chrono::minutes(30);
+// After a longer pause, the machine was suspended.
+constexpr Duration kObservedWithin = std::chrono::minutes(30);
 }  // namespace
 
 Task<Status> ClockLeaps::load() {
@@ -29,13 +32,20 @@ Duration ClockLeaps::observe(WallTime now) {
   CHECK(loaded_);
   const std::int64_t now_ns = now.time_since_epoch().count();
   if (!state_) state_ = State{.seen_ns = now_ns};
-  const std::int64_t step = now_ns - std::exchange(state_->seen_ns, now_ns);
-  // Further leaps do not prolong the doubt: a machine that runs only once a week must expire things, too.
-  const bool leaps = step < 0 || step > kLeapMin.count();
-  (leaps ? state_->leap_ns : state_->doubted_ns) += step;
-  if (state_->leap_ns <= kLeapMin.count() || state_->doubted_ns >= kDoubtedFor.count())
-    state_ = State{.seen_ns = now_ns};
-  return Duration(state_->leap_ns);
+  State& state = *state_;
+  const Duration step(now_ns - std::exchange(state.seen_ns, now_ns));
+  if (std::chrono::abs(step) > kLeapMin)
+    env_.log().warn("clock", "the clock has leapt", Field("days", step / std::chrono::days(1)));
+
+  const Duration ran = env_.now() - std::exchange(observed_, env_.now()).value_or(env_.now());
+  state.doubted_ns += std::min(ran, kObservedWithin).count();
+  if (step < Duration(0) || step > kLeapMin) state.leap_ns += step.count();
+  state.first_ns = std::min(state.first_ns, state.leap_ns);
+  // Later leaps wait for their turn, and do not prolong this one: a machine that runs once a week expires things, too.
+  if (state.doubted_ns >= kDoubtedFor.count()) state.leap_ns -= std::exchange(state.first_ns, 0);
+  if (state.leap_ns <= kLeapMin.count()) state = State{.seen_ns = now_ns};
+  if (state.first_ns == 0) state = State{.seen_ns = now_ns, .leap_ns = state.leap_ns, .first_ns = state.leap_ns};
+  return Duration(state.leap_ns);
 }
 
 Task<void> ClockLeaps::save() {

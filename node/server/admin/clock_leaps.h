@@ -20,7 +20,7 @@ class ClockLeaps {
 
   // Reads the file, unless that was done before. Without a valid one, the first time observed is believed.
   Task<Status> load();
-  // Returns how far `now` may be ahead. Must be called much more often than once in kLeapMin.
+  // Returns how far `now` may be ahead. Must be called every few minutes.
   Duration observe(WallTime now);
   // Writes the file, if a leap has begun or ended or the time in it is old.
   Task<void> save();
@@ -29,8 +29,9 @@ class ClockLeaps {
   struct State {
     std::int64_t seen_ns = 0;     // the latest time observed
     std::int64_t leap_ns = 0;     // the part of it that is in doubt
-    std::int64_t doubted_ns = 0;  // for how long the node has run since the leap
-    VORTEX_FIELDS(seen_ns, leap_ns, doubted_ns, kExtensions)
+    std::int64_t first_ns = 0;    // the part of that which will be believed next
+    std::int64_t doubted_ns = 0;  // for how long the node has run with that part
+    VORTEX_FIELDS(seen_ns, leap_ns, first_ns, doubted_ns, kExtensions)
   };
 
   Env& env_;
@@ -38,6 +39,7 @@ class ClockLeaps {
   const Cipher* const cipher_;
   bool loaded_ = false;
   std::optional<State> state_, saved_;
+  std::optional<Instant> observed_;
 };
 
 }  // namespace vnetfs::node

@@ -25,10 +25,9 @@ Task<Result<net::ReadClockResponse>> read_own_clock(CorrectedEnv& env) {
 
 std::vector<net::Problem> problems_of_leap(Duration leap) {
   if (leap == Duration(0)) return {};
-  return {
-      {"the clock has leapt ahead by " + format_duration(std::chrono::round<std::chrono::hours>(leap)) +
-           ", so the trash, lifecycle rules and object locks do not go by it yet",
-       "check the date. If it is right, as when the machine was off for so long, this ends by itself within a day"}};
+  return {{"the clock has leapt ahead by " + format_duration(std::chrono::round<std::chrono::days>(leap)) +
+               ", so expiry by the trash, lifecycle rules and object locks is delayed for a day",
+           "correct the date now, or files will be deleted early. If the machine was off for so long, do nothing"}};
 }
 
 }  // namespace

@@ -15,16 +15,25 @@ TEST_CASE("a leap of the clock is doubted until it is taken back, or the node ha
   EXPECT(world.run(machine, [&](Env&) { return leaps.load(); }).ok());
   WallTime now = machine.env().clock().wall_now();
   auto doubt_after = [&](Duration step) { return leaps.observe(now += step); };
+  auto doubt_after_running = [&](Duration time) {
+    constexpr Duration kStep = std::chrono::minutes(10);
+    for (; time > Duration(0); time -= kStep) {
+      world.run_for(kStep);
+      doubt_after(kStep);
+    }
+    return doubt_after(Duration(0));
+  };
   EXPECT(doubt_after(kWeek) == Duration(0));
   EXPECT(doubt_after(hours(20)) == Duration(0));
   EXPECT(doubt_after(kWeek) == kWeek);
-  EXPECT(doubt_after(hours(20)) == kWeek);
+  for (int night = 0; night < 3; ++night) EXPECT(doubt_after(hours(13)) == kWeek);
   EXPECT(doubt_after(hours(1) - kWeek) == Duration(0));
 
   EXPECT(doubt_after(kWeek) == kWeek);
-  EXPECT(doubt_after(hours(12)) == kWeek);
-  EXPECT(doubt_after(kWeek) == 2 * kWeek);
-  EXPECT(doubt_after(hours(12)) == Duration(0));
+  EXPECT(doubt_after_running(hours(18)) == kWeek);
+  EXPECT(doubt_after(50 * kWeek) == 51 * kWeek);
+  EXPECT(doubt_after_running(hours(18)) == 50 * kWeek);
+  EXPECT(doubt_after_running(hours(24)) == Duration(0));
 }
 
 }  // namespace vnetfs
