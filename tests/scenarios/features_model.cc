@@ -58,6 +58,11 @@ std::uint64_t needed_at(const std::string& path, std::uint64_t size) {
   return is_below(path, kQuotaBucket) ? std::max<std::uint64_t>(size, 1) : 0;
 }
 
+// A mount stores what it has buffered before the file gets another name.
+std::uint64_t needed_for_write_back(const File& file, const std::string& path) {
+  return file.buffered ? needed_at(path, size_for_quota(file, true)) : 0;
+}
+
 std::string summary_of(const std::string& content) {
   return "\"" + content.substr(0, content.find(' ')) + "\" (" + std::to_string(content.size()) + " bytes)";
 }
@@ -232,7 +237,8 @@ Expected Model::link(const Caller& caller, const std::string& from, const std::s
   add_name(after, caller.key, names.at(from), from, to);
   Expected expected =
       permit(std::move(after), is_optional(*this, caller.key, from) || is_optional(*this, caller.key, to));
-  expected.quota_needed = needed_at(to, size_for_quota(*file_at(from), true));
+  const File& file = *file_at(from);
+  expected.quota_needed = std::max(needed_for_write_back(file, from), needed_at(to, size_for_quota(file, true)));
   return expected;
 }
 
@@ -245,9 +251,9 @@ Expected Model::rename(const Caller& caller, const std::string& from, const std:
   add_name(after, caller.key, names.at(from), from, to);
   Expected expected =
       permit(std::move(after), is_optional(*this, caller.key, from) || is_optional(*this, caller.key, to));
-  // A mount first stores what it has buffered.
-  if (!is_below(from, kQuotaBucket) || file_at(from)->buffered)
-    expected.quota_needed = needed_at(to, size_for_quota(*file_at(from), true));
+  const File& file = *file_at(from);
+  expected.quota_needed =
+      is_below(from, kQuotaBucket) ? needed_for_write_back(file, from) : needed_at(to, size_for_quota(file, true));
   return expected;
 }
 
