@@ -71,6 +71,7 @@ Task<Status> Node::Parts::open() {
     return member && dht::is_member(member->state);
   });
   clock = std::make_unique<ClusterClock>(env, dispatcher, *membership, ClockLeaps(env, path("clock"), cipher.get()));
+  co_await clock->load();
   TreeOptions tree;
   tree.cluster_time = [this] { return clock->read(); };
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };

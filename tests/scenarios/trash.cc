@@ -253,7 +253,7 @@ void trash(Run& run) {
 
 const Registration trash_registration("trash", "what is restored from the trash has its content", trash);
 
-// --- a single server whose clock leaps ahead ---
+// --- wrong clocks that no majority can correct ---
 
 Task<Status> remove_lasting_tree(TrashClient& client, World*, Dump* dump) {
   dump->kept.push_back(++dump->trees);
@@ -289,6 +289,34 @@ void leaping_clock(Run& run) {
 
 const Registration leaping_clock_registration("leaping-clock", "a single server with a wrong date keeps its trash",
                                               leaping_clock);
+
+// A machine starts with an old date while so many are down that every majority includes it.
+void reset_clock(Run& run) {
+  World& world = run.make_world(WorldOptions());
+  Dump dump;
+  dump.plan.nodes = 3;
+  dump.plan.partitions = 4;
+  dump.plan.encrypted = encrypts_nodes(world);
+  dump.key = start_cluster(world, dump.plan);
+  KilledAtEnd killed(world);
+  world.run_for(seconds(20));
+  if (world.failure() != FailureKind::none || !run_at_dump(run, prepare_dump, dump)) return;
+  Machine &wrong = world.machine(1 + run.seed() % 3), &absent = world.machine(1 + (run.seed() + 1) % 3);
+  absent.pause();
+  wrong.jump_wall_clock(-std::chrono::hours(24 * 1000));
+  wrong.power_cut();
+  wrong.start();
+  world.run_for(seconds(30));
+  for (int tree = 0; tree < 6; ++tree)
+    if (!run_at_dump(run, remove_lasting_tree, dump)) return;
+  absent.resume();
+  cut_power_and_restart(world, dump.plan);
+  world.run_for(seconds(90));
+  (void)run_at_dump(run, clear_dump, dump);
+}
+
+const Registration reset_clock_registration("reset-clock", "a node that starts with an old date shortens no retention",
+                                            reset_clock);
 
 // --- snapshots on a schedule ---
 

@@ -16,20 +16,18 @@ constexpr Duration kClockSavedEvery = std::chrono::minutes(30);
 constexpr Duration kObservedWithin = std::chrono::minutes(30);
 }  // namespace
 
-Task<Status> ClockLeaps::load() {
-  if (loaded_) co_return Status();
+Task<std::optional<WallTime>> ClockLeaps::load() {
   const Result<ByteVector> file = co_await read_file(env_.disk(), path_, kClockFileMax);
-  if (file.is(Code::cancelled)) co_return file.error();
-  loaded_ = true;
-  if (!file.ok()) co_return Status();
+  if (!file.ok()) co_return std::nullopt;
   const Result<ByteVector> body = open_frame(kClockFrame, *file, cipher_);
-  if (!body.ok()) co_return Status();
-  if (const Result<State> state = vnetfs::decode<State>(*body); state.ok()) state_ = saved_ = *state;
-  co_return Status();
+  if (!body.ok()) co_return std::nullopt;
+  const Result<State> state = vnetfs::decode<State>(*body);
+  if (!state.ok()) co_return std::nullopt;
+  state_ = saved_ = *state;
+  co_return WallTime(Duration(state->seen_ns));
 }
 
 Duration ClockLeaps::observe(WallTime now) {
-  CHECK(loaded_);
   const std::int64_t now_ns = now.time_since_epoch().count();
   if (!state_) state_ = State{.seen_ns = now_ns};
   State& state = *state_;
@@ -53,7 +51,7 @@ Task<void> ClockLeaps::save() {
   if (saved_ && saved_->leap_ns == state_->leap_ns &&
       std::abs(state_->seen_ns - saved_->seen_ns) < kClockSavedEvery.count())
     co_return;
-  // A failure is not retried at once: an old time in the file can only cause needless doubt.
+  // A failure is not retried at once: the old time in the file remains a lower bound.
   saved_ = state_;
   ByteVector file = add_frame(kClockFrame, vnetfs::encode(*state_), cipher_);
   const Status saved = co_await replace_file(env_.disk(), path_, std::move(file));

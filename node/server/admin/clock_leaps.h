@@ -1,5 +1,5 @@
-// A single server has no other clock to compare with, so it compares its clock with what that showed before, also
-// before a restart. After a leap ahead, nothing may expire until an administrator has had time to notice.
+// The time that a node has seen last, also before a restart. A clock that shows less is behind. A single server has
+// nothing else to compare with: after a leap ahead, nothing may expire until an administrator has had time to notice.
 #pragma once
 
 #include <optional>
@@ -18,8 +18,10 @@ class ClockLeaps {
   // `env` and `cipher`, which may be null, must outlive it.
   ClockLeaps(Env& env, std::string path, const Cipher* cipher) : env_(env), path_(std::move(path)), cipher_(cipher) {}
 
-  // Reads the file, unless that was done before. Without a valid one, the first time observed is believed.
-  Task<Status> load();
+  // Returns the time in the file. Without a valid one, the first time observed is believed.
+  Task<std::optional<WallTime>> load();
+  // Other machines agree that this is the time.
+  void confirm(WallTime now) { state_ = State{.seen_ns = now.time_since_epoch().count()}; }
   // Returns how far `now` may be ahead. Must be called every few minutes.
   Duration observe(WallTime now);
   // Writes the file, if a leap has begun or ended or the time in it is old.
@@ -37,7 +39,6 @@ class ClockLeaps {
   Env& env_;
   const std::string path_;
   const Cipher* const cipher_;
-  bool loaded_ = false;
   std::optional<State> state_, saved_;
   std::optional<Instant> observed_;
 };

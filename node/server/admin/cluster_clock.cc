@@ -43,6 +43,11 @@ ClusterClock::ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::
   dispatcher.on<net::ReadClock>([&env](net::RequestContext, net::ReadClockRequest) { return read_own_clock(env); });
 }
 
+Task<void> ClusterClock::load() {
+  const std::optional<WallTime> seen = co_await leaps_.load();
+  if (seen) least_ = env_.clock().origin_of(*seen);
+}
+
 std::vector<dht::Member> ClusterClock::choose() const {
   std::vector<dht::Member> members, chosen;
   std::set<std::uint64_t> machines;
@@ -65,11 +70,22 @@ Task<void> ClusterClock::ask(dht::Member member, std::vector<Duration>& origins)
   if (reply.ok()) origins.push_back(env_.clock().origin_of(WallTime(Duration(reply->response.wall_ns))));
 }
 
+// What a node dates too early expires too early, so it must not keep a wrong clock until a majority has answered.
+void ClusterClock::presume(std::vector<Duration> origins, Duration own) {
+  auto is_behind = [this](Duration origin) { return least_ && origin + CorrectedClock::kErrorTolerated < *least_; };
+  std::erase_if(origins, is_behind);
+  Duration likely = own;
+  if (is_behind(own) || origins.size() > 2) likely = origins.empty() ? *least_ : origins[origins.size() / 2];
+  env_.clock().confine(likely, likely);
+  // Nothing may expire by a guess.
+  env_.clock().confine(std::min(likely, env_.clock().origin_of(WallTime())), likely);
+}
+
 Task<Status> ClusterClock::renew() {
   const std::vector<dht::Member> others = choose();
-  if (others.empty()) CO_RETURN_IF_ERROR(co_await leaps_.load());
-  const WallTime own = env_.clock().machine_time();
-  std::vector<Duration> origins(1, env_.clock().origin_of(own));
+  const Duration own = env_.clock().origin_of(env_.clock().machine_time());
+  std::vector<Duration> origins(1, own);
+  if (!valid_until_ && !others.empty()) presume(origins, own);
   TaskGroup asking(env_.loop());
   for (const dht::Member& member : others)
     if (member.health != dht::Health::dead) asking.spawn(ask(member, origins));
@@ -81,9 +97,14 @@ Task<Status> ClusterClock::renew() {
   earliest_ = origins[origins.size() - counted];
   latest_ = origins[counted - 1];
   valid_until_ = env_.now() + (agreed_ ? kAgreedTimeValid : kUncertainTimeValid);
+  const bool close = agreed_ && latest_ - earliest_ < CorrectedClock::kErrorTolerated;
+  if (!confirmed_) presume(origins, own);
+  confirmed_ = confirmed_ || close;
   if (agreed_) env_.clock().confine(earliest_, latest_);
+  const WallTime reached(earliest_ + env_.now().time_since_epoch());
+  if (close && !others.empty()) leaps_.confirm(reached);
   // The node works by the new time, which may be a correction. Only what expires goes by the old one.
-  doubted_ = others.empty() ? leaps_.observe(own) : Duration(0);
+  doubted_ = others.empty() ? leaps_.observe(reached) : Duration(0);
   if (doubted_ > Duration(0)) env_.clock().confine(earliest_ - doubted_, latest_);
   co_return Status();
 }

@@ -17,6 +17,8 @@ class ClusterClock {
   // The references must outlive it.
   ClusterClock(CorrectedEnv& env, net::Dispatcher& dispatcher, dht::Membership& membership, ClockLeaps leaps);
 
+  // Reads the time that the node has seen before this start. Precedes the other calls.
+  Task<void> load();
   // Asks other machines, unless they were asked in the last seconds. Fails only if it is cancelled.
   Task<Result<ClusterTime>> read();
   // Keeps the clock of the node corrected, and reports when that of its machine is wrong. Ends if it is cancelled.
@@ -26,6 +28,8 @@ class ClusterClock {
   // One node of each other machine, up to a limit; those that are alive first.
   std::vector<dht::Member> choose() const;
   Task<void> ask(dht::Member member, std::vector<Duration>& origins);
+  // Lets the node work by the most likely of these sorted origins.
+  void presume(std::vector<Duration> origins, Duration own);
   Task<Status> renew();
 
   CorrectedEnv& env_;
@@ -35,7 +39,9 @@ class ClusterClock {
   Semaphore renewing_;              // for one task
   Duration earliest_{}, latest_{};  // origins
   Duration doubted_{};              // how far the clock of a single server may be ahead
+  std::optional<Duration> least_;   // the origin if no time has passed since the node saved it
   bool agreed_ = false;
+  bool confirmed_ = false;  // a majority has had the same time since the start
   std::optional<Instant> valid_until_;
 };
 

@@ -12,7 +12,6 @@ TEST_CASE("a leap of the clock is doubted until it is taken back, or the node ha
   sim::World world(1);
   sim::Machine& machine = world.add_machine();
   node::ClockLeaps leaps(machine.env(), "/clock", nullptr);
-  EXPECT(world.run(machine, [&](Env&) { return leaps.load(); }).ok());
   WallTime now = machine.env().clock().wall_now();
   auto doubt_after = [&](Duration step) { return leaps.observe(now += step); };
   auto doubt_after_running = [&](Duration time) {
