@@ -580,11 +580,11 @@ void chunk_access(Run& run) {
   for (ByteVector* content : {&attacks.hidden, &attacks.large, &attacks.single}) dice.fill(*content);
   KilledAtEnd killed(world);
   Status done = world.run(world.add_machine("attackers"), attack, &attacks);
-  // Clients begin with the member whose clock is the slowest.
+  // Clients begin with the member whose clock is the slowest. The others would doubt steps of more than a day.
   attacks.plan.contacts = {1};
   for (std::size_t number = 2; number <= attacks.plan.nodes; ++number)
-    world.machine(number).jump_wall_clock(std::chrono::hours(100 * number));
-  world.run_for(seconds(5));
+    for (std::size_t step = 0; step < 5 * number; ++step, world.run_for(seconds(5)))
+      world.machine(number).jump_wall_clock(std::chrono::hours(20));
   if (done.ok()) done = world.run(world.add_machine("reader"), read_on_other_days, &attacks);
   run.expect(done.ok(), FailureKind::liveness, done.ok() ? "" : done.error().to_string());
   run.expect(attacks.violation.empty(), FailureKind::safety, attacks.violation);
