@@ -74,6 +74,7 @@ Task<Status> Node::Parts::open() {
   co_await clock->load();
   TreeOptions tree;
   tree.cluster_time = [this] { return clock->read(); };
+  tree.doubts_clock = [this] { return clock->may_be_behind(); };
   tree.partitions_near = [this](const Id& partition_key) { return metadata->partitions_near(partition_key); };
   tree.parts_if_busy = [this](const Id& partition_key) { return metadata->parts_if_busy(partition_key); };
   tree.committed = [this](const Id& partition_key, dht::Version version) { metadata->note(partition_key, version); };

@@ -85,7 +85,8 @@ struct ChangedMembers {
 struct ReadClockRequest : Empty {};
 struct ReadClockResponse {
   std::int64_t wall_ns = 0;
-  VORTEX_FIELDS(wall_ns)
+  std::int64_t confirmed_ns = 0;  // the time by which the node works; 0 until a majority has confirmed it
+  VORTEX_FIELDS(wall_ns, kExtensions, confirmed_ns)
 };
 
 // clang-format off

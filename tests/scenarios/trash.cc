@@ -263,6 +263,19 @@ Task<Status> remove_lasting_tree(TrashClient& client, World*, Dump* dump) {
   co_return Status();
 }
 
+// The clock of the client is right.
+Task<Status> check_new_date(TrashClient& client, World* world, Dump* dump) {
+  const std::string path = "/" + std::to_string(++dump->trees);
+  const node::Attributes attributes;
+  CO_RETURN_IF_ERROR(co_await client.names.make_directory(path, true, attributes, kTrashTimeout));
+  CO_ASSIGN_OR_RETURN(const auto made, co_await client.names.list("/", std::string(), 100, kTrashTimeout));
+  for (const auto& entry : made.entries)
+    if (std::chrono::abs(WallTime(Duration(entry.inode.attributes.born)) - client.env.clock().wall_now()) >
+        std::chrono::hours(24))
+      world->violation(FailureKind::safety, "/" + entry.name + " has a wrong date");
+  co_return Status();
+}
+
 void leaping_clock(Run& run) {
   World& world = run.make_world(WorldOptions());
   Dump dump;
@@ -272,6 +285,14 @@ void leaping_clock(Run& run) {
   dump.key = start_cluster(world, dump.plan);
   KilledAtEnd killed(world);
   if (world.failure() != FailureKind::none || !run_at_dump(run, prepare_dump, dump)) return;
+  if (run.seed() % 2 == 0) {
+    const Duration lost = std::chrono::hours(24 * 1000);
+    world.run_for(seconds(5));
+    world.machine(1).jump_wall_clock(-lost);
+    cut_power_and_restart(world, dump.plan);
+    if (!run_at_dump(run, check_new_date, dump)) return;
+    world.machine(1).jump_wall_clock(lost);
+  }
   Dice dice = world.dice("leaps");
   for (int round = 0; round < 3; ++round) {
     if (!run_at_dump(run, remove_lasting_tree, dump)) return;
@@ -290,7 +311,8 @@ void leaping_clock(Run& run) {
 const Registration leaping_clock_registration("leaping-clock", "a single server with a wrong date keeps its trash",
                                               leaping_clock);
 
-// A machine starts with an old date while so many are down that every majority includes it.
+// A machine starts with an old date while so many are down that every majority includes it. The date is before
+// the last one that the node has seen, or that very one after a long outage; the other machine keeps running or not.
 void reset_clock(Run& run) {
   World& world = run.make_world(WorldOptions());
   Dump dump;
@@ -302,11 +324,24 @@ void reset_clock(Run& run) {
   world.run_for(seconds(20));
   if (world.failure() != FailureKind::none || !run_at_dump(run, prepare_dump, dump)) return;
   Machine &wrong = world.machine(1 + run.seed() % 3), &absent = world.machine(1 + (run.seed() + 1) % 3);
-  absent.pause();
-  wrong.jump_wall_clock(-std::chrono::hours(24 * 1000));
+  Machine& right = world.machine(1 + (run.seed() + 2) % 3);
+  const Duration error = std::chrono::hours(24 * 1000);
   wrong.power_cut();
+  if (run.seed() % 2 == 0) {
+    wrong.jump_wall_clock(-error);
+  } else {
+    right.jump_wall_clock(error);
+    absent.jump_wall_clock(error);
+    world.run_for(seconds(20));
+  }
+  absent.pause();
+  const bool both_start = run.seed() % 4 >= 2;
+  if (both_start) right.power_cut();
   wrong.start();
-  world.run_for(seconds(30));
+  world.run_for(seconds(static_cast<int>(world.dice("start").below(30))));
+  if (both_start) right.start();
+  world.run_until([&] { return is_ready(world, 1 + run.seed() % 3) && is_ready(world, 1 + (run.seed() + 2) % 3); },
+                  seconds(60));
   for (int tree = 0; tree < 6; ++tree)
     if (!run_at_dump(run, remove_lasting_tree, dump)) return;
   absent.resume();

@@ -24,7 +24,7 @@ Task<std::optional<WallTime>> ClockLeaps::load() {
   const Result<State> state = vnetfs::decode<State>(*body);
   if (!state.ok()) co_return std::nullopt;
   state_ = saved_ = *state;
-  co_return WallTime(Duration(state->seen_ns));
+  co_return WallTime(Duration(state->seen_ns - state->leap_ns));
 }
 
 Duration ClockLeaps::observe(WallTime now) {

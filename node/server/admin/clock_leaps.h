@@ -18,7 +18,7 @@ class ClockLeaps {
   // `env` and `cipher`, which may be null, must outlive it.
   ClockLeaps(Env& env, std::string path, const Cipher* cipher) : env_(env), path_(std::move(path)), cipher_(cipher) {}
 
-  // Returns the time in the file. Without a valid one, the first time observed is believed.
+  // Returns the last time that was believed. Without a valid file, the first time observed is.
   Task<std::optional<WallTime>> load();
   // Other machines agree that this is the time.
   void confirm(WallTime now) { state_ = State{.seen_ns = now.time_since_epoch().count()}; }

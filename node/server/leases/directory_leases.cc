@@ -140,8 +140,9 @@ Task<Result<AddedEntries>> WriteLeaseService::change_entries(Caller caller, std:
   const Instant deadline = env_.now() + change.timeout;
   auto left = [&] { return std::max<Duration>(deadline - env_.now(), milliseconds(1)); };
   LeasedDirectory::Addition addition;
-  const FileTime now = env_.clock().wall_now().time_since_epoch().count();
-  CO_RETURN_IF_ERROR(check_batch(request, now));
+  const Tree& tree = files_->names().tree();
+  CO_ASSIGN_OR_RETURN(const FileTime date_min, co_await tree.date_min());
+  CO_RETURN_IF_ERROR(check_batch(request, std::max(tree.wall_now(), date_min)));
   addition.entries = std::move(request.entries);
   addition.changes = std::move(request.changes);
   for (const NewEntry& entry : addition.entries)

@@ -198,6 +198,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   const std::optional<WriteLease>& lease = loaded.root.lease;
   added.held = lease && lease->is(lease_);
   added.recalled = lease && lease->recalled;
+  CO_ASSIGN_OR_RETURN(tx_.date_min, co_await tree_.date_min());
   if (addition.change.is_retry || tx_.unknown) {
     auto before = co_await executed_before(addition, added);
     if (!before.ok() || *before == Outcome::executed_before) co_return before;
@@ -211,7 +212,7 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
   EntryLocation here = location_in(id_, std::string());
   here.part_version = loaded.root.header;
   CO_ASSIGN_OR_RETURN(const std::optional<ObjectLock> lock, co_await lock_of_entries(plan, loaded.header, here));
-  plan.operation(here, addition.change, id_, 0, tree_.wall_now());
+  plan.operation(here, addition.change, id_, 0, tx_.now());
   plan.in_part(here);
   if (added.held) plan.require_exists(lock_hold_key(id_, lease_.hold));
   if (!added.held) plan.unleased(id_);

@@ -134,7 +134,7 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
     times.accessed = *attributes.accessed;
   } else if (!only_lease) {
     CO_RETURN_IF_ERROR(apply(attributes, inode.attributes, change.time_of_change(inode, now)));
-    inode.version = next_version(inode.version, now);
+    inode.version = next_version(inode.version, tx.tree().wall_now());
   }
   NamespacePlan plan(at);
   if (!attributes.xattrs.empty()) plan.adds_data();

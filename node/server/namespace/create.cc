@@ -146,7 +146,7 @@ struct PutRequest {
 Task<Status> plan_new_attributes(TreeTransaction& tx, NamespacePlan& plan, const PutRequest& put, Slot& slot,
                                  const Inode& before, Inode& inode) {
   const FileTime now = tx.now();
-  inode.version = next_version(inode.version, now) + put.content.steps.size();
+  inode.version = next_version(inode.version, tx.tree().wall_now()) + put.content.steps.size();
   inode.attributes.changed = put.change.time_of_change(inode, now);
   inode.attributes.modified = put.attributes.modified != 0 ? put.attributes.modified : now;
   if (put.content.attributes) set_mode_owner_and_times(inode.attributes, *put.content.attributes);

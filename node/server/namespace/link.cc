@@ -34,7 +34,7 @@ Task<Attempt> try_link(TreeTransaction& tx, const ChangeTarget& at, const Change
   if (at.caller.rights && inode.type == FileType::symlink)
     narrow_link_rights(inode.attributes.xattrs, *at.caller.rights);
   inode.attributes.changed = now;
-  inode.version = next_version(inode.version, now);
+  inode.version = next_version(inode.version, tx.tree().wall_now());
   NamespacePlan plan(at);
   plan.add_target(source);
   // It can be changed through its other name from now on.

@@ -86,7 +86,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
     after = inode;
     --after->links;
     after->attributes.changed = now;
-    after->version = next_version(inode.version, now);
+    after->version = next_version(inode.version, tx.tree().wall_now());
   } else if (!trashed) {
     plan.release_content(loaded.key.partition_key, inode, std::nullopt, now, tx.tree().env().random().id());
   }

@@ -53,7 +53,7 @@ void TrashChanges::note_move(const Id& partition_key, std::string_view name, con
 }
 
 void TrashChanges::write(const TrashRecord& record, TrashLabel label, const Id& file) {
-  label.removed = tree_.wall_now();
+  label.removed = tx_.now();
   label.id = tree_.env().random().next();
   dht::Key key = trash_key(tree_.partition_keys().bin_near(record.partition_key), record.path, label);
   if (!file.is_zero()) depart(record.partition_key, last_name_of(record), file, {.trashed = key.name});
@@ -143,7 +143,7 @@ Result<Inode> TrashChanges::restore_directory(const TrashRecord& record, const E
   header.parent = to.directory;
   header.name = to.name;
   header.version = tree_.first_version();
-  header.attributes.changed = tree_.wall_now();
+  header.attributes.changed = tx_.now();
   // A schedule needs an administration key, and capacity that others may have taken since.
   header.settings.snapshots.clear();
   plan_.add_directory(Action::restore, at, to, header).administration = header.settings.audit ? "restore" : nullptr;
@@ -160,14 +160,14 @@ Task<Result<Inode>> TrashChanges::restore(const TrashRecord& record, const Entry
       CO_RETURN_IF_ERROR(co_await enable_quotas(tree_, tx_.left()));
     co_return directory;
   }
-  const FileTime now = tree_.wall_now();
+  const FileTime now = tx_.now();
   Slot slot{.entry = entry};
   CO_ASSIGN_OR_RETURN(LoadedInode loaded, co_await tx_.load_inode(std::move(slot)));
   CO_RETURN_IF_ERROR(apply_lease(tree_.options().leases, loaded, Change()));
   Inode& inode = loaded.inode;
   note_move(record.partition_key, last_name_of(record), inode.id, to);
   inode.attributes.changed = now;
-  inode.version = next_version(inode.version, now);
+  inode.version = next_version(inode.version, tree_.wall_now());
   CO_RETURN_IF_ERROR(co_await lock_on_arrival(tx_, at, inherited, inode));
   if (mover && inode.type == FileType::symlink) narrow_link_rights(inode.attributes.xattrs, *mover);
   // It keeps its version id under its former name, if that is in order there.

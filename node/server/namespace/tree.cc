@@ -61,6 +61,7 @@ Task<Result<Inode>> run_with_retries(Tree& tree, const ChangeTarget& at, const C
       CO_ASSIGN_OR_RETURN(before, co_await tx.executed(at.directory.id, at.name, change));
     }
     if (!before) {
+      CO_ASSIGN_OR_RETURN(tx.date_min, co_await tree.date_min());
       auto outcome = co_await attempt(tx);
       if (outcome.ok() && outcome->has_value()) co_return std::move(**outcome);
       // An error may be caused by an earlier attempt that succeeded: look for its record.
@@ -110,6 +111,12 @@ FileTime Tree::wall_now() const { return env_.clock().wall_now().time_since_epoc
 Task<Result<ClusterTime>> Tree::cluster_time() const {
   if (options_.cluster_time) co_return co_await options_.cluster_time();
   co_return ClusterTime{wall_now(), wall_now()};
+}
+
+Task<Result<FileTime>> Tree::date_min() const {
+  if (!options_.doubts_clock || !options_.doubts_clock()) co_return FileTime(0);
+  CO_ASSIGN_OR_RETURN(const ClusterTime now, co_await cluster_time());
+  co_return options_.doubts_clock() ? now.latest : 0;
 }
 
 // Based on the time, so that versions of a name grow even if the file is removed and created again, with 12 random bits

@@ -44,6 +44,8 @@ struct TreeOptions {
   LeaseGuard* leases = nullptr;  // the same for write leases
   // The time by which object locks expire. If not set, the clock of this node decides.
   std::function<Task<Result<ClusterTime>>()> cluster_time;
+  // If set and true, the clock of this node may be far behind.
+  std::function<bool()> doubts_clock;
   // The records never change. So one that is missing is no sign of a concurrent change: a recovery has lost it.
   bool is_snapshot = false;
   TreeOptions() {}
@@ -148,6 +150,9 @@ class Tree {
   void entry_made(const EntryLocation& location);
   FileTime wall_now() const;
   Task<Result<ClusterTime>> cluster_time() const;
+  // What is dated too early expires too early. So while the clock is in doubt, no change gets a date before that of
+  // the other machines, which this returns. Otherwise it returns 0 at once.
+  Task<Result<FileTime>> date_min() const;
   Counter& lock_refusals() { return lock_refusals_; }
   std::uint64_t first_version();
 

@@ -35,7 +35,7 @@ class TreeTransaction {
 
   Tree& tree() { return tree_; }
   dht::Records& records() { return records_; }
-  FileTime now() const { return tree_.wall_now(); }
+  FileTime now() const { return std::max(tree_.wall_now(), date_min); }
   Instant deadline() const { return backoff_.deadline(); }
   Duration left() const { return backoff_.left(); }
   unsigned retries() const { return retries_; }
@@ -80,6 +80,7 @@ class TreeTransaction {
   // Every change of names, attributes and contents takes effect here (commit.cc). Uses up the plan.
   Task<Result<CommitOutcome>> commit(NamespacePlan& plan, const Change& change);
 
+  FileTime date_min = 0;        // see Tree::date_min()
   bool unknown = false;         // an earlier attempt may have been executed
   bool directory_gone = false;  // it was removed, and its splits are not known any more
   bool recalls = true;          // false: await_lease() fails at once

@@ -260,7 +260,7 @@ Task<Status> VersionKeeper::remove_null_version() {
 
 Task<Result<VersionLabel>> VersionKeeper::next_label(std::optional<VersionLabel> wanted) {
   CO_ASSIGN_OR_RETURN(const std::uint64_t latest, co_await latest_sequence());
-  const auto now = static_cast<std::uint64_t>(std::max<FileTime>(tx_.now(), 0));
+  const auto now = static_cast<std::uint64_t>(std::max<FileTime>(tx_.tree().wall_now(), 0));
   if (wanted) {
     CO_ASSIGN_OR_RETURN(const auto noncurrent, co_await history_->latest(std::string()));
     const bool later = wanted->sequence > std::max(latest, noncurrent ? noncurrent->label().sequence : 0);
