@@ -12,6 +12,26 @@ static_assert(kLeaseIdle < kWriteLeaseTrusted);
 // for a while. Both times exceed the pause between the attempts of a client that wants to write.
 constexpr Duration kLeaseShort = milliseconds(500), kLeasePause = seconds(1);
 constexpr Duration kFlushAgain = milliseconds(200);
+// After an outage of this length, the lease is left to be revoked.
+constexpr Duration kLeaseReturnedWithin = std::chrono::minutes(15);
+
+Task<Result<Inode>> send_lease_step(MountClient& client, std::string path, Change change) {
+  return client.files().apply_for_inode(std::move(path), op::SetAttributes{.follow = false}, std::move(change));
+}
+
+// For a lease that could not be returned in time. Until its revocation it would block all changes of the file,
+// including those of this mount.
+Task<void> keep_ending_lease(Env& env, MountClient& client, std::string path, LeaseUse end) {
+  const Instant until = env.now() + kLeaseReturnedWithin;
+  while (env.now() < until) {
+    const Status slept = co_await sleep_for(env, kFlushAgain);
+    if (!slept.ok()) co_return;
+    Change change = client.names().change(kLeaseRequestTimeout);
+    change.lease = end;
+    const Result<Inode> ended = co_await send_lease_step(client, path, std::move(change));
+    if (ended.ok() || !may_succeed(ended.error())) co_return;
+  }
+}
 
 }  // namespace
 
@@ -110,8 +130,7 @@ Task<Result<Inode>> FileLeases::send(FileUse& use, LeaseUse step, Duration timeo
     // Only the version distinguishes the file from another one with its name.
     if (step.step == LeaseStep::take) change.only_if.version = use->inode.version;
   }
-  op::SetAttributes nothing{.follow = false};
-  co_return co_await client_.files().apply_for_inode(std::move(path), std::move(nothing), std::move(change));
+  co_return co_await send_lease_step(client_, std::move(path), std::move(change));
 }
 
 Task<Status> FileLeases::request_lease(FileUse& use, WriteLease lease) {
@@ -215,8 +234,10 @@ Task<void> FileLeases::return_lease(MountedInode& inode) {
   if (quiet.ok()) {
     if (lease.in_inode) {
       const LeaseUse end{LeaseStep::end, *lease.in_inode};
-      // If this fails, the lease is revoked when another client needs the file.
-      (void)(co_await send(use, end, std::min(client_.timeout(), kWriteLeaseRevoked))).ok();
+      const Result<Inode> ended = co_await send(use, end, std::min(client_.timeout(), kWriteLeaseRevoked));
+      // Otherwise, a lease that remains is revoked when a client needs the file.
+      if (!ended.ok() && may_succeed(ended.error()) && !use->handle.empty() && !group_.cancelled())
+        group_.spawn(keep_ending_lease(env_, client_, use->handle, end));
       lose_lease(inode);
     }
     files_.write_back().release(inode);

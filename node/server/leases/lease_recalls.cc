@@ -16,6 +16,10 @@ constexpr Duration kRecallAgain = milliseconds(250);
 // If a round takes longer, this member was suspended or had no majority. The holder may have suffered the same.
 constexpr Duration kRecallRoundMax = seconds(1);
 
+bool is_interrupted_recall(const Status& ended) {
+  return !ended.ok() && (code_info(ended.error().code()).retry_may_help || ended.is(Code::outcome_unknown));
+}
+
 }  // namespace
 
 LeaseRecalls::LeaseRecalls(Env& env, dht::Records& records, Notify notify)
@@ -52,17 +56,22 @@ Task<Status> LeaseRecalls::await_end(FoundLease found, Instant until) {
 }
 
 Task<void> LeaseRecalls::run(FoundLease found, std::shared_ptr<Recall> recall) {
-  const Status ended = co_await end(found);
+  Progress progress;
+  Status ended = co_await end(found, progress);
+  while (is_interrupted_recall(ended) && !tasks_.cancelled()) {
+    ended = co_await sleep_for(env_, kRecallAgain);
+    if (ended.ok()) ended = co_await end(found, progress);
+  }
   recalls_.erase(std::pair(found.record, found.lease.hold));
   recall->ended = ended.ok();
   recall->changed.notify_all();
 }
 
-Task<Status> LeaseRecalls::end(FoundLease found) {
+Task<Status> LeaseRecalls::end(FoundLease found, Progress& progress) {
   const WriteLease& lease = found.lease;
-  bool marked = false;
-  Duration waited(0), notify_after(0), pause = kRecallPollMin;
-  while (waited < kWriteLeaseRevoked) {
+  Duration& waited = progress.waited;
+  Duration notify_after(0), pause = kRecallPollMin;
+  while (!progress.marked || waited < kWriteLeaseRevoked) {
     const Instant begun = env_.now();
     if (waited >= notify_after) {
       notify_after = waited + kRecallAgain;
@@ -75,10 +84,10 @@ Task<Status> LeaseRecalls::end(FoundLease found) {
     CO_ASSIGN_OR_RETURN(const auto now, co_await read_lease(records_, found.record, kRecallTimeout));
     if (!now || !now->lease.is(lease)) co_return Status();
     waited += std::min<Duration>(env_.now() - begun, kRecallRoundMax);
-    if (waited < kWriteLeaseMarked || std::exchange(marked, true)) continue;
+    if (waited < kWriteLeaseMarked || progress.marked) continue;
     CO_RETURN_IF_ERROR(
         co_await update_lease(records_, found.record, lease.session, lease.hold, LeaseUpdate::mark, kRecallTimeout));
-    waited = kWriteLeaseMarked;
+    progress = {.waited = kWriteLeaseMarked, .marked = true};
   }
   co_return co_await revoke(found, "it was not returned in time");
 }

@@ -34,7 +34,12 @@ class LeaseRecalls final : public LeaseGuard {
   // Null if there are too many.
   std::shared_ptr<Recall> begin(const FoundLease& found);
   Task<void> run(FoundLease found, std::shared_ptr<Recall> recall);
-  Task<Status> end(FoundLease found);
+  // Survives errors, or frequent short outages would prevent a revocation.
+  struct Progress {
+    Duration waited{0};  // only the time in which the holder could have stored its changes
+    bool marked = false;
+  };
+  Task<Status> end(FoundLease found, Progress& progress);
   Task<Status> revoke(FoundLease found, const char* why);
 
   Env& env_;

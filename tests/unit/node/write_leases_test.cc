@@ -1,12 +1,36 @@
 // Write leases: which files get one, who waits for it, and what becomes of changes when it is lost.
+#include "node/server/leases/lease_recalls.h"
 #include "tests/scenarios/access_keys.h"
 #include "tests/unit/node/mount_rig.h"
+#include "tests/unit/node/tree_rig.h"
 
 namespace vnetfs::node {
 
 namespace {
 
 bool holds_lease(OpenFiles::Use& use) { return use->lease.state == FileLease::State::held && use->unsaved(); }
+
+Task<void> lose_recall(FoundLease) { co_return; }
+
+// Returns the time that it takes. The session of the holder goes on.
+Task<Result<Duration>> revoke_amid_errors(Env& env, dht::LocalRecords* records) {
+  const FoundLease found = FoundLease::of_directory(kRootDirectory, {env.random().id(), env.random().id()});
+  BatchPlan plan;
+  plan.write(session_key(found.lease.session), ByteVector(1));
+  plan.write(found.record, encode_record(found.lease));
+  CO_RETURN_IF_ERROR(co_await records->commit(plan.take(), seconds(1)));
+  dht::LocalRecordsOptions faults;
+  faults.busy = 0.05;
+  faults.unknown_not_done = 0.5;
+  records->set_options(faults);
+  LeaseRecalls recalls(env, *records, lose_recall);
+  const Instant begun = env.now(), until = begun + 2 * kWriteLeaseRevoked;
+  Status ended = Code::busy;
+  while (!ended.ok() && env.now() < until) ended = co_await recalls.await_end(found, until);
+  co_await recalls.stop();
+  CO_RETURN_IF_ERROR(ended);
+  co_return env.now() - begun;
+}
 
 // A new file with this text in its buffer.
 Task<Result<OpenFiles::Descriptor>> leased_file(FakeKernel& kernel, std::string name, std::string text) {
@@ -188,6 +212,12 @@ TEST_CASE("a mount removes a file without waiting for its own write lease") { Mo
 
 TEST_CASE("a write lease that is not returned is revoked, and does not block listings") {
   MountRig().run(ignore_recall);
+}
+
+TEST_CASE("frequent errors neither prevent nor hasten the revocation of a write lease") {
+  TreeRig rig;
+  EXPECT(rig.world.run(rig.machine, revoke_amid_errors, &rig.records).value() >= kWriteLeaseRevoked);
+  EXPECT(!rig.partitions.get(key_of(kRootDirectory, RecordKind::write_lease)));
 }
 
 TEST_CASE("a key that may only read gets no write lease") { MountRig().run(lease_read_only); }
