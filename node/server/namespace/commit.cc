@@ -103,17 +103,10 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   CO_RETURN_IF_ERROR(add_ledger_part(tree_, omits_events, std::move(recorded), batch));
   if (!batch.writes.empty()) outcome.first_written = batch.writes.front().key.partition_key;
   QuotaGuard* quotas = may_have_quotas ? tree_.options().quotas : nullptr;
-  std::vector<Growth> growths;
-  if (quotas != nullptr) growths = growth_of(plan);
-  // A reservation may wait until others under its quota have ended. So only the last one is held: that of a move, or
-  // else of the most bytes.
-  std::ranges::stable_sort(growths, {},
-                           [](const Growth& each) { return std::pair(each.move.has_value(), each.added.bytes); });
   std::unique_ptr<QuotaGuard::Reservation> reservation;
-  for (Growth& growth : growths) {
-    reservation.reset();
+  if (quotas != nullptr) {
     // Some time remains for the commit.
-    auto reserved = co_await quotas->reserve(tree_.ancestors(), std::move(growth), left() * 3 / 4);
+    auto reserved = co_await quotas->reserve(tree_.ancestors(), growth_of(plan), left() * 3 / 4);
     if (reserved.is(Code::cancelled)) co_return reserved.error();
     if (!reserved.ok() || *reserved != nullptr) outcome.under_quota = true;
     if (!reserved.ok()) co_return co_await refuse_if_current(records_, std::move(batch), reserved.error(), left());

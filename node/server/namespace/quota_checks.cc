@@ -21,6 +21,13 @@ bool is_deletion(const NamespacePlan& plan) {
          std::ranges::count(plan.changes(), Action::remove, &PlannedChange::action) > 0;
 }
 
+// Whether the change only moves a file among the versions, as for one that had the escaped path of a key.
+bool keeps_removed_file(const NamespacePlan& plan, const PlannedChange& change) {
+  return change.action == Action::keep && std::ranges::any_of(plan.changes(), [&change](const PlannedChange& other) {
+           return other.action == Action::remove && other.file().id == change.file().id;
+         });
+}
+
 // The directories for a version count where the version does, which follows them in the plan.
 Id charged_directory(const NamespacePlan& plan, const PlannedChange& change) {
   const PlannedChange* charged = &change;
@@ -83,7 +90,7 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
       Growth::Move& first = *balances[change.from->directory].move;
       first.replaced = NamedUsage::of(change.file());
       first.exchange = true;
-    } else {
+    } else if (!keeps_removed_file(plan, change)) {
       balances[charged_directory(plan, change)].count(change);
     }
   }

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "node/model/schema/inode.h"
 #include "node/model/schema/quota.h"
@@ -48,9 +49,10 @@ class QuotaGuard {
   };
 
   virtual ~QuotaGuard() = default;
-  // Null if no quota is concerned. Fails with quota_exceeded(), or with `busy` when the usage cannot be counted in
-  // time.
-  virtual Task<Result<std::unique_ptr<Reservation>>> reserve(Ancestors& ancestors, Growth growth, Duration timeout) = 0;
+  // Reserves all that one change adds. Null if no quota is concerned. Fails with quota_exceeded(), or with `busy` when
+  // the usage cannot be counted in time.
+  virtual Task<Result<std::unique_ptr<Reservation>>> reserve(Ancestors& ancestors, std::vector<Growth> growths,
+                                                             Duration timeout) = 0;
 };
 
 }  // namespace vnetfs::node

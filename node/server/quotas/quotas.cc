@@ -66,29 +66,32 @@ Quotas::Quotas(Env& env, dht::Records& records, CountingLeaders* leaders, std::f
 
 Quotas::~Quotas() = default;
 
-Task<Result<Quotas::Concerned>> Quotas::concerned_by(Ancestors& ancestors, const Growth& growth, Ancestors::Source read,
-                                                     Instant deadline) {
-  Concerned quotas;
-  CO_ASSIGN_OR_RETURN(quotas.to, co_await ancestors.quotas_in(growth.directory, read, left(deadline)));
-  if (growth.move) {
-    CO_ASSIGN_OR_RETURN(quotas.from, co_await ancestors.quotas_in(growth.move->from, read, left(deadline)));
+Task<Result<std::vector<Quotas::Concerned>>> Quotas::concerned_by(Ancestors& ancestors,
+                                                                  const std::vector<Growth>& growths,
+                                                                  Ancestors::Source read, Instant deadline) {
+  std::vector<Concerned> all;
+  for (const Growth& growth : growths) {
+    Concerned quotas{.growth = &growth};
+    CO_ASSIGN_OR_RETURN(quotas.to, co_await ancestors.quotas_in(growth.directory, read, left(deadline)));
+    if (growth.move) {
+      CO_ASSIGN_OR_RETURN(quotas.from, co_await ancestors.quotas_in(growth.move->from, read, left(deadline)));
+    }
+    if (!quotas.to.empty() || !quotas.from.empty()) all.push_back(std::move(quotas));
   }
-  co_return quotas;
+  co_return all;
 }
 
-Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::reserve(Ancestors& ancestors, Growth growth,
-                                                                       Duration timeout) {
+Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::reserve(Ancestors& ancestors,
+                                                                       std::vector<Growth> growths, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
-  CO_ASSIGN_OR_RETURN(const Concerned cached,
-                      co_await concerned_by(ancestors, growth, Ancestors::Source::cache, deadline));
-  if (cached.to.empty() && cached.from.empty()) co_return std::unique_ptr<Reservation>();
-  auto headroom = co_await find_headroom(ancestors, growth, cached, deadline);
+  CO_ASSIGN_OR_RETURN(const auto cached, co_await concerned_by(ancestors, growths, Ancestors::Source::cache, deadline));
+  if (cached.empty()) co_return std::unique_ptr<Reservation>();
+  auto headroom = co_await find_headroom(ancestors, cached, deadline);
   if (headroom.ok() || !is_quota_exceeded(headroom.error())) co_return headroom;
   // The directory may have been moved, or the limit raised.
-  CO_ASSIGN_OR_RETURN(const Concerned now,
-                      co_await concerned_by(ancestors, growth, Ancestors::Source::records, deadline));
+  CO_ASSIGN_OR_RETURN(const auto now, co_await concerned_by(ancestors, growths, Ancestors::Source::records, deadline));
   if (now == cached) co_return headroom;
-  co_return co_await find_headroom(ancestors, growth, now, deadline);
+  co_return co_await find_headroom(ancestors, now, deadline);
 }
 
 Task<Result<TreeUsage>> Quotas::usage_of(NamedUsage named, Instant deadline) {
@@ -101,8 +104,8 @@ Task<Result<TreeUsage>> Quotas::usage_of(NamedUsage named, Instant deadline) {
   co_return named.known + counted->usage;
 }
 
-Task<Result<std::vector<Quotas::Demand>>> Quotas::demands_of(const Growth& growth, const Concerned& quotas,
-                                                             Instant deadline) {
+Task<Status> Quotas::add_demands(const Concerned& quotas, std::vector<Demand>& demands, Instant deadline) {
+  const Growth& growth = *quotas.growth;
   auto is_entered = [&quotas](const AppliedQuota& quota) { return !has_quota_of(quotas.from, quota.directory); };
   auto is_left = [&quotas](const AppliedQuota& quota) { return !has_quota_of(quotas.to, quota.directory); };
   const bool exchange = growth.move && growth.move->exchange;
@@ -113,24 +116,27 @@ Task<Result<std::vector<Quotas::Demand>>> Quotas::demands_of(const Growth& growt
     CO_ASSIGN_OR_RETURN(moved, co_await usage_of(growth.move->moved, deadline));
     CO_ASSIGN_OR_RETURN(replaced, co_await usage_of(growth.move->replaced, deadline));
   }
-  std::vector<Demand> demands;
   auto add = [this, &demands](const AppliedQuota& quota, const TreeUsage& added) {
     if (added.empty()) return;
     const std::shared_ptr<Account> account = account_of(quota.directory);
-    demands.push_back(
-        {account, {.added = added, .limit = quota.limit, .nodes = nodes_(), .arrived = account->state.counts_begun()}});
+    auto demand = std::ranges::find(demands, account, &Demand::account);
+    if (demand == demands.end())
+      demand = demands.insert(
+          demand, Demand{account, {.limit = quota.limit, .nodes = nodes_(), .arrived = account->state.counts_begun()}});
+    demand->request.added = demand->request.added + added;
   };
   for (const AppliedQuota& quota : quotas.to)
     add(quota, is_entered(quota) ? growth.added + (moved - replaced) : growth.added);
   for (const AppliedQuota& quota : quotas.from)
     if (exchange && is_left(quota)) add(quota, replaced - moved);
-  co_return demands;
+  co_return Status();
 }
 
-Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_headroom(Ancestors& ancestors, const Growth& growth,
-                                                                             const Concerned& quotas,
+Task<Result<std::unique_ptr<QuotaGuard::Reservation>>> Quotas::find_headroom(Ancestors& ancestors,
+                                                                             const std::vector<Concerned>& concerned,
                                                                              Instant deadline) {
-  CO_ASSIGN_OR_RETURN(std::vector<Demand> demands, co_await demands_of(growth, quotas, deadline));
+  std::vector<Demand> demands;
+  for (const Concerned& quotas : concerned) CO_RETURN_IF_ERROR(co_await add_demands(quotas, demands, deadline));
   while (true) {
     std::shared_ptr<Account> undecided;
     for (const Demand& demand : demands) {

@@ -24,7 +24,8 @@ class Quotas final : public QuotaGuard {
   // Call it before destruction. Later changes that need a count fail.
   Task<void> stop() { return group_.stop(); }
 
-  Task<Result<std::unique_ptr<Reservation>>> reserve(Ancestors& ancestors, Growth growth, Duration timeout) override;
+  Task<Result<std::unique_ptr<Reservation>>> reserve(Ancestors& ancestors, std::vector<Growth> growths,
+                                                     Duration timeout) override;
 
   // The usage of a directory with a quota. `recent`: it may be some seconds old. `damaged` if a record in the
   // tree is unreadable.
@@ -36,17 +37,20 @@ class Quotas final : public QuotaGuard {
   struct Account;
   struct Demand;
   class Allowance;
-  // The quotas that concern a change.
+  // The quotas that concern the growth of one directory.
   struct Concerned {
+    const Growth* growth = nullptr;
     std::vector<AppliedQuota> to, from;
     bool operator==(const Concerned&) const = default;
   };
-  Task<Result<Concerned>> concerned_by(Ancestors& ancestors, const Growth& growth, Ancestors::Source read,
-                                       Instant deadline);
-  Task<Result<std::vector<Demand>>> demands_of(const Growth& growth, const Concerned& quotas, Instant deadline);
+  // Leaves out the growths without quotas. The result points to the others.
+  Task<Result<std::vector<Concerned>>> concerned_by(Ancestors& ancestors, const std::vector<Growth>& growths,
+                                                    Ancestors::Source read, Instant deadline);
+  // Keeps one demand for each quota.
+  Task<Status> add_demands(const Concerned& quotas, std::vector<Demand>& demands, Instant deadline);
   Task<Result<TreeUsage>> usage_of(NamedUsage named, Instant deadline);
-  Task<Result<std::unique_ptr<Reservation>>> find_headroom(Ancestors& ancestors, const Growth& growth,
-                                                           const Concerned& quotas, Instant deadline);
+  Task<Result<std::unique_ptr<Reservation>>> find_headroom(Ancestors& ancestors,
+                                                           const std::vector<Concerned>& concerned, Instant deadline);
   Task<Error> refusal(Ancestors& ancestors, const Demand& demand, Instant deadline);
 
   std::shared_ptr<Account> account_of(const Id& directory);

@@ -251,6 +251,34 @@ TEST_CASE("what is moved, exchanged or linked under a quota must fit") {
   EXPECT(rig.usage("/q") == TreeUsage{1000, 7});
 }
 
+TEST_CASE("what a change adds to several directories must fit together, and all of it stays reserved") {
+  QuotaRig rig;
+  rig.limit("/q", 100, kUnlimited);
+  QuotaNode& node = rig.next();
+  const Id one = rig.base.stat("/q")->id, other = rig.base.stat("/q/in")->id;
+  auto reserve = [&](std::uint64_t each) {
+    const std::vector<Growth> growths{Growth::of(one, each, 1), Growth::of(other, each, 1)};
+    return rig.base.run([&](Env&) { return node.quotas.reserve(node.tree.ancestors(), growths, seconds(1)); });
+  };
+  EXPECT(is_quota_exceeded(reserve(60).error()));
+  auto held = reserve(50).value();
+  EXPECT(reserve(1).is(Code::busy));
+  held.reset();
+  EXPECT(reserve(1).ok());
+}
+
+TEST_CASE("an object that moves from its escaped path among the versions needs no more room") {
+  QuotaRig rig;
+  AttributeChange change;
+  change.settings = SettingsChange::of({.versioning = Versioning::enabled});
+  auto enable = [&](Env&) { return rig.next().names.set(rig.caller, "/q", FollowSymlinks::no, change, Change()); };
+  REQUIRE(rig.base.run(enable).ok());
+  rig.limit("/q", 100, kUnlimited);
+  REQUIRE((rig.mkdir("/q/.vortex-keys").ok() && rig.put("/q/.vortex-keys/=f", 60).ok()));
+  EXPECT_EQ(quota_error(rig.put("/q/f", 40)), "none");
+  EXPECT_EQ(rig.base.list("/q/.vortex-keys"), "");
+}
+
 TEST_CASE("nodes together exceed a quota by at most five percent, with few counts") {
   QuotaRig rig;
   rig.limit("/q", 60'000, kUnlimited);
