@@ -71,6 +71,20 @@ def trees(cluster):
     expect(quotas == [("/work/tree", 100)], f"the quota is restored with its directory: {quotas}")
 
 
+def long_paths(cluster):
+    chain = ("/" + "n" * 250) * 12
+    for top in ("/one", "/two", "/long"):
+        cluster.run("mkdir", "-p", top + chain)
+        cluster.run("store", "-", top + chain + "/file", stdin=top.encode())
+    cluster.run("mv", "/one", "/two" + chain)
+    cluster.run("mv", "/two", "/long" + chain)
+    cluster.run("rm", "-r", "/long")
+    files = [path for path in trashed(cluster, "/long") if path.endswith("/file")]
+    cluster.run("trash", "restore", "/long")
+    expect(sorted(cluster.run("cat", path) for path in files) == [b"/long", b"/one", b"/two"], "files beyond the longest path are restored")
+    cluster.run("rm", "-r", "/long")
+
+
 def versions(cluster):
     for content in (b"first", b"second"):
         cluster.run("store", "-", "/note", stdin=content)
@@ -244,6 +258,7 @@ def main(programs):
         over_http(cluster, snapshot)
         mounted(cluster, snapshot)
         limited_copies(cluster)
+        long_paths(cluster)
         emptied(cluster)
     print("trash: ok")
 

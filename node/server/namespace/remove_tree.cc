@@ -44,9 +44,10 @@ class Descent {
   Descent(Id directory, Path path) : directory_(directory), path_(std::move(path)), bytes_(path_.to_string().size()) {}
 
   const Id& directory() const { return directory_; }
-  // Ends with the first name beyond kPathMax. No access rule or trash item can tell deeper directories from that one.
+  // Ends with the first name beyond kPathMax. No access rule can tell deeper directories from that one.
   const Path& path() const { return path_; }
   bool has_full_path() const { return omitted_ == 0; }
+  bool is_at_end_of_path() const { return omitted_ == 0 && bytes_ > kPathMax; }
 
   void enter(Listed subdirectory) {
     if (bytes_ > kPathMax) {
@@ -127,6 +128,8 @@ class TreeRemoval {
   Task<Status> empty(Id directory, Path path);
   // Handles one directory at a time. May leave the upper levels to the next round.
   Task<Status> empty_deep(Descent at);
+  // Adds the settings of the directory, but never shortens the time.
+  Task<Status> add_settings(TrashTarget& trash, Id directory);
   // Fails if the directory could not be removed in the end.
   Task<Status> check_no_snapshots(Id directory, std::string name);
   // A directory that is gone has no entries.
@@ -252,12 +255,27 @@ Task<Status> TreeRemoval::empty(Id directory, Path path) {
   co_return Status();
 }
 
+Task<Status> TreeRemoval::add_settings(TrashTarget& trash, Id directory) {
+  CO_ASSIGN_OR_RETURN(const DirectorySettings own,
+                      co_await tree_.ancestors().settings_of(directory, Ancestors::Source::cache, timeout_));
+  trash.kept_s = std::max(trash.kept_s, own.trash_s.value_or(0));
+  trash.audited = trash.audited || own.audit;
+  co_return Status();
+}
+
 Task<Status> TreeRemoval::empty_deep(Descent at) {
+  // For all directories below the end of the path, with the longest time that any of them has set so far. Walking to
+  // the root from each would take quadratic time.
+  Tree::Trash deep_trash;
   while (goes_on()) {
     CO_ASSIGN_OR_RETURN(Listing listing, co_await list(at.directory(), std::string()));
     if (const auto below = std::ranges::find_if(listing.entries, is_subdirectory); below != listing.entries.end()) {
       CO_RETURN_IF_ERROR(co_await check_no_snapshots(below->entry.id, below->name));
+      if (at.is_at_end_of_path()) {
+        CO_ASSIGN_OR_RETURN(deep_trash, co_await tree_.trash().target_for(at.directory(), std::nullopt, timeout_));
+      }
       at.enter(std::move(*below));
+      if (!at.has_full_path() && deep_trash) CO_RETURN_IF_ERROR(co_await add_settings(*deep_trash, at.directory()));
       continue;
     }
     std::optional<Listed> emptied;
@@ -266,7 +284,7 @@ Task<Status> TreeRemoval::empty_deep(Descent at) {
       if (!emptied) break;
     }
     Lineage in{at.path()};
-    Tree::Trash trash;
+    Tree::Trash trash = deep_trash;
     if (at.has_full_path()) {
       CO_ASSIGN_OR_RETURN(trash, co_await locate(at.directory(), in));
     }

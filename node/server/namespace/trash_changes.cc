@@ -20,6 +20,12 @@ std::string_view last_name_of(const TrashRecord& record) {
   return std::string_view(record.path).substr(record.path.rfind('/') + 1);
 }
 
+// For a file whose path no request could name, as after renames. The id of its directory replaces the lowest levels.
+std::string shortened_path(std::string_view path, const EntryLocation& file) {
+  const std::string stand_in = "/deep-" + file.directory.hex() + "/";
+  return std::string(path.substr(0, path.rfind('/', kPathMax - kNameMax - stand_in.size()))) + stand_in + file.name;
+}
+
 Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Change& change,
                           const dht::Record& trashed) {
   if (tx.seen) co_return Code::exists;
@@ -64,8 +70,9 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id&
                         const TrashTarget& target) {
   const TrashLabel label{.kept_s = target.kept_s, .size = size};
   record.path = (target.directory.root() ? "" : target.directory.to_string()) + "/" + from.name;
-  // No request could name a longer path.
-  if (label.kept_s == 0 || record.path.size() > kPathMax) return false;
+  const bool too_long = record.path.size() > kPathMax, is_directory = file.is_zero();
+  if (label.kept_s == 0 || (too_long && is_directory)) return false;
+  if (too_long) record.path = shortened_path(record.path, from);
   record.partition_key = from.partition_key;
   record.audited = target.audited;
   write(record, label, file);

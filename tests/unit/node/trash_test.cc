@@ -134,6 +134,25 @@ TEST_CASE("a file follows the trash policy of the place to which another member 
   }
 }
 
+TEST_CASE("files whose paths have become too long go to the trash with shorter ones") {
+  constexpr std::size_t kDepth = 60;
+  TrashRig rig;
+  const Id deepest = rig.mkdir("/d")->id;
+  for (std::size_t level = 0; level < kDepth; ++level) {
+    REQUIRE((rig.mkdir("/top").ok() && rig.put("/top/file", "text").ok()));
+    REQUIRE((rig.rename("/d", "/top/" + std::string(200, 'n')).ok() && rig.rename("/top", "/d").ok()));
+  }
+  EXPECT(rig.run([&](Env&) { return rig.tree.trash().target_for(deepest, std::nullopt, seconds(1)); })->has_value());
+  REQUIRE(rig.run([&](Env&) { return rig.names.remove_tree(rig.root, "/d", 4000, Change()); })->done);
+  std::set<std::string> files;
+  for (const dht::Record& each : rig.trashed("/d")) {
+    const std::string path = decode_record<TrashRecord>(each.value)->path;
+    EXPECT(path.size() <= kPathMax);
+    if (path.ends_with("/file")) files.insert(path);
+  }
+  EXPECT_EQ(files.size(), kDepth);
+}
+
 TEST_CASE("what is purged from the trash cannot be restored, and leaves nothing") {
   TrashRig rig;
   REQUIRE((rig.put("/a", "one").ok() && rig.put("/ab", "two").ok() && rig.unlink("/a").ok() && rig.unlink("/ab").ok()));
