@@ -83,7 +83,29 @@ def long_copies(cluster, s3):
     listed = [one[1] for one in versions(s3, "long", prefix="copy")]
     expect(len(listed) == 2 and copied.headers.get("x-amz-version-id") == listed[0], f"a slow response names the version: {copied.headers}")
     expect(copied.headers.get("x-amz-copy-source-version-id") == source, "and that of the source")
+    for rule, key in (("rw:/long", "copy/below"), ("w:/long", "new//escaped"), ("rw:/long/new/only", "new/only")):
+        made = cluster.json("key", "create", "r:/long/source", rule)
+        limited = S3(s3.address, made["s3_access_key_id"], made["s3_secret_access_key"])
+        copied = limited.ask("PUT", "/long/" + key, headers={"x-amz-copy-source": "long/source", "x-amz-checksum-algorithm": "CRC32"})
+        listed = [one[1] for one in versions(s3, "long", prefix=key)]
+        expect(listed == [copied.headers.get("x-amz-version-id")], f"also for {rule}: {copied.headers} {copied.body}")
     cluster.run("rm", "-r", "/long")
+
+
+def hidden_versions(cluster, s3):
+    put(s3, "/hidden")
+    set_versioning(s3, "hidden", "Enabled")
+    cluster.run("store", "-", "/unversioned", stdin=b"file")
+    for key, count in (("one", 1), ("two", 2)):
+        cluster.run("mkdir", "/hidden/" + key)
+        ids = [put(s3, "/hidden/" + key, b"object") for _ in range(count)]
+        cluster.run("rm", "-r", "/hidden/" + key)
+        # Like a new file in a mount, a link gets no version id.
+        cluster.run("ln", "/unversioned", "/hidden/" + key)
+        for page in (1, 1000):
+            listed = [one[1] for one in versions(s3, "hidden", page, prefix=key)]
+            expect(listed == ["null", *reversed(ids)], f"a file does not hide the version with the escaped path: {listed}")
+    cluster.run("rm", "-r", "/hidden", "/unversioned")
 
 
 def directories_with_settings(cluster, s3):
@@ -243,6 +265,7 @@ def main(programs):
         private_uploads(cluster, s3)
         uploads_bypass_the_trash(cluster, s3)
         long_copies(cluster, s3)
+        hidden_versions(cluster, s3)
         directories_with_settings(cluster, s3)
         move_onto_snapshots(cluster, s3)
         hard_links(cluster, s3)

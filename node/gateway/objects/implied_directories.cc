@@ -57,6 +57,17 @@ Task<Result<node::Inode>> set_metadata(node::ClientParts& client, std::string pa
   co_return co_await client.names.set(std::move(path), true, std::move(change), client.timeout);
 }
 
+Task<Result<Id>> identify_directory(node::ClientParts& client, std::string path) {
+  const net::IdentifyFileRequest request{.path = path + "/"};
+  const auto inode = co_await client.names.stat(request.path, true, client.timeout);
+  if (inode.ok()) co_return inode->id;
+  if (!inode.is(Code::permission_denied)) co_return inode.error();
+  // This needs only the right to create files there.
+  CO_ASSIGN_OR_RETURN(const auto named, co_await client.files.call<net::IdentifyFile>(request, true, client.timeout));
+  if (named.leaders.empty()) co_return Code::not_directory;
+  co_return named.file;
+}
+
 }  // namespace
 
 Task<Status> make_directories_above(node::ClientParts& client, std::string path, ConflictLoop* loop) {
@@ -88,6 +99,14 @@ Task<Status> make_directories_above(node::ClientParts& client, std::string path,
     if (!made.ok() && !above_rights) co_return made.error();
   }
   co_return Status();
+}
+
+Task<Result<Id>> provide_directory(node::ClientParts& client, std::string path) {
+  for (ConflictLoop loop(client.env, ConflictLoop::kBrief);;) {
+    const Result<Id> found = co_await identify_directory(client, path);
+    if (!found.is(Code::not_found) && !found.is(Code::not_directory)) co_return found;
+    CO_RETURN_IF_ERROR(co_await make_directories_above(client, path + "/", &loop));
+  }
 }
 
 Task<void> remove_implied(node::ClientParts& client, std::string directory) {

@@ -11,6 +11,8 @@ namespace vnetfs::gateway {
 // operation can be repeated. A file that has the name of one of them gets its escaped name. `not_found` if the bucket
 // does not exist. With the operation's `loop`: `busy` if other clients remove the directories again and again.
 Task<Status> make_directories_above(node::ClientParts& client, std::string path, ConflictLoop* loop = nullptr);
+// Returns the id of a directory in a bucket, which is created like those above a path if it is missing.
+Task<Result<Id>> provide_directory(node::ClientParts& client, std::string path);
 // Removes this directory and those above it in its bucket, as far as they are empty, were not created on purpose, and
 // have nothing but what S3 has given them. A directory that stays for another reason does no harm.
 Task<void> remove_implied(node::ClientParts& client, std::string directory);

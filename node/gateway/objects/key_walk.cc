@@ -221,6 +221,7 @@ WalkedKey KeyWalk::take(Level& level, const std::string& rest) {
   if (inode.type == node::FileType::directory) {
     level.directories.emplace(rest + "/", std::move(inode));
   } else if (inode.type == node::FileType::regular) {
+    found.hides_file = found.inode && !inode.attributes.label;
     found.inode = std::move(inode);
   }
   return found;

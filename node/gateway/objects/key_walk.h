@@ -52,6 +52,7 @@ struct WalkedKey {
   bool prefix = false;               // stands for everything below a directory
   std::optional<node::Inode> inode;  // of the file or directory; nothing if the key has only noncurrent versions
   bool has_versions = false;         // there is a directory for its noncurrent versions
+  bool hides_file = false;           // the file with its natural name hides one with the escaped name
 };
 
 class KeyWalk {

@@ -24,6 +24,7 @@ std::optional<StoredVersion> as_version(ObjectFile file) {
 }  // namespace
 
 Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
+  if (first_) co_return std::exchange(first_, std::nullopt);
   while (at_ < page_.size() || (more_ && cursor_.more())) {
     if (at_ == page_.size()) {
       auto listing = co_await cursor_.next(page_size_);
@@ -36,7 +37,7 @@ Task<Result<std::optional<StoredVersion>>> NoncurrentVersions::Reader::next() {
     }
     node::ListedInode& named = page_[at_++];
     const ObjectFile file(versions_.directory_ + "/" + named.name, std::move(named.inode));
-    if (auto version = as_version(file)) co_return version;
+    if (auto version = as_version(file); version && version->label != first_label_) co_return version;
   }
   co_return std::nullopt;
 }

@@ -33,6 +33,11 @@ class NoncurrentVersions {
       page_ = std::move(first.entries);
       more_ = first.more;
     }
+    // Returns this version before those in the directory, and only once if it moves there meanwhile.
+    void begin_with(StoredVersion version) {
+      first_label_ = version.label;
+      first_ = std::move(version);
+    }
     // Nothing at the end.
     Task<Result<std::optional<StoredVersion>>> next();
 
@@ -43,6 +48,8 @@ class NoncurrentVersions {
     std::vector<node::ListedInode> page_;
     std::size_t at_ = 0;
     bool more_ = true;
+    std::optional<StoredVersion> first_;
+    std::optional<VersionLabel> first_label_;
   };
 
   NoncurrentVersions(node::ClientParts& client, std::string directory)

@@ -2,6 +2,7 @@
 
 #include "node/gateway/objects/implied_directories.h"
 #include "node/gateway/objects/object_metadata.h"
+#include "node/model/schema/announced_label.h"
 
 namespace vnetfs::gateway {
 
@@ -31,10 +32,20 @@ Task<Status> ObjectTarget::check() {
   co_return Status();
 }
 
-void ObjectTarget::announce_version() {
+Task<Status> ObjectTarget::announce_version() {
+  const auto place = co_await locate_object(client_, paths_, SymbolicLinks::refuse);
+  // Behind a symbolic link, the version would be one of another key.
+  if (place.is(Code::invalid_path)) co_return Status();
+  const std::string home = paths_.escaped.substr(0, paths_.escaped.rfind("/" + std::string(kEscapedDirectory) + "/"));
+  const Result<Id> directory = co_await provide_directory(client_, home);
+  // The commit decides about rights.
+  if (directory.is(Code::permission_denied)) co_return Status();
+  CO_RETURN_IF_ERROR(directory);
   const auto now = static_cast<std::uint64_t>(client_.env.clock().wall_now().time_since_epoch().count());
-  // The nodes choose even numbers.
-  label_ = VersionLabel{now, client_.env.random().next() | 1};
+  // Concurrent requests can read the same time.
+  constexpr std::uint64_t kSpreadNs = 1'000'000;
+  label_ = node::announced_label(now + client_.env.random().next() % kSpreadNs, *directory);
+  co_return Status();
 }
 
 // A file with the natural path may hide one with the escaped path, unless a condition has found that there is none.

@@ -18,8 +18,8 @@ class ObjectTarget {
   // Fails if a condition does not hold already, so that no content is transferred in vain.
   Task<Status> check();
   // Decides version_id() now, for a response that begins before the commit. That fails with `busy` if another client
-  // has stored a later version meanwhile.
-  void announce_version();
+  // has stored a later version meanwhile, or has moved the directory. The id stays empty if that directory is unknown.
+  Task<Status> announce_version();
   // Supplies the version label of an imported object.
   void use_label(VersionLabel label) { label_ = std::move(label); }
   // The time of the transfer must not count for conflicts that came before it.

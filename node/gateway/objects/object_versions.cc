@@ -18,16 +18,21 @@ Task<Result<std::optional<ObjectFile>>> ObjectVersions::find(std::string id) {
     const auto now = std::pair(current.version, current.attributes.changed);
     if (std::exchange(before, now) == now) co_return std::nullopt;
     CO_RETURN_IF_ERROR(co_await loop.next());
-    // What a mount has created may hide the file with the escaped path.
     if (place.path != paths_.escaped && !label_of(current)) {
-      auto hidden = co_await client_.names.stat(paths_.escaped, false, client_.timeout);
-      if (hidden.ok() && label_of(*hidden) && node::has_version_id(*hidden, id))
-        co_return ObjectFile(paths_.escaped, std::move(*hidden));
-      if (!hidden.ok() && !is_absent(hidden.error()) && !hidden.is(Code::permission_denied)) co_return hidden.error();
+      CO_ASSIGN_OR_RETURN(auto behind, co_await hidden());
+      if (behind && behind->label.has_id(id)) co_return std::move(behind->file);
     }
     CO_ASSIGN_OR_RETURN(auto version, co_await noncurrent_.find(id));
     if (version) co_return std::move(version->file);
   }
+}
+
+Task<Result<std::optional<StoredVersion>>> ObjectVersions::hidden() {
+  auto file = co_await client_.names.stat(paths_.escaped, false, client_.timeout);
+  if (!file.ok() && !is_absent(file.error()) && !file.is(Code::permission_denied)) co_return file.error();
+  if (!file.ok() || !label_of(*file)) co_return std::nullopt;
+  StoredVersion version{ObjectFile(paths_.escaped, *file), *label_of(*file)};
+  co_return version;
 }
 
 Task<Result<Deletion>> ObjectVersions::send(node::ObjectDeletion deletion, node::Precondition only_if,

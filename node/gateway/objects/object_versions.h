@@ -24,6 +24,9 @@ class ObjectVersions {
 
   // The version with this id, which may be current, or a delete marker.
   Task<Result<std::optional<ObjectFile>>> find(std::string id);
+  // For an object with its natural path. A mount may have created it while the key had a version with the escaped path.
+  // That is the latest noncurrent one then, and stays there until the key gets another version.
+  Task<Result<std::optional<StoredVersion>>> hidden();
 
   // Deletes the object: with versioning by adding a delete marker. `precondition_failed` if a condition does not hold.
   Task<Result<Deletion>> remove_current(Versioning versioning, ObjectConditions conditions);

@@ -122,12 +122,18 @@ void KeyPage::group(WalkedKey& found) const {
 // `after`: the name of the version behind which the noncurrent ones begin.
 Task<Status> KeyPage::add_versions(WalkedKey found, std::string after, bool with_current) {
   CO_ASSIGN_OR_RETURN(const KeyPaths paths, paths_of(request_.bucket, found.key));
-  const NoncurrentVersions versions(request_.client, paths.versions);
+  ObjectVersions versions(request_.client, paths);
+  std::optional<StoredVersion> hidden;
+  if (found.hides_file) {
+    CO_ASSIGN_OR_RETURN(hidden, co_await versions.hidden());
+  }
   bool first = !found.inode && after.empty();
   const std::uint32_t wanted = query_.max + 1 - static_cast<std::uint32_t>(keys.size());
   auto page = co_await directories_.list(paths.versions.substr(paths.bucket.size() + 1) + "/", after, wanted);
   if (!page.ok() && !is_absent(page.error())) co_return page.error();
-  NoncurrentVersions::Reader reader(versions, page.ok() ? std::move(*page) : node::DetailedListing(), wanted);
+  NoncurrentVersions::Reader reader(versions.noncurrent(), page.ok() ? std::move(*page) : node::DetailedListing(),
+                                    wanted);
+  if (hidden && hidden->label.name() > after) reader.begin_with(std::move(*hidden));
   CO_ASSIGN_OR_RETURN(auto version, co_await reader.next());
   ListedKey listed{found};
   if (found.inode && with_current) keys.push_back(listed);
@@ -161,11 +167,12 @@ Task<Status> KeyPage::resume_versions() {
   CO_ASSIGN_OR_RETURN(const ObjectLocation place,
                       co_await locate_object(request_.client, *paths, SymbolicLinks::follow));
   if (place.file) found.inode = place.file->inode;
+  found.hides_file = found.inode && place.path != paths->escaped && !label_of(*found.inode);
   std::string after = query_.after_version;
   if (found.inode && version_id_of(*found.inode) == after) co_return co_await add_versions(found, std::string(), false);
   if (after == kNullVersion || node::is_imported_version_id(after)) {
-    CO_ASSIGN_OR_RETURN(const auto last, co_await versions.noncurrent().find(after));
-    after = last ? last->label.name() : std::string();
+    CO_ASSIGN_OR_RETURN(const auto last, co_await versions.find(after));
+    after = last && label_of(last->inode) ? label_of(last->inode)->name() : std::string();
   }
   const auto current = found.inode ? label_of(*found.inode) : std::nullopt;
   const bool is_earlier = current && current->name() > after;
@@ -187,7 +194,7 @@ Task<Status> KeyPage::collect() {
     skipped = repeated ? skipped + 1 : 0;
     if (skipped == kSkippedMax) walk = walk_after(next->key + std::string(4, '\xff'));
     if (repeated) continue;
-    if (next->has_versions && !next->prefix) {
+    if ((next->has_versions || (query_.versions && next->hides_file)) && !next->prefix) {
       CO_RETURN_IF_ERROR(co_await add_versions(std::move(*next), std::string(), true));
     } else {
       static_cast<WalkedKey&>(keys.emplace_back()) = std::move(*next);

@@ -103,14 +103,15 @@ Task<Reply> copy_by_reading(S3Request& request, const UnlockedSource& source, Ob
                             std::vector<node::Xattr> metadata, std::string algorithm) {
   node::SourceRange range = whole_range(source);
   range.length = object_size(source.inode);
-  HttpResponse head;
+  std::optional<HttpResponse> head;
   if (is_long_copy(range)) {
-    if (request.settings->versioning == Versioning::enabled) target.announce_version();
-    const Status fixed = co_await target.check();
+    const bool versioned = request.settings->versioning == Versioning::enabled;
+    Status fixed = co_await target.check();
+    if (fixed.ok() && versioned) fixed = co_await target.announce_version();
     if (guarded && fixed.is(Code::precondition_failed)) co_return refuse(s3::kSlowDown, kSourceChanges);
     if (!fixed.ok()) co_return explain_store(fixed.error(), target);
-    if (!target.version_id().empty()) head.add("x-amz-version-id", target.version_id());
-    describe_source(source, head);
+    if (!versioned || !target.version_id().empty()) describe_source(source, head.emplace());
+    if (versioned && head) head->add("x-amz-version-id", target.version_id());
   }
   StoreCopy store = [&](HashedSource& content) {
     return without_repetition(copy_file(request, source, target, guarded, metadata, &content));

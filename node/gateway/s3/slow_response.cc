@@ -88,7 +88,7 @@ Task<Reply> SlowResponse::send(HttpResponse head, Task<Reply> work) {
 }
 
 Task<Reply> copy_content(S3Request& request, node::SourceRange range, const std::optional<ObjectCipher>& cipher,
-                         std::string algorithm, HttpResponse head, StoreCopy store) {
+                         std::string algorithm, std::optional<HttpResponse> head, StoreCopy store) {
   if (range.length > kCopiedContentMax)
     co_return refuse(s3::kInvalidRequest, "a request can copy at most 5 GiB; copy the object in smaller parts");
   SlowResponse response(request.client.env, request.http);
@@ -104,7 +104,7 @@ Task<Reply> copy_content(S3Request& request, node::SourceRange range, const std:
   node::ByteSource* plain = &content;
   if (decryptor) plain = &decrypted.emplace(*decryptor, content);
   HashedSource hashed(request.client.env, *plain, {.algorithm = std::move(algorithm)});
-  if (is_long_copy(range)) co_return co_await response.send(std::move(head), store(hashed));
+  if (is_long_copy(range) && head) co_return co_await response.send(std::move(*head), store(hashed));
   co_return co_await store(hashed);
 }
 

@@ -38,10 +38,11 @@ class SlowResponse {
 inline bool is_long_copy(const node::SourceRange& range) { return range.length > 64 * kMiB; }
 
 // Calls `store` with the bytes of the range, which fail to be read once the client is gone. Its reply must be XML.
-// Refuses more than 5 GiB. `algorithm`: of the checksum; may be empty. `head`: of the response to a long copy.
+// Refuses more than 5 GiB. `algorithm`: of the checksum; may be empty. `head`: of the response to a long copy;
+// without one, that begins only at the end, too.
 // With the cipher of the source, the range and the bytes are those of its plaintext.
 using StoreCopy = std::function<Task<Reply>(HashedSource& content)>;
 Task<Reply> copy_content(S3Request& request, node::SourceRange range, const std::optional<ObjectCipher>& cipher,
-                         std::string algorithm, HttpResponse head, StoreCopy store);
+                         std::string algorithm, std::optional<HttpResponse> head, StoreCopy store);
 
 }  // namespace vnetfs::gateway

@@ -189,8 +189,8 @@ Task<Status> plan_rename(TreeTransaction& tx, NamespacePlan& plan, const Slot& s
   CO_RETURN_IF_ERROR(co_await open_name(tx, plan, to, concerns_files));
   // An object moves to its escaped path when a directory needs its name.
   const bool same_object = from.versions.is_same_object(to.versions);
-  if (!same_object && from.has_regular_file()) {
-    CO_RETURN_IF_ERROR(co_await from.versions.retire_escaped());
+  if (!same_object && (from.has_regular_file() || to.has_regular_file())) {
+    if (from.has_regular_file() || options.exchange) CO_RETURN_IF_ERROR(co_await from.versions.retire_escaped());
     CO_RETURN_IF_ERROR(co_await to.versions.retire_escaped());
   }
   CO_RETURN_IF_ERROR(co_await leave_version(plan, from, to));

@@ -1,5 +1,6 @@
 #include "node/server/namespace/version_keeper.h"
 
+#include "node/model/schema/announced_label.h"
 #include "node/model/schema/journal_record.h"
 #include "node/model/schema/session.h"
 #include "node/server/namespace/trash_changes.h"
@@ -11,7 +12,7 @@ namespace {
 // A label that a client names may be so far ahead of the clock of this node, or be so old after a long copy.
 constexpr Duration kLabelAheadMax = std::chrono::hours(1), kLabelAgeMax = std::chrono::hours(24);
 
-// It is even. A client that may not manage can name only odd ones, and so cannot repeat the id of such a version.
+// It is even, unlike that of an announced_label().
 std::uint64_t own_label_number(TreeTransaction& tx) { return tx.tree().env().random().next() << 1; }
 
 bool is_temporary_copy(const Path& path) {
@@ -269,7 +270,8 @@ Task<Result<VersionLabel>> VersionKeeper::next_label(std::optional<VersionLabel>
     const bool plain = change_.exact_label && wanted->random % 2 == 1 && !wanted->null && wanted->imported_id.empty() &&
                        wanted->sequence <= now + kLabelAheadMax.count() &&
                        wanted->sequence + kLabelAgeMax.count() >= now;
-    if (manages ? later || change_.exact_label : later && plain) co_return *wanted;
+    const bool unused = later && wanted->random == announced_label(wanted->sequence, home_->directory.id).random;
+    if (manages ? later || change_.exact_label : unused && plain) co_return *wanted;
     if (change_.exact_label && !plain) co_return at_->caller.cannot_manage("import versions", at_->path);
     if (change_.exact_label) co_return Error(Code::busy, "another client has changed the object meanwhile; try again");
   }
@@ -341,6 +343,7 @@ Task<Status> keep_version(TreeTransaction& tx, NamespacePlan& plan, const Change
   }
   VersionKeeper keeper(tx, plan, change);
   CO_RETURN_IF_ERROR(co_await keeper.open(*at, &before));
+  if (!before.attributes.label) CO_RETURN_IF_ERROR(co_await keeper.retire_escaped());
   CO_RETURN_IF_ERROR(co_await keeper.keep_copy(file.before));
   if (!file.completes) co_return Status();
   co_return co_await keeper.label(file.after, file.slot.entry.kind);
