@@ -153,13 +153,15 @@ def check_passwords(cluster, node, admin):
     expect(log_in(b"eve:password 2").status == 401 and time.monotonic() - begun > SCRYPT_SECONDS_MIN, "nor does the time of a refusal")
 
     def is_locked_out():
-        # No user can have this name, so the guesses are fast.
-        for number in range(GUESSES_MAX):
-            log_in(b"?:guess %d" % number, "127.0.0.2")
+        for _ in range(GUESSES_MAX):
+            log_in(b"ada:guess " + os.urandom(4).hex().encode(), "127.0.0.2")
         return log_in(b"ada:password 2", "127.0.0.2").status == 503
 
     until("guessing does not find a password that the node has verified before", is_locked_out)
     expect(log_in(b"ada:password 2").status == 200, "other addresses can sign in")
+    cluster.run("user", "create", "grace", "--password-file", "-", stdin=b"password 3\n")
+    expect(log_in(b"grace:password 3", "127.0.0.2").status == 200, "and so can other users at the same address")
+    cluster.run("user", "remove", "grace")
 
 
 def check_without_majority(cluster, root):

@@ -108,7 +108,7 @@ def check_guessing(server):
         return [S3(server.http, NAME, secret).ask("GET", "/photos/a").status,
                 server.status_with("Basic", NAME, secret, "PROPFIND", "/photos/"),
                 server.status_with("Login", NAME, secret, "POST", "/_/api/session")]
-    until("guesses are not limited", lambda: attempts("wrong") + attempts(SECRET) == [503] * 6)
+    until("guesses are not limited", lambda: attempts(os.urandom(8).hex()) + attempts(SECRET) == [503] * 6)
     key = pathlib.Path(server.disks[0], "root.key").read_text(encoding="utf-8").strip()
     assert server.status_with("Basic", "", key, "PROPFIND", "/photos/") == 207
 

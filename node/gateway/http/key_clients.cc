@@ -14,19 +14,11 @@ namespace {
 constexpr Duration kKnownFor = seconds(5);
 constexpr std::size_t kKnownMax = 1024;
 constexpr std::size_t kLookupsAtOnce = 32;
-// Each lookup costs a read from several nodes, and needs no credentials.
-constexpr unsigned kGuessesMax = 32;
-constexpr Duration kGuessesWithin = seconds(60);
-constexpr std::size_t kGuessersMax = 1024;
-// Attempts are not limited from this length on: behind a proxy, the limit lets one client lock out the others.
+// A secret of this length cannot be guessed, so wrong attempts need not lock out its owner.
 constexpr std::size_t kLongPasswordBytes = 32;
 // Each client has connections to all nodes.
 constexpr std::size_t kClientsMax = 64;
 constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
-
-Error too_many_wrong_passwords() {
-  return Error(Code::busy, "too many requests with a wrong secret key came from this address; try again in a minute");
-}
 
 Error wrong_login() { return Error(Code::unauthenticated, "the name or the password is wrong"); }
 
@@ -52,106 +44,85 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       own_node_(std::move(own_node)),
       lookups_(env.loop(), kLookupsAtOnce),
       known_(kKnownMax),
-      guesses_(kGuessersMax),
-      wrong_passwords_(kGuessersMax),
-      attempts_(kGuessersMax),
       salt_(env.random().id()),
       verified_(kKnownMax),
       verifying_(env.loop(), 1),
       disconnecting_(env.loop()) {}
 
-bool KeyClients::Guesses::admit(Instant now, unsigned more) {
-  if (count == 0 || now - since >= kGuessesWithin) *this = {.count = 0, .since = now};
-  if (count >= kGuessesMax) return false;
-  count += more;
-  return true;
-}
-
 Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome) {
   if (key.login.password.empty() || key.login.password.size() >= kLongPasswordBytes) return outcome;
-  if (wrong_passwords_[peer].admit(env_.now(), outcome.is(Code::unauthenticated) ? 1 : 0)) return outcome;
-  return too_many_wrong_passwords();
+  RETURN_IF_ERROR(guesses_.check(key.login.name, peer));
+  if (outcome.is(Code::unauthenticated)) guesses_.note_wrong_secret(key.login.name, peer, std::nullopt);
+  return outcome;
 }
 
-Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::string password, std::string peer) {
-  if (!wrong_passwords_[peer].admit(env_.now(), 0)) co_return too_many_wrong_passwords();
+Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::string password, std::string peer,
+                                                     Id hash) {
   const auto key = co_await look_up(node::sign_in_name(name));
   if (!key.ok() && !key.is(Code::not_found)) co_return key;
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await verifying_.acquire(1));
-  if (!wrong_passwords_[peer].admit(env_.now(), 0)) co_return too_many_wrong_passwords();
+  if (!guesses_.is_noted(name, peer, hash)) CO_RETURN_IF_ERROR(guesses_.check(name, peer));
   const WrappedKey wrapped = key.ok() ? key->password.value_or(kNoPassword) : kNoPassword;
   auto check = [wrapped, password] { return is_password_of(wrapped, password); };
   const bool right = co_await env_.pool().run(std::move(check));
   if (right) co_return key;
-  wrong_passwords_[peer].admit(env_.now(), 1);
+  guesses_.note_wrong_secret(name, peer, hash);
   co_return wrong_login();
 }
 
-// A password that was verified before is accepted at once. So an attempt counts from its start, however it fails.
+// Known secrets are accepted at once, so a client need not wait for the refusal of a guess. Each comparison therefore
+// counts as soon as it fails.
 Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string password, std::string peer,
                                                 DerivedSecrets derived) {
   if (password.empty() || name.find(':') != std::string::npos) co_return wrong_login();
-  const Id credentials = hmac_sha256(salt_.bytes, as_bytes(name + ":" + password));
-  if (password.size() < kLongPasswordBytes) {
-    Attempts& recent = attempts_[peer];
-    if (recent.unproven.empty() || env_.now() - recent.since >= kGuessesWithin) recent = {.since = env_.now()};
-    if (recent.unproven.size() >= kGuessesMax) co_return too_many_wrong_passwords();
-    recent.unproven.insert(credentials);
-  }
-  auto key = co_await check_login(std::move(name), std::move(password), credentials, peer, derived);
-  if (Attempts* recent = attempts_.find(peer); recent && key.ok()) recent->unproven.erase(credentials);
-  co_return key;
-}
-
-Task<Result<net::AccessKey>> KeyClients::check_login(std::string name, std::string password, Id credentials,
-                                                     std::string peer, DerivedSecrets derived) {
-  if (const std::string* id = verified_.find(credentials)) {
-    auto known = co_await find(*id, peer);
+  const Status allowed = guesses_.check(name, peer);
+  if (password.size() < kLongPasswordBytes) CO_RETURN_IF_ERROR(allowed);
+  const Id hash = hmac_sha256(salt_.bytes, as_bytes(name + ":" + password));
+  const Verified* verified = allowed.ok() ? verified_.find(name) : nullptr;
+  if (verified != nullptr && verified->password != hash) {
+    guesses_.note_wrong_secret(name, peer, hash);
+  } else if (verified != nullptr) {
+    auto known = co_await find(verified->key_id, peer);
     if (!known.is(Code::not_found)) co_return known;
-    verified_.erase(credentials);
+    verified_.erase(name);
   }
   auto key = co_await find(name, peer);
   if (!key.ok() && !key.is(Code::not_found)) co_return key;
-  const bool has_secret = key.ok() && (derived == DerivedSecrets::accept || !key->login.password.empty());
-  if (has_secret && equal_constant_time(as_bytes(password), as_bytes(node::s3_secret_of(*key)))) {
+  if (key.ok() && (derived == DerivedSecrets::accept || !key->login.password.empty())) {
+    const bool right = equal_constant_time(as_bytes(password), as_bytes(node::s3_secret_of(*key)));
     CO_RETURN_IF_ERROR(limit_attempts(*key, peer, Status()));
-    co_return key;
+    if (right) co_return key;
+    if (!key->login.password.empty()) guesses_.note_wrong_secret(key->login.name, peer, hash);
   }
-  Result<net::AccessKey> user = Code::not_found;
-  if (node::check_account_name(name).ok()) user = co_await log_in_user(name, password, peer);
+  if (!node::check_account_name(name).ok()) co_return wrong_login();
+  CO_RETURN_IF_ERROR(allowed);
+  CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn, co_await guesses_.begin_turn(GuessLimits::Work::password_check, peer));
+  auto user = co_await log_in_user(name, password, peer, hash);
   if (user.ok()) {
     const std::string id = node::AccessKeyText::id_of(user->secret);
-    verified_.put(credentials, id);
+    verified_[name] = Verified{hash, id};
     known_[id] = Known{.key = *user, .found = env_.now()};
-    if (!key.ok()) forgive_guess(peer);
   }
-  if (user.ok() || user.is(Code::unauthenticated)) co_return user;
-  if (key.ok()) co_return limit_attempts(*key, peer, wrong_login()).error();
-  co_return user.is(Code::not_found) ? wrong_login() : user.error();
-}
-
-void KeyClients::forgive_guess(const std::string& peer) {
-  if (Guesses* guesses = guesses_.find(peer); guesses && guesses->count > 0) --guesses->count;
+  guesses_.end_turn(std::move(turn), !user.ok());
+  co_return user;
 }
 
 Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
   // Such names contain that of a user, and would tell any client whether it exists.
   if (id.find(':') != std::string::npos) co_return Code::not_found;
   // Many connections may begin with the same key. That is one guess.
-  while (guessed_.contains(id)) {
-    const bool woken = co_await guess_ended_.wait();
-    if (!woken) co_return Code::cancelled;
-  }
+  while (guessed_.contains(id)) CO_RETURN_IF_ERROR(co_await guess_ended_.notified());
   const Known* known = known_.find(id);
   if (known && env_.now() - known->found < kKnownFor) co_return known->key;
   if (known) co_return co_await look_up(std::move(id));
-  if (!guesses_[peer].admit(env_.now(), 1))
-    co_return Error(Code::busy, "too many requests with unknown access keys came from this address; try again");
+  // Clients at other addresses must not wait for this turn.
+  CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn,
+                      co_await guesses_.begin_turn(GuessLimits::Work::key_lookup, std::move(peer)));
   guessed_.insert(id);
   auto key = co_await look_up(id);
   guessed_.erase(id);
-  if (!key.is(Code::not_found)) forgive_guess(peer);
   guess_ended_.notify_all();
+  guesses_.end_turn(std::move(turn), key.is(Code::not_found));
   co_return key;
 }
 

@@ -15,6 +15,7 @@
 #include "net/credentials.h"
 #include "net/fair_queue.h"
 #include "node/client/remote/client_parts.h"
+#include "node/gateway/http/guess_limits.h"
 
 namespace vnetfs::gateway {
 
@@ -45,12 +46,13 @@ class KeyClients {
   // one, since nodes limit their connections.
   Task<void> disconnect_unused(std::size_t gateways = 1);
 
-  // Keys are remembered for a short time. `busy` if clients at the address `peer` have named too many unknown keys.
+  // Keys are remembered for a short time. Others take longer if clients at `peer` name many unknown ones.
   Task<Result<net::AccessKey>> find(std::string id, std::string peer);
   // The present state of a key, for a caller that has proven to know it.
   Task<Result<net::AccessKey>> look_up(std::string id);
   // Returns `outcome`, the result of checking a password or a signature of `key`. A short password can be guessed, so
-  // after too many `unauthenticated` outcomes from `peer`, the result is `busy` for the right password too.
+  // after too many `unauthenticated` outcomes for this key from `peer`, the result is `busy` for the right password
+  // too.
   Status limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome);
   // The key for a name and a password: the id or the S3 name of a key with its secret, or the name of a user with the
   // user's password. `unauthenticated` if they are wrong.
@@ -67,21 +69,11 @@ class KeyClients {
     net::AccessKey key;
     Instant found;
   };
-  struct Guesses {
-    unsigned count = 0;
-    Instant since;
-    // Adds `more`, unless there were too many recently.
-    bool admit(Instant now, unsigned more);
+  struct Verified {
+    Id password;  // a salted hash
+    std::string key_id;
   };
-  struct Attempts {
-    std::set<Id> unproven;  // credentials that are wrong, or still being checked
-    Instant since;
-  };
-  // `credentials`: the salted hash of name and password.
-  Task<Result<net::AccessKey>> check_login(std::string name, std::string password, Id credentials, std::string peer,
-                                           DerivedSecrets derived);
-  void forgive_guess(const std::string& peer);
-  Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer);
+  Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer, Id hash);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
   Status make_space(const std::string& tenant);
@@ -95,12 +87,9 @@ class KeyClients {
   std::set<std::string> guessed_;  // unknown ids that are being looked up
   Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;
-  LruCache<std::string, Guesses> guesses_;          // by address: lookups of unknown ids, except those that were found
-  LruCache<std::string, Guesses> wrong_passwords_;  // by address
-  LruCache<std::string, Attempts> attempts_;        // by address
-  // Checking the password of a user is slow on purpose. The ids of their keys, by a salted hash of name and password.
+  GuessLimits guesses_{env_};
   const Id salt_;
-  LruCache<Id, std::string> verified_;
+  LruCache<std::string, Verified> verified_;  // by user, since checking a password is slow on purpose
   Semaphore verifying_;
   std::map<std::string, std::shared_ptr<KeyClient>> clients_;  // by the id of the key
   net::FairQueue turns_{env_};

@@ -19,29 +19,30 @@ Task<Result<net::AccessKey>> look_up(Lookups* lookups, std::string id) {
   co_return net::AccessKey();
 }
 
-// Names unknown keys from one address, and then known ones from there and from another address.
-Task<void> guess_keys(Env& env, Lookups* lookups) {
-  auto find = [lookups](std::string id) { return look_up(lookups, std::move(id)); };
-  KeyClients keys(env, find, node::SessionOptions());
-  auto used = co_await keys.find("used", "a");
-  EXPECT(used.ok());
-  for (int i = 0; i < 1000; ++i) {
-    auto key = co_await keys.find("unknown" + std::to_string(i), "a");
-    if (key.is(Code::busy)) ++lookups->refused;
+Task<void> name_unknown_keys(Env& env, KeyClients& keys) {
+  while (true) {
+    const auto key = co_await keys.find("unknown" + env.random().id().hex(), "a");
+    if (!key.is(Code::not_found)) co_return;
   }
-  Status slept = co_await sleep_for(env, seconds(40));
-  EXPECT(slept.ok());
-  used = co_await keys.find("used", "a");
-  EXPECT(used.ok());
-  auto fresh = co_await keys.find("new", "a");
-  EXPECT(fresh.is(Code::busy));
-  fresh = co_await keys.find("new", "b");
-  EXPECT(fresh.ok());
-  slept = co_await sleep_for(env, seconds(40));
-  EXPECT(slept.ok());
-  fresh = co_await keys.find("unknown", "a");
-  EXPECT(fresh.is(Code::not_found));
+}
+
+// Ten connections from one address name unknown keys for ten seconds. Returns the number of their lookups.
+Task<Result<int>> guess_keys(Env& env, Lookups* lookups) {
+  KeyClients keys(env, std::bind_front(look_up, lookups), node::SessionOptions());
+  EXPECT((co_await keys.find("used", "a")).ok());
+  TaskGroup guessers(env.loop());
+  for (int i = 0; i < 10; ++i) guessers.spawn(name_unknown_keys(env, keys));
+  EXPECT((co_await sleep_for(env, seconds(10))).ok());
+  const int caused = lookups->all - 1;
+  const Instant begun = env.now();
+  EXPECT((co_await keys.find("used", "a")).ok());
+  EXPECT((co_await keys.find("elsewhere", "b")).ok());
+  EXPECT(env.now() - begun < milliseconds(10));
+  EXPECT((co_await keys.find("new", "a")).ok());
+  EXPECT(env.now() - begun < milliseconds(300));
+  co_await guessers.stop();
   co_await keys.stop();
+  co_return caused;
 }
 
 // Each key is looked up for as long as it has a client.
@@ -97,11 +98,22 @@ TEST_CASE("the client of a revoked key is disconnected at once, and an unused on
   EXPECT_LT(valid.all, 130);
 }
 
-TEST_CASE("an address cannot cause any number of lookups with unknown keys") {
+TEST_CASE("unknown keys from an address cause few lookups, and lock out no other key") {
   sim::World world(1);
   Lookups lookups;
-  world.add_machine().start(sim::program(guess_keys, &lookups));
-  world.run_for(seconds(100));
-  EXPECT_EQ(lookups.refused, 1000 - 32);
-  EXPECT_EQ(lookups.all, 32 + 4);
+  EXPECT_LT(world.run(world.add_machine(), guess_keys, &lookups).value(), 600);
+}
+
+TEST_CASE("wrong secrets lock out one name at one address, for a minute") {
+  sim::World world(1);
+  GuessLimits limits(world.add_machine().env());
+  for (int i = 0; i < 100; ++i) limits.note_wrong_secret("ada", "a", Id());
+  for (unsigned i = 1; i < GuessLimits::kFailuresMax; ++i) {
+    EXPECT(limits.check("ada", "a").ok());
+    limits.note_wrong_secret("ada", "a", std::nullopt);
+  }
+  EXPECT(limits.check("ada", "a").is(Code::busy));
+  EXPECT((limits.check("bob", "a").ok() && limits.check("ada", "b").ok()));
+  world.run_for(2 * GuessLimits::kFailuresWithin);
+  EXPECT(limits.check("ada", "a").ok());
 }
