@@ -82,6 +82,9 @@ def long_paths(cluster):
     files = [path for path in trashed(cluster, "/long") if path.endswith("/file")]
     cluster.run("trash", "restore", "/long")
     expect(sorted(cluster.run("cat", path) for path in files) == [b"/long", b"/one", b"/two"], "files beyond the longest path are restored")
+    cluster.run("chmod", "700", "/long")
+    modes = [cluster.json("stat", os.path.dirname(path))["mode"] for path in files if "/deep-" in path]
+    expect(modes == [cluster.json("stat", "/long")["mode"]] * 2, f"in private directories: {modes}")
     cluster.run("rm", "-r", "/long")
 
 
