@@ -39,6 +39,9 @@ class Connection {
   // progress. Errors are reported by the next write().
   virtual bool writes_now() const { return false; }
   virtual std::size_t write_now(std::span<const ByteView>) { return 0; }
+  // How many of the written bytes the peer has acknowledged; 0 if that is not known. With megabytes in the buffers of
+  // the system, a write can wait for minutes although the peer reads all the time.
+  virtual std::uint64_t bytes_delivered() const { return 0; }
   // Pending operations return `closed`. May be called twice.
   virtual void close() = 0;
   virtual Address peer() const = 0;

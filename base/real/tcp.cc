@@ -1,5 +1,6 @@
 #include "base/real/tcp.h"
 
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -145,6 +146,7 @@ class TcpConnection final : public Connection {
         if (sent >= 0) {
           auto bytes = static_cast<std::size_t>(sent);
           written_in_turn_ += bytes;
+          written_ += bytes;
           rest.advance(bytes);
           continue;
         }
@@ -168,7 +170,15 @@ class TcpConnection final : public Connection {
     if (closed_) return 0;
     Rest rest{pieces};
     ssize_t sent = send_some(socket_.native_handle(), rest);
-    return sent < 0 ? 0 : static_cast<std::size_t>(sent);
+    const std::size_t bytes = sent < 0 ? 0 : static_cast<std::size_t>(sent);
+    written_ += bytes;
+    return bytes;
+  }
+
+  std::uint64_t bytes_delivered() const override {
+    unsigned queued = 0;
+    if (closed_ || ::ioctl(descriptor_, TIOCOUTQ, &queued) != 0) return 0;
+    return written_ - std::min<std::uint64_t>(written_, queued);
   }
 
   void close() override {
@@ -182,6 +192,8 @@ class TcpConnection final : public Connection {
 
  private:
   TcpSocket socket_;
+  const int descriptor_ = socket_.native_handle();
+  std::uint64_t written_ = 0;
   Address peer_, local_;
   bool closed_ = false;
   bool read_filled_buffer_ = true;                      // the last read filled its buffer

@@ -37,6 +37,7 @@ class HttpsStream final : public Connection {
 
   Task<Result<std::size_t>> read_some(MutableBytes into) override;
   Task<Status> write(std::span<const ByteView> pieces) override;
+  std::uint64_t bytes_delivered() const override { return inner_->bytes_delivered(); }
   void close() override;
   Address peer() const override { return inner_->peer(); }
   Address local() const override { return inner_->local(); }

@@ -10,16 +10,17 @@ namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::size_t kBufferSize = 64 * kKiB;
+// The buffer of a connection grows when a read has filled it.
+constexpr std::size_t kFirstBufferSize = 8 * kKiB, kBufferSize = 64 * kKiB;
 static_assert(kBufferSize >= 2 * kHttpHeaderMax);
-// How long a connection may be unused, and how long a header may take.
-constexpr Duration kIdleMax = seconds(60), kHeaderTime = seconds(20);
+// Proxies keep unused connections for up to ten minutes. If the server closed one first, a request could be on its way.
+constexpr Duration kIdleMax = seconds(620);
+constexpr Duration kHeaderTime = seconds(20);
 // A client may make a request wait for this long in each direction. What it transfers makes up for waiting at this
 // rate, but not for more than this, so that a client that stalls is noticed however much it has transferred before.
 constexpr Duration kSlowClientTimeout = seconds(60);
-constexpr std::uint64_t kRateMin = 4 * kKiB;  // bytes per second
-// Written at once: what the slowest client takes within its timeout.
-constexpr std::size_t kWriteMax = kSlowClientTimeout / seconds(1) * kRateMin;
+constexpr std::uint64_t kRateMin = 256;  // bytes per second
+constexpr std::size_t kWriteMax = 256 * kKiB;
 // An unused body is read up to this size, so that the connection can be used again.
 constexpr std::uint64_t kUnusedBodyMax = 1 * kMiB;
 // Before a connection is closed, unread bytes are taken from it for a moment: otherwise the client might lose the
@@ -34,7 +35,7 @@ bool has_body(unsigned status) { return status >= 200 && status != 204 && status
 }  // namespace
 
 HttpConnection::HttpConnection(Env& env, std::unique_ptr<Connection> stream, bool uses_tls)
-    : env_(env), stream_(std::move(stream)), uses_tls_(uses_tls), buffer_(kBufferSize), idle_since_(env.now()) {}
+    : env_(env), stream_(std::move(stream)), uses_tls_(uses_tls), buffer_(kFirstBufferSize), idle_since_(env.now()) {}
 
 HttpConnection::~HttpConnection() { env_.clock().cancel(timer_); }
 
@@ -66,6 +67,8 @@ void HttpConnection::check_limit() {
   if (deadline_ == Instant::max()) return;
   const Duration left = deadline_ - env_.now();
   if (left > Duration(0)) return limit(left);
+  const std::uint64_t before = std::exchange(delivered_, stream_->bytes_delivered());
+  if (is_writing_ && delivered_ >= before + kSlowClientTimeout / seconds(1) * kRateMin) return limit(write_timeout_);
   stream_->close();
 }
 
@@ -79,17 +82,17 @@ Task<Result<std::size_t>> HttpConnection::read_some(MutableBytes into, Pace& pac
 }
 
 Task<Status> HttpConnection::write_pieces(std::span<const ByteView> pieces) {
-  const Instant begun = env_.now();
-  limit(writing_.timeout);
+  limit(write_timeout_);
+  is_writing_ = true;
   Status written = co_await stream_->write(pieces);
+  is_writing_ = false;
   lift_limit();
-  std::uint64_t bytes = 0;
-  for (const ByteView& piece : pieces) bytes += piece.size();
-  writing_.record(bytes, env_.now() - begun);
+  for (const ByteView& piece : pieces) bytes_out_ += piece.size();
   co_return written;
 }
 
 Task<Status> HttpConnection::fill(Pace& pace) {
+  if (end_ == buffer_.size()) buffer_.resize(kBufferSize);
   std::shift_left(buffer_.data(), buffer_.data() + end_, static_cast<std::ptrdiff_t>(begin_));
   end_ -= std::exchange(begin_, 0);
   if (end_ == buffer_.size()) co_return Error(Code::too_large, "malformed HTTP request: a line is too long");
@@ -103,7 +106,9 @@ Task<Status> HttpConnection::receive() {
   status_ = 0;
   interface_ = "other";
   user_.clear();
-  reading_ = writing_ = Pace();
+  reading_ = Pace();
+  write_timeout_ = kSlowClientTimeout;
+  bytes_out_ = 0;
   chunk_ = ByteView();
   request_ = HttpRequest();
   added_.clear();

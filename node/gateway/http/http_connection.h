@@ -56,7 +56,7 @@ class HttpConnection {
   Task<Status> end_body();
   unsigned status() const { return status_; }  // of the last response; 0 if the request has not got one
   std::uint64_t bytes_in() const { return reading_.bytes; }
-  std::uint64_t bytes_out() const { return writing_.bytes; }
+  std::uint64_t bytes_out() const { return bytes_out_; }
 
   // Reads what is left of the request's body. False if the connection cannot be used for another request.
   Task<bool> finish();
@@ -68,7 +68,7 @@ class HttpConnection {
   bool uses_tls() const { return uses_tls_; }
 
  private:
-  // How the client keeps up with one direction of a request.
+  // How the client keeps up with sending a request.
   struct Pace {
     std::uint64_t bytes = 0;
     Duration timeout;  // how much longer the client may make the request wait
@@ -113,7 +113,11 @@ class HttpConnection {
   unsigned status_ = 0;
   const char* interface_ = "";
   std::string user_;
-  Pace reading_, writing_;
+  Pace reading_;
+  Duration write_timeout_{};  // for a write that delivers next to nothing
+  bool is_writing_ = false;
+  std::uint64_t bytes_out_ = 0;
+  std::uint64_t delivered_ = 0;  // by the stream, when a time limit was last reached
   Instant deadline_ = Instant::max(), timer_at_ = Instant::max();
   TimerId timer_ = kNoTimer;
 };
