@@ -143,6 +143,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
+  server.trust(options_.proxies);
   server.log_requests(options_.access_log);
   server_ = &server;
   auto listening = server.listen(options_.listen);

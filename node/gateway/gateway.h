@@ -11,6 +11,7 @@
 #include "net/secure_handshaker.h"
 #include "node/gateway/http/node_pages.h"
 #include "node/gateway/http/shared_names.h"
+#include "node/gateway/http/trusted_proxies.h"
 #include "node/node.h"
 
 namespace vnetfs::node {
@@ -37,6 +38,7 @@ struct GatewayOptions {
   // The content of /_/metrics, on the gateway's thread; empty: the metrics of this node.
   std::function<std::string()> metrics_text;
   std::size_t gateways = 1;  // that share the port
+  TrustedProxies proxies;
 };
 
 class Gateway {

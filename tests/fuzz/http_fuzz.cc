@@ -6,6 +6,7 @@
 #include "node/gateway/http/aws_chunks.h"
 #include "node/gateway/http/http_parser.h"
 #include "node/gateway/http/shared_names.h"
+#include "node/gateway/http/trusted_proxies.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/s3/cors.h"
@@ -44,6 +45,8 @@ std::optional<std::string> parse_request(ByteView input, std::size_t step) {
   if (!feed(input, step, parse, [&parser] { return parser.has_header(); })) return std::nullopt;
   const auto request = parser.take_request();
   if (!request.ok()) return std::nullopt;
+  const RequestOrigin origin = TrustedProxies::parse("10.0.0.0/8")->origin_of(*request, {"10.0.0.7"});
+  CHECK(node::IpNetwork::parse(origin.address).has_value());
   CHECK(uri_decode(uri_encode(request->path, Slashes::keep)) == request->path);
   if (auto signature = read_signature(*request); signature.ok())
     CHECK(!verify(*request, *signature, signing_key("secret", signature->scope), kNow).ok());

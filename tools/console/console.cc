@@ -112,8 +112,8 @@ class Console final : public gateway::NodePages {
   }
 
   Task<Reply> answer_api(HttpConnection& http, std::string name) {
-    if (name == "provider") co_return co_await sessions_.provider(http.request(), http.stream().peer().host);
-    auto viewer = co_await authenticator_.authenticate(http.request(), http.stream().peer().host);
+    if (name == "provider") co_return co_await sessions_.provider(http.request(), http.client_address());
+    auto viewer = co_await authenticator_.authenticate(http.request(), http.client_address());
     if (!viewer.ok()) co_return error_reply(viewer.error());
     http.set_authenticated(net::share_of(viewer->rights.get(), viewer->key_id), viewer->rights->administrator());
     http.set_user(viewer->key_id);

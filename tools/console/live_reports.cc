@@ -197,7 +197,7 @@ Task<Reply> LiveReports::stream(gateway::HttpConnection& http, const Viewer& vie
 
 Task<Status> LiveReports::keep_sending(gateway::HttpConnection& http, const Viewer& viewer) {
   Audience& audience = audience_of(viewer);
-  const std::string peer = http.stream().peer().host;
+  const std::string peer = http.client_address();
   Text overview_sent, events_sent;
   while (!stopping_) {
     // If the key cannot be looked up at the moment, the viewer should see why.

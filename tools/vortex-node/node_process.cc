@@ -199,6 +199,7 @@ std::unique_ptr<gateway::Gateway> make_gateway(Env& env, node::Node& node, const
                                   .node = local_address(settings.node.listen)};
   if (options.node.port == 0) options.node.port = node.address().port;
   options.transport = settings.node.transport;
+  options.proxies = gateway::TrustedProxies::parse(settings.http_trusted_proxies).value();
   options.real = real;
   if (logs.access) options.access_log = [&logs](std::string_view line) { logs.access->append(line); };
   // Browsers share cookies between the ports of a host, so each cluster has a name of its own for them.

@@ -6,6 +6,7 @@
 
 #include "base/real/disk_hardware.h"
 #include "base/real/host.h"
+#include "node/gateway/http/trusted_proxies.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/text.h"
 #include "tools/vortex-node/disk_access.h"
@@ -62,6 +63,13 @@ void declare_all(Settings& settings, NodeSettings& into, UnparsedSettings& unpar
                 "serve each S3 bucket at BUCKET.NAME as well, where NAME is this domain; DNS must have *.NAME");
   settings.text("http-website-domain", into.http_website_domain,
                 "serve the websites of public buckets at BUCKET.NAME, where NAME is this domain; DNS must have *.NAME");
+  auto check_proxies = [](const std::string& networks) {
+    const auto proxies = gateway::TrustedProxies::parse(networks);
+    return proxies.ok() ? Status() : Status(proxies.error());
+  };
+  settings.text("http-trusted-proxies", into.http_trusted_proxies,
+                "accept X-Forwarded-For and X-Forwarded-Proto from these networks, such as 10.0.0.7,10.1.0.0/16",
+                check_proxies);
   settings.path("http-access-log", into.http_access_log, "FILE", "log HTTP requests to this file; reopened on SIGHUP");
   settings.duration("http-lifecycle-day", into.http_lifecycle_day, seconds(1), std::chrono::hours(24),
                     "for tests only: shorten the days of S3 lifecycle rules, so that objects are deleted early");

@@ -24,7 +24,8 @@ struct NodeSettings {
   std::string http_certificate, http_key;
   std::string http_domain;  // its subdomains are buckets
   std::string http_website_domain;
-  std::string http_access_log;  // empty: none
+  std::string http_trusted_proxies;  // valid
+  std::string http_access_log;       // empty: none
   Duration http_lifecycle_day = std::chrono::hours(24);
   Address grpc;          // empty: not served
   int grpc_socket = -1;  // set by listen_for_grpc()

@@ -39,7 +39,7 @@ std::optional<Credentials> credentials_in(const HttpRequest& request) {
 Task<Result<Authenticated>> authenticate_request(KeyClients& keys, HttpConnection& http) {
   const auto credentials = credentials_in(http.request());
   if (!credentials) co_return Code::permission_denied;
-  const std::string& peer = http.stream().peer().host;
+  const std::string& peer = http.client_address();
   auto lookup = credentials->secret
                     ? keys.find(credentials->id, peer)
                     : keys.log_in(credentials->id, credentials->password, peer, KeyClients::DerivedSecrets::accept);

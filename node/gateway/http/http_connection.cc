@@ -20,6 +20,8 @@ constexpr Duration kHeaderTime = seconds(20);
 // rate, but not for more than this, so that a client that stalls is noticed however much it has transferred before.
 constexpr Duration kSlowClientTimeout = seconds(60);
 constexpr std::uint64_t kRateMin = 256;  // bytes per second
+// A proxy reads nothing while a slow client empties its buffers, and has a timeout of its own for that client.
+constexpr Duration kProxyTimeout = std::chrono::hours(1);
 constexpr std::size_t kWriteMax = 256 * kKiB;
 // An unused body is read up to this size, so that the connection can be used again.
 constexpr std::uint64_t kUnusedBodyMax = 1 * kMiB;
@@ -35,7 +37,11 @@ bool has_body(unsigned status) { return status >= 200 && status != 204 && status
 }  // namespace
 
 HttpConnection::HttpConnection(Env& env, std::unique_ptr<Connection> stream, bool uses_tls)
-    : env_(env), stream_(std::move(stream)), uses_tls_(uses_tls), buffer_(kFirstBufferSize), idle_since_(env.now()) {}
+    : env_(env),
+      stream_(std::move(stream)),
+      peer_{stream_->peer().host, uses_tls},
+      buffer_(kFirstBufferSize),
+      idle_since_(env.now()) {}
 
 HttpConnection::~HttpConnection() { env_.clock().cancel(timer_); }
 
@@ -101,7 +107,8 @@ Task<Status> HttpConnection::fill(Pace& pace) {
   co_return Status();
 }
 
-Task<Status> HttpConnection::receive() {
+Task<Status> HttpConnection::receive(const TrustedProxies& proxies) {
+  origin_ = peer_;
   parser_ = std::make_unique<HttpParser>();
   status_ = 0;
   interface_ = "other";
@@ -133,6 +140,8 @@ Task<Status> HttpConnection::receive() {
   }
   idle_ = false;
   CO_ASSIGN_OR_RETURN(request_, parser_->take_request());
+  origin_ = proxies.origin_of(request_, peer_);
+  if (origin_.forwarded) write_timeout_ = kProxyTimeout;
   body_left_ = request_.length.value_or(0);
   continued_ = !request_.expects_continue;
   keep_alive_ = keep_alive_ && request_.keep_alive;

@@ -8,6 +8,7 @@
 
 #include "base/env.h"
 #include "node/gateway/http/http_parser.h"
+#include "node/gateway/http/trusted_proxies.h"
 
 namespace vnetfs::gateway {
 
@@ -19,7 +20,7 @@ class HttpConnection {
   Env& env() const { return env_; }
   // Waits for the next request. Fails with `end_of_stream` or `closed` when there is none, and with `bad_message` or
   // `too_large` if the client should be told so.
-  Task<Status> receive();
+  Task<Status> receive(const TrustedProxies& proxies);
   const HttpRequest& request() const { return request_; }
   // Adds headers that came in another way. Those that the request has already are ignored.
   void add_request_headers(HttpFields headers);
@@ -65,7 +66,9 @@ class HttpConnection {
   bool closes_soon() const { return closes_soon_; }
   void close();
   const Connection& stream() const { return *stream_; }
-  bool uses_tls() const { return uses_tls_; }
+  // These describe the client of the current request, also behind trusted proxies.
+  const std::string& client_address() const { return origin_.address; }
+  bool uses_tls() const { return origin_.uses_tls; }
 
  private:
   // How the client keeps up with sending a request.
@@ -94,7 +97,8 @@ class HttpConnection {
 
   Env& env_;
   const std::unique_ptr<Connection> stream_;
-  const bool uses_tls_;
+  const RequestOrigin peer_;
+  RequestOrigin origin_ = peer_;
   ByteVector buffer_;  // bytes [begin_, end_) have not been parsed
   std::size_t begin_ = 0, end_ = 0;
   std::unique_ptr<HttpParser> parser_;

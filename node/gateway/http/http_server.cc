@@ -89,12 +89,12 @@ std::string logged_request(const HttpRequest& request) {
 // A line in the Combined Log Format of Apache and nginx, followed by the host and the duration. It is one line whatever
 // the request contains, and has no passwords or signatures: of the query, only the values of known parameters are
 // shown, and of the referrer nothing behind its path.
-std::string access_log_line(const HttpConnection& http, const std::string& peer, WallTime ended, Duration duration) {
+std::string access_log_line(const HttpConnection& http, WallTime ended, Duration duration) {
   const HttpRequest& request = http.request();
   const std::int64_t begun_ns = (ended.time_since_epoch() - duration).count();
   const std::string_view referrer = request.header("referer");
   const auto ms = duration / milliseconds(1);
-  std::string line = peer + " - " + (http.user().empty() ? "-" : http.user());
+  std::string line = http.client_address() + " - " + (http.user().empty() ? "-" : http.user());
   line.append(" [").append(log_date(begun_ns)).append("] ").append(log_field(logged_request(request)));
   line.append(" ").append(std::to_string(http.status() == 0 ? kNoResponse : http.status()));
   line.append(" ").append(std::to_string(http.bytes_out()));
@@ -164,10 +164,9 @@ Task<void> HttpServer::serve(std::unique_ptr<Connection> stream, Permit) {
 }
 
 Task<void> HttpServer::serve_requests(HttpConnection& connection) {
-  const std::string peer = connection.stream().peer().host;
   bool again = true;
   while (again && !stopping_) {
-    Status received = co_await connection.receive();
+    Status received = co_await connection.receive(proxies_);
     const Instant begun = env_.now();
     if (received.ok()) {
       if (stopping_) connection.close_soon();
@@ -182,7 +181,7 @@ Task<void> HttpServer::serve_requests(HttpConnection& connection) {
       if (!told.ok()) co_return;
     }
     record(connection, begun);
-    if (write_log_) write_log_(access_log_line(connection, peer, env_.clock().wall_now(), env_.now() - begun));
+    if (write_log_) write_log_(access_log_line(connection, env_.clock().wall_now(), env_.now() - begun));
     // Without a response, the client must see that the connection ends.
     if (connection.status() == 0) co_return;
     again = co_await connection.finish();

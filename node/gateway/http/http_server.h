@@ -24,6 +24,7 @@ class HttpServer {
 
   // New connections are encrypted from now on.
   void use_certificate(std::shared_ptr<const TlsCertificate> certificate) { certificate_ = std::move(certificate); }
+  void trust(TrustedProxies proxies) { proxies_ = std::move(proxies); }
   // `write` gets a line of the access log for each request.
   void log_requests(std::function<void(std::string_view)> write) { write_log_ = std::move(write); }
   // Returns the address with the actual port.
@@ -51,6 +52,7 @@ class HttpServer {
   std::function<void(std::string_view)> write_log_;  // may be empty
   std::shared_ptr<const TlsCertificate> certificate_;
   std::unique_ptr<Listener> listener_;
+  TrustedProxies proxies_;
   Semaphore slots_;
   std::set<HttpConnection*> connections_;
   std::map<std::tuple<std::string, std::string, int>, Series> series_;

@@ -53,12 +53,6 @@ Texts values_in_tags(const HttpFields& tags, const std::string& key) {
   return values;
 }
 
-// Any client can send the header, so it counts only for a proxy on this machine.
-bool has_secure_transport(const HttpConnection& http) {
-  return http.uses_tls() ||
-         (http.stream().peer().is_loopback() && http.request().header("x-forwarded-proto") == "https");
-}
-
 Texts header_values(const HttpRequest& headers, const std::string& name) {
   std::string value(headers.header(name));
   if (name != "x-amz-copy-source") return unless_empty(value);
@@ -103,8 +97,8 @@ const node::KeyIdentity* Authorization::principal_in(const std::string& bucket) 
 
 node::ConditionValues Authorization::values_of(const std::string& name, const Act& act,
                                                const node::Inode* object) const {
-  if (name == "aws:sourceip") return unless_empty(http_.stream().peer().host);
-  if (name == "aws:securetransport") return unless_empty(has_secure_transport(http_) ? "true" : "false");
+  if (name == "aws:sourceip") return unless_empty(http_.client_address());
+  if (name == "aws:securetransport") return unless_empty(http_.uses_tls() ? "true" : "false");
   if (name == "aws:referer") return unless_empty(http_.request().header("referer"));
   if (name == "aws:useragent") return unless_empty(http_.request().header("user-agent"));
   if (name == "aws:currenttime" || name == "aws:epochtime") return unless_empty(std::to_string(now_s_));

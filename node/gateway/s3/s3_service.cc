@@ -227,7 +227,7 @@ Task<std::string> S3Service::claimed_bucket(HttpConnection& http) {
   if (is_signed_v2(request))
     if (const auto signature = read_signature_v2(request); signature.ok()) id = signature->key;
   if (!id.empty()) {
-    const auto key = co_await keys_.find(id, http.stream().peer().host);
+    const auto key = co_await keys_.find(id, http.client_address());
     if (key.ok()) tenant = rights_of(*key).identity().tenant;
   }
   co_return bucket_named(object_in(request, domain_).bucket, tenant);
@@ -238,12 +238,11 @@ Task<Reply> S3Service::answer_signed(HttpConnection& http) {
   auto signature = read_signature(request);
   if (signature.is(Code::expired)) co_return refuse(s3::kAccessDenied, signature.error());
   if (!signature.ok()) co_return refuse(s3::kAuthorizationMalformed, signature.error());
-  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.stream().peer().host),
-                       s3::kInvalidAccessKeyId);
+  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.client_address()), s3::kInvalidAccessKeyId);
   const DerivedKey derived = derive(signature->key, key, signature->scope);
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify(request, *signature, derived.signing, now_s);
-  valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
+  valid = keys_.limit_attempts(key, http.client_address(), std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->valid_s.has_value());
   http.set_authenticated(net::share_of(key.rights.get(), signature->key), is_administrator(key));
   http.add_request_headers(headers_in_query(request));
@@ -261,13 +260,12 @@ Task<Reply> S3Service::answer_signed_v2(HttpConnection& http) {
   const HttpRequest& request = http.request();
   const auto signature = read_signature_v2(request);
   if (!signature.ok()) co_return refuse(s3::kInvalidArgument, signature.error());
-  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.stream().peer().host),
-                       s3::kInvalidAccessKeyId);
+  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(signature->key, http.client_address()), s3::kInvalidAccessKeyId);
   // They are signed as headers.
   if (signature->presigned) http.add_request_headers(headers_in_query(request));
   const std::int64_t now_s = env_.clock().wall_now().time_since_epoch() / seconds(1);
   Status valid = verify_v2(request, *signature, node::s3_secret_of(key), bucket_of_host(request, domain_), now_s);
-  valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
+  valid = keys_.limit_attempts(key, http.client_address(), std::move(valid));
   if (!valid.ok()) co_return refuse_signature(valid.error(), signature->presigned);
   http.set_authenticated(net::share_of(key.rights.get(), signature->key), is_administrator(key));
   Call call = call_in(http);
@@ -294,9 +292,9 @@ Task<Reply> S3Service::answer_form(HttpConnection& http) {
   if (call.name.key.empty()) co_return refuse(s3::kInvalidArgument, "the form has no field \"key\"");
   call.handler = [&form](S3Request& request) { return form.store(request); };
   if (id.empty()) co_return co_await perform(std::move(call));
-  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(id, http.stream().peer().host), s3::kInvalidAccessKeyId);
+  CO_ASSIGN_OR_EXPLAIN(auto key, co_await keys_.find(id, http.client_address()), s3::kInvalidAccessKeyId);
   Status valid = form.verify(node::s3_secret_of(key));
-  valid = keys_.limit_attempts(key, http.stream().peer().host, std::move(valid));
+  valid = keys_.limit_attempts(key, http.client_address(), std::move(valid));
   if (valid.is(Code::busy)) co_return refuse(s3::kSlowDown, valid.error());
   if (valid.is(Code::unauthenticated)) co_return refuse(s3::kSignatureDoesNotMatch);
   if (!valid.ok()) co_return refuse(s3::kInvalidArgument, valid.error());

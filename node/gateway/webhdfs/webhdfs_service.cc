@@ -188,7 +188,7 @@ Task<Result<Authenticated>> Service::authenticate(HttpConnection& http, std::str
   const Error invalid(Code::unauthenticated, "the delegation token is invalid, or its access key has ended");
   const auto token = DelegationToken::parse(delegation);
   if (!token) co_return invalid;
-  auto key = co_await keys_.find(token->key, http.stream().peer().host);
+  auto key = co_await keys_.find(token->key, http.client_address());
   if (!key.ok() && !key.is(Code::not_found)) co_return key.error();
   if (!key.ok() || key->expired || !equal_constant_time(token->signature.bytes, signature_of(*token, *key).bytes))
     co_return invalid;
