@@ -386,6 +386,9 @@ Task<Status> Node::sign_out(std::string key, std::uint64_t session) {
   return parts_->registry->access().sign_out(std::move(key), session, kLookupTimeout);
 }
 net::ReportProblems Node::problems_of(const std::string& source) { return parts_->status->problems_of(source); }
+void Node::add_event(std::string kind, std::string text) {
+  parts_->managers->events().add(std::move(kind), std::move(text));
+}
 void Node::report_job(const net::JobReport& report) { parts_->jobs.add_report(report); }
 bool Node::requires_encryption() const { return parts_->membership->settings().require_encryption; }
 Task<Result<Inode>> Node::find_file(std::string path) {

@@ -73,6 +73,8 @@ class Node {
   Task<Status> sign_out(std::string key, std::uint64_t session);
   // Returns a function that reports problems to `status` and `doctor`. Those of the first `source` by name come first.
   net::ReportProblems problems_of(const std::string& source);
+  // Adds to what `vortex events` shows.
+  void add_event(std::string kind, std::string text);
   // Shows a job that runs on another thread among those of the node.
   void report_job(const net::JobReport& report);
   // A file or directory; symbolic links at the end are not followed. The caller decides who may see it.

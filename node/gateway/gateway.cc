@@ -119,6 +119,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
     return ask_node<node::Inode>([this, path = std::move(path)] { return node_.find_file(path); });
   };
   KeyClients keys(env, find, std::move(cluster), std::bind_front(&Gateway::own_node, this));
+  keys.report_guesses_to([this](std::string text) { post_to_node([this, text] { node_.add_event("access", text); }); });
   auto is_encrypted = [this] { return ask_node<bool>([this] { return requires_encryption(node_); }); };
   auto policies = [this] { return ask_node<node::SharedPolicies>([this] { return node_.bucket_policies(); }); };
   BucketCache buckets(env, find_file, policies, is_encrypted);

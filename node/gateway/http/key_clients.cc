@@ -50,9 +50,11 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       disconnecting_(env.loop()) {}
 
 Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome) {
-  if (key.login.password.empty() || key.login.password.size() >= kLongPasswordBytes) return outcome;
-  RETURN_IF_ERROR(guesses_.check(key.login.name, peer));
-  if (outcome.is(Code::unauthenticated)) guesses_.note_wrong_secret(key.login.name, peer, std::nullopt);
+  const bool guessable = !key.login.password.empty() && key.login.password.size() < kLongPasswordBytes;
+  if (guessable) RETURN_IF_ERROR(guesses_.check(key.login.name, peer));
+  if (!outcome.is(Code::unauthenticated)) return outcome;
+  // A key that cannot be guessed counts by its id, which causes an event but locks out no name.
+  guesses_.note_wrong_secret(guessable ? key.login.name : node::AccessKeyText::id_of(key.secret), peer, std::nullopt);
   return outcome;
 }
 
@@ -66,7 +68,8 @@ Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::stri
   auto check = [wrapped, password] { return is_password_of(wrapped, password); };
   const bool right = co_await env_.pool().run(std::move(check));
   if (right) co_return key;
-  guesses_.note_wrong_secret(name, peer, hash);
+  guesses_.note_wrong_secret(name, peer, hash,
+                             key.ok() ? GuessLimits::Account::exists : GuessLimits::Account::invented);
   co_return wrong_login();
 }
 
@@ -96,6 +99,19 @@ Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string pa
   }
   if (!node::check_account_name(name).ok()) co_return wrong_login();
   CO_RETURN_IF_ERROR(allowed);
+  // Attempts for one name wait for each other, so that they take only one place in front of other users.
+  const std::string attempt = peer + ":" + name;
+  while (guessed_.contains(attempt)) CO_RETURN_IF_ERROR(co_await guess_ended_.notified());
+  guessed_.insert(attempt);
+  auto user = co_await log_in_in_turn(name, password, peer, hash);
+  guessed_.erase(attempt);
+  guess_ended_.notify_all();
+  co_return user;
+}
+
+Task<Result<net::AccessKey>> KeyClients::log_in_in_turn(std::string name, std::string password, std::string peer,
+                                                        Id hash) {
+  if (!guesses_.is_noted(name, peer, hash)) CO_RETURN_IF_ERROR(guesses_.check(name, peer));
   CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn, co_await guesses_.begin_turn(GuessLimits::Work::password_check, peer));
   auto user = co_await log_in_user(name, password, peer, hash);
   if (user.ok()) {

@@ -38,6 +38,7 @@ class KeyClients {
   using MakeOwnNode = std::function<node::OwnNode(const std::string& id)>;
   // `common`: how to reach the cluster. The secret of its key is replaced.
   KeyClients(Env& env, FindKey find, node::SessionOptions common, MakeOwnNode own_node = nullptr);
+  void report_guesses_to(std::function<void(std::string)> add_event) { guesses_.on_event = std::move(add_event); }
   // All clients must have been returned.
   Task<void> stop();
 
@@ -73,6 +74,7 @@ class KeyClients {
     Id password;  // a salted hash
     std::string key_id;
   };
+  Task<Result<net::AccessKey>> log_in_in_turn(std::string name, std::string password, std::string peer, Id hash);
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer, Id hash);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
@@ -84,7 +86,7 @@ class KeyClients {
   const node::SessionOptions common_;
   const MakeOwnNode own_node_;
   Semaphore lookups_;
-  std::set<std::string> guessed_;  // unknown ids that are being looked up
+  std::set<std::string> guessed_;  // ids that are being looked up, and "PEER:NAME" of passwords that are being checked
   Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;
   GuessLimits guesses_{env_};

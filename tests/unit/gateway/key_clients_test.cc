@@ -117,3 +117,15 @@ TEST_CASE("wrong secrets lock out one name at one address, for a minute") {
   world.run_for(2 * GuessLimits::kFailuresWithin);
   EXPECT(limits.check("ada", "a").ok());
 }
+
+TEST_CASE("guesses raise an event, but cannot displace other events") {
+  sim::World world(1);
+  GuessLimits limits(world.add_machine().env());
+  std::vector<std::string> events;
+  limits.on_event = [&events](std::string text) { events.push_back(std::move(text)); };
+  for (int i = 0; i < 100; ++i) limits.note_wrong_secret("ada", "fd00::" + std::to_string(i), std::nullopt);
+  REQUIRE(events.size() == 1);
+  EXPECT_EQ(events[0], "32 wrong secrets for ada came from fd00::31 within a minute");
+  for (int i = 0; i < 4000; ++i) limits.note_wrong_secret(std::to_string(i % 100), "a", std::nullopt);
+  EXPECT_EQ(events.size(), 8);
+}
