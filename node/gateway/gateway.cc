@@ -1,5 +1,7 @@
 #include "node/gateway/gateway.h"
 
+#include "base/real/descriptors.h"
+#include "base/real/host.h"
 #include "node/gateway/http/http_server.h"
 #include "node/gateway/http/key_clients.h"
 #include "node/gateway/http_service.h"
@@ -10,6 +12,12 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr Duration kClockFollowedEvery = seconds(2);
+
+// Half of the descriptors are for the node, and a request may need some to reach other nodes. A connection with TLS
+// and its own access key takes about a quarter of a MiB.
+std::size_t http_connections_max(std::size_t gateways) {
+  return std::max<std::size_t>(std::min(descriptors_max() / 4, usable_memory() / gateways / kMiB), 256);
+}
 
 Task<Result<WallTime>> wall_time_of(Env& env) { co_return env.clock().wall_now(); }
 Task<Result<std::string>> impairment_of(node::Node& node) { co_return std::string(node.impairment()); }
@@ -144,6 +152,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   auto serve = [&service](HttpConnection& http) { return service.serve(http); };
   HttpServer server(env, env_.metrics(), serve);
   server.use_certificate(std::move(certificate));
+  server.limit_connections(http_connections_max(options_.gateways));
   server.trust(options_.proxies);
   server.log_requests(options_.access_log);
   server_ = &server;

@@ -10,15 +10,14 @@
 #include "base/join_or_cancel.h"
 #include "base/log.h"
 #include "base/time.h"
+#include "net/member_hosts.h"
 #include "node/gateway/http/shared_names.h"
 
 namespace vnetfs::gateway {
 
 namespace {
 
-constexpr std::size_t kConnectionsMax = 1024;
-// The limit for connections from one address, which can be that of a proxy.
-constexpr std::size_t kPeerConnectionsMax = 256;
+constexpr std::size_t kConnectionsDefault = 1024;
 constexpr Duration kStopTimeout = seconds(10);
 // Pause after a failed accept, for example without free file descriptors.
 constexpr Duration kAcceptPause = milliseconds(100);
@@ -29,24 +28,35 @@ unsigned refusal(const Error& error) {
   return error.is(Code::bad_message) ? 400 : 0;
 }
 
-// Closes the connection that has been without an authenticated request for the longest time. But if access keys leave
-// less than an eighth for these and for administrators, the key with the most requests loses its latest one.
-bool close_one(const std::vector<HttpConnection*>& connections) {
-  std::map<std::string_view, std::vector<HttpConnection*>> by_key;
-  std::size_t of_keys = 0;
-  HttpConnection* chosen = nullptr;
+using HttpConnections = std::vector<HttpConnection*>;
+
+template <class Name>
+HttpConnections largest_group(const HttpConnections& connections, Name name_of) {
+  std::map<std::string, HttpConnections> groups;
+  for (HttpConnection* each : connections) groups[std::invoke(name_of, each)].push_back(each);
+  return std::ranges::max_element(groups, {}, [](const auto& group) { return group.second.size(); })->second;
+}
+
+// Closes connections without an authenticated request: the oldest ones of the address that has the most. But if access
+// keys leave less than an eighth for these and for administrators, the key with the most requests loses the latest one
+// of its busiest address.
+void make_room(const std::set<HttpConnection*>& connections) {
+  HttpConnections of_keys, others;
   for (HttpConnection* each : connections) {
-    if (each->replaceable() && (!chosen || each->idle_since() < chosen->idle_since())) chosen = each;
-    if (each->limited_key().empty()) continue;
-    by_key[each->limited_key()].push_back(each);
-    ++of_keys;
+    if (each->replaceable()) others.push_back(each);
+    if (!each->limited_key().empty()) of_keys.push_back(each);
   }
-  if (of_keys > connections.size() - connections.size() / 8) {
-    const auto largest = std::ranges::max_element(by_key, {}, [](const auto& key) { return key.second.size(); });
-    chosen = std::ranges::max(largest->second, {}, &HttpConnection::idle_since);
+  auto address_of = [](const HttpConnection* each) { return net::host_key(each->client_address()); };
+  if (of_keys.size() > connections.size() - connections.size() / 8) {
+    of_keys = largest_group(largest_group(of_keys, &HttpConnection::limited_key), address_of);
+    std::ranges::max(of_keys, {}, &HttpConnection::idle_since)->close();
+  } else if (!others.empty()) {
+    others = largest_group(others, address_of);
+    std::ranges::sort(others, {}, &HttpConnection::idle_since);
+    // Several, so that not every connection of a flood causes this search.
+    others.resize(1 + others.size() / 16);
+    for (HttpConnection* each : others) each->close();
   }
-  if (chosen) chosen->close();
-  return chosen != nullptr;
 }
 
 // The status that is logged for a request whose client has gone, as in nginx.
@@ -111,7 +121,7 @@ HttpServer::HttpServer(Env& env, Metrics& metrics, Handler handler)
     : env_(env),
       metrics_(metrics),
       handler_(std::move(handler)),
-      slots_(env.loop(), kConnectionsMax),
+      slots_(env.loop(), kConnectionsDefault),
       accepting_(env.loop()),
       serving_(env.loop()) {}
 
@@ -131,7 +141,7 @@ Task<void> HttpServer::accept() {
     auto stream = co_await listener_->accept();
     if (stream.is(Code::closed) || stream.is(Code::cancelled)) co_return;
     if (stream.ok()) {
-      if (!make_space_for((*stream)->peer().host)) continue;
+      if (slots_.used() >= slots_.limit()) make_room(connections_);
       auto permit = co_await slots_.acquire(1);
       if (!permit.ok()) co_return;
       serving_.spawn(serve(std::move(*stream), std::move(*permit)));
@@ -141,15 +151,6 @@ Task<void> HttpServer::accept() {
     Status slept = co_await sleep_for(env_, kAcceptPause);
     if (!slept.ok()) co_return;
   }
-}
-
-bool HttpServer::make_space_for(const std::string& peer) {
-  std::vector<HttpConnection*> of_peer;
-  for (HttpConnection* connection : connections_)
-    if (connection->stream().peer().host == peer) of_peer.push_back(connection);
-  if (of_peer.size() >= kPeerConnectionsMax) return close_one(of_peer);
-  if (slots_.used() == slots_.limit()) close_one({connections_.begin(), connections_.end()});
-  return true;
 }
 
 Task<void> HttpServer::serve(std::unique_ptr<Connection> stream, Permit) {

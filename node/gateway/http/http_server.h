@@ -24,6 +24,8 @@ class HttpServer {
 
   // New connections are encrypted from now on.
   void use_certificate(std::shared_ptr<const TlsCertificate> certificate) { certificate_ = std::move(certificate); }
+  // At the limit, a new connection replaces one of the client that has the most.
+  void limit_connections(std::size_t count) { slots_.set_limit(count); }
   void trust(TrustedProxies proxies) { proxies_ = std::move(proxies); }
   // `write` gets a line of the access log for each request.
   void log_requests(std::function<void(std::string_view)> write) { write_log_ = std::move(write); }
@@ -40,8 +42,6 @@ class HttpServer {
     Histogram& duration;
   };
   Task<void> accept();
-  // Closes a connection if no slot is free. False if the peer has too many.
-  bool make_space_for(const std::string& peer);
   Task<void> serve(std::unique_ptr<Connection> stream, Permit permit);
   Task<void> serve_requests(HttpConnection& connection);
   void record(const HttpConnection& connection, Instant begun);

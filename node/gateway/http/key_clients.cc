@@ -12,12 +12,15 @@ namespace {
 
 // The nodes check the present rights of a key anyway. A right that was added is of use after this time.
 constexpr Duration kKnownFor = seconds(5);
-constexpr std::size_t kKnownMax = 1024;
+constexpr std::size_t kKnownMax = 16 * 1024;
 constexpr std::size_t kLookupsAtOnce = 32;
 // A secret of this length cannot be guessed, so wrong attempts need not lock out its owner.
 constexpr std::size_t kLongPasswordBytes = 32;
-// Each client has connections to all nodes.
-constexpr std::size_t kClientsMax = 64;
+// Each client may have connections to all nodes. So only a few are kept for long without a request, and beyond the
+// second number each new client replaces an unused one. The connections of the server limit those that are in use.
+constexpr std::size_t kClientsKeptLong = 64, kClientsKept = 1024;
+// Nodes end the oldest handshakes when too many begin at once.
+constexpr std::size_t kConnectingMax = 32;
 constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
 
 Error wrong_login() { return Error(Code::unauthenticated, "the name or the password is wrong"); }
@@ -43,6 +46,7 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       common_(std::move(common)),
       own_node_(std::move(own_node)),
       lookups_(env.loop(), kLookupsAtOnce),
+      connecting_(env.loop(), kConnectingMax),
       known_(kKnownMax),
       salt_(env.random().id()),
       verified_(kKnownMax),
@@ -153,20 +157,13 @@ Task<Result<net::AccessKey>> KeyClients::look_up(std::string id) {
   co_return key;
 }
 
-Status KeyClients::make_space(const std::string& tenant) {
-  auto of_tenant = [&tenant](const auto& each) { return !tenant.empty() && each.second->parts.tenant == tenant; };
-  // A tenant that has its share replaces one of its own clients.
-  const bool has_share = std::cmp_greater_equal(std::ranges::count_if(clients_, of_tenant), kClientsMax / 2);
-  if (clients_.size() < kClientsMax && !has_share) return Status();
+void KeyClients::disconnect_oldest_unused() {
   auto oldest = clients_.end();
   for (auto each = clients_.begin(); each != clients_.end(); ++each) {
-    const bool idle = each->second.use_count() == 1 && (!has_share || of_tenant(*each));
+    const bool idle = each->second.use_count() == 1;
     if (idle && (oldest == clients_.end() || each->second->used < oldest->second->used)) oldest = each;
   }
-  if (oldest == clients_.end()) return Error(Code::busy, "too many access keys are in use");
-  disconnecting_.spawn(disconnect(std::move(oldest->second)));
-  clients_.erase(oldest);
-  return Status();
+  if (oldest != clients_.end()) disconnecting_.spawn(disconnect(std::move(clients_.extract(oldest).mapped())));
 }
 
 Task<void> KeyClients::disconnect(std::shared_ptr<KeyClient> client) { co_await client->parts.session.stop(); }
@@ -195,8 +192,7 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   // A name may belong to another key later.
   if (!node::is_credential_id(node::GatewayCredential::key_of(id))) id = node::AccessKeyText::id_of(secret);
   if (clients_.find(id) == clients_.end()) {
-    Status free_space = make_space(tenant);
-    if (!free_space.ok() && !administrator) co_return free_space.error();
+    if (clients_.size() >= kClientsKept) disconnect_oldest_unused();
     node::SessionOptions options = common_;
     options.key.secret = secret;
     options.credential = id;
@@ -209,7 +205,12 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   client->used = env_.now();
   if (client->connected) co_return client;
   CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));
-  if (!client->connected) CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kConnectTimeout));
+  if (client->connected) co_return client;
+  Permit handshake;
+  if (!administrator) {
+    CO_ASSIGN_OR_RETURN(handshake, co_await connecting_.acquire(1));
+  }
+  CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kConnectTimeout));
   client->connected = true;
   co_return client;
 }
@@ -232,7 +233,8 @@ Task<void> KeyClients::disconnect_unused(std::size_t gateways) {
       if (key.is(Code::cancelled)) co_return;
       const bool revoked = key.is(Code::not_found) || (key.ok() && key->expired);
       if (revoked) known_.erase(id);
-      const Duration kept = clients_.size() * gateways > kClientsMax ? kCheckEvery : kUnusedMax;
+      const std::size_t all = clients_.size() * gateways;
+      const Duration kept = all > kClientsKept ? kCheckEvery : all > kClientsKeptLong ? seconds(30) : kUnusedMax;
       if (unused_for(id) <= (revoked ? Duration(0) : kept)) continue;
       disconnecting_.spawn(disconnect(std::move(clients_.extract(id).mapped())));
     }

@@ -59,8 +59,8 @@ class KeyClients {
   // user's password. `unauthenticated` if they are wrong.
   enum class DerivedSecrets { accept, refuse };
   Task<Result<net::AccessKey>> log_in(std::string name, std::string password, std::string peer, DerivedSecrets derived);
-  // Returns the client of a key whose secret the caller has proven to know. `busy` if too many keys are in use, except
-  // for administrators. Requests of tenants wait for their turn here, and keep it with the client.
+  // Returns the client of a key whose secret the caller has proven to know. Requests of tenants wait for their turn
+  // here, and keep it with the client.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret);
   // This overload is given the tenant, so it also works for a credential that find() has not returned.
   Task<Result<std::shared_ptr<KeyClient>>> client(std::string id, net::Secret secret, std::string tenant);
@@ -78,14 +78,14 @@ class KeyClients {
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer, Id hash);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
-  Status make_space(const std::string& tenant);
+  void disconnect_oldest_unused();
   Task<void> disconnect(std::shared_ptr<KeyClient> client);
 
   Env& env_;
   const FindKey find_;
   const node::SessionOptions common_;
   const MakeOwnNode own_node_;
-  Semaphore lookups_;
+  Semaphore lookups_, connecting_;
   std::set<std::string> guessed_;  // ids that are being looked up, and "PEER:NAME" of passwords that are being checked
   Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;

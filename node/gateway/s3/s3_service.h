@@ -60,7 +60,7 @@ class S3Service {
   TransferLimits anonymous_limits_;
   Semaphore anonymous_requests_;
   std::map<std::string, unsigned> anonymous_keys_;  // requests in progress by "TENANT/KEY"
-  static constexpr std::size_t kDerivedMax = 1024;
+  static constexpr std::size_t kDerivedMax = 16 * 1024;
   LruCache<std::string, DerivedKey> derived_{kDerivedMax};  // by the id of the access key
 };
 

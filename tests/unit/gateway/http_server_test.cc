@@ -80,7 +80,7 @@ Task<void> make_visit(Env& env, Address server, Visit* one) {
   }
 }
 
-// Opens as many silent connections as one address may have, and then another one.
+// Opens a quarter of all possible connections without sending anything, and then another one.
 Task<void> make_crowd(Env& env, Address server, Visit* last) {
   std::vector<std::unique_ptr<Connection>> silent;
   for (int i = 0; i < 256; ++i) {
