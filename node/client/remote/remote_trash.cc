@@ -5,7 +5,6 @@
 #include <tuple>
 
 #include "base/bounded_tasks.h"
-#include "node/model/schema/stand_in_directory.h"
 
 namespace vnetfs::node {
 
@@ -17,11 +16,8 @@ bool is_trashed_directory(const net::TrashItem& item) {
   return item.type == static_cast<std::uint8_t>(FileType::directory);
 }
 
-// The attributes for a directory of which the trash has no record. Those that a stand-in replaces may have been
-// private.
-Attributes plain_directory(std::string_view path) {
-  return Attributes{.mode = is_stand_in_name(path.substr(path.rfind('/') + 1)) ? 0700u : 0755u};
-}
+// The attributes for a directory of which the trash has no record. It may have kept others from reading its files.
+Attributes private_directory() { return Attributes{.mode = 0700}; }
 
 }  // namespace
 
@@ -64,7 +60,7 @@ Task<Status> RemoteTrash::restore_parents(Path path) {
     auto latest = std::ranges::find_if(items, is_trashed_directory);
     Result<Inode> made = Code::expired;
     if (latest != items.end()) made = co_await restore_item(latest->key, text);
-    if (made.is(Code::expired)) made = co_await names_.make_directory(text, true, plain_directory(text), timeout_);
+    if (made.is(Code::expired)) made = co_await names_.make_directory(text, true, private_directory(), timeout_);
     if (!made.ok() && !made.is(Code::exists)) co_return made.error();
   }
   co_return Status();
@@ -75,7 +71,7 @@ Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, Res
   if (restored.is(Code::not_found)) {
     // Its directory was renamed since, or has left the trash.
     const std::string parent = to.substr(0, std::max<std::size_t>(to.rfind('/'), 1));
-    restored = co_await names_.make_directory(parent, true, plain_directory(parent), timeout_);
+    restored = co_await names_.make_directory(parent, true, private_directory(), timeout_);
     if (restored.ok()) restored = co_await restore_item(item.key, to);
   }
   if (restored.is(Code::exists) && is_trashed_directory(item)) {

@@ -5,7 +5,6 @@
 
 #include "node/model/access/link_rights.h"
 #include "node/model/access/unfinished_uploads.h"
-#include "node/model/schema/stand_in_directory.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
@@ -23,7 +22,7 @@ std::string_view last_name_of(const TrashRecord& record) {
 
 // For a file whose path no request could name, as after renames. The id of its directory replaces the lowest levels.
 std::string shortened_path(std::string_view path, const EntryLocation& file) {
-  const std::string stand_in = "/" + stand_in_name(file.directory) + "/";
+  const std::string stand_in = "/deep-" + file.directory.hex() + "/";
   return std::string(path.substr(0, path.rfind('/', kPathMax - kNameMax - stand_in.size()))) + stand_in + file.name;
 }
 
