@@ -204,7 +204,7 @@ std::vector<cli::Command> retention_commands() {
       "\n"
       "For a directory, this sets the retention of each new file in and below it. From then on, neither it nor its\n"
       "subdirectories can be renamed. The key that writes a file in a mount can change it until it has not been\n"
-      "written for ten minutes."));
+      "written for ten minutes, and for at most 24 hours."));
   all.push_back(cli::declare(
       "Disaster", "retention hold", "on|off PATH", "set or release a legal hold", remote::with_files(retention_hold),
       {recursive}, "A legal hold protects a file like a retention, until a key with the right m releases it."));

@@ -31,6 +31,8 @@ std::string_view to_string(RetentionMode mode);
 inline constexpr std::uint64_t kSecondsInDay = 86'400, kRetentionDaysMax = 36'500;
 // A file that is written in place can be changed by its writer until it has not been written for this time.
 inline constexpr std::chrono::minutes kDraftTime(10);
+// A draft ends after this time, however often it is written.
+inline constexpr std::chrono::hours kDraftTimeMax(24);
 
 struct RetentionTerm {
   RetentionMode mode = RetentionMode::none;
@@ -54,11 +56,12 @@ struct ObjectLock {
   // keeps that key from changing it.
   FileTime draft_until = 0;
   std::uint64_t writer = 0;
+  FileTime draft_since = 0;
 
   bool in_force(const ClusterTime& now) const { return legal_hold || retention.lasts(now); }
   bool is_draft(const ClusterTime& now) const { return now.latest < draft_until; }
   bool operator==(const ObjectLock&) const = default;
-  VORTEX_FIELDS(retention, legal_hold, draft_until, writer, kExtensions)
+  VORTEX_FIELDS(retention, legal_hold, draft_until, writer, kExtensions, draft_since)
 };
 
 // This marks a directory whose files can be locked by all who may store them. New subdirectories get one, too. Such a

@@ -154,8 +154,7 @@ Task<Status> plan_new_attributes(TreeTransaction& tx, NamespacePlan& plan, const
   CO_RETURN_IF_ERROR(update_description(inode, before.etag, put.content.copied.has_value(), put.attributes));
   if (!inode.lock && put.change.lock.empty() && tx.passes_nothing(slot.location)) co_return Status();
   CO_ASSIGN_OR_RETURN(const Inheritance inherited, co_await tx.inheritance(slot.location));
-  const LockedAnew file{put.at, inherited, put.change};
-  inode.lock.reset();
+  const LockedAnew file{put.at, inherited, put.change, std::exchange(inode.lock, std::nullopt)};
   if (file.may_get_lock()) {
     CO_ASSIGN_OR_RETURN(inode.lock, co_await new_lock(tx, plan, file));
   }

@@ -165,7 +165,11 @@ Task<Result<std::optional<ObjectLock>>> new_lock(TreeTransaction& tx, NamespaceP
   lock.legal_hold = wanted.legal_hold.value_or(false);
   const bool restricted = lock != ObjectLock() || !file.at.caller.may(Permission::write, file.at.path);
   if (file.change.in_place && wanted.empty() && restricted) {
-    lock.draft_until = now.earliest + Duration(kDraftTime).count();
+    // By the earliest time, since the commit reads the clocks again and may still find a draft.
+    const bool continues = file.previous && now.earliest < file.previous->draft_until;
+    lock.draft_since = continues ? file.previous->draft_since : now.earliest;
+    lock.draft_until =
+        std::min(now.earliest + Duration(kDraftTime).count(), lock.draft_since + Duration(kDraftTimeMax).count());
     lock.writer = key_tag(file.at.caller.key);
   }
   if (lock == ObjectLock()) co_return std::nullopt;

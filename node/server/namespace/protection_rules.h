@@ -21,6 +21,7 @@ struct LockedAnew {
   const ChangeTarget& at;
   const Inheritance& inherited;  // with the default retention
   const Change& change;
+  std::optional<ObjectLock> previous;
 
   // False if its lock is none.
   bool may_get_lock() const;
