@@ -52,7 +52,8 @@ struct KeyReport {
   std::int64_t created_ns = 0;
   std::string user;
   std::int64_t expires_ns = 0;  // 0: never
-  VORTEX_FIELDS(id, label, rules, created_ns, user, expires_ns, kExtensions)
+  std::string parent;           // the id of the key with which it is revoked, if any
+  VORTEX_FIELDS(id, label, rules, created_ns, user, expires_ns, kExtensions, parent)
 };
 struct ListKeysRequest {
   std::optional<std::string> only;  // the id or the name of a key
@@ -60,7 +61,7 @@ struct ListKeysRequest {
 };
 struct ListKeysResponse {
   std::vector<KeyReport> keys;
-  std::string s3_secret;  // of that key; the key itself is shown only when it is created
+  std::string s3_secret;  // of that key, for itself and for the administrators of the cluster
   std::string s3_id;      // its name if it has one, or else its id
   VORTEX_FIELDS(keys, s3_secret, kExtensions, s3_id)
 };
@@ -95,7 +96,8 @@ struct ChangeAccountRequest {
   AccountAction action = AccountAction::set;
   std::string name;
   AccountChange change;
-  VORTEX_FIELDS(kind, action, name, change)
+  std::optional<std::string> old_password;  // users need it to change their own
+  VORTEX_FIELDS(kind, action, name, change, kExtensions, old_password)
 };
 struct AccountReport {
   std::string name;

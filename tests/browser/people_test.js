@@ -148,7 +148,7 @@ runSteps({
 
   async 'she changes her password, and stays signed in'(page) {
     await open('Access', 'Access');
-    await submit(page, button('Change password…'), {New: 'battery staple'}, 'Change password');
+    await submit(page, button('Change password…'), {Old: 'correct horse', New: 'battery staple'}, 'Change password');
     await open('Files', 'ada');
     await button('plan +ü.txt').waitFor();
     await becomes(page, 'ada', 'battery staple');

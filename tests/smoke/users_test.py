@@ -136,7 +136,11 @@ def passwords(cluster, ada):
     status, session = sign_in(ada.address, "ada", "correct horse")
     expect(status == 200 and (session["user"], session["home"]) == ("ada", "/home/ada"), f"signing in: {session}")
     expect(sign_in(ada.address, *ada.credentials)[0] == 401, "the secret for S3 does not open the console")
-    ada.run("user", "set", "ada", "--password-file", "-", stdin=b"battery staple\n")
+    write(cluster.file("new"), b"battery staple\n")
+    change = "user", "set", "ada", "--password-file", cluster.file("new")
+    ada.refused(*change, because="requires the old one")
+    ada.refused(*change, "--old-password-file", "-", stdin=b"wrong horse\n", because="is wrong")
+    ada.run(*change, "--old-password-file", "-", stdin=b"correct horse\n")
     expect(listing("ada", "battery staple") == 200 and listing("ada", "correct horse") != 200, "a user changes the password")
     for name in os.listdir(cluster.data):
         expect(not name.endswith(".log") or b"horse" not in read(os.path.join(cluster.data, name)), "a password is in a log")

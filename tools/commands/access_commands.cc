@@ -135,6 +135,7 @@ json key_json(const net::KeyReport& key) {
           {"label", key.label},
           {"rules", key.rules},
           {"user", key.user.empty() ? json() : json(key.user)},
+          {"parent", key.parent.empty() ? json() : json(key.parent)},
           {"created", node::time_text(key.created_ns)},
           {"expires", key.expires_ns == 0 ? json() : json(node::time_text(key.expires_ns))}};
 }
@@ -156,7 +157,8 @@ Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output
   if (!found.ok()) co_return explain_id("access key", "key list", *request.only, found.error(), out);
   const net::KeyReport& key = found->keys.front();
   TextTable table{"LABEL", "RULES", "S3 ACCESS KEY ID", "S3 SECRET ACCESS KEY"};
-  table.row({label_text(key.label), key_rules_text(key), found->s3_id, found->s3_secret});
+  table.row({label_text(key.label), key_rules_text(key), found->s3_id,
+             found->s3_secret.empty() ? "(hidden)" : found->s3_secret});
   out.text(table.to_text());
   const json fields = key_json(key);
   for (const auto& field : fields.items()) out.put(field.key(), field.value());
@@ -231,9 +233,11 @@ std::vector<cli::Command> access_commands() {
   all.push_back(cli::declare("Access", "key list", "", "list access keys and their rights",
                              remote::with_cluster(key_list), {{"--user", "NAME", "only the keys of this user"}}));
   all.push_back(cli::declare("Access", "key show", "ID", "show an access key and its credentials for S3",
-                             remote::with_cluster(key_show)));
+                             remote::with_cluster(key_show), {},
+                             "Only administrators of the cluster see the secrets of other keys."));
   all.push_back(cli::declare(
       "Access", "key revoke", "ID", "revoke an access key", remote::with_cluster(key_revoke), {},
+      "Keys that a user has created with it are revoked too, unless that user is an administrator.\n"
       "The last key that can administer the cluster is not revoked: create another one first. When such a key is\n"
       "revoked, the cluster secret is replaced too."));
   all.push_back(

@@ -77,12 +77,17 @@ Task<Status> account_list(AccountKind kind, remote::Remote& at, const cli::Invoc
   co_return Status();
 }
 
-// The password itself is not sent.
-Result<std::optional<WrappedKey>> wrapped_password(Random& random, const cli::Invocation& invocation) {
-  std::optional<std::string> password = invocation.text(kPasswordValue);
-  if (const auto file = invocation.text("--password-file")) {
+Result<std::optional<std::string>> password_given(const cli::Invocation& invocation, const std::string& option) {
+  std::optional<std::string> password = invocation.text(option);
+  if (const auto file = invocation.text(option + "-file")) {
     ASSIGN_OR_RETURN(password, cli::read_secret_file(*file));
   }
+  return password;
+}
+
+// The new password itself is not sent.
+Result<std::optional<WrappedKey>> wrapped_password(Random& random, const cli::Invocation& invocation) {
+  ASSIGN_OR_RETURN(const auto password, password_given(invocation, kPasswordValue));
   if (!password) return std::optional<WrappedKey>();
   if (const Status valid = node::check_password(*password); !valid.ok())
     return Error(Code::invalid_argument, "the password " + std::string(valid.error().message()));
@@ -113,6 +118,7 @@ Task<Status> account_change(AccountKind kind, AccountAction action, remote::Remo
   net::ChangeAccountRequest request{.kind = kind, .action = action, .name = invocation.arguments[0]};
   CO_ASSIGN_OR_RETURN(request.change, account_change_in(invocation));
   CO_ASSIGN_OR_RETURN(request.change.password, wrapped_password(at.env.random(), invocation));
+  CO_ASSIGN_OR_RETURN(request.old_password, password_given(invocation, kOldPasswordValue));
   if (action == AccountAction::set && encode(request.change) == encode(net::AccountChange()))
     co_return Error(Code::invalid_argument, "nothing to change: give rules or an option");
   auto done = co_await at.session.ask<net::ChangeAccount>(request, at.timeout);
@@ -194,16 +200,18 @@ std::vector<cli::Command> account_commands() {
                              "groups, and rw for its home.\n"
                              "It signs in with a password, or uses keys: 'vortex key create --user NAME'. It owns the "
                              "files that it creates."));
-  user_flags.insert(user_flags.end(), {no_rules,
-                                       {"--no-password", "", "remove its password"},
-                                       {"--disable", "", "refuse its password and all its keys"},
-                                       {"--enable", "", "accept them again"}});
+  user_flags.insert(user_flags.end(),
+                    {no_rules,
+                     {"--old-password-file", "FILE", "file with the old password, to change your own"},
+                     {"--no-password", "", "remove its password"},
+                     {"--disable", "", "refuse its password and all its keys"},
+                     {"--enable", "", "accept them again"}});
   all.push_back(
       cli::declare("Access", "user set", "NAME [RULE...]", "change a user",
                    changing(AccountKind::user, AccountAction::set), user_flags,
                    "Rules and groups replace the present ones, also for clients that are connected. Files keep their "
                    "numeric owner.\n"
-                   "Users can change their own password, which ends the sessions that were opened with the old one."));
+                   "Users who know their password can change it, which ends the sessions that were opened with it."));
   all.push_back(cli::declare("Access", "user remove", "NAME", "remove a user and revoke its keys",
                              changing(AccountKind::user, AccountAction::remove), {}, "Its files stay."));
   all.push_back(cli::declare("Access", "group create", "NAME [RULE...]", "create a group",

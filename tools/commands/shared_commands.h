@@ -7,8 +7,10 @@
 
 namespace vnetfs {
 
-// Takes the place of --password-file. No command declares it, so a password never appears on a command line.
+// They take the place of the options that end in -file. No command declares them, so a password never appears on a
+// command line.
 inline constexpr const char* kPasswordValue = "--password";
+inline constexpr const char* kOldPasswordValue = "--old-password";
 
 // One function per command or group of related commands, each in a file of the same name.
 std::vector<cli::Command> access_commands();

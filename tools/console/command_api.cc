@@ -20,6 +20,8 @@ using Effect = ApiCommand::Effect;
 
 constexpr std::size_t kCommandsAtOnce = 32;
 // Then a command is stopped as by Ctrl-C. Removing a large directory takes long.
+constexpr std::pair<const char*, const char*> kPasswordHeaders[] = {{"x-vortex-password", kPasswordValue},
+                                                                    {"x-vortex-old-password", kOldPasswordValue}};
 constexpr Duration kCommandTime = seconds(30), kFileCommandTime = std::chrono::minutes(10);
 // Limits the output of `where`: the result is collected in the memory of the node.
 constexpr const char* kChunksShown = "1000";
@@ -170,9 +172,10 @@ const ApiCommand* CommandApi::find(const std::string& name) const {
 Task<gateway::Reply> CommandApi::run(const ApiCommand& command, ApiRequest& request) {
   auto invocation = invocation_of(command, request.head.query);
   if (!invocation.ok()) co_return error_reply(invocation.error());
-  // The password is not in the query, which proxies log.
-  if (const std::string_view password = request.head.header("x-vortex-password"); !password.empty())
-    invocation->set(kPasswordValue, std::string(as_text(from_base64(password).value_or(ByteVector()))));
+  // Passwords are not in the query, which proxies log.
+  for (const auto& [header, option] : kPasswordHeaders)
+    if (const std::string_view password = request.head.header(header); !password.empty())
+      invocation->set(option, std::string(as_text(from_base64(password).value_or(ByteVector()))));
   auto permit = co_await running_.acquire(request.client, 1);
   if (!permit.ok()) co_return error_reply(permit.error());
   std::ostringstream text;

@@ -29,6 +29,7 @@ nlohmann::json parameters_of(const ApiCommand& offered) {
       parameters.push_back(
           query_parameter(flag.name.substr(2), flag.help, flag.value.empty() ? only_true : text, false));
     if (flag.name == "--password-file") parameters.push_back(component("parameters/Password"));
+    if (flag.name == "--old-password-file") parameters.push_back(component("parameters/OldPassword"));
   }
   return parameters;
 }

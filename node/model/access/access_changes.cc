@@ -66,6 +66,10 @@ Status check_imported(const net::Login& login) {
   return Status();
 }
 
+void limit_expiry(KeyRecord& key, std::int64_t latest_ns) {
+  if (latest_ns != 0 && (key.expires_ns == 0 || key.expires_ns > latest_ns)) key.expires_ns = latest_ns;
+}
+
 // Others wait while a password is checked.
 Status check_cost(const KeyOrigin& origin) {
   constexpr std::uint64_t kScryptCostMax = std::uint64_t(16) << 15;
@@ -100,6 +104,13 @@ bool AccessChanges::manages(const Rights& caller, const std::string& user) {
   return administers(caller, user) || (caller.identity().stands_for_user() && caller.identity().user == user);
 }
 
+// The secret of another key would outlive the caller's, and leave no trace. Administrators of the cluster can read all
+// records anyway, through a node of their own.
+bool AccessChanges::reads_secret(const Rights& caller, const KeyRecord& key) {
+  // The key of the sessions of an identity provider expires, and is valid again after the next sign-in.
+  return caller.administer() || (caller.identity().key == AccessKeyText::id_of(key.secret) && key.expires_ns == 0);
+}
+
 Status AccessChanges::check_manages_any(const Rights& caller) {
   auto administration = [](const AccessRule& rule) { return rule.grants(Permission::admin); };
   return caller.identity().stands_for_user() || std::ranges::any_of(caller.rules(), administration)
@@ -112,7 +123,30 @@ Result<KeyRecord*> AccessChanges::find_key(const std::string& id) {
   RETURN_IF_ERROR(check_manages_any(caller_));
   const auto found = records_.keys.find(id);
   if (found == records_.keys.end() || !manages(caller_, found->second.user)) return Code::not_found;
+  if (found->second.password && !administers(caller_, found->second.user)) return Code::not_found;
   return &found->second;
+}
+
+// Parents come before their children.
+std::vector<std::string> AccessChanges::descendants_of(const std::string& id) const {
+  std::vector<std::string> found = {id};
+  for (std::size_t i = 0; i < found.size(); ++i)
+    for (const auto& [other, key] : records_.keys)
+      if (key.parent == found[i]) found.push_back(other);
+  found.erase(found.begin());
+  return found;
+}
+
+void AccessChanges::limit_descendants(const std::string& id) {
+  const KeyRecord& limit = records_.keys.at(id);
+  for (const std::string& each : descendants_of(id)) {
+    KeyRecord& key = records_.keys.at(each);
+    limit_expiry(key, limit.expires_ns);
+    if (limit.rules.empty()) continue;
+    key.rules = key.rules.empty() ? limit.rules : common_rules(key.rules, limit.rules);
+    // Without any rule, it would have all rights of its user.
+    if (key.rules.empty() || !records_.keys.contains(key.parent)) records_.keys.erase(each);
+  }
 }
 
 Status AccessChanges::apply(const net::KeyChange& change, KeyRecord& key) const {
@@ -134,9 +168,13 @@ Status AccessChanges::create_key(const net::CreateKeyRequest& request, const net
   if (key.user.empty() && !caller_.administer()) key.user = caller_.identity().user;
   if (!manages(caller_, key.user)) return not_managed_by(caller_, key.user);
   RETURN_IF_ERROR(apply(net::KeyChange{request.rules, request.label, request.life_s}, key));
-  // A key must not outlive itself through another one.
-  const std::int64_t limit = administers(caller_, key.user) ? 0 : caller_.identity().expires_ns;
-  if (limit != 0 && (key.expires_ns == 0 || key.expires_ns > limit)) key.expires_ns = limit;
+  // A key must not outlive itself through another one. Changing a password leaves the keys of its user as they are.
+  if (!administers(caller_, key.user)) {
+    const auto creator = records_.keys.find(caller_.identity().key);
+    if (creator == records_.keys.end() || !creator->second.rules.empty()) return for_administrators();
+    limit_expiry(key, creator->second.expires_ns);
+    if (!creator->second.password) key.parent = creator->first;
+  }
   if (!key.user.empty()) {
     RETURN_IF_ERROR(check_account_name(key.user));
     if (!records_.users.contains(key.user)) return no_such_account(net::AccountKind::user, key.user);
@@ -165,6 +203,7 @@ Status AccessChanges::change_key(const std::string& id, const net::KeyChange& ch
   if (key->login.name == lifecycle_key_name(key->user))
     return wrong_access("the key of lifecycle rules can only be revoked");
   RETURN_IF_ERROR(apply(change, *key));
+  if (change.rules || change.life_s) limit_descendants(id);
   return check_size_of(tenant_of_account(key->user));
 }
 
@@ -174,6 +213,12 @@ Status AccessChanges::change_bucket(const net::ChangeBucketAccessRequest& reques
 
 Status AccessChanges::revoke_key(const std::string& id) {
   RETURN_IF_ERROR(find_key(id));
+  const std::vector<std::string> descendants = descendants_of(id);
+  if (std::ranges::count(descendants, caller_.identity().key) > 0)
+    return Error(Code::permission_denied,
+                 "your key was created with it and would be revoked too; create one in the console with your password, "
+                 "or ask an administrator");
+  for (const std::string& each : descendants) records_.keys.erase(each);
   records_.keys.erase(id);
   return Status();
 }
@@ -298,16 +343,29 @@ void AccessChanges::remove_account(net::AccountKind kind, const std::string& nam
   for (auto& user : records_.users) std::erase(user.second.groups, name);
 }
 
-Status AccessChanges::change_account(const net::ChangeAccountRequest& request) {
+// With a password of its choice, a key would outlive its revocation.
+Status AccessChanges::check_own_password(const std::string& verified) const {
+  const std::string login = sign_in_name(caller_.identity().user);
+  const auto present =
+      std::ranges::find_if(records_.keys, [&login](const auto& key) { return key.second.login.name == login; });
+  if (present == records_.keys.end())
+    return Error(Code::permission_denied, "permission denied: only an administrator sets the first password of a user");
+  if (present->first == verified) return Status();
+  return Error(Code::permission_denied,
+               "permission denied: changing your password requires the old one (use --old-password-file)");
+}
+
+Status AccessChanges::change_account(const net::ChangeAccountRequest& request, const std::string& verified) {
   const net::AccountChange& change = request.change;
   if (change.adds_lifecycle_key) return add_lifecycle_key(request.name);
   const bool only_password = request.kind == net::AccountKind::user && request.action == net::AccountAction::set &&
                              !change.id && !change.rules && !change.groups && !change.home && !change.disabled;
-  // With a password, a key would outlive its expiry.
-  const bool own = only_password && manages(caller_, request.name) && caller_.identity().expires_ns == 0;
   const bool is_tenant = request.kind == net::AccountKind::tenant;
   if (is_tenant && !caller_.administer()) return for_administrators();
-  if (!own && !administers(caller_, request.name)) return not_managed_by(caller_, request.name);
+  if (!administers(caller_, request.name)) {
+    if (!only_password || !manages(caller_, request.name)) return not_managed_by(caller_, request.name);
+    RETURN_IF_ERROR(check_own_password(verified));
+  }
   RETURN_IF_ERROR(is_tenant ? check_tenant_name(request.name) : check_account_name(request.name));
   const std::string_view tenant = tenant_of_account(request.name);
   AccessRecords::Accounts& accounts = records_.accounts(request.kind);

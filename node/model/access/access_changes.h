@@ -35,8 +35,10 @@ class AccessChanges {
   Status create_key(const net::CreateKeyRequest& request, const net::Secret& secret);
   Status change_key(const std::string& id, const net::KeyChange& change);
   Status change_bucket(const net::ChangeBucketAccessRequest& request);
+  // Also revokes the keys that its user has created with it.
   Status revoke_key(const std::string& id);
-  Status change_account(const net::ChangeAccountRequest& request);
+  // `verified`: the id of the key whose password the request has named correctly, if any.
+  Status change_account(const net::ChangeAccountRequest& request, const std::string& verified = std::string());
   // Adds the accounts and buckets of a backup that do not exist. Its ids are not given out again.
   Status restore(AccessRecords saved);
 
@@ -46,11 +48,16 @@ class AccessChanges {
   }
   // Whether the caller may see and manage the keys of this user; all others are for administrators.
   static bool manages(const Rights& caller, const std::string& user);
+  // Whether a caller that manages the key may read its secret for S3.
+  static bool reads_secret(const Rights& caller, const KeyRecord& key);
   // The error for a caller that manages no key at all.
   static Status check_manages_any(const Rights& caller);
 
  private:
   Result<KeyRecord*> find_key(const std::string& id);
+  std::vector<std::string> descendants_of(const std::string& id) const;
+  void limit_descendants(const std::string& id);
+  Status check_own_password(const std::string& verified) const;
   Status apply(const net::KeyChange& change, KeyRecord& key) const;
   Status apply(const net::ChangeAccountRequest& request, AccountRecord& account);
   Status restore_account(net::AccountKind kind, const std::string& name, const AccountRecord& saved);

@@ -175,6 +175,7 @@ std::uint32_t AccessRecords::gid_of(const AccountRecord& user) const {
 net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns) const {
   KeyIdentity identity;
   identity.key = AccessKeyText::id_of(key.secret);
+  identity.parent = key.parent;
   identity.user = key.user;
   identity.tenant = key.tenant;
   identity.sign_outs = key.sign_outs;

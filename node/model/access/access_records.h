@@ -31,9 +31,10 @@ struct KeyRecord {
   std::optional<WrappedKey> password;  // only of the key with which its user signs in
   std::string tenant;                  // only of the key of a public bucket
   SignOuts sign_outs;
+  std::string parent;  // the id of the key with which its user has created it, and which it must not outlive
   std::string_view owning_tenant() const { return user.empty() ? std::string_view(tenant) : tenant_of_account(user); }
   VORTEX_FIELDS(format, secret, label, rules, created_ns, handle_secret, kExtensions, login, holder, user, expires_ns,
-                password, tenant, sign_outs)
+                password, tenant, sign_outs, parent)
 };
 
 inline constexpr std::uint32_t kFirstAccountId = 10'000;

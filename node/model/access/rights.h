@@ -39,6 +39,7 @@ struct AccessRule {
 // What the records of an access key and of its user say, besides the rights that follow from them.
 struct KeyIdentity {
   std::string key;     // its id
+  std::string parent;  // the id of the key with which it is revoked, if any
   std::string user;    // empty: the key belongs to no user
   std::string tenant;  // of the user; empty: none
   std::vector<std::string> groups;

@@ -162,7 +162,10 @@ Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) 
 }
 
 Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration timeout) {
-  Edit edit = [&](AccessRecords& records, std::int64_t now_ns) {
+  Edit edit = [&](AccessRecords& records, std::int64_t now_ns) -> Status {
+    // Its connections are closed only after the revocation was committed.
+    if (const std::string& key = caller.identity().key; !key.empty() && !records.keys.contains(key))
+      return Error(Code::permission_denied, "permission denied: the access key was revoked");
     AccessChanges changes(records, caller, env_.random(), now_ns);
     return apply(changes);
   };
@@ -264,7 +267,8 @@ std::vector<dht::Write> AccessRegistry::restoring(const net::AccessKey& key) con
   const KeyIdentity& identity = rights.identity();
   return writes_of_key({kAccessRecordFormat, key.secret, rights.label(), identity.rules, wall_now(),
                         rights.handle_secret(), key.login, std::nullopt, identity.user, identity.expires_ns,
-                        key.password, identity.user.empty() ? identity.tenant : std::string(), identity.sign_outs});
+                        key.password, identity.user.empty() ? identity.tenant : std::string(), identity.sign_outs,
+                        identity.parent});
 }
 
 Id AccessRegistry::traffic_partition_key() {

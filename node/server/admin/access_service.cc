@@ -80,11 +80,10 @@ Task<Result<net::ListKeysResponse>> AccessService::answer(Rights caller, net::Li
     // The key behind a password is no secret that could be handed out.
     if (key.password || !AccessChanges::manages(caller, key.user)) continue;
     if (request.only && request.only != id && (key.login.name.empty() || request.only != key.login.name)) continue;
-    response.keys.push_back({id, key.label, to_strings(key.rules), key.created_ns, key.user, key.expires_ns});
-    // The secret of another key would outlive the caller's.
-    if (!request.only || (!AccessChanges::administers(caller, key.user) && caller.identity().expires_ns != 0)) continue;
-    if (key.login.name == lifecycle_key_name(key.user)) continue;
-    response.s3_secret = s3_secret_of(records.resolve(key, 0));
+    response.keys.push_back(
+        {id, key.label, to_strings(key.rules), key.created_ns, key.user, key.expires_ns, key.parent});
+    if (!request.only || key.login.name == lifecycle_key_name(key.user)) continue;
+    if (AccessChanges::reads_secret(caller, key)) response.s3_secret = s3_secret_of(records.resolve(key, 0));
     response.s3_id = key.login.name.empty() ? id : key.login.name;
   }
   if (request.only && response.keys.empty()) co_return Code::not_found;
@@ -116,9 +115,13 @@ Task<Status> AccessService::answer(Rights caller, net::ChangeAccountRequest requ
     name_is_free = co_await check_new_tenant_(request.name, deadline - env_.now());
     if (!name_is_free.is(Code::precondition_failed)) CO_RETURN_IF_ERROR(name_is_free);
   }
+  std::string verified;
+  if (request.old_password && AccessChanges::manages(caller, request.name)) {
+    CO_ASSIGN_OR_RETURN(verified, co_await passwords_.verify(request.name, *request.old_password, deadline));
+  }
   // If the tenant exists, the error must say so, and not advise to empty its trash.
   AccessRegistry::Change apply = [&](AccessChanges& changes) -> Status {
-    RETURN_IF_ERROR(changes.change_account(request));
+    RETURN_IF_ERROR(changes.change_account(request, verified));
     return name_is_free;
   };
   co_return co_await change(std::move(caller), std::move(apply), deadline);

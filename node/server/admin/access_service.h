@@ -4,6 +4,7 @@
 #include "dht/cluster/decision_store.h"
 #include "dht/cluster/membership.h"
 #include "net/messages/access.h"
+#include "node/server/access/password_verifier.h"
 #include "node/server/access/server_keys.h"
 
 namespace vnetfs::node {
@@ -20,6 +21,7 @@ class AccessService {
         registry_(keys.access()),
         check_new_tenant_(std::move(check_new_tenant)),
         decisions_(env, records),
+        passwords_(env, keys.access()),
         connected_(membership.server(), keys),
         monitor_(env, keys.access(), keys.known_keys(), connected_) {}
   void serve(net::Dispatcher& dispatcher);
@@ -45,6 +47,7 @@ class AccessService {
   AccessRegistry& registry_;
   const CheckNewTenant check_new_tenant_;
   dht::DecisionStore decisions_;
+  PasswordVerifier passwords_;
   ServerKeys connected_;
   KeyMonitor monitor_;
 };

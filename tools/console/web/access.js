@@ -43,7 +43,7 @@ function createKey() {
           : nothing}</div>
       ${owners.length || !may('a')
         ? html`<small>Without a path, the key of a user has all rights of that user.</small>` : nothing}
-      ${showsSecrets() ? nothing
+      ${administers() || !state.session.key_expires_s ? nothing
         : html`<small>It expires on ${date(state.session.key_expires_s * 1000)} at the latest.</small>`}
       ${fields(redraw)}`,
     async submit(data) {
@@ -79,6 +79,7 @@ const revoke = (kind, id, name, consequence) => html`
 function keyRow({id, label, rules, created, user, expires}) {
   const own = id === state.session.key, name = label || id;
   const consequence = 'Its programs, mounts, sessions and shared links stop working.' +
+    (keys.some(key => key.parent === id) ? ' The keys that were created with it are revoked too.' : '') +
     (own ? ' You are signed in with this key.' : '');
   return html`<tr><th scope="row">${label || 'no label'}
     ${own ? html`<span class="pill good">yours</span>` : nothing}<br>

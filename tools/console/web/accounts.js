@@ -3,7 +3,7 @@ import {base64, get, post, request, signInAs} from './api.js';
 import {html, nothing} from './lib/lit-html.js';
 import {follow} from './live.js';
 import {ruleChip, ruleFields, rulesIn, table} from './rules.js';
-import {state, treeOf, update} from './state.js';
+import {administers, state, treeOf, update} from './state.js';
 import {below, lastName} from './text.js';
 import {checkbox, dialog, field, icon} from './widgets.js';
 
@@ -17,8 +17,8 @@ export async function loadAccounts() {
   [{users}, {groups}] = await Promise.all([get('user/list'), get('group/list')]);
 }
 
-const withPassword = (command, parameters, password) =>
-  request('POST', command, parameters, {headers: password ? {'X-Vortex-Password': base64(password)} : {}});
+const withPassword = (command, parameters, password, old) => request('POST', command, parameters, {headers: {
+  ...password && {'X-Vortex-Password': base64(password)}, ...old && {'X-Vortex-Old-Password': base64(old)}}});
 
 const passwordField = (label, required) => html`<label>${label}
   <input name="password" type="password" minlength="8" autocomplete="new-password" ?required=${required}></label>`;
@@ -62,9 +62,11 @@ const remove = (kind, {name}, reload) => dialog({
 
 export const changePassword = () => dialog({
   title: 'Change your password', action: 'Change password',
-  body: () => html`${passwordField('New password', true)}
+  body: () => html`<label>Old password
+      <input name="old" type="password" autocomplete="current-password" ?required=${!administers()}></label>
+    ${passwordField('New password', true)}
     <p>Other sessions and shared links of the old password end.</p>`,
-  submit: data => withPassword('user/set', {arg: state.session.user}, data.get('password'))
+  submit: data => withPassword('user/set', {arg: state.session.user}, data.get('password'), data.get('old'))
     .then(() => signInAs(state.session.user, data.get('password'))).then(session => update({session})).then(follow),
 });
 

@@ -2,7 +2,7 @@
 import {html} from './lib/lit-html.js';
 import {machines} from './machines.js';
 import {objectAt} from './s3.js';
-import {administers, ownTree, parseRule, state} from './state.js';
+import {may, ownTree, parseRule, state} from './state.js';
 import {quoted} from './text.js';
 import {choice, dialog, snippet} from './widgets.js';
 
@@ -35,8 +35,8 @@ function settings({s3_access_key_id: id, s3_secret_access_key: secret, key, rule
   };
 }
 
-// A key that expires must not outlive itself through another one.
-export const showsSecrets = () => administers() || !state.session.key_expires_s;
+// A key must not outlive its revocation through another one.
+export const showsSecrets = () => may('a');
 
 export function showSettings(key) {
   const all = settings(key);
