@@ -87,9 +87,10 @@ struct AccountChange {
   std::optional<WrappedKey> password;  // any key, wrapped with the password
   bool removes_password = false;
   std::optional<std::uint64_t> requests_per_s, bytes_per_s;  // 0: no limit
-  bool adds_lifecycle_key = false;  // to a user who has none; the other fields are ignored then
+  bool adds_lifecycle_key = false;                // to a user who has none; the other fields are ignored then
+  std::optional<std::vector<std::string>> tiers;  // that the keys of a tenant may choose
   VORTEX_FIELDS(id, rules, groups, home, disabled, password, removes_password, kExtensions, requests_per_s, bytes_per_s,
-                adds_lifecycle_key)
+                adds_lifecycle_key, tiers)
 };
 struct ChangeAccountRequest {
   AccountKind kind = AccountKind::user;
@@ -109,8 +110,9 @@ struct AccountReport {
   std::int64_t created_ns = 0;
   std::uint64_t requests_per_s = 0, bytes_per_s = 0;
   bool of_provider = false;  // the user signs in by OpenID Connect
+  std::vector<std::string> tiers;
   VORTEX_FIELDS(name, id, gid, rules, memberships, home, disabled, has_password, created_ns, kExtensions,
-                requests_per_s, bytes_per_s, of_provider)
+                requests_per_s, bytes_per_s, of_provider, tiers)
 };
 struct ListAccountsRequest {
   AccountKind kind = AccountKind::user;

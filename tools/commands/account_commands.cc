@@ -77,6 +77,16 @@ Task<Status> account_list(AccountKind kind, remote::Remote& at, const cli::Invoc
   co_return Status();
 }
 
+std::optional<std::vector<std::string>> names_given(const cli::Invocation& invocation, const std::string& option) {
+  std::optional<std::vector<std::string>> all;
+  for (const std::string& list : invocation.texts(option)) {
+    if (!all) all.emplace();
+    std::istringstream names(list);
+    for (std::string name; std::getline(names, name, ',');) all->push_back(name);
+  }
+  return all;
+}
+
 Result<std::optional<std::string>> password_given(const cli::Invocation& invocation, const std::string& option) {
   std::optional<std::string> password = invocation.text(option);
   if (const auto file = invocation.text(option + "-file")) {
@@ -161,11 +171,9 @@ Result<net::AccountChange> account_change_in(const cli::Invocation& invocation) 
   }
   if (invocation.arguments.size() > 1 || invocation.has("--no-rules"))
     change.rules.emplace(invocation.arguments.begin() + 1, invocation.arguments.end());
-  for (const std::string& list : invocation.texts("--groups")) {
-    if (!change.groups) change.groups.emplace();
-    std::istringstream names(list);
-    for (std::string name; std::getline(names, name, ',');) change.groups->push_back(name);
-  }
+  change.groups = names_given(invocation, "--groups");
+  change.tiers = names_given(invocation, "--tiers");
+  if (change.tiers) std::erase(*change.tiers, "none");
   change.home = invocation.text("--home");
   if (invocation.has("--disable") && invocation.has("--enable"))
     return Error(Code::invalid_argument, "--disable and --enable exclude each other");

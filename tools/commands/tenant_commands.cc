@@ -35,6 +35,7 @@ nlohmann::json tenant_json(const TenantView& tenant) {
           {"quota_files", unless(node::kUnlimited, tenant.tree.files_max)},
           {"requests_per_s", unless(0, tenant.account.requests_per_s)},
           {"bytes_per_s", unless(0, tenant.account.bytes_per_s)},
+          {"tiers", tenant.account.tiers},
           {"requests", tenant.traffic.requests},
           {"bytes_in", tenant.traffic.bytes_in},
           {"bytes_out", tenant.traffic.bytes_out},
@@ -47,6 +48,7 @@ std::string tenant_limits(const TenantView& tenant) {
   if (tenant.tree.files_max != node::kUnlimited) text += ", " + std::to_string(tenant.tree.files_max) + " files";
   if (tenant.account.requests_per_s != 0) text += ", " + std::to_string(tenant.account.requests_per_s) + " requests/s";
   if (tenant.account.bytes_per_s != 0) text += ", " + human_size(tenant.account.bytes_per_s) + "/s";
+  for (const std::string& tier : tenant.account.tiers) text += ", tier " + tier;
   return text.empty() ? "none" : text.substr(2);
 }
 
@@ -188,7 +190,8 @@ std::vector<cli::Command> tenant_commands() {
   std::vector<cli::Flag> flags = {{"--quota", "SIZE", "limit the sum of the sizes of its files, or none"},
                                   {"--files", "N", "limit the number of its files and directories, or none"},
                                   {"--requests", "N", "limit its requests per second, or none"},
-                                  {"--bandwidth", "SIZE", "limit the bytes that it transfers per second, or none"}};
+                                  {"--bandwidth", "SIZE", "limit the bytes that it transfers per second, or none"},
+                                  {"--tiers", "NAME,...", "tiers that it may choose for its files (default: none)"}};
   std::vector<cli::Command> all;
   all.push_back(cli::declare(
       "Access", "tenant create", "NAME", "create a tenant", changing(net::AccountAction::create), flags,

@@ -7,6 +7,7 @@
 #include "node/managers/recovery/call_member.h"
 #include "node/model/access/access_events.h"
 #include "node/model/access/chunk_tokens.h"
+#include "node/model/access/rights.h"
 #include "node/model/ledger/outbox.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/scan/partition_scan.h"
@@ -170,9 +171,10 @@ Task<Result<net::RemoveTierResponse>> TierService::remove(net::RequestContext co
 Task<Result<net::ListTiersResponse>> TierService::list(net::RequestContext context, net::ListTiersRequest) {
   const bool with_places = reads_everything(*context.peer);
   CO_RETURN_IF_ERROR(co_await registry_.refresh());
+  const auto* rights = dynamic_cast<const Rights*>(context.peer->rights.get());
   net::ListTiersResponse response{.disk_classes = placement_.ring().classes()};
   for (const Tier& tier : registry_.list().tiers) {
-    if (tier.removed) continue;
+    if (tier.removed || (rights && !rights->allow_tier(tier.name))) continue;
     response.tiers.push_back({.name = tier.name, .removing = tier.removing});
     if (!with_places) continue;
     response.tiers.back().url = tier.url;

@@ -5,6 +5,7 @@
 #include "node/model/access/access_key.h"
 #include "node/model/access/bucket_access.h"
 #include "node/model/schema/path.h"
+#include "node/model/schema/storage_class.h"
 
 namespace vnetfs::node {
 
@@ -46,6 +47,15 @@ Status set_rates(const net::AccountChange& change, AccountRecord& tenant) {
     return wrong_access("the limit for requests must be from 10 to 2^40 per second");
   if (!valid(tenant.bytes_per_s, kTenantBandwidthMin))
     return wrong_access("the bandwidth must be from 1MiB to 1TiB per second");
+  return Status();
+}
+
+Status set_tiers(const std::vector<std::string>& tiers, AccountRecord& tenant) {
+  constexpr std::size_t kTiersOfTenantMax = 64;
+  if (tiers.size() > kTiersOfTenantMax)
+    return wrong_access("a tenant can have at most " + std::to_string(kTiersOfTenantMax) + " tiers");
+  for (const std::string& name : tiers) RETURN_IF_ERROR(validate(ClassPolicy{{Transition{0, name}}}));
+  tenant.tiers = tiers;
   return Status();
 }
 
@@ -313,6 +323,7 @@ Status AccessChanges::apply(const net::ChangeAccountRequest& request, AccountRec
       records_.groups[request.name + "/admins"] = {.id = kFirstAccountId, .rules = {everything}, .created_ns = now_ns_};
       account.id = kFirstAccountId + 1;
     }
+    if (change.tiers) RETURN_IF_ERROR(set_tiers(*change.tiers, account));
     return set_rates(change, account);
   }
   RETURN_IF_ERROR(set_id(request, account));
@@ -397,7 +408,8 @@ Status AccessChanges::restore_account(net::AccountKind kind, const std::string& 
                                   .home = saved.home,
                                   .disabled = saved.disabled,
                                   .requests_per_s = saved.requests_per_s,
-                                  .bytes_per_s = saved.bytes_per_s};
+                                  .bytes_per_s = saved.bytes_per_s,
+                                  .tiers = saved.tiers};
   RETURN_IF_ERROR(change_account({kind, net::AccountAction::create, name, change}));
   // The backup tells whether the tenant still had this group, and with which rules.
   if (kind == net::AccountKind::tenant) records_.groups.erase(name + "/admins");

@@ -25,6 +25,7 @@ void describe_access(LedgerEvent& event, const std::string& name, const AccountR
   if (!is_tenant) event.with("id", account.id);
   if (account.requests_per_s != 0) event.with("requests", account.requests_per_s);
   if (account.bytes_per_s != 0) event.with("bandwidth", account.bytes_per_s);
+  for (const std::string& tier : account.tiers) event.with("tier", tier);
   if (account.provider) event.with("provider", "yes");
   if (account.disabled) event.with("disabled", "yes");
   if (!account.home.empty()) event.with("home", account.home);

@@ -206,6 +206,7 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
     identity.tenant_created_ns = tenant->second.created_ns;
     identity.requests_per_s = tenant->second.requests_per_s;
     identity.bytes_per_s = tenant->second.bytes_per_s;
+    identity.tiers = tenant->second.tiers;
     std::erase_if(rules, [&tenant](const AccessRule& rule) { return tenant_of_path(rule.prefix) != tenant->first; });
     expired = expired || tenant->second.disabled;
   } else if (!identity.tenant.empty()) {

@@ -50,8 +50,9 @@ struct AccountRecord {
   bool disabled = false;
   std::uint64_t requests_per_s = 0, bytes_per_s = 0;  // of a tenant; 0: no limit
   std::optional<ProviderLink> provider;
+  std::vector<std::string> tiers;  // that the keys of a tenant may choose
   VORTEX_FIELDS(format, id, rules, created_ns, groups, home, disabled, kExtensions, requests_per_s, bytes_per_s,
-                provider)
+                provider, tiers)
 };
 
 // The name of the login with which a user signs in. No other login can have it.

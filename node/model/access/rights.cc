@@ -104,6 +104,10 @@ bool Rights::allow_traversal(std::string_view path) const {
   return std::ranges::any_of(rules_, leads);
 }
 
+bool Rights::allow_tier(std::string_view name) const {
+  return identity_.tenant.empty() || std::ranges::count(identity_.tiers, name) > 0;
+}
+
 bool Rights::reveal(std::string_view from, std::string_view to) const {
   if (allow(Permission::read, from)) return false;
   if (allow(Permission::read, to) || is_uploads_directory(to)) return true;

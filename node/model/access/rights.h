@@ -51,6 +51,7 @@ struct KeyIdentity {
   // The creation time and the limits of the tenant. A rate of 0 is no limit.
   std::int64_t tenant_created_ns = 0;
   std::uint64_t requests_per_s = 0, bytes_per_s = 0;
+  std::vector<std::string> tiers;
 
   KeyIdentity() {}
   // Such a key may manage the keys and the password of its user.
@@ -89,6 +90,7 @@ class Rights final : public net::AccessRights {
   bool allow_traversal(std::string_view path) const;
   // True when moving or linking `from` to `to` would make something readable that is not readable now.
   bool reveal(std::string_view from, std::string_view to) const;
+  bool allow_tier(std::string_view name) const;
   bool administer() const { return allow(Permission::admin, "/"); }
   bool administer(std::string_view tenant) const { return allow(Permission::admin, tenant_root(tenant)); }
   bool administrator() const override { return administer(); }

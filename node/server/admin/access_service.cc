@@ -27,6 +27,7 @@ net::AccountReport account_report(const AccessRecords& records, net::AccountKind
   report.created_ns = account.created_ns;
   report.requests_per_s = account.requests_per_s;
   report.bytes_per_s = account.bytes_per_s;
+  report.tiers = account.tiers;
   if (kind == net::AccountKind::user) {
     auto signs_in = [&name](const auto& key) { return key.second.password && key.second.user == name; };
     report.of_provider = account.provider.has_value();

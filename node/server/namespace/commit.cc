@@ -7,6 +7,7 @@
 #include "node/server/namespace/protection_rules.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/settings_changes.h"
+#include "node/server/namespace/tier_rules.h"
 
 namespace vnetfs::node {
 
@@ -75,6 +76,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
   // Resolving a path checks a part of this too, so that a caller learns nothing about names that it may not change.
   CO_RETURN_IF_ERROR(check_rights(plan, drafts));
   CO_RETURN_IF_ERROR(check_versions(plan));
+  CO_RETURN_IF_ERROR(check_tiers(tree_, plan));
   const bool omits_events = add_change_events(plan, audits);
   RecordedEvents recorded;
   if (!plan.events.empty()) {

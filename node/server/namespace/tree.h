@@ -128,6 +128,7 @@ class Tree {
     // Returns an open upload that refers to all chunks of the file. `stale` if that has changed.
     std::function<Task<Result<UploadKey>>(ChangeTarget, Inode, Duration)> refer;
     std::function<void(const UploadKey&)> committed;  // such an upload
+    IsClass has_disks, has_tier;
   } contents;
   // Awaited before a directory gets a quota: has clients store the files that they have closed. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "node/model/schema/content_attributes.h"
+#include "node/server/namespace/tier_rules.h"
 #include "node/server/service/file_service.h"
 
 namespace vnetfs::node {
@@ -59,7 +60,8 @@ FilePolicy FileService::policy_of_file(const Inode& file, FilePolicy policy) con
 Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout,
                                                        std::string storage_class,
                                                        std::optional<std::uint64_t> if_version) {
-  if (!storage_class.empty() && !chunks_.has_class(storage_class))
+  const bool offered = chunks_.has_class(storage_class) && check_tier(names_.tree(), caller, storage_class).ok();
+  if (!storage_class.empty() && !offered)
     co_return Error(Code::invalid_argument, "the cluster has no such disk class or tier");
   CO_ASSIGN_OR_RETURN(const Resolved at,
                       co_await names_.resolve_file(caller, std::move(path), FollowSymlinks::no, timeout));
@@ -79,6 +81,7 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
     file = std::move(now);
     progress = PolicyProgress();
     Protection wanted = policy_of_file(file, policy).protection();
+    if (!check_tier(tree, caller, own_class_of(file)).ok()) wanted.classes = policy.classes;
     if (!storage_class.empty()) wanted.classes = ClassPolicy::always(storage_class);
     ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) {
       return apply_to_chunk(chunks_, options_, chunk, file, wanted, progress, timeout);

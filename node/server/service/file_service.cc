@@ -52,7 +52,9 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
   names_.set_inline_limits(&inline_limits_);
   names_.tree().contents = {.released = [this](const dht::Key& release) { follow(release); },
                             .refer = std::bind_front(&FileService::refer_for_version, this),
-                            .committed = [this](const UploadKey& upload) { follow(upload); }};
+                            .committed = [this](const UploadKey& upload) { follow(upload); },
+                            .has_disks = [this](const std::string& name) { return chunks_.has_disks(name); },
+                            .has_tier = [this](const std::string& name) { return chunks_.has_tier(name); }};
   for (unsigned i = 0; i < options_.follow_up_workers; ++i) group_.spawn(work());
 }
 
