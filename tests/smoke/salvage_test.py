@@ -27,7 +27,7 @@ def salvage(cluster, status, disks, *words):
     """Returns what the command prints with --json, and the directory with the files."""
     out = cluster.file("out")
     shutil.rmtree(out, ignore_errors=True)
-    process = cluster.start("--json", "salvage", "--from", *disks, "--to", out, *words)
+    process = cluster.start("--json", "salvage", "--privileged", "--from", *disks, "--to", out, *words)
     output = process.communicate()[0]
     expect(process.returncode == status, f"salvage ends with {status}, not with {process.returncode}: {output[:3000]}")
     return json.loads(output), out

@@ -102,7 +102,7 @@ def describe(top):
 def fetched(cluster, path):
     """The description of a tree in the cluster."""
     here = cluster.file(f"fetched-{random.getrandbits(64):x}")
-    cluster.run("fetch", "-r", path, here)
+    cluster.run("fetch", "-r", "--privileged", path, here)
     return describe(here)
 
 

@@ -99,7 +99,7 @@ Task<Result<bool>> FetchWalk::directory(std::string path, std::string target, no
 Status FetchWalk::write_small(const std::string& target, const node::Inode& inode, ByteView content) {
   ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from_.env, target));
   RETURN_IF_ERROR(sink->write_whole(content));
-  RETURN_IF_ERROR(sink->finish(exported_attributes(inode), done_.xattrs_left_out));
+  RETURN_IF_ERROR(sink->finish(done_.local_attributes(inode), done_.xattrs_left_out));
   if (done_.progress) done_.progress->moved(inode.size);
   done_.add_file(target, inode.size);
   return Status();

@@ -138,6 +138,19 @@ bool unchanged(const node::Inode& there, const struct stat& here, const std::str
          there.attributes.modified == attributes_of(here).modified;
 }
 
+bool is_device(node::FileType type) {
+  return type == node::FileType::character_device || type == node::FileType::block_device;
+}
+
+bool drop_set_id_bits(node::Attributes& attributes) {
+  constexpr std::uint32_t kSetIdBits = S_ISUID | S_ISGID;
+  return (std::exchange(attributes.mode, attributes.mode & ~kSetIdBits) & kSetIdBits) != 0;
+}
+
+Error untrusted_device(const std::string& path) {
+  return Error(Code::permission_denied, "cannot create " + local_file(path) + ": it is a device (use --privileged)");
+}
+
 timespec time_spec(std::int64_t modified) {
   std::int64_t rest = (modified % kSecond + kSecond) % kSecond;
   return {.tv_sec = (modified - rest) / kSecond, .tv_nsec = rest};

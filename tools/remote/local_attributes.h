@@ -40,6 +40,13 @@ std::optional<std::uint64_t> device_of(const struct stat& about);
 bool unchanged(const node::Inode& there, const struct stat& here, const std::string& link);
 bool same_owner_and_mode(const node::Attributes& a, const node::Attributes& b);
 
+// Any key that may write can store a program with the set-user-ID or set-group-ID bit, or a device, with any owner. On
+// this machine, such a file would give privileges to the user who opens it.
+bool is_device(node::FileType type);
+// For a file that is no directory. Returns whether it had one of these bits.
+bool drop_set_id_bits(node::Attributes& attributes);
+Error untrusted_device(const std::string& path);
+
 // `modified`: nanoseconds since 1970, negative before.
 timespec time_spec(std::int64_t modified);
 // Sets mode, time, extended attributes and, for the superuser, the owner of a local file. Not for symbolic links.

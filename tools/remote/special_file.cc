@@ -53,6 +53,10 @@ Task<Status> store_special(Remote& to, node::TreeWriter& writer, struct stat abo
 Status fetch_special(Random& random, const node::Inode& inode, const std::string& here, Transfer& done) {
   struct stat about {};
   if (::lstat(here.c_str(), &about) == 0 && unchanged(inode, about, std::string())) return Status();
+  if (is_device(inode.type) && !done.privileged) {
+    ++done.special_files;
+    return done.unreadable(untrusted_device(here));
+  }
   std::string temporary = node::temporary_beside(random, here);
   const mode_t mode = format_of(inode.type) | 0600;
   if (::mknod(temporary.c_str(), mode, inode.device.value_or(0)) != 0) {

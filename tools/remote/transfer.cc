@@ -83,7 +83,7 @@ Task<Status> fetch_rest(Remote& from, std::string path, std::string target, node
     sink->discard();
     co_return Error(Code::stale, "cannot fetch " + printable(path) + ": it has changed meanwhile; try again");
   }
-  CO_RETURN_IF_ERROR(sink->finish(exported_attributes(fetched), done.xattrs_left_out));
+  CO_RETURN_IF_ERROR(sink->finish(done.local_attributes(fetched), done.xattrs_left_out));
   done.add_file(target, fetched.size);
   done.bytes -= rest.offset;  // an earlier attempt has fetched these
   co_return Status();
@@ -95,6 +95,12 @@ Status Transfer::unreadable(const Error& error) {
   if (!keep_going || error.is(Code::cancelled)) return error;
   failures.emplace_back(error.message());
   return Status();
+}
+
+node::Attributes Transfer::local_attributes(const node::Inode& file) {
+  node::Attributes attributes = exported_attributes(file);
+  if (!privileged && drop_set_id_bits(attributes)) ++set_id_left_out;
+  return attributes;
 }
 
 void Transfer::add_file(const std::string& name, std::uint64_t size) {
@@ -173,7 +179,7 @@ Task<Status> fetch_file(Remote& from, std::string path, std::string target, Fetc
   CO_ASSIGN_OR_RETURN(std::unique_ptr<FileSink> sink, FileSink::create(from.env, target));
   sink->begin_at(range.offset);
   CO_ASSIGN_OR_RETURN(node::Inode fetched, co_await fetch_to(from, path, *sink, range, done.progress));
-  CO_RETURN_IF_ERROR(sink->finish(exported_attributes(fetched), done.xattrs_left_out));
+  CO_RETURN_IF_ERROR(sink->finish(done.local_attributes(fetched), done.xattrs_left_out));
   done.add_file(target, fetched.size);
   co_return Status();
 }

@@ -29,6 +29,11 @@ struct Transfer {
   std::vector<std::string> failures;
   // The result for a source that cannot be read.
   Status unreadable(const Error& error);
+  // Whether fetching creates devices, and keeps set-user-ID and set-group-ID bits.
+  bool privileged = false;
+  std::uint64_t set_id_left_out = 0;  // files
+  // The attributes for the local copy of a regular file.
+  node::Attributes local_attributes(const node::Inode& file);
   // Counts a complete file.
   void add_file(const std::string& name, std::uint64_t size);
 };

@@ -74,7 +74,10 @@ Status OutputTree::finish_file(const std::string& path, const remote::Descriptor
     return error;
   }
   // Its description may be needed to decrypt it.
-  set_attributes(created, remote::exported_attributes(inode, state == State::whole || node::needs_customer_key(inode)));
+  node::Attributes attributes =
+      remote::exported_attributes(inode, state == State::whole || node::needs_customer_key(inode));
+  if (!privileged_ && remote::drop_set_id_bits(attributes)) ++report_.attributes_lost;
+  set_attributes(created, attributes);
   if (state == State::whole) return Status();
   make_parents(final);
   if (::rename(created.c_str(), final.c_str()) == 0) return Status();
@@ -85,6 +88,7 @@ Status OutputTree::finish_file(const std::string& path, const remote::Descriptor
 
 Status OutputTree::make_other(const std::string& path, const node::Inode& inode) {
   const std::string here = local(path);
+  if (remote::is_device(inode.type) && !privileged_) return remote::untrusted_device(here);
   if (inode.type != node::FileType::symlink) {
     if (::mknod(here.c_str(), remote::format_of(inode.type) | 0600, inode.device.value_or(0)) != 0)
       return local_error(errno, "create", here);

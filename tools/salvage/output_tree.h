@@ -29,9 +29,10 @@ class LocalContent final : public ContentSink {
 // was salvaged cannot lead a later file elsewhere.
 class OutputTree {
  public:
-  // `top` must be an empty directory. The references must outlive it.
-  OutputTree(std::string top, ScratchSpace& scratch, Report& report)
-      : top_(std::move(top)), report_(report), directories_(scratch) {}
+  // `top` must be an empty directory. The references must outlive it. `privileged`: it creates devices, and keeps
+  // the set-user-ID and set-group-ID bits of files.
+  OutputTree(std::string top, ScratchSpace& scratch, Report& report, bool privileged)
+      : top_(std::move(top)), report_(report), privileged_(privileged), directories_(scratch) {}
 
   // Its attributes, if they are known, are set by finish().
   Status make_directory(const std::string& path, std::optional<node::Attributes> attributes);
@@ -51,6 +52,7 @@ class OutputTree {
 
   const std::string top_;
   Report& report_;
+  const bool privileged_;
   ScratchMap directories_;  // local paths and attributes, the latest first
   std::uint64_t directory_count_ = 0;
 };

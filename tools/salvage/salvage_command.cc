@@ -177,7 +177,7 @@ Task<Status> run_salvage(Env& env, const cli::Invocation& invocation, cli::Outpu
   if (!invocation.has("--list")) {
     CO_ASSIGN_OR_RETURN(top, prepare_output(*invocation.text("--to"), invocation.arguments));
     scratch.directory = top;
-    output.emplace(top, scratch, report);
+    output.emplace(top, scratch, report, invocation.has("--privileged"));
     file.open(top + "/report.unfinished");
   }
   auto print = [&](const std::string& line) { output ? static_cast<void>(file << line) : out.text(line); };
@@ -231,6 +231,7 @@ cli::Command salvage_command() {
   command.flags = {{"--from", "", "precedes the data directories, raw devices, and directories given as --meta-dir"},
                    {"--to", "OUT", "write to this new or empty local directory"},
                    {"--backup", "", "write a backup for 'vortex restore', with object locks, settings and users"},
+                   {"--privileged", "", "create devices, and keep the set-user-ID and set-group-ID bits of files"},
                    {"--encryption-key", "FILE", "decrypt with this key; can be repeated"},
                    {"--tier", "DIR", "read a tier from this copy instead of its store; can be repeated"},
                    {"--list", "", "only list what the disks have, without verifying chunks"}};

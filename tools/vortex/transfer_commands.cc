@@ -174,7 +174,9 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
   if (sources > 1 && !directory && target != "-")
     co_return Error(Code::not_directory, "local target " + target + " is not a directory");
   remote::Progress progress(from.env.clock(), !out.json());
-  Transfer done{.progress = &progress, .keep_going = invocation.has("--recursive") && !stream};
+  Transfer done{.progress = &progress,
+                .keep_going = invocation.has("--recursive") && !stream,
+                .privileged = invocation.has("--privileged")};
   for (std::size_t i = 0; i < sources; ++i) {
     const std::string& source = invocation.arguments[i];
     std::string path = directory ? remote::below(target, remote::last_name(source)) : target;
@@ -198,6 +200,10 @@ Task<Status> fetch(Remote& from, const cli::Invocation& invocation, cli::Output&
     out.reserve_for_contents();
   } else {
     report(done, out);
+    if (done.set_id_left_out > 0)
+      out.warn("set-user-ID and set-group-ID bits were left out of " + counted(done.set_id_left_out, "file", "files") +
+               " (use --privileged)");
+    out.put("set_id_left_out", done.set_id_left_out);
   }
   co_return report_failures(done, "fetched", out);
 }
@@ -254,12 +260,14 @@ std::vector<cli::Command> transfer_commands() {
   all.push_back(cli::declare(
       "Files", "fetch", "SRC... DST", "fetch files, or write them to standard output (-)", remote::with_files(fetch),
       {{"--recursive", "", "fetch directories and their contents", 'r'},
+       {"--privileged", "", "create devices, and keep the set-user-ID and set-group-ID bits of files"},
        {"--range", "FIRST-LAST", "fetch only these bytes; also FIRST- and -COUNT, as in HTTP"},
        {"--resume", "", "skip files that exist with the same size and time, and continue interrupted ones"}},
       "Modes, times, access control lists and the extended attributes user.* are kept, and the superuser also gets "
       "the\n"
       "owners. With --resume, what was fetched of an interrupted file is kept beside it under a name that begins with\n"
-      ".vortex-part-. With -r, files that cannot be read are listed at the end, and the exit status is not 0."));
+      ".vortex-part-. With -r, files that cannot be read are listed at the end, and the exit status is not 0.\n"
+      "Use --privileged only if you trust all keys that can write to SRC: they choose modes and owners freely."));
   all.push_back(cli::declare(
       "Files", "sync", "DIR PATH", "store what has changed in a local directory", remote::with_files(sync),
       {{"--delete", "", "remove files and extended attributes below PATH that DIR does not have"},
