@@ -88,6 +88,9 @@ std::string describe_holders(node::ChunkRecord record, const std::vector<net::Me
   return text.empty() ? "-" : text.substr(1);
 }
 
+// Nodes give a limited key only what it needs for reading. Even that depends on other files with the same content.
+bool is_only_for_reading(const node::ChunkRecord& record) { return record.held() && record.stored_size == 0; }
+
 std::size_t owners_wanted(const node::ChunkRecord& record) {
   if (record.has_object() && record.object->tier == record.storage_class) return 0;
   return record.stripe ? static_cast<std::size_t>(record.stripe->layout.code.shards()) : record.replicas;
@@ -121,11 +124,17 @@ Task<Status> show_extents(Remote& from, chunker::Manifest manifest, std::uint64_
         continue;
       }
       const node::ChunkRecord record = records[next++].value_or(node::ChunkRecord());
+      entry["chunk"] = placed.extent.chunk.hex();
+      if (is_only_for_reading(record)) {
+        cells.insert(cells.end(), {placed.extent.chunk.short_hex(), "(hidden)", "(hidden)"});
+        table.row(std::move(cells));
+        list.push_back(entry);
+        continue;
+      }
       const std::string holders = describe_holders(record, from.session.members().members, names, entry);
       std::vector<NodeId> owners =
           from.session.ring().owners_in(record.storage_class, placed.extent.chunk, owners_wanted(record));
       owners.resize(std::min(owners.size(), owners_wanted(record)));
-      entry["chunk"] = placed.extent.chunk.hex();
       entry["owner_names"] = json_list(owners, std::cref(names));
       entry["owners"] = json_list(owners, &NodeId::hex);
       list.push_back(entry);
@@ -180,7 +189,7 @@ cli::Command where_command() {
       {{"--count", "N", "show only the first N chunks"}},
       "Shows the metadata partition of the directory entry and, for each chunk, the nodes that have a copy (holders)\n"
       "and those that should have one (owners). NODE#2 holds shard 2 of an erasure-coded chunk. A holder that is down\n"
-      "is marked with (dead).");
+      "is marked with (dead). Only keys that may read everything see holders and owners.");
 }
 
 }  // namespace vnetfs
