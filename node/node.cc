@@ -66,6 +66,7 @@ Task<Status> Node::Parts::open() {
   CO_RETURN_IF_ERROR(co_await open_metadata());
   auto read_locally = [this](const dht::Key& key) { return metadata->read_locally(key); };
   registry = std::make_unique<AccessRegistryAdapter>(env, metadata->records(), read_locally);
+  registry->access().set_uses_tls(options.transport == net::Transport::tls);
   registry->access().set_member_test([this](const NodeId& id) {
     const auto member = membership->directory().find(id);
     return member && dht::is_member(member->state);

@@ -398,7 +398,7 @@ std::vector<cli::Command> backup_commands() {
   return {
       backup_command(
           "backup create", "PATH DIR", "back up a directory tree to a local directory or an S3 store",
-          remote::with_cluster(run_create, remote::Subject::files),
+          remote::with_cluster_for_backup(run_create, remote::Subject::files),
           {{"--no-snapshot", "", "read the files as they change, without a snapshot"},
            {"--full", "", "list the whole tree, instead of asking the change feed"},
            {"--rate", "SIZE", "read at most SIZE per second, such as 50MiB (default: no limit)"}},
@@ -430,7 +430,7 @@ std::vector<cli::Command> backup_commands() {
                      "Backups with files left out do not take the place of complete ones."),
       backup_command(
           "restore", "DIR PATH", "restore a backup into the cluster",
-          remote::with_cluster(run_restore, remote::Subject::files),
+          remote::with_cluster_for_backup(run_restore, remote::Subject::files),
           {{"--at", "TIME", "use the latest backup up to TIME in UTC, such as 2026-12-22 or '2026-12-22 02:08'"},
            {"--backup", "N", "use the backup with this number (default: the latest)"},
            {"--only", "SOURCE", "restore only this file or directory, by the path that it had in the cluster"},

@@ -10,6 +10,7 @@
 #include "base/network.h"
 #include "base/time.h"
 #include "node/model/access/access_key.h"
+#include "node/model/access/key_use.h"
 #include "tools/cli/command.h"
 
 namespace vnetfs::cli {
@@ -24,6 +25,7 @@ struct ConnectionSettings {
   net::Transport transport = net::Transport::tls;
   Duration timeout = kDefaultTimeout;
   LogLevel log_level = LogLevel::warn;
+  node::KeyUse use = node::KeyUse::ordinary;
 };
 
 // The value of an environment variable, if it is set and not empty.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "node/gateway/http/authentication.h"
 #include "node/gateway/objects/download.h"
 #include "node/gateway/rest_service.h"
 #include "tools/console/assets.h"
@@ -128,7 +129,7 @@ class Console final : public gateway::NodePages {
     if (route == "GET status/metrics") co_return co_await reports_.metrics(*viewer);
     if (route == "GET history") co_return co_await reports_.history(*viewer, http.request().parameter("day"));
     if (route == "GET stream") co_return co_await reports_.stream(http, *viewer);
-    const auto client = co_await keys_.client(viewer->key_id, viewer->key.secret);
+    const auto client = co_await gateway::client_over(keys_, http, viewer->key_id, viewer->key);
     if (!client.ok()) co_return error_reply(client.error());
     gateway::VersionedTree tree = rest_.tree_of((*client)->parts);
     ApiRequest request{http, http.request(), *viewer, (*client)->parts, tree};

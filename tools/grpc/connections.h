@@ -16,6 +16,7 @@ class Connections {
   Connections(Env& env, const ServerOptions& options);
   // After a failure, the previous one stays in use.
   Status load_certificate();
+  bool use_tls() const { return certificate_ != nullptr; }
 
   // These two run until they are cancelled. `serve` takes ownership of a socket.
   Task<void> accept(int listener, std::function<void(int socket)> serve);

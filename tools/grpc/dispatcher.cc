@@ -1,6 +1,7 @@
 #include "tools/grpc/dispatcher.h"
 
 #include "base/hash.h"
+#include "node/model/access/key_use.h"
 
 namespace vnetfs::rpc {
 
@@ -68,7 +69,8 @@ Task<Status> Dispatcher::handle(Call& call) {
   const std::string party = net::share_of(key.rights.get(), id);
   CO_ASSIGN_OR_RETURN(const auto slot, authenticated_.admit(party, key.rights->administrator()));
   const auto connection = connections_.protect(call.peer(), party);
-  CO_ASSIGN_OR_RETURN(const auto client, co_await keys_.client(id, key.secret, tenant));
+  const node::KeyUse use = connections_.use_tls() ? node::KeyUse::ordinary : node::KeyUse::without_tls;
+  CO_ASSIGN_OR_RETURN(const auto client, co_await keys_.client(node::credential_for(id, use), key.secret, tenant));
   CO_ASSIGN_OR_RETURN(const auto operation, operation_of(call, key));
   Context context{call, host, client->parts, transfers_, {call.env(), client->parts.files, operation}};
   call.allow_large_messages();

@@ -14,6 +14,7 @@ node::SessionOptions session_options(const cli::ConnectionSettings& settings) {
   node::SessionOptions options;
   options.addresses = settings.addresses;
   options.key = settings.key;
+  options.credential = node::credential_for(settings.key.id(), settings.use);
   options.transport = settings.transport;
   return options;
 }
@@ -52,9 +53,11 @@ Task<Status> run_body(Env& env, const cli::ConnectionSettings& settings, const c
   co_return done;
 }
 
-Status run_session(const cli::Invocation& invocation, cli::Output& out, const Body& body, Subject subject) {
+Status run_session(const cli::Invocation& invocation, cli::Output& out, const Body& body, Subject subject,
+                   node::KeyUse use = node::KeyUse::ordinary) {
   ASSIGN_OR_RETURN(cli::ConnectionSettings settings,
                    cli::connection_settings(invocation, cli::process_environment(), out));
+  settings.use = use;
   auto task = [&](Env& env) { return run_body(env, settings, invocation, out, body, subject); };
   return cli::run_in_event_loop(task, settings.log_level, cli::pool_threads_for(invocation));
 }
@@ -62,10 +65,14 @@ Status run_session(const cli::Invocation& invocation, cli::Output& out, const Bo
 // Has a name, so that its body can be found in a command.
 struct WithCluster {
   Status operator()(const cli::Invocation& invocation, cli::Output& out) const {
-    return run_with_cluster(invocation, out, body, subject);
+    auto connected = [this](Remote& remote, const cli::Invocation& given, cli::Output& to) {
+      return connect_and_run(remote, given, to, body);
+    };
+    return run_session(invocation, out, connected, subject, use);
   }
   Body body;
   Subject subject;
+  node::KeyUse use = node::KeyUse::ordinary;
 };
 
 }  // namespace
@@ -126,13 +133,14 @@ Task<Status> Remote::change(std::string path, bool follow, node::AttributeChange
 }
 
 Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, const Body& body, Subject subject) {
-  auto connected = [&body](Remote& remote, const cli::Invocation& given, cli::Output& to) {
-    return connect_and_run(remote, given, to, body);
-  };
-  return run_session(invocation, out, connected, subject);
+  return WithCluster{body, subject}(invocation, out);
 }
 
 cli::Command::Run with_cluster(Body body, Subject subject) { return WithCluster{std::move(body), subject}; }
+
+cli::Command::Run with_cluster_for_backup(Body body, Subject subject) {
+  return WithCluster{std::move(body), subject, node::KeyUse::backup};
+}
 
 Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
                            cli::Output& out) {

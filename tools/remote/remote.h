@@ -75,6 +75,8 @@ Status run_with_cluster(const cli::Invocation& invocation, cli::Output& out, con
 // Returns a `run` function for a command that calls run_with_cluster().
 cli::Command::Run with_cluster(Body body, Subject subject = Subject::cluster);
 inline cli::Command::Run with_files(Body body) { return with_cluster(std::move(body), Subject::files); }
+// The same for a backup, a restore or a promotion, in which no bucket policy limits an administrator.
+cli::Command::Run with_cluster_for_backup(Body body, Subject subject = Subject::cluster);
 // Runs such a command over an existing connection, and sets the hint. `unsupported` for other commands.
 Task<Status> run_connected(const cli::Command& command, Remote& remote, const cli::Invocation& invocation,
                            cli::Output& out);

@@ -191,7 +191,7 @@ Task<Status> mirror_promote(remote::Remote& at, const cli::Invocation& invocatio
 cli::Command promote_command() {
   return cli::declare(
       "Disaster", "mirror promote", "NAME", "make the target of a mirror writable",
-      remote::with_cluster(mirror_promote),
+      remote::with_cluster_for_backup(mirror_promote),
       {{"--consistent", "", "first go back to the latest consistent point"},
        {"--force", "", "promote it although the first copy is not complete, or rights differ"}},
       "Run this at the target cluster. It does not need the source, which can change nothing there afterwards.\n"

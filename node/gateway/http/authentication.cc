@@ -2,6 +2,8 @@
 
 #include "node/gateway/http/shared_names.h"
 #include "node/model/access/access_key.h"
+#include "node/model/access/key_use.h"
+#include "node/model/access/policy_limits.h"
 
 namespace vnetfs::gateway {
 
@@ -52,11 +54,21 @@ Task<Result<Authenticated>> authenticate_request(KeyClients& keys, HttpConnectio
   co_return caller;
 }
 
+// A key gets a second client only if it needs one.
+Task<Result<std::shared_ptr<KeyClient>>> client_over(KeyClients& keys, const HttpConnection& http, std::string id,
+                                                     const net::AccessKey& key) {
+  const auto* rights = dynamic_cast<const node::Rights*>(key.rights.get());
+  const node::PolicyLimits* limits = rights ? rights->policy_limits() : nullptr;
+  if (http.uses_tls() || !limits || !limits->depend_on_tls()) return keys.client(std::move(id), key.secret);
+  return keys.client(node::credential_for(rights->identity().key, node::KeyUse::without_tls), key.secret,
+                     rights->identity().tenant);
+}
+
 Task<Result<std::shared_ptr<KeyClient>>> admit_request(KeyClients& keys, HttpConnection& http,
                                                        const Authenticated& caller) {
   http.set_authenticated(net::share_of(caller.key.rights.get(), caller.id), is_administrator(caller.key));
   http.set_user(caller.id);
-  return keys.client(caller.id, caller.key.secret);
+  return client_over(keys, http, caller.id, caller.key);
 }
 
 }  // namespace vnetfs::gateway

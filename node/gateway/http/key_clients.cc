@@ -187,7 +187,7 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect_in_turn(std::string
 }
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net::Secret secret, std::string tenant) {
-  const Known* known = known_.find(id);
+  const Known* known = known_.find(node::GatewayCredential::key_of(id));
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.
   if (!node::is_credential_id(node::GatewayCredential::key_of(id))) id = node::AccessKeyText::id_of(secret);

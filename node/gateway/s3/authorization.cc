@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 
+#include "node/gateway/http/authentication.h"
 #include "node/gateway/http/shared_names.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_path.h"
@@ -81,7 +82,7 @@ bool rules_cover(const node::Rights& rights, const Act& act) {
 
 Task<Result<std::shared_ptr<KeyClient>>> client_for(KeyClients& keys, std::string id, const net::AccessKey& key,
                                                     bool evaluated, std::uint8_t granted) {
-  if (!evaluated || is_administrator(key)) return keys.client(std::move(id), key.secret);
+  if (!evaluated) return keys.client(std::move(id), key.secret);
   const node::GatewayCredential credential{rights_of(key).identity().key, granted};
   return keys.client(credential.id(), credential.secret(rights_of(key)), rights_of(key).identity().tenant);
 }
@@ -246,7 +247,9 @@ Task<Result<std::shared_ptr<KeyClient>>> Authorization::client(KeyClients& keys,
   auto concerns = [this](const auto& each) {
     return each.second->access && each.second->access->concerns(own().identity());
   };
-  return client_for(keys, std::move(signer), key_, added_ != 0 || std::ranges::any_of(buckets_, concerns), added_);
+  // A symbolic link may still lead into a bucket that has a policy.
+  if (added_ == 0 && std::ranges::none_of(buckets_, concerns)) return client_over(keys, http_, std::move(signer), key_);
+  return client_for(keys, std::move(signer), key_, true, added_);
 }
 
 }  // namespace vnetfs::gateway

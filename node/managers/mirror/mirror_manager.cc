@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "node/client/mirror/mirror_run.h"
 #include "node/managers/mirror/mirror_records.h"
+#include "node/model/access/key_use.h"
 
 namespace vnetfs::node {
 
@@ -117,6 +118,7 @@ Task<Status> MirrorManager::Worker::connect_and_run() {
   SessionOptions own;
   own.addresses.push_back(manager_.membership_.address());
   own.key = {manager_.membership_.cluster(), key->secret};
+  own.credential = credential_for(own.key.id(), KeyUse::backup);
   own.transport = manager_.transport_;
   const auto source = std::make_unique<ClientParts>(manager_.env_, std::move(own), kMirrorRequestTimeout);
   const auto target = std::make_unique<ClientParts>(manager_.env_, mirror_.target_session(), kMirrorRequestTimeout);

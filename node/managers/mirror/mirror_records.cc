@@ -1,6 +1,7 @@
 #include "node/managers/mirror/mirror_records.h"
 
 #include "base/hash.h"
+#include "node/model/access/key_use.h"
 
 namespace vnetfs::node {
 
@@ -29,6 +30,7 @@ SessionOptions OutgoingMirror::target_session() const {
   SessionOptions options;
   options.addresses = settings.addresses;
   options.key = {settings.key->cluster, settings.key->secret};
+  options.credential = credential_for(options.key.id(), KeyUse::backup);
   options.transport = *settings.plain ? net::Transport::plain : net::Transport::tls;
   return options;
 }

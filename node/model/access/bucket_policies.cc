@@ -22,8 +22,9 @@ net::Secret GatewayCredential::secret(const Rights& of_key) const {
       hmac_sha256(of_key.handle_secret().bytes, as_bytes("gateway credential " + id())).bytes);
 }
 
-BucketPolicies::BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous)
-    : version_(records.version) {
+BucketPolicies::BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous,
+                               bool uses_tls)
+    : version_(records.version), uses_tls_(uses_tls) {
   for (const auto& [path, record] : records.buckets) {
     buckets_[path] =
         std::make_shared<const BucketAccess>(records, path, now_ns, previous ? previous->find(path) : nullptr);
@@ -54,7 +55,7 @@ PolicyLimits BucketPolicies::limits_for(const Rights& own) const {
   if (const auto bucket = public_keys_.find(own.identity().key); bucket != public_keys_.end()) {
     limits.anonymous = true;
     limits.buckets.insert(*buckets_.find(bucket->second));
-  } else if (!own.administer()) {
+  } else {
     for (const auto& each : buckets_)
       if (tenant_of_path(each.first) == own.identity().tenant) limits.buckets.insert(each);
   }
@@ -66,7 +67,10 @@ net::AccessKey BucketPolicies::apply(net::AccessKey key, const std::string& cred
   const auto gateway = GatewayCredential::parse(credential);
   if (gateway) key.secret = gateway->secret(own);
   if (key.expired || buckets_.empty()) return key;
+  // An administrator could remove the policy anyway, and its author must not be able to stop the cluster's backups.
+  if (use_of(credential) == KeyUse::backup && own.administer()) return key;
   PolicyLimits limits = limits_for(own);
+  if (!gateway) limits.uses_tls = uses_tls_ && use_of(credential) != KeyUse::without_tls;
   const KeyIdentity* who = limits.anonymous ? nullptr : &own.identity();
   if (!gateway) std::erase_if(limits.buckets, [who](const auto& each) { return !who || !each.second->concerns(*who); });
   if (limits.buckets.empty()) return key;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "node/model/access/bucket_access.h"
+#include "node/model/access/key_use.h"
 #include "node/model/access/policy_limits.h"
 
 namespace vnetfs::node {
@@ -15,7 +16,9 @@ struct GatewayCredential {
 
   static std::optional<GatewayCredential> parse(const std::string& id);
   // The id of the access key behind any credential.
-  static std::string key_of(const std::string& id) { return parse(id).value_or(GatewayCredential{id}).key; }
+  static std::string key_of(const std::string& id) {
+    return parse(id).value_or(GatewayCredential{without_use(id)}).key;
+  }
   std::string id() const { return key + ":" + std::to_string(permissions); }
   net::Secret secret(const Rights& of_key) const;
 };
@@ -23,8 +26,9 @@ struct GatewayCredential {
 class BucketPolicies {
  public:
   BucketPolicies() = default;
-  // Policies that `previous` has are not parsed again. It may be null.
-  BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous = nullptr);
+  // Policies that `previous` has are not parsed again. It may be null. `uses_tls`: the cluster does.
+  BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous = nullptr,
+                 bool uses_tls = true);
 
   dht::Version version() const { return version_; }
   // Null if nothing is set for the bucket with this path.
@@ -32,7 +36,7 @@ class BucketPolicies {
   std::vector<net::Problem> problems() const;
   // The name of the tenant's user with this id; empty if there is none.
   std::string user_with(std::uint32_t uid, std::string_view tenant) const;
-  // `key`: as AccessRecords::resolve() returns it. `credential`: its id, or that of a GatewayCredential for it.
+  // `key`: as AccessRecords::resolve() returns it. `credential`: its id with a KeyUse, or that of a GatewayCredential.
   net::AccessKey apply(net::AccessKey key, const std::string& credential) const;
 
  private:
@@ -40,6 +44,7 @@ class BucketPolicies {
   PolicyLimits limits_for(const Rights& own) const;
 
   dht::Version version_ = 0;
+  bool uses_tls_ = true;
   BucketsByPath buckets_;
   std::map<std::string, std::string> public_keys_;                      // the paths of their buckets, by id
   std::map<std::pair<std::string, std::uint32_t>, std::string> users_;  // by tenant and id

@@ -60,10 +60,19 @@ struct ObjectAtPath {
 bool may_deny(const PolicyLimits& limits, const BucketAccess& bucket, ActionSet actions, std::string_view key,
               bool open) {
   const KeyIdentity* who = limits.anonymous ? nullptr : &limits.own.identity();
-  return bucket.denies({.who = who, .actions = actions, .key = key, .open = open}) != Applies::no;
+  return bucket.denies({.who = who, .actions = actions, .key = key, .open = open, .uses_tls = limits.uses_tls}) !=
+         Applies::no;
 }
 
 }  // namespace
+
+bool PolicyLimits::depend_on_tls() const {
+  auto asks = [](const PolicyStatement& each) {
+    return each.denies && std::ranges::count(each.conditions, kSecureTransportKey, &PolicyCondition::key) > 0;
+  };
+  return std::ranges::any_of(buckets,
+                             [asks](const auto& each) { return std::ranges::any_of(each.second->statements, asks); });
+}
 
 bool PolicyLimits::forbid(Permission permission, std::string_view path) const {
   const auto bucket = buckets.find(bucket_of_path(path));

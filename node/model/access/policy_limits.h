@@ -18,7 +18,9 @@ struct PolicyLimits {
   bool anonymous = false;
   BucketsByPath buckets;
   std::optional<Rights> direct;  // only for the gateway
+  std::optional<bool> uses_tls;  // nothing if it differs between requests
 
+  bool depend_on_tls() const;
   bool forbid(Permission permission, std::string_view path) const;
   bool forbid_below(Permission permission, std::string_view directory) const;
   bool forbid_listing(std::string_view directory) const;

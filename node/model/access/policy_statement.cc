@@ -41,6 +41,8 @@ ConditionValues values_of_principal(std::string_view key, const KeyIdentity* who
 ConditionValues values_for(const std::string& key, const PolicyQuestion& question) {
   if (ConditionValues known = values_of_principal(key, question.who)) return known;
   if (question.request) return question.request(key);
+  if (key == kSecureTransportKey && question.uses_tls)
+    return std::vector<std::string>(1, *question.uses_tls ? "true" : "false");
   // Reading a directory is a listing with its prefix.
   if ((question.actions & kObjectActions) != 0 || (key != "s3:prefix" && key != "s3:delimiter")) return std::nullopt;
   return std::vector<std::string>(1, std::string(key == "s3:prefix" ? question.key : "/"));

@@ -23,6 +23,8 @@ std::string ascii_lower(std::string_view text);
 // The values of a condition key: none if the request lacks it, and nothing if they are not known.
 using ConditionValues = std::optional<std::vector<std::string>>;
 
+inline constexpr std::string_view kSecureTransportKey = "aws:securetransport";
+
 struct PolicyQuestion {
   const KeyIdentity* who = nullptr;                                 // null: anonymous, or not of the bucket's tenant
   ActionSet actions = 0;                                            // any of them
@@ -30,6 +32,7 @@ struct PolicyQuestion {
   std::string_view key;                                             // of the object, or the prefix of a listing
   bool open = false;                                                // all keys that begin like this
   std::function<ConditionValues(const std::string& name)> request;  // empty: it is no request to S3
+  std::optional<bool> uses_tls;                                     // without a request, if it is known
 };
 
 // IPv4 addresses are mapped to IPv6.

@@ -78,6 +78,8 @@ const Rights& Rights::own() const { return limits_ ? limits_->own : *this; }
 const Rights& Rights::direct() const { return limits_ && limits_->direct ? *limits_->direct : *this; }
 
 bool Rights::allow_all(Permission permission, std::string_view path) const {
+  // The author of one policy must not keep administrators from the state, the trash and the snapshots of the cluster.
+  if (limits_ && path == "/" && administer()) return allow(permission, path);
   return allow(permission, path) && !(limits_ && limits_->forbid_below(permission, path));
 }
 

@@ -218,13 +218,15 @@ Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration t
   const Instant deadline = env_.now() + timeout;
   const ReadLocally read = std::bind_front(&AccessRegistry::value_of, this, deadline);
   CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await read_key(GatewayCredential::key_of(id), read));
-  if (key.rights->administrator()) co_return BucketPolicies().apply(std::move(key), id);
-  CO_ASSIGN_OR_RETURN(const SharedPolicies current, co_await policies(deadline - env_.now()));
-  co_return current->apply(std::move(key), id);
+  const auto current = co_await policies(deadline - env_.now());
+  if (current.ok()) co_return (*current)->apply(std::move(key), id);
+  // Administrators must be able to connect in order to repair the records.
+  if (current.is(Code::cancelled) || !key.rights->administrator()) co_return current.error();
+  co_return BucketPolicies().apply(std::move(key), id);
 }
 
 SharedPolicies AccessRegistry::renew_policies(const AccessRecords& records) {
-  return policies_ = std::make_shared<const BucketPolicies>(records, wall_now(), policies_.get());
+  return policies_ = std::make_shared<const BucketPolicies>(records, wall_now(), policies_.get(), uses_tls_);
 }
 
 Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {

@@ -70,6 +70,8 @@ class AccessRegistry {
   Task<Result<net::AccessKey>> find_key(std::string id, Duration timeout);
   // Reads the records only if they have changed. While they cannot be read, returns the last policies, if any.
   Task<Result<std::shared_ptr<const BucketPolicies>>> policies(Duration timeout);
+  // Tells policies whether clients connect to this node with TLS. Call it before any other method.
+  void set_uses_tls(bool uses_tls) { uses_tls_ = uses_tls; }
   // Rebuilds the cached policies from records that were just read.
   std::shared_ptr<const BucketPolicies> renew_policies(const AccessRecords& records);
   // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
@@ -117,6 +119,7 @@ class AccessRegistry {
   Env& env_;
   dht::Records& records_;
   AccessCache cache_;
+  bool uses_tls_ = true;
   std::shared_ptr<const BucketPolicies> policies_;
 };
 

@@ -57,7 +57,7 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
   auto found = co_await registry_.find_key(id, kKeyTimeout);
   const bool unreadable = !found.ok() && !found.is(Code::not_found) && !found.is(Code::cancelled);
   if (unreadable) {
-    auto recalled = co_await recall(id);
+    auto recalled = co_await recall(without_use(id));
     if (recalled.ok()) co_return recalled;
     // After a restart without a majority, the replica lacks what is only in its log.
     if (machine_key_ && id == AccessKeyText::id_of(*machine_key_)) co_return for_diagnostics(*machine_key_);
@@ -69,7 +69,7 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
 }
 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::find_by_id_or_name(std::string text) {
-  if (text.empty() || text == recovery_key_id_ || GatewayCredential::parse(text)) co_return Code::not_found;
+  if (text.empty() || text == recovery_key_id_ || GatewayCredential::key_of(text) != text) co_return Code::not_found;
   // A known name also works while the records cannot be read.
   const auto known =
       std::ranges::find_if(known_.all(), [&text](const auto& each) { return each.second.login.name == text; });

@@ -35,7 +35,7 @@ Task<Status> KeyMonitor::check(std::string spared) {
     const auto found = current.keys.find(GatewayCredential::key_of(id));
     Result<net::AccessKey> key = Code::not_found;
     if (found != current.keys.end()) key = policies->apply(current.resolve(found->second, now), id);
-    if (id == spared && (!key.ok() || key->expired)) {
+    if (without_use(id) == spared && (!key.ok() || key->expired)) {
       due_ = env_.now() + kConfirmInterval;
     } else {
       apply(id, key);

@@ -4,6 +4,7 @@
 #include "base/cipher.h"
 #include "net/base32.h"
 #include "net/typed_handlers.h"
+#include "node/model/access/policy_limits.h"
 #include "node/model/schema/path_text.h"
 #include "node/server/admin/ask_members.h"
 #include "node/server/feed/change_filter.h"
@@ -151,7 +152,9 @@ Task<Result<FeedPage>> FeedService::read(Caller caller, net::ReadChangesRequest 
   JournalReader journal(env_, records, tree_.partition_keys().bins(), timeout);
   CO_RETURN_IF_ERROR(co_await journal.open(std::move(from), std::move(ends)));
   ChangeFilter filter(env_, records, caller, top, timeout);
-  FeedPage page{.directory = top.path.to_string(), .partial = !caller.may_all(Permission::read, top.path)};
+  FeedPage page{.directory = top.path.to_string()};
+  const PolicyLimits* limits = caller.rights->policy_limits();
+  page.partial = limits && limits->forbid_below(Permission::read, page.directory);
   CO_RETURN_IF_ERROR(co_await fill_page(env_, journal, filter, enough, page));
   page.cursor = seal_cursor(cipher, top.id, journal.positions());
   served_.add(page.changes.size());

@@ -26,6 +26,12 @@ bool may_follow_to(const Rights& rights, Permission right, const Path& target) {
          rights.direct().allow_listing(path);
 }
 
+// The id of a directory does not tell which rules and policies apply. Administrators could remove a policy anyway.
+bool may_name_by_id(const Caller& caller, Permission right) {
+  return caller.may(Permission::read, Path()) && caller.may(right, Path()) &&
+         (!caller.rights->policy_limits() || caller.rights->administer());
+}
+
 }  // namespace
 
 // The state of a path resolution: the directories passed, and the components to come. The first directory is the root
@@ -228,8 +234,7 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
     Path unknown;
     Id directory;
     const std::string_view digits = rest.substr(kDirectoryIdPrefix.size(), 2 * Id::kSize);
-    if (!caller.may(Permission::read, unknown) || !caller.may(right, unknown) || caller.rights->policy_limits() ||
-        !from_hex(digits, directory.bytes))
+    if (!may_name_by_id(caller, right) || !from_hex(digits, directory.bytes))
       co_return Error(Code::invalid_path,
                       "a path of more than " + std::to_string(kPathMax) + " bytes requires a key for /");
     rest.remove_prefix(kDirectoryIdPrefix.size() + digits.size());

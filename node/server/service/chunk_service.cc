@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "chunker/unpack.h"
+#include "node/model/access/key_use.h"
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_messages.h"
 #include "node/model/schema/chunk_record.h"
@@ -189,7 +190,7 @@ Task<bool> ChunkService::may_find(const net::RequestContext& context, ChunkId ch
   if (reads_everything(*context.peer)) co_return true;
   if (!access_.used_by) co_return false;
   const Duration timeout = std::min<Duration>(kAskOwnMax, context.deadline - env_.now());
-  auto own = co_await access_.used_by(chunk, context.peer->credential, timeout);
+  auto own = co_await access_.used_by(chunk, without_use(context.peer->credential), timeout);
   co_return own.ok() && *own;
 }
 

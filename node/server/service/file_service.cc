@@ -4,6 +4,7 @@
 
 #include "base/deadline.h"
 #include "base/hash.h"
+#include "node/model/access/key_use.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/snapshots.h"
@@ -26,7 +27,7 @@ Id stored_by(const Caller& caller) {
 std::string key_name(const net::PeerInfo& client) {
   const auto* rights = dynamic_cast<const Rights*>(client.rights.get());
   if (rights && !rights->label().empty()) return rights->label();
-  return rights && !rights->identity().user.empty() ? rights->identity().user : client.credential;
+  return rights && !rights->identity().user.empty() ? rights->identity().user : without_use(client.credential);
 }
 }  // namespace
 
@@ -79,7 +80,7 @@ bool FileService::is_durable(const Id& partition_key, std::size_t copies) const 
 Caller FileService::caller_of(const net::RequestContext& context) const {
   if (context.peer->role == net::Role::member) return Caller::root();
   Caller caller{.name = key_name(*context.peer),
-                .key = context.peer->credential,
+                .key = without_use(context.peer->credential),
                 .rights = std::dynamic_pointer_cast<const Rights>(context.peer->rights)};
   if (!caller.rights) caller.rights = std::make_shared<Rights>(std::vector<AccessRule>());
   caller.uid = caller.rights->identity().uid;

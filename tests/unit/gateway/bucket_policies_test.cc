@@ -173,6 +173,33 @@ TEST_CASE("a denied object is denied in each of its places") {
   EXPECT(!cluster.rights("ada", ":0").direct().allow(Permission::read, "/b/a/x.key"));
 }
 
+TEST_CASE("a policy that requires TLS refuses only what a gateway has received without it") {
+  PolicyFixture cluster({"rw:/"});
+  REQUIRE(cluster
+              .set(for_ada("Deny",
+                           "'Action':'*','Resource':['@','@/*'],'Condition':{'Bool':{'aws:SecureTransport':'false'}}"))
+              .ok());
+  EXPECT(cluster.rights("ada").policy_limits()->depend_on_tls());
+  for (const Permission right : {Permission::read, Permission::write}) {
+    EXPECT(cluster.rights("ada").allow_all(right, "/b"));
+    EXPECT(!cluster.rights("ada", ":without-tls").allow(right, "/b/x"));
+    EXPECT(!cluster.rights("ada", ":0").direct().allow(right, "/b/x"));
+  }
+}
+
+TEST_CASE("a Deny binds an administrator, who can still make backups and replace the policy") {
+  PolicyFixture cluster({"rwa:/"});
+  REQUIRE(cluster.set("{'Effect':'Deny','Principal':'*','Action':'*','Resource':['@','@/*']}").ok());
+  cluster.records.buckets["/tenants/acme/b"] = cluster.records.buckets.at("/b");
+  const Rights ada = cluster.rights("ada");
+  EXPECT((!ada.allow(Permission::read, "/b/x") && !ada.allow(Permission::write, "/b/x")));
+  EXPECT((ada.administer() && ada.allow_all(Permission::write, "/tenants")));
+  EXPECT(cluster.rights("ada", ":backup").allow_snapshots("/"));
+  EXPECT(!cluster.rights("boss", ":backup").allow(Permission::read, "/b/x"));
+  EXPECT(cluster.set(granting_resources("'@/*'"), "ada").ok());
+  EXPECT(cluster.rights("ada").allow(Permission::read, "/b/x"));
+}
+
 TEST_CASE("a policy grants no more than its author still has") {
   PolicyFixture cluster({});
   const std::string all = for_ada("Allow", "'Action':'s3:*','Resource':['@','@/${aws:username}/*']");
