@@ -86,6 +86,44 @@ TEST_CASE("a user manages only that user's keys, and gains neither rights nor ti
   });
 }
 
+TEST_CASE("the keys that were created with a key are limited and revoked with it") {
+  with_accounts([](AccountBook& book) {
+    const std::string stolen = *book.key(book.root, {.user = "ada"}), honest = *book.key(book.root, {.user = "ada"});
+    const Rights thief = book.rights(stolen);
+    const std::string child = *book.key(thief, {}), grandchild = *book.key(book.rights(child), {});
+    const std::string elsewhere = *book.key(thief, {.rules = {"r:/archive"}});
+    EXPECT(book.as(book.rights(grandchild)).revoke_key(child).is(Code::permission_denied));
+    REQUIRE(book.as(book.root).change_key(stolen, {.rules = Texts{"r:/shared"}, .life_s = 60}).ok());
+    EXPECT((to_strings(book.rights(grandchild).rules()) == Texts{"r:/shared"}));
+    EXPECT_EQ(book.records.keys.at(grandchild).expires_ns, book.records.keys.at(stolen).expires_ns);
+    EXPECT(!book.records.keys.contains(elsewhere));
+    REQUIRE(book.as(book.rights(honest)).revoke_key(stolen).ok());
+    // A request that was under way.
+    EXPECT(book.key(thief, {}).is(Code::permission_denied));
+    EXPECT((book.records.keys.size() == 1 && book.records.keys.contains(honest)));
+  });
+}
+
+TEST_CASE("a key neither sets the password of its user nor reads other secrets") {
+  with_accounts([](AccountBook& book) {
+    const std::string own = *book.key(book.root, {.user = "ada"});
+    const Rights ada = book.rights(own);
+    const net::ChangeAccountRequest set{.name = "ada", .change = {.password = WrappedKey()}};
+    const net::ChangeAccountRequest remove{.name = "ada", .change = {.removes_password = true}};
+    EXPECT(book.as(ada).change_account(set).is(Code::permission_denied));
+    REQUIRE(book.as(book.root).change_account(set).ok());
+    auto signs_in = [](const auto& key) { return key.second.password.has_value(); };
+    const std::string login = std::ranges::find_if(book.records.keys, signs_in)->first;
+    const std::string other = *book.key(book.rights(login), {});
+    for (const auto& request : {set, remove}) EXPECT(book.as(ada).change_account(request).is(Code::permission_denied));
+    EXPECT(book.as(ada).revoke_key(login).is(Code::not_found));
+    EXPECT(book.as(ada).change_account(set, login).ok());
+    EXPECT(book.as(ada).change_account(set, login).is(Code::permission_denied));
+    EXPECT(AccessChanges::reads_secret(ada, book.records.keys.at(own)));
+    EXPECT(!AccessChanges::reads_secret(ada, book.records.keys.at(other)));
+  });
+}
+
 TEST_CASE("removing a user erases its keys and logins in one batch, and its id is not used again") {
   with_accounts([](AccountBook& book) {
     REQUIRE(book.key(book.root, {.user = "ada", .login = {"AKIA1", "long enough"}}).ok());
