@@ -66,7 +66,7 @@ enum class Reason : std::uint8_t {
   none = 0,
   // With `no_space`:
   quota_exceeded = 1,
-  tenant_overuse = 2,  // the trash and the recent stores of a tenant take too much of the scarce space
+  tenant_overuse = 2,  // the files, trash and unfinished stores of a tenant take all that its quota allows
   index_full = 3,      // the index of chunks has reached its memory limit
   // With `permission_denied`:
   object_lock = 4,

@@ -242,6 +242,20 @@ Quotas* Node::Parts::open_quotas() {
   return quotas.get();
 }
 
+SpaceGuard& Node::Parts::open_space_guard() {
+  auto abandoned = std::bind_front(&Inventory::abandoned, &managers->inventory());
+  const UnrecordedChunks::Node self{env,      membership->id(), *chunks, files->chunk_records(), options.reclaim_grace,
+                                    abandoned};
+  footprints =
+      std::make_unique<FootprintCounter>(dispatcher, *membership, metadata->host(), managers->free_space(), self);
+  auto report = [this](std::string text) { managers->events().add("tenant", std::move(text)); };
+  space_guard = std::make_unique<SpaceGuard>(files->tree(), *footprints, report);
+  files->tree().tenant_space = space_guard.get();
+  files->chunk_records().tenant_space = space_guard.get();
+  files->chunk_service().tenant_space = space_guard.get();
+  return *space_guard;
+}
+
 void Node::Parts::open_checks() {
   std::list<DiskProbe> disks;
   disks.emplace_back(device ? device->env() : env, path("chunks/") + kProbe);
@@ -272,10 +286,7 @@ void Node::Parts::serve_accounts() {
   accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry,
                                              std::bind_front(check_no_leftovers, std::ref(files->tree())));
   accounts->serve(dispatcher);
-  const SpaceGuard::Options space{capacity(), options.reclaim_grace,
-                                  [this](std::string text) { managers->events().add("tenant", std::move(text)); }};
-  tenants =
-      std::make_unique<TenantScheduler>(env, dispatcher, *membership, files->tree(), managers->free_space(), space);
+  tenants = std::make_unique<TenantScheduler>(env, dispatcher, *membership, files->tree(), open_space_guard());
   accounts->monitor().report_to(status->problems_of("policies"));
 }
 
@@ -321,6 +332,8 @@ Task<void> Node::Parts::stop() {
   co_await providing.stop();
   if (accounts) co_await accounts->monitor().stop();
   if (tenants) co_await tenants->stop();
+  if (space_guard) co_await space_guard->stop();
+  if (footprints) co_await footprints->stop();
   co_await extension.stop();
   if (history) co_await history->stop();
   if (mount_reports) co_await mount_reports->stop();
@@ -406,12 +419,21 @@ Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::s
   for (Listed& listed : listing.entries) found.push_back(std::move(listed.name));
   co_return found;
 }
-Task<Result<net::EncodedChunk>> Node::encode_chunk(const std::string& key, net::EncodeChunkRequest request,
-                                                   Buffer stored, Duration timeout) {
-  if (const auto client = parts_->membership->server().client_with(key))
-    parts_->tenants->count(*client, stored.size(), 0);
+Task<Result<net::EncodedChunk>> Node::encode_chunk(std::string key, net::EncodeChunkRequest request, Buffer stored,
+                                                   Duration timeout) {
+  const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
+  if (client) parts_->tenants->count(*client, stored.size(), 0);
+  auto rights = client ? client->rights : nullptr;
+  if (!client) {
+    CO_ASSIGN_OR_RETURN(const net::AccessKey found, co_await find_access_key(key));
+    rights = found.rights;
+  }
+  const TenantTag tenant = tenant_tag(rights.get());
+  if (tenant) parts_->space_guard->introduce(static_cast<const Rights&>(*rights).identity());
+  CO_ASSIGN_OR_RETURN(const auto space,
+                      co_await parts_->space_guard->reserve_stripe(tenant, request.chunk, stored.size()));
   parts_->files->chunk_service().throttle().clients().received.add(stored.size());
-  return parts_->files->holders().own.encode(std::move(request), std::move(stored), timeout);
+  co_return co_await parts_->files->holders().own.encode(std::move(request), std::move(stored), timeout);
 }
 Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::ReadChunkRequest request,
                                                           Duration timeout) {

@@ -84,7 +84,7 @@ class Node {
   // Commits records that belong to the caller, and not to files.
   Task<Result<dht::Commit>> commit_records(dht::Batch batch);
   // Stages the shards of a chunk whose id the caller has computed from `stored`. The caller decides who may write.
-  Task<Result<net::EncodedChunk>> encode_chunk(const std::string& key, net::EncodeChunkRequest request, Buffer stored,
+  Task<Result<net::EncodedChunk>> encode_chunk(std::string key, net::EncodeChunkRequest request, Buffer stored,
                                                Duration timeout);
   // Serves the request as if a client had sent it with this access key. `unreachable` if no such client is connected.
   Task<Result<net::Reply<net::ReadChunk>>> read_chunk(std::string key, net::ReadChunkRequest request, Duration timeout);

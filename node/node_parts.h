@@ -56,6 +56,7 @@ struct Node::Parts {
   Task<Status> open_chunks();
   Task<Status> open_metadata();
   Quotas* open_quotas();
+  SpaceGuard& open_space_guard();
   void open_recovery();
   void serve_sessions();
   void watch_disks();
@@ -111,6 +112,8 @@ struct Node::Parts {
   std::unique_ptr<Administration> administration;
   std::unique_ptr<HistoryService> history;
   std::unique_ptr<AccessService> accounts;
+  std::unique_ptr<FootprintCounter> footprints;
+  std::unique_ptr<SpaceGuard> space_guard;
   std::unique_ptr<TenantScheduler> tenants;
   std::unique_ptr<Notifier> notifier;
   std::unique_ptr<ClusterClock> clock;

@@ -51,7 +51,7 @@ JournalPosition journal_end_in(ByteView value) {
 
 Summary summarize_append(const Write& write) {
   const JournalPosition added = JournalPosition().after(*write.value);
-  return {.total = journal_end_key(write.key.partition_key), .adds = {{added.offset, added.checksum, 0}}};
+  return {.addends = {Addend{journal_end_key(write.key.partition_key), {{added.offset, added.checksum, 0}}}}};
 }
 
 }  // namespace vnetfs::dht

@@ -17,11 +17,12 @@ Key note_key(std::uint8_t kind, const Key& source) {
 }
 
 void add_to_total(Summary& summary, bool subtract, std::vector<DerivedChange>& changes) {
-  if (!summary.total) return;
-  auto change = std::ranges::find(changes, *summary.total, &DerivedChange::key);
-  if (change == changes.end()) change = changes.insert(change, {.key = std::move(*summary.total), .added = Sums()});
-  for (std::size_t i = 0; i < summary.adds.of.size(); ++i)
-    change->added->of[i] += subtract ? -summary.adds.of[i] : summary.adds.of[i];
+  for (Addend& addend : summary.addends) {
+    auto change = std::ranges::find(changes, addend.total, &DerivedChange::key);
+    if (change == changes.end()) change = changes.insert(change, {.key = std::move(addend.total), .added = Sums()});
+    for (std::size_t i = 0; i < addend.adds.of.size(); ++i)
+      change->added->of[i] += subtract ? -addend.adds.of[i] : addend.adds.of[i];
+  }
 }
 
 }  // namespace
@@ -54,7 +55,7 @@ void derive(const Summarizer& summarizer, const Write& write, const PackedRecord
   if (!summarizer.applies_to(write.key.name)) return;
   Summary before = replaced ? summarizer.summarize(write.key, replaced->value()) : Summary();
   Summary after = write.value ? summarizer.summarize(write.key, *write.value) : Summary();
-  if (before.total != after.total || before.adds != after.adds) {
+  if (before.addends != after.addends) {
     add_to_total(before, true, changes);
     add_to_total(after, false, changes);
   }

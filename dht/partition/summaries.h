@@ -22,10 +22,15 @@ struct Sums {
 // Zeros if the value is not that of a total.
 Sums sums_in(ByteView value);
 
+struct Addend {
+  Key total;  // it is kept in the partition of the record
+  Sums adds;
+  bool operator==(const Addend&) const = default;
+};
+
 // What one record contributes.
 struct Summary {
-  std::optional<Key> total;  // to which `adds` is added; it is kept in the partition of the record
-  Sums adds;
+  std::vector<Addend> addends;
   // If not 0, there is a note with the partition key of the record, and its name behind this byte.
   std::uint8_t note_kind = 0;
   ByteVector note;

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/id.h"
 #include "net/messages/message_row.h"
 
 namespace vnetfs::net {
@@ -45,12 +46,35 @@ struct AwaitBandwidthRequest {
   VORTEX_FIELDS(bytes)
 };
 
+// When a tenant needs the space of its garbage.
+enum class SpaceNeed : std::uint8_t { none, soon, now };
+constexpr SpaceNeed max_enum_value(SpaceNeed) { return SpaceNeed::now; }
+
+// Sent to all members, for the space that the tenant with this tag occupies.
+struct CountFootprintRequest {
+  std::uint64_t tenant = 0;
+  SpaceNeed need = SpaceNeed::none;
+  VORTEX_FIELDS(tenant, need)
+};
+struct PartitionFootprint {
+  std::uint32_t partition = 0;
+  std::uint64_t bytes = 0;
+  VORTEX_FIELDS(partition, bytes, kExtensions)
+};
+struct CountFootprintResponse {
+  NodeId node;
+  std::uint64_t unrecorded = 0;                // bytes of chunks that are in no partition's total
+  std::vector<PartitionFootprint> partitions;  // those that the node leads
+  VORTEX_FIELDS(node, unrecorded, partitions)
+};
+
 // clang-format off
 #define VORTEX_TENANTS_MESSAGES(X) \
   X(340, ReportTraffic,  ReportTrafficRequest,  ReportTrafficResponse, 256 * kKiB, 0, 0, frame, true, client, normal) \
   X(341, SaveTraffic,    SaveTrafficRequest,    Empty,                 1 * kKiB,   0, 0, frame, true, member, normal) \
   X(342, ReserveRate,    ReserveRateRequest,    ReserveRateResponse,   1 * kKiB,   0, 0, frame, true, member, normal) \
-  X(343, AwaitBandwidth, AwaitBandwidthRequest, Empty,                 1 * kKiB,   0, 0, frame, true, client, normal)
+  X(343, AwaitBandwidth, AwaitBandwidthRequest, Empty,                 1 * kKiB,   0, 0, frame, true, client, normal) \
+  X(347, CountFootprint, CountFootprintRequest, CountFootprintResponse, kFrameBodyMax, 0, 0, frame, true, member, normal)
 // clang-format on
 VORTEX_TENANTS_MESSAGES(VORTEX_MESSAGE_TAG)
 

@@ -182,32 +182,66 @@ def reused_name(cluster):
     successor.refused("cat", "/tenants/shop/.snapshots/before/plan", status=NOT_FOUND)
 
 
-def scarce_space(programs):
+def full_trash(cluster):
     """Storing and removing stays within the quota, and would fill the disk until the trash of all is emptied."""
-    with Cluster(programs, 1, flags=("--capacity", "512MiB", "--partitions", "4")) as cluster:
-        rival, boss = (new_tenant(cluster, name, "--quota", "8MiB") for name in ("rival", "acme"))
+    rival, boss = (new_tenant(cluster, name, "--quota", "8MiB") for name in ("rival", "acme"))
 
-        def churn():
-            stored = outcome(boss, ("store", "-", ACME + "/churn"), os.urandom(1 << 20))
-            outcome(boss, ("rm", ACME + "/churn"))
-            return stored
+    def churn():
+        stored = outcome(boss, ("store", "-", ACME + "/churn"), os.urandom(4_000_000))
+        outcome(boss, ("rm", ACME + "/churn"))
+        return stored
 
-        rival.run("store", "-", RIVAL + "/plan", stdin=SECRET)
-        rival.run("rm", RIVAL + "/plan")
-        expect(not any("ended with" in churn() for _ in range(20)), "the trash does not count while there is space")
-        # The node forgets what it has received.
-        cluster.run("dev", "stop", "1")
-        cluster.run("dev", "start", "1")
-        cluster.wait_healthy()
-        while (space := cluster.json("df"))["bytes_left"] > space["bytes_capacity"] * 0.19:
-            cluster.run("store", "-", f"/filler-{space['bytes_left']}", stdin=os.urandom(8 << 20))
-        until("the tenant is stopped", lambda: "space is scarce" in outcome(boss, ("store", "-", ACME + "/same"), SECRET))
-        expect(b"the tenant acme" in cluster.run("events"), "an event names it")
-        rival.run("store", "-", RIVAL + "/more", stdin=os.urandom(1 << 20))
-        rival.run("trash", "restore", RIVAL + "/plan")
-        boss.run("trash", "empty", ACME)
-        until("emptying the trash helps", lambda: "ended with" not in outcome(boss, ("store", "-", ACME + "/same"), SECRET))
-        until("replacing a file counts too", lambda: "space is scarce" in outcome(boss, ("store", "-", ACME + "/same"), os.urandom(4 << 20)))
+    rival.run("store", "-", RIVAL + "/plan", stdin=SECRET)
+    rival.run("rm", RIVAL + "/plan")
+    expect(not any("ended with" in churn() for _ in range(8)), "the trash may take twice the quota and 16 MiB")
+    cluster.run("dev", "stop", "1")
+    cluster.run("dev", "start", "1")
+    cluster.wait_healthy()
+    write(cluster.file("beyond"), os.urandom(4_000_000))
+    beyond = cluster.start("--key", boss.key_file, "store", cluster.file("beyond"), ACME + "/beyond")
+    until("an event names the tenant", lambda: b"the tenant acme" in cluster.run("events"))
+    expect(beyond.poll() is None, "its store waits, also after a restart")
+    rival.run("store", "-", RIVAL + "/more", stdin=os.urandom(1 << 20))
+    rival.run("trash", "restore", RIVAL + "/plan")
+    boss.run("trash", "empty", ACME)
+    return beyond
+
+
+def large_attributes(cluster):
+    boss = new_tenant(cluster, "tags", "--quota", "256KiB")
+    for number in range(5):
+        boss.run("store", "-", f"/tenants/tags/{number}", stdin=b"")
+    for number in range(4):
+        boss.run("xattr", "set", f"/tenants/tags/{number}", "user.a", "x" * 60_000)
+    boss.refused("xattr", "set", "/tenants/tags/4", "user.a", "x" * 60_000, because="quota exceeded", status=NO_SPACE)
+
+
+def unfinished_stores(cluster):
+    """Each stream fits the quota, and none ends."""
+    boss = new_tenant(cluster, "streams", "--quota", "16MiB")
+
+    def stored():
+        return cluster.json("df")["bytes_stored"]
+
+    before = stored()
+    with contextlib.ExitStack() as stack:
+        for number in range(16):
+            store = stack.enter_context(
+                cluster.start("--key", boss.key_file, "store", "-", f"/tenants/streams/{number}", stdin=subprocess.PIPE))
+            stream = stack.enter_context(subprocess.Popen(["head", "-c", "15M", "/dev/urandom"], stdout=store.stdin))
+            stack.callback(store.kill)
+            stack.callback(stream.kill)
+        until("the streams wait", lambda: b"the tenant streams" in cluster.run("events"))
+        taken = stored() - before
+        expect(16 << 20 < taken <= 48 << 20, f"unfinished stores take {taken >> 20} MiB under a quota of 16 MiB")
+
+
+def space(programs):
+    with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
+        waiting = full_trash(cluster)
+        large_attributes(cluster)
+        unfinished_stores(cluster)
+        expect(waiting.wait() == 0, "emptying the trash helps")
 
 
 def main(programs):
@@ -222,7 +256,7 @@ def main(programs):
         limits(cluster, boss)
         ending(cluster, rival)
         reused_name(cluster)
-    scarce_space(programs)
+    space(programs)
     print("tenants are separate, and keep to their limits")
 
 

@@ -16,6 +16,8 @@ constexpr unsigned kSyncRounds = 3;
 // Receipts in one request.
 constexpr std::size_t kSyncReceipts = 256;
 constexpr Duration kAskOwnersAgain = milliseconds(200);
+// Longer than nodes let a tenant wait for its garbage to be erased.
+constexpr Duration kTenantSpaceAwaited = seconds(90);
 
 // Errors after which the same node may accept the chunk a moment later.
 bool for_now(const Error& error) {
@@ -166,6 +168,8 @@ Task<Status> ChunkSender::stage_copies(PendingChunk& pending) {
       // One full disk does not speak for its machine.
     } else if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) {
       co_return race.last;
+    } else if (race.last.is(Reason::tenant_overuse) && env_.now() < begun + kTenantSpaceAwaited) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, seconds(1)));
     } else if ((!for_now(race.last) && !may_appear) || env_.now() >= retry_until) {
       const std::size_t counted = narrow ? spread(pending).distinct(narrow) : pending.copies();
       co_return Error(Code::too_few_nodes,

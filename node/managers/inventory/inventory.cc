@@ -12,6 +12,8 @@ namespace {
 // Limits for orphaned copies being watched and for changed copies to be reported. The next inventory finds the rest.
 constexpr std::size_t kOrphansMax = 256 * 1024;
 constexpr std::size_t kChangedMax = 64 * 1024;
+// Reports of damage must not wait long behind those of abandoned copies.
+constexpr std::size_t kAbandonedMax = 256;
 // Copies tend to fail together, and a chunk may change again before it is reported.
 constexpr Duration kChangesCollectedFor = milliseconds(200);
 constexpr Duration kTryAgain = seconds(2);
@@ -117,6 +119,12 @@ void Inventory::changed(const ChunkId& chunk) {
   changed_.insert(chunk);
   ++changes_noted_;
   more_changed_.notify_all();
+}
+
+void Inventory::abandoned(const ChunkId& chunk) {
+  if (changed_.size() >= kAbandonedMax) return;
+  abandoned_.insert(chunk);
+  changed(chunk);
 }
 
 void Inventory::schedule() {
@@ -274,6 +282,7 @@ Task<Status> Inventory::recheck(NodeId leader, net::CompareInventoryResponse dif
 Task<std::optional<net::CopyId>> Inventory::orphan_past_grace(ChunkId chunk) {
   const auto info = co_await stat_even_if_damaged(store_, chunk);
   if (!info.ok()) co_return std::nullopt;
+  if (abandoned_.contains(chunk)) co_return copy_id_of(chunk, *info);
   if (orphans_.size() >= kOrphansMax && !orphans_.contains(chunk)) co_return std::nullopt;
   OrphanedCopy& stray = orphans_[chunk];
   // The grace period begins again if the chunk has been stored again.
@@ -299,6 +308,7 @@ Task<void> Inventory::report_changed() {
       open.insert(dht::partition_of(chunk, port_.partitions()));
       const std::vector<ChunkId> held(store_.has(chunk) ? 1 : 0, chunk);
       Status reported = co_await report_partitions(chunk, chunk, held, open);
+      abandoned_.erase(chunk);
       // Repair may have removed it from the record first. The leader must still learn that a part of it is here.
       if (reported.ok() && open.empty() && store_.quarantined(chunk)) {
         std::set<dht::PartitionNumber> again{dht::partition_of(chunk, port_.partitions())};

@@ -76,7 +76,12 @@ class Inventory {
   Task<void> stop();
 
   // A copy of this chunk is about to be recorded: if it is not, it counts as orphaned from now on.
-  void expected(const ChunkId& chunk) { orphans_.erase(chunk); }
+  void expected(const ChunkId& chunk) {
+    orphans_.erase(chunk);
+    abandoned_.erase(chunk);
+  }
+  // The store of this copy has ended long ago: if it has no record, reports it soon, without a grace period.
+  void abandoned(const ChunkId& chunk);
   // The copy or shard with this value id was lost or quarantined, or is intact again: reports it soon.
   void changed(const ChunkId& chunk);
   // The records may have lost copies of this node: has an inventory begin as soon as after a start.
@@ -124,6 +129,7 @@ class Inventory {
   std::map<ChunkId, OrphanedCopy> orphans_;
   std::set<dht::PartitionNumber> uncompared_;  // not, or not completely, compared in this inventory
   std::set<ChunkId> changed_;
+  std::set<ChunkId> abandoned_;  // until they are reported like changed ones
   Event more_changed_;
   std::uint64_t changes_noted_ = 0, changes_tried_ = 0;
   std::uint64_t listed_ = 0;  // by the last inventory, if it was complete and found nothing missing

@@ -133,7 +133,11 @@ Task<Status> ChunkRepair::add(RepairTarget target) {
   if (target.shard == 0) copy_fingerprint_ = made->fingerprint;
   if (!made->shards.empty()) shard_fingerprints_ = made->shards;
   std::vector<Receipt> receipts(1, made->receipt);
-  CO_RETURN_IF_ERROR(co_await context_.records.add_holders(std::move(receipts), context_.record_timeout));
+  const Status added = co_await context_.records.add_holders(std::move(receipts), context_.record_timeout);
+  // The chunk was deleted meanwhile. As an orphan, the new copy would be in the footprint of no tenant.
+  if (added.is(Code::not_found) && record().tenant && made->moved > 0)
+    CO_RETURN_IF_ERROR(co_await erase_unrecorded(holder_in(made->receipt)));
+  CO_RETURN_IF_ERROR(added);
   outcome_.moved += made->moved;
   for (const Holder& shard : need_.good_shards)
     if (std::ranges::count(made->lacks, shard.node) > 0 && shard.node != target.node)
@@ -170,7 +174,10 @@ Task<Status> ChunkRepair::encode() {
   layout_ = made->receipts.front().layout;
   shard_fingerprints_ = made->fingerprints;
   for (const Receipt& receipt : made->receipts) outcome_.moved += receipt.length;
-  CO_RETURN_IF_ERROR(co_await context_.records.add_holders(std::move(made->receipts), context_.record_timeout));
+  const Status added = co_await context_.records.add_holders(made->receipts, context_.record_timeout);
+  if (added.is(Code::not_found) && record().tenant)
+    for (const Receipt& receipt : made->receipts) CO_RETURN_IF_ERROR(co_await erase_unrecorded(holder_in(receipt)));
+  CO_RETURN_IF_ERROR(added);
   kill_point(context_.env, kill_points::kConversionRecorded);
   co_return Status();
 }

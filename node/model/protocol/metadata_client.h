@@ -26,6 +26,7 @@ struct OpenedUpload {
   FilePolicy policy;
   Redundancy required;  // of durable copies: as the policy says, unless the cluster is too small for that
   std::optional<std::uint64_t> bytes_max;  // of a quota: a longer stream could fill the disks, and never be committed
+  TenantTag tenant;                        // not part of messages
   VORTEX_FIELDS(upload, policy, required, kExtensions, bytes_max)
 };
 

@@ -67,6 +67,7 @@ struct ChunkRecord {
   bool given_up = false;  // an administrator has accepted that it cannot be read; ends if it can again
   // The hash of a snapshot that was found to need it. While that exists, the garbage collector does not ask again.
   std::optional<std::uint64_t> held_by;
+  TenantTag tenant;  // the first one that has stored it
 
   std::int64_t age_s(FileTime now) const { return now > stored_at ? (now - stored_at) / 1'000'000'000 : 0; }
   bool object_is(ObjectState state) const { return object && object->state == state; }
@@ -93,7 +94,7 @@ struct ChunkRecord {
   // Whether the code and the stripe are possible. Decoded records are.
   bool consistent() const;
   VORTEX_FIELDS(stored_size, form, code, replicas, checked, stored_by, unreferenced_since, holders, stripe, drops,
-                kExtensions, stored_at, storage_class, object, given_up, held_by)
+                kExtensions, stored_at, storage_class, object, given_up, held_by, tenant)
 };
 
 // Key: (chunk, upload). A chunk is kept as long as it has a reference, confirmed or not.
@@ -108,9 +109,10 @@ struct Reference {
   // permission to read it; 0 if a member did.
   std::uint64_t stored_by = 0;
   ClassPolicy classes;
+  TenantTag tenant;
 
   Protection protection() const { return {replicas, code, classes}; }
-  VORTEX_FIELDS(upload, confirmed, inode, replicas, code, stored_by, kExtensions, classes)
+  VORTEX_FIELDS(upload, confirmed, inode, replicas, code, stored_by, kExtensions, classes, tenant)
 };
 
 // The code and the class that the references of a chunk ask for together. Those of snapshots accept any.
@@ -138,6 +140,7 @@ struct StoredCopies {
   // Stored by a member for a change of a file, from content that the client may not know. Not part of messages.
   bool by_member = false;
   ClassPolicy classes;  // of the upload; not part of messages either
+  TenantTag tenant;     // the same
   VORTEX_FIELDS(chunk, stored_size, form, code, replicas, stored_by, receipts)
 };
 

@@ -16,7 +16,7 @@ const DirectorySettings& own_settings(const Inode& directory) {
 }
 
 std::size_t estimated_size(const Inode& inode) {
-  constexpr std::size_t kFixedBytes = 214, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
+  constexpr std::size_t kFixedBytes = 223, kXattrBytes = 8, kLeaseBytes = 100, kLockBytes = 50, kObjectBytes = 40;
   std::size_t bytes = kFixedBytes + inode.target.size() + inode.uploads.size() * Id::kSize;
   if (inode.settings) bytes += encode(*inode.settings).size();
   if (inode.lease) bytes += kLeaseBytes;
@@ -43,6 +43,7 @@ Inode to_inode(DirectoryHeader header) {
               .locking = header.locking};
   if (!header.settings.empty()) inode.settings = std::move(header.settings);
   if (header.salt != 0) inode.salt = header.salt;
+  inode.tenant = header.tenant;
   return inode;
 }
 

@@ -12,6 +12,7 @@
 #include "node/model/schema/object_info.h"
 #include "node/model/schema/object_lock.h"
 #include "node/model/schema/record_codec.h"
+#include "node/model/schema/tenant_tag.h"
 #include "node/model/schema/write_lease.h"
 
 namespace vnetfs::node {
@@ -80,13 +81,14 @@ struct Inode {
   // The settings in the header of a directory, if it has any.
   std::optional<DirectorySettings> settings;
   std::optional<std::uint64_t> salt;
+  TenantTag tenant;  // that has written it last
 
   bool small() const { return type == FileType::regular && !manifest; }
   // The file's content record is needed to read it. (An empty file has none.)
   bool uses_content_record() const { return small() || patched; }
   bool has_content_record() const { return patched || (small() && size > 0); }
   VORTEX_FIELDS(id, type, version, links, attributes, size, etag, target, manifest, uploads, policy, device, patched,
-                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt)
+                kExtensions, lease, holes, lock, locking, stored_whole, settings, salt, tenant)
 };
 
 // Empty ones if the inode has none.
@@ -109,7 +111,8 @@ struct Entry {
   Id id;
   FileType type = FileType::regular;
   std::optional<Inode> inode;
-  VORTEX_FIELDS(kind, id, type, inode, kExtensions)
+  TenantTag tenant;  // only for the kind `linked`
+  VORTEX_FIELDS(kind, id, type, inode, kExtensions, tenant)
 };
 // Makes an entry that contains the inode, and one that refers to an inode or a directory.
 Entry entry_with(Inode inode);
@@ -130,7 +133,8 @@ struct DirectoryHeader {
   std::string name;  // in the parent
   std::optional<DirectoryLock> locking;
   DirectorySettings settings;  // its own
-  VORTEX_FIELDS(id, parent, version, attributes, salt, settings, name, kExtensions, locking)
+  TenantTag tenant;
+  VORTEX_FIELDS(id, parent, version, attributes, salt, settings, name, kExtensions, locking, tenant)
 };
 
 // The inode that clients see. Its modification time may have to be taken from the directory's parts.

@@ -64,6 +64,7 @@ enum class RecordKind : std::uint8_t {
   // Derived from the others (summary.h):
   policy_use = 0xe0,  // + copies and required copies; the partition key is zero
   journal_end = 0xe1,
+  footprint = 0xe2,  // + tenant tag; the partition key is zero
   usage = 0xf0,
   branch = 0xf1,  // + the name of another record
 };

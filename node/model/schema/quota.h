@@ -14,7 +14,7 @@ inline constexpr std::uint64_t kUnlimited = UINT64_MAX;
 
 // What is below a directory, or may be.
 struct TreeUsage {
-  std::uint64_t bytes = 0;  // the sizes of the files
+  std::uint64_t bytes = 0;  // the sizes of the files, and large extended attributes
   std::uint64_t files = 0;  // names of all types, including directories
   bool operator==(const TreeUsage&) const = default;
   VORTEX_FIELDS(bytes, files)

@@ -11,11 +11,23 @@ enum Sum { names, low_bytes, high_bytes };
 constexpr int kHalfBits = 32;
 
 dht::Summary with_usage(const Id& partition_key, TreeUsage usage) {
-  dht::Summary summary{.total = key_of(partition_key, RecordKind::usage)};
-  summary.adds.of[names] = usage.files;
-  summary.adds.of[low_bytes] = usage.bytes & UINT32_MAX;
-  summary.adds.of[high_bytes] = usage.bytes >> kHalfBits;
+  dht::Summary summary;
+  if (usage.empty()) return summary;
+  dht::Sums adds;
+  adds.of[names] = usage.files;
+  adds.of[low_bytes] = usage.bytes & UINT32_MAX;
+  adds.of[high_bytes] = usage.bytes >> kHalfBits;
+  summary.addends.push_back({key_of(partition_key, RecordKind::usage), adds});
   return summary;
+}
+
+dht::Summary with_footprint(const Footprint& footprint, dht::Summary summary = dht::Summary()) {
+  if (footprint.tenant) summary.addends.push_back({footprint_key(*footprint.tenant), {{footprint.bytes, 0, 0}}});
+  return summary;
+}
+
+dht::Summary of_inode(const Id& id, const Inode& inode) {
+  return with_footprint(footprint_of(inode), with_usage(id, {quota_bytes_of(inode), 0}));
 }
 
 dht::Summary with_branch(BranchKind kind, std::vector<Id> partition_keys, dht::Summary summary = dht::Summary()) {
@@ -30,8 +42,9 @@ dht::Summary with_lease(const Inode& inode, dht::Summary summary) {
 
 dht::Summary of_entry(const Id& part, ByteView value) {
   const Result<Entry> entry = decode_entry(value);
-  dht::Summary summary = with_usage(part, {entry.ok() && entry->inode ? entry->inode->size : 0, 1});
+  dht::Summary summary = with_usage(part, {entry.ok() && entry->inode ? quota_bytes_of(*entry->inode) : 0, 1});
   if (!entry.ok()) return with_branch(BranchKind::unreadable, {}, std::move(summary));
+  summary = with_footprint(footprint_of(*entry), std::move(summary));
   if (entry->inode) return with_lease(*entry->inode, std::move(summary));
   const BranchKind kind = entry->kind == EntryKind::directory ? BranchKind::directory : BranchKind::file;
   return with_branch(kind, {entry->id}, std::move(summary));
@@ -48,26 +61,37 @@ dht::Summary of_header(const Id& id, ByteView value) {
   static_assert(Inode::kFormat != DirectoryHeader::kFormat);
   if (!value.empty() && value.front() == Inode::kFormat) {
     const Result<Inode> inode = decode_record<Inode>(value);
-    return inode.ok() ? with_lease(*inode, with_usage(id, {inode->size, 0})) : with_branch(BranchKind::unreadable, {});
+    return inode.ok() ? with_lease(*inode, of_inode(id, *inode)) : with_branch(BranchKind::unreadable, {});
   }
   const Result<DirectoryHeader> directory = decode_record<DirectoryHeader>(value);
   if (!directory.ok()) return with_branch(BranchKind::unreadable, {});
   const DirectorySettings& own = directory->settings;
-  if (!own.replicas && !own.replicas_min && !own.code) return dht::Summary();
+  dht::Summary summary = of_inode(id, to_inode(*directory));
+  if (!own.replicas && !own.replicas_min && !own.code) return summary;
   // What is inherited counts where it is set.
   FilePolicy policy = own.policy();
   policy.replicas = own.replicas.value_or(0);
   const std::uint8_t use[] = {policy.copies(), own.replicas_min.value_or(0)};
-  dht::Summary summary{.total = key_of(Id(), RecordKind::policy_use, use)};
-  summary.adds.of[names] = 1;
+  summary.addends.push_back({key_of(Id(), RecordKind::policy_use, use), {{1, 0, 0}}});
   return summary;
 }
 
 bool covers(ByteView name) {
   if (name.empty()) return false;
-  const auto kind = static_cast<RecordKind>(name.front());
-  return kind == RecordKind::entry || (name.size() == 1 && (kind == RecordKind::header || kind == RecordKind::fork ||
-                                                            kind == RecordKind::write_lease));
+  switch (static_cast<RecordKind>(name.front())) {
+    case RecordKind::entry:
+    case RecordKind::trash:
+    case RecordKind::upload:
+    case RecordKind::reference:
+      return true;
+    case RecordKind::header:
+    case RecordKind::fork:
+    case RecordKind::write_lease:
+    case RecordKind::chunk:
+      return name.size() == 1;
+    default:
+      return false;
+  }
 }
 
 dht::Summary summarize(const dht::KeyView& key, ByteView value) {
@@ -78,8 +102,10 @@ dht::Summary summarize(const dht::KeyView& key, ByteView value) {
       return of_header(key.partition_key, value);
     case RecordKind::fork:
       return of_fork(value);
-    default:
+    case RecordKind::write_lease:
       return with_branch(BranchKind::leased, {});
+    default:
+      return with_footprint(footprint_of(key.name, value));
   }
 }
 
@@ -90,8 +116,14 @@ const dht::Summarizer kSummarizer{covers, summarize};
 TreeUsage usage_in(ByteView value) {
   const dht::Sums sums = dht::sums_in(value);
   const std::uint64_t high = sums.of[high_bytes] > UINT32_MAX ? UINT64_MAX : sums.of[high_bytes] << kHalfBits;
-  return TreeUsage{sums.of[low_bytes], sums.of[names]} + TreeUsage{high, 0};
+  // Negative after attributes were removed that an earlier version had not counted.
+  const std::uint64_t low = sums.of[low_bytes] > INT64_MAX ? 0 : sums.of[low_bytes];
+  return TreeUsage{low, sums.of[names]} + TreeUsage{high, 0};
 }
+
+dht::Key footprint_key(std::uint64_t tenant) { return key_of(Id(), RecordKind::footprint, encode(tenant)); }
+
+std::uint64_t footprint_in(ByteView value) { return dht::sums_in(value).of[0]; }
 
 std::optional<PolicyUse> policy_use_in(ByteView name) {
   const std::optional<ByteView> use = name_in(name, RecordKind::policy_use);

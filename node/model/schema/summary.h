@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "dht/partition/summaries.h"
+#include "node/model/schema/footprint.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/quota.h"
 
@@ -15,6 +16,10 @@ extern const dht::Summarizer kSummarizer;
 
 // The names and the bytes with one partition key, from its record of the kind `usage`.
 TreeUsage usage_in(ByteView value);
+
+// Each partition has this total for a tenant that has records in it.
+dht::Key footprint_key(std::uint64_t tenant);
+std::uint64_t footprint_in(ByteView value);
 
 // What the usage of a partition key does not contain.
 enum class BranchKind : std::uint8_t {

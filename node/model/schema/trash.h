@@ -26,7 +26,8 @@ struct TrashRecord {
   Id partition_key;      // of the entry; the content record of an inode that it contains stays there
   ByteVector header;     // only for a directory
   bool audited = false;  // audit=on applied to it
-  VORTEX_FIELDS(path, entry, partition_key, header, kExtensions, audited)
+  TenantTag tenant;      // that has removed it
+  VORTEX_FIELDS(path, entry, partition_key, header, kExtensions, audited, tenant)
 };
 
 // The end of the name of a TrashRecord. Names are always in memory, so expiring and counting read no values.

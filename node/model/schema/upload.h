@@ -37,7 +37,9 @@ struct Upload {
   // A part of the manifest is gone, so its references are confirmed when they are found.
   bool scattered = false;
   std::string storage_class;  // that the file names itself; it replaces the classes of `wanted`
-  VORTEX_FIELDS(state, opened, renewed, wanted, required, stored_by, inode, manifest, scattered, storage_class)
+  TenantTag tenant;
+  VORTEX_FIELDS(state, opened, renewed, wanted, required, stored_by, inode, manifest, scattered, storage_class,
+                kExtensions, tenant)
 };
 
 // Written in the batch that replaces or removes content: the references of these uploads to the chunks of `manifest`

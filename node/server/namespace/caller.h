@@ -9,6 +9,7 @@
 #include "node/model/access/rights.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/path.h"
+#include "node/server/references/tenant_space.h"
 
 namespace vnetfs::node {
 
@@ -33,6 +34,7 @@ struct Caller {
   Status check_listing(const Path& directory) const;
   std::string share() const { return net::share_of(rights.get(), key); }
   bool belongs_to_tenant() const { return rights && !rights->tenant().empty(); }
+  TenantTag tenant() const { return tenant_tag(rights.get()); }
   bool has_same_rights_everywhere() const;
   // `permission_denied` when moving or linking `from` to `to` would let the caller read what it cannot read now: write
   // permission does not imply read permission.

@@ -114,6 +114,11 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
     if (!reserved.ok()) co_return co_await refuse_if_current(records_, std::move(batch), reserved.error(), left());
     reservation = std::move(*reserved);
   }
+  Result<TenantSpace::Reservation> space = TenantSpace::Reservation();
+  if (const TenantTag tenant = plan.tenant())
+    space = co_await tree_.tenant_space->reserve(tenant, footprint_growth(plan, batch));
+  if (space.is(Code::cancelled)) co_return space.error();
+  if (!space.ok()) co_return co_await refuse_if_current(records_, std::move(batch), space.error(), left());
   co_return co_await records_.commit(std::move(batch), left());
 }
 

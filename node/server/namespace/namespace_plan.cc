@@ -16,6 +16,11 @@ static_assert(2 * kPartsMax + 64 <= dht::kBatchItemsMax && kPartsMax < dht::kPar
 bool holds_file(const dht::Key& key) { return name_in(key, RecordKind::entry) || name_in(key, RecordKind::header); }
 }  // namespace
 
+TenantTag NamespacePlan::tenant(TenantTag previous) const {
+  const TenantTag own = targets_.front()->caller.tenant();
+  return own ? own : previous;
+}
+
 void NamespacePlan::write(dht::Key key, ByteVector value) {
   CHECK_MSG(!holds_file(key), "a change without a description would bypass all protections");
   BatchPlan::write(std::move(key), std::move(value));
@@ -70,7 +75,7 @@ PlannedChange& NamespacePlan::update_directory(Action action, const ChangedName&
                                                DirectoryHeader after) {
   unleased(after.id);
   require_version(before.key, before.version);
-  BatchPlan::write(before.key, encode_record(after));
+  write_header(after);
   return describe(action, at, to_inode(before.header), to_inode(std::move(after)));
 }
 
@@ -124,7 +129,8 @@ void NamespacePlan::separate_inode(const EntryLocation* entry, const Inode& file
   write_inode(file);
 }
 
-void NamespacePlan::write_inode(const Inode& file) {
+void NamespacePlan::write_inode(Inode file) {
+  file.tenant = tenant(file.tenant);
   BatchPlan::write(key_of(file.id, RecordKind::header), encode_record(file));
 }
 
@@ -217,7 +223,9 @@ void NamespacePlan::modified(const EntryLocation& location, FileTime now) {
   write(key_of(location.partition_key, RecordKind::modified), encode_record(PartModified{now}));
 }
 
-void NamespacePlan::write_entry(const EntryLocation& location, const Entry& entry) {
+void NamespacePlan::write_entry(const EntryLocation& location, Entry entry) {
+  if (entry.inode) entry.inode->tenant = tenant(entry.inode->tenant);
+  if (entry.kind == EntryKind::linked) entry.tenant = tenant(entry.tenant);
   BatchPlan::write(location.key(), encode_record(entry));
   if (entry.kind == EntryKind::linked) write(link_key(entry.id, location.directory, location.name), ByteVector());
 }
@@ -228,8 +236,13 @@ void NamespacePlan::erase_entry(const Slot& slot) {
   if (slot.entry.kind == EntryKind::linked) erase(link_key(slot.entry.id, slot.location.directory, slot.location.name));
 }
 
-void NamespacePlan::write_directory(const DirectoryHeader& header) {
+void NamespacePlan::write_header(DirectoryHeader header) {
+  header.tenant = tenant(header.tenant);
   BatchPlan::write(key_of(header.id, RecordKind::header), encode_record(header));
+}
+
+void NamespacePlan::write_directory(const DirectoryHeader& header) {
+  write_header(header);
   write(key_of(header.id, RecordKind::part),
         encode_record(PartHeader{header.id, Part(), Inheritance::of(header).empty()}));
 }

@@ -75,6 +75,9 @@ class NamespacePlan : public BatchPlan {
   Fate fate_of(const Id& file) const;
   std::vector<UploadKey> version_uploads;  // that it commits for copies of files
 
+  // The tenant that is charged for a record which the plan writes: that of its caller, or else the previous one.
+  TenantTag tenant(TenantTag previous = std::nullopt) const;
+
   // These two change records other than entries, inodes and directory headers.
   void write(dht::Key key, ByteVector value);
   void erase(dht::Key key);
@@ -132,11 +135,12 @@ class NamespacePlan : public BatchPlan {
  private:
   void operation(const EntryLocation& location, const Change& change, const OperationRecord& record);
   PlannedChange& describe(Action action, ChangedName at, std::optional<Inode> before, std::optional<Inode> after);
-  void write_entry(const EntryLocation& location, const Entry& entry);
+  void write_entry(const EntryLocation& location, Entry entry);
   void erase_entry(const Slot& slot);
   void vacate(const Move& move);
   void require_emptied(const Id& partition_key);
-  void write_inode(const Inode& file);
+  void write_inode(Inode file);
+  void write_header(DirectoryHeader header);
   void write_directory(const DirectoryHeader& header);
 
   std::vector<const ChangeTarget*> targets_;  // never empty

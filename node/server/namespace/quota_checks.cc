@@ -30,6 +30,7 @@ bool keeps_removed_file(const NamespacePlan& plan, const PlannedChange& change) 
 
 // The directories for a version count where the version does, which follows them in the plan.
 Id charged_directory(const NamespacePlan& plan, const PlannedChange& change) {
+  if (change.action == Action::attributes && change.of_directory()) return change.file().id;
   const PlannedChange* charged = &change;
   while (charged != &plan.changes().back() && plan.new_directory(charged->file().id)) ++charged;
   if (charged->action != Action::keep) charged = &change;
@@ -44,6 +45,7 @@ struct UsageBalance {
 
   void count(const PlannedChange& change) {
     const Inode& file = change.file();
+    const std::uint64_t bytes = quota_bytes_of(file);
     switch (change.action) {
       case Action::create:
       case Action::restore:
@@ -51,25 +53,26 @@ struct UsageBalance {
         [[fallthrough]];
       case Action::keep:
       case Action::replace:
-        added = added + TreeUsage{file.size, 1};
+        added = added + TreeUsage{bytes, 1};
         break;
       case Action::displace:
         freed = freed + NamedUsage::of(*change.before).known;
         break;
       case Action::write:
+      case Action::attributes:
         // No count finds a file that was removed while it is open, so all of it must fit.
-        if (file.size > change.before->size) added.bytes += file.size - (file.links == 0 ? 0 : change.before->size);
+        if (const std::uint64_t before = quota_bytes_of(*change.before); bytes > before)
+          added.bytes += bytes - (file.links == 0 ? 0 : before);
         break;
       case Action::link:
         ++added.files;
-        move = Growth::Move{change.from->directory, {{file.size, 0}}};
+        move = Growth::Move{change.from->directory, {{bytes, 0}}};
         break;
       case Action::rename:
       case Action::exchange:
         if (change.from->directory != change.at.directory)
           move = Growth::Move{change.from->directory, NamedUsage::of(file)};
         break;
-      case Action::attributes:
       case Action::remove:
       case Action::promote:
       case Action::lease:
@@ -101,6 +104,26 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
     if (growth.move || balance.has_new_name || !growth.added.empty()) all.push_back(std::move(growth));
   }
   return all;
+}
+
+// A tenant at its limit can still rename, restore, remove and empty the trash. Only a long path makes the record in
+// the trash so much larger than the entry that it needs room.
+std::uint64_t footprint_growth(const NamespacePlan& plan, const dht::Batch& batch) {
+  if (plan.changes().empty() && !batch.adds_data) return 0;
+  std::uint64_t written = 0, freed = 0;
+  for (const PlannedChange& change : plan.changes()) {
+    const Action action = change.action;
+    if ((action == Action::keep || action == Action::promote) && is_deletion(plan)) return 0;
+    if (change.before && action != Action::lease) freed += footprint_of(*change.before).bytes;
+    if (action == Action::restore) freed += footprint_of(change.file()).bytes + kNameFootprint;
+    if (action == Action::remove) freed += 2 * kNameFootprint;
+  }
+  for (const dht::Write& write : batch.writes) {
+    if (write.value && !name_in(write.key, RecordKind::upload))
+      written += footprint_of(write.key.name, *write.value).bytes;
+    if (!write.value && name_in(write.key, RecordKind::link)) freed += kNameFootprint;
+  }
+  return written - std::min(written, freed);
 }
 
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout) {

@@ -5,6 +5,7 @@
 #include <optional>
 #include <vector>
 
+#include "node/model/schema/footprint.h"
 #include "node/model/schema/inode.h"
 #include "node/model/schema/quota.h"
 
@@ -18,7 +19,7 @@ struct NamedUsage {
   std::optional<Id> to_count;  // a directory, or a file with several names
 
   static NamedUsage of(const Inode& file) {
-    if (file.type != FileType::directory && file.links == 1) return {{file.size, 1}, std::nullopt};
+    if (file.type != FileType::directory && file.links == 1) return {{quota_bytes_of(file), 1}, std::nullopt};
     return {{0, 1}, file.id};
   }
 };

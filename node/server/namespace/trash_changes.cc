@@ -58,7 +58,8 @@ void TrashChanges::note_move(const Id& partition_key, std::string_view name, con
   depart(partition_key, name, file, {.directory = to.directory, .name = to.name});
 }
 
-void TrashChanges::write(const TrashRecord& record, TrashLabel label, const Id& file) {
+void TrashChanges::write(TrashRecord record, TrashLabel label, const Id& file) {
+  record.tenant = plan_.tenant(record.tenant);
   label.removed = tx_.now();
   label.id = tree_.env().random().next();
   dht::Key key = trash_key(tree_.partition_keys().bin_near(record.partition_key), record.path, label);
@@ -75,7 +76,7 @@ bool TrashChanges::keep(const EntryLocation& from, TrashRecord record, const Id&
   if (too_long) record.path = shortened_path(record.path, from);
   record.partition_key = from.partition_key;
   record.audited = target.audited;
-  write(record, label, file);
+  write(std::move(record), label, file);
   return true;
 }
 
@@ -83,7 +84,7 @@ bool TrashChanges::keep_unlisted(TrashRecord record, const Id& file) {
   const TrashLabel label{.kept_s = tree_.trash().departed_s()};
   if (label.kept_s == 0) return false;
   record.path = std::string(last_name_of(record));
-  write(record, label, file);
+  write(std::move(record), label, file);
   return true;
 }
 
@@ -106,6 +107,7 @@ Task<Result<bool>> TrashChanges::separate_inode(const dht::Record& trashed) {
   if (!entry.inode) co_return true;
   Inode& inode = *entry.inode;
   inode.links = 0;
+  if (record.tenant) inode.tenant = record.tenant;
   record.entry = encode_record(entry_of(EntryKind::linked, inode.id, inode.type));
   plan_.write(trashed.key, encode_record(record));
   plan_.separate_inode(nullptr, inode);

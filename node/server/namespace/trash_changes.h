@@ -40,7 +40,7 @@ class TrashChanges {
             const TrashTarget& target);
   bool keep_unlisted(TrashRecord record, const Id& file);
   // `file`: zero for a directory.
-  void write(const TrashRecord& record, TrashLabel label, const Id& file);
+  void write(TrashRecord record, TrashLabel label, const Id& file);
   void depart(const Id& partition_key, std::string_view name, const Id& file, const Departure& departure);
   Result<Inode> restore_directory(const TrashRecord& record, const EntryLocation& to, const ChangeTarget& at,
                                   const Inheritance& inherited);

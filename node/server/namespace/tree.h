@@ -22,6 +22,7 @@
 #include "node/server/namespace/quota_guard.h"
 #include "node/server/namespace/trash_policies.h"
 #include "node/server/namespace/tree_types.h"
+#include "node/server/references/tenant_space.h"
 #include "node/server/settings/audit_cache.h"
 
 namespace vnetfs::node {
@@ -132,6 +133,7 @@ class Tree {
   } contents;
   // Awaited before a directory gets a quota: has clients store the files that they have closed. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;
+  TenantSpace* tenant_space = &TenantSpace::unlimited();
 
   DirectoryParts& parts() { return parts_; }
   Ancestors& ancestors() { return ancestors_; }

@@ -4,6 +4,7 @@
 
 #include "base/bounded_tasks.h"
 #include "node/model/protocol/refer_time.h"
+#include "node/model/schema/footprint.h"
 #include "node/server/references/stored_record.h"
 
 namespace vnetfs::node {
@@ -87,6 +88,7 @@ Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration t
 }
 
 Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload upload_record, Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const auto space, co_await tenant_space->reserve(upload_record.tenant, kRecordFootprint));
   UploadKey name{.partition_key = partition_key, .id = env_.random().id()};
   CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(upload_record), timeout));
   co_return name;
@@ -97,6 +99,7 @@ Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload upload_record, 
   upload.wanted = upload_record.wanted;
   upload.required = upload_record.required;
   upload.stored_by = upload_record.stored_by;
+  upload.tenant = upload_record.tenant;
   upload.opened = upload.renewed = wall_now();
   BatchPlan plan;
   plan.adds_data();
@@ -151,11 +154,14 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, Cop
   dht::Version referred = 0;
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
   Reference pending{.upload = upload, .replicas = stored.replicas, .code = stored.code, .classes = stored.classes};
+  pending.tenant = stored.tenant;
   if (!stored.by_member) pending.stored_by = stored.stored_by.prefix();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(ChunkRecord record, with_copies(known.record, stored, rule));
     record.stored_at = std::max<FileTime>(wall_now(), 0);
     if (!known.record || known.record->unreferenced_since != 0) record.storage_class = stored.classes.at(0);
+    if (!known.record || known.record->unreferenced_since != 0 || record.held_by) record.tenant = stored.tenant;
+    record.held_by.reset();
     raise_to(record, pending.protection());
     BatchPlan plan;
     plan.adds_data();
@@ -175,19 +181,21 @@ Task<Status> ChunkRecords::add_copies(StoredCopies stored, UploadKey upload, Cop
 }
 
 Task<Status> ChunkRecords::add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by,
-                                         Duration timeout) {
+                                         Duration timeout, TenantTag tenant) {
   dht::Key key = chunk_key(chunk), reference = reference_key(chunk, upload.id);
   Reference pending{.upload = upload,
                     .replicas = wanted.replicas,
                     .code = wanted.code,
                     .stored_by = stored_by.prefix(),
-                    .classes = wanted.classes};
+                    .classes = wanted.classes,
+                    .tenant = tenant};
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     // An unreferenced chunk may lose its copies, so its bytes must be sent again.
     if (!known.record || !known.record->readable() || known.record->unreferenced_since != 0) co_return Code::not_found;
     CO_ASSIGN_OR_RETURN(std::optional<dht::Record> found, co_await records_.get(reference, timeout));
     if (found) co_return Status();
+    known.record->held_by.reset();
     raise_to(*known.record, wanted);
     BatchPlan plan;
     plan.adds_data();

@@ -12,6 +12,7 @@
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/manifest_walk.h"
+#include "node/server/references/tenant_space.h"
 
 namespace vnetfs::node {
 
@@ -30,10 +31,11 @@ class ChunkRecords {
   IsClass has_disks = [](const std::string&) { return false; }, has_tier = has_disks;
   bool has_class(const std::string& name) const { return has_disks(name) || has_tier(name); }
   std::function<Task<Status>(ChunkId, TierObject)> erase_object;
+  TenantSpace* tenant_space = &TenantSpace::unlimited();
   FileTime wall_now() const;
 
   // -- stores --
-  // Takes the protection, the required copies and the access key from `upload_record`.
+  // Takes the protection, the required copies, the access key and the tenant from `upload_record`.
   Task<Result<UploadKey>> open_upload(Id partition_key, Upload upload_record, Duration timeout);
   // Like open_upload(), with a given key, whose id must be new.
   Task<Status> open_upload_as(UploadKey upload, Upload upload_record, Duration timeout);
@@ -47,7 +49,8 @@ class ChunkRecords {
   Task<Status> add_copies(StoredCopies stored, UploadKey upload, CopyRequirement rule, Duration timeout);
   // Adds a reference to a chunk that has one already. `not_found` when the chunk is gone or unreferenced. `stored_by`:
   // the hash of the access key whose client may read the chunk and refer to it in a manifest; zero if a member refers.
-  Task<Status> add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by, Duration timeout);
+  Task<Status> add_reference(ChunkId chunk, UploadKey upload, Protection wanted, Id stored_by, Duration timeout,
+                             TenantTag tenant = std::nullopt);
   // Changes what the references ask for that these uploads of an inode have. Returns the record after that; nothing if
   // there is no such reference.
   Task<Result<std::optional<ChunkRecord>>> change_references(ChunkId chunk, std::vector<Id> uploads, Protection wanted,

@@ -1,4 +1,4 @@
-// Which nodes have little free space, as they announce. There, deleted chunks are erased sooner.
+// Which nodes and tenants have little free space, as members announce. Their deleted chunks are erased sooner.
 #pragma once
 
 #include <algorithm>
@@ -47,6 +47,11 @@ class FreeSpace {
       for (const Holder& holder : holders) least = std::min(least, permille(holder.node));
     return shortened_grace(full, least);
   }
+  // The deleted chunks of the tenant with this tag have at most this grace period, for the next scans.
+  void shorten_for(std::uint64_t tenant, Duration grace);
+  // By its holders and its tenant.
+  Duration grace_of(const ChunkRecord& chunk, Duration full) const;
+  Duration shortest_grace(Duration full) const;
   std::uint32_t permille(const NodeId& node) const {
     auto known = nodes_.find(node);
     return known == nodes_.end() || clock_.now() >= known->second.until ? kScarcePermille : known->second.permille;
@@ -65,6 +70,7 @@ class FreeSpace {
   };
   const Clock& clock_;
   std::map<NodeId, Announced> nodes_;
+  std::map<std::pair<std::uint64_t, Duration>, Instant> tenants_;  // until when each has each grace period
   std::vector<std::function<void()>> observers_;
 };
 

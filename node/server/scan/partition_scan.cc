@@ -203,7 +203,7 @@ class PartitionScanner {
   bool is_reclaimed_early() const {
     if (record_.object && placement_.tier(record_.object->tier) == TierState::removing) return true;
     return options_.free_space &&
-           unchanged_for(version_, options_.free_space->grace(record_.all_holders(), options_.reclaim_grace));
+           unchanged_for(version_, options_.free_space->grace_of(record_, options_.reclaim_grace));
   }
 
   // For a chunk to which only epochs refer: whether the snapshot index may show that no snapshot needs it.
@@ -464,7 +464,7 @@ class ScanPass {
     for (std::size_t slice = 0; state.changed(section) > cursor_.version && slice < dht::kSlices; ++slice)
       chosen[slice] = state.changed(section, slice) > cursor_.version;
     const FreeSpace* space = options_.free_space;
-    const Duration grace = space ? shortened_grace(options_.reclaim_grace, space->least()) : options_.reclaim_grace;
+    const Duration grace = space ? space->shortest_grace(options_.reclaim_grace) : options_.reclaim_grace;
     // Endangered chunks have a budget of their own, so that they never wait for others.
     for (const bool endangered : {true, false}) {
       std::int64_t budget = kRevisitedPerScan;

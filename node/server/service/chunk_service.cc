@@ -35,6 +35,9 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put(request.id, std::move(context.payload), request.form, response.existed));
   } else {
+    const TenantTag tenant = tenant_tag(context.peer->rights.get());
+    CO_ASSIGN_OR_RETURN(const auto space,
+                        co_await service.tenant_space->reserve_copy(tenant, request.id, context.payload.size()));
     CO_ASSIGN_OR_RETURN(receipt, co_await service.put_checked(request.id, std::move(context.payload), request.form));
   }
   co_return response;

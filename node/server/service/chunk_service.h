@@ -10,6 +10,7 @@
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/receipt.h"
 #include "node/server/disks/chunk_store.h"
+#include "node/server/references/tenant_space.h"
 #include "node/server/service/response_memory.h"
 #include "node/server/throttle/copy_throttle.h"
 
@@ -65,6 +66,7 @@ class ChunkService {
 
   // While it returns true, new chunks of clients are refused with `busy` and go to other nodes.
   std::function<bool()> drains;
+  TenantSpace* tenant_space = &TenantSpace::unlimited();
 
   // Called with the value id of each durable receipt: the value is about to be recorded.
   std::function<void(const ChunkId&)> on_durable;

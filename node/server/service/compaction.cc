@@ -248,8 +248,8 @@ Task<Status> FileService::Compaction::compact() {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await service_.compacting_.acquire(1));
   CO_ASSIGN_OR_RETURN(const Logged compacted, co_await read_logged());
   const Id id = env.random().id();
-  CO_ASSIGN_OR_RETURN(const OpenedUpload upload,
-                      co_await service_.open_own_upload(directory_, name_, id, kStepTimeout));
+  CO_ASSIGN_OR_RETURN(const OpenedUpload upload, co_await service_.open_own_upload(
+                                                     directory_, name_, id, compacted.file.inode.tenant, kStepTimeout));
   LocalMetadataClient files(service_, Caller::root(), true);
   StoreOptions options;
   options.window_bytes = kCompactionWindow;

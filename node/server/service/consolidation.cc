@@ -88,8 +88,10 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
 }
 
 Task<Status> FileService::Consolidation::work() {
+  CO_ASSIGN_OR_RETURN(const OpenedFile file, co_await read());
   const Id id = service_.env_.random().id();
-  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await service_.open_own_upload(directory_, name_, id, kStepTimeout));
+  CO_ASSIGN_OR_RETURN(OpenedUpload upload,
+                      co_await service_.open_own_upload(directory_, name_, id, file.inode.tenant, kStepTimeout));
   renewed_ = service_.env_.now();
   Status done = co_await consolidate(upload);
   // A committed upload stays. What cannot be aborted now is left to the garbage collector.

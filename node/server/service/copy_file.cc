@@ -33,7 +33,11 @@ Attributes attributes_of_copy(const Caller& caller, const Inode& source, bool ar
 Task<Status> FileService::refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed,
                                           Duration timeout) {
   CO_RETURN_IF_ERROR(co_await chunks_.renew_if_due(upload.upload, renewed, timeout));
-  co_return co_await chunks_.add_reference(chunk, upload.upload, upload.policy.protection(), Id(), timeout);
+  // Only an upload that a tenant has opened itself has a maximum.
+  const TenantTag limited = upload.bytes_max ? upload.tenant : TenantTag();
+  CO_ASSIGN_OR_RETURN(const auto space, co_await chunks_.tenant_space->reserve(limited, kRecordFootprint));
+  co_return co_await chunks_.add_reference(chunk, upload.upload, upload.policy.protection(), Id(), timeout,
+                                           upload.tenant);
 }
 
 Task<Result<FileService::CopySource>> FileService::read_to_copy(const Caller& caller, std::string path,

@@ -5,6 +5,7 @@
 #include "base/backoff.h"
 #include "base/bounded_tasks.h"
 #include "node/model/protocol/kill_points.h"
+#include "node/model/schema/footprint.h"
 
 namespace vnetfs::node {
 
@@ -77,6 +78,21 @@ Status take_facts(StoredCopies& stored) {
   return Status();
 }
 
+// A recorded chunk counts fully. The nodes that have taken copies from a client have counted their shares already.
+std::uint64_t growth_by_recording(const std::vector<StoredCopies>& copies, const FileServiceOptions& options) {
+  const std::uint64_t usual =
+      std::min<std::uint64_t>(options.replicas ? options.replicas() : 1, options.active().disks);
+  std::uint64_t bytes = 0;
+  for (const StoredCopies& stored : copies) {
+    std::set<NodeId> counted;
+    for (const Receipt& receipt : stored.receipts)
+      if (!stored.by_member && receipt.chunk == stored.chunk) counted.insert(receipt.node);
+    bytes += 2 * kRecordFootprint;
+    if (counted.size() < usual) bytes += stored.stored_size * (usual - counted.size()) / usual;
+  }
+  return bytes;
+}
+
 }  // namespace
 
 bool CopyRecorder::counts(const NodeId& holder) const {
@@ -124,12 +140,17 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
     CO_RETURN_IF_ERROR(take_facts(stored));
   }
   CO_ASSIGN_OR_RETURN(Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
+  const std::uint64_t growth = upload_record.tenant ? growth_by_recording(copies, options_) : 0;
+  const auto space = co_await chunks_.tenant_space->reserve(upload_record.tenant, growth);
+  // What a member has stored would stay uncounted without a record.
+  if (!space.ok() && (space.is(Code::cancelled) || !copies.front().by_member)) co_return space.error();
   CopyRequirement rule{upload_record.required};
   if (options_.holders) rule.domains = std::bind_front(&ChunkHolders::domains, options_.holders);
   kill_point(env_, kill_points::kAddingCopies);
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (StoredCopies& stored : copies) {
     stored.stored_by = upload_record.stored_by;
+    stored.tenant = upload_record.tenant;
     stored.replicas = upload_record.wanted.replicas;
     stored.code = upload_record.wanted.code;
     stored.classes = upload_record.wanted.classes;
@@ -142,9 +163,14 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
 
 Task<Status> CopyRecorder::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
+  // Work that a member has begun by itself is not refused.
+  const TenantTag limited = upload_record.stored_by.is_zero() ? TenantTag() : upload_record.tenant;
+  CO_ASSIGN_OR_RETURN(const auto space,
+                      co_await chunks_.tenant_space->reserve(limited, chunks.size() * kRecordFootprint));
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);
   for (const ChunkId& chunk : chunks)
-    co_await tasks.start(chunks_.add_reference(chunk, upload, upload_record.wanted, upload_record.stored_by, timeout));
+    co_await tasks.start(chunks_.add_reference(chunk, upload, upload_record.wanted, upload_record.stored_by, timeout,
+                                               upload_record.tenant));
   co_return co_await tasks.join();
 }
 

@@ -6,6 +6,7 @@
 #include "node/client/transfer/file_reader.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/content_attributes.h"
+#include "node/model/schema/footprint.h"
 #include "node/server/service/file_edit.h"
 #include "node/server/service/file_task.h"
 
@@ -360,6 +361,14 @@ Task<Result<Inode>> FileService::edit(Caller caller, std::string path, EditReque
   CO_RETURN_IF_ERROR(validate(request));
   // Consecutive appends make one version.
   if (request.append) change.interface = Interface::files;
+  // This member may store chunks before the commit can refuse the change. The reservation is not kept, since the steps
+  // of the change make their own.
+  if (caller.belongs_to_tenant() && (request.upload || !request.bytes.empty())) {
+    const auto space = co_await chunks_.tenant_space->reserve(caller.tenant(), kRecordFootprint + request.bytes.size());
+    // A change that was executed must not be reported as refused.
+    if (space.is(Code::no_space) && change.is_retry) co_return Error(Code::busy, std::string(space.error().message()));
+    if (!space.ok()) co_return space.error();
+  }
   Edit edit(*this, std::move(caller), std::move(path), std::move(request), std::move(change));
   auto stored = co_await edit.run();
   co_await edit.stop(stored.ok() || stored.is(Code::outcome_unknown));

@@ -56,8 +56,8 @@ bool FileService::Edit::begins_log(const Inode& inode, const Patches& patches) {
 Task<Result<UploadRun*>> FileService::Edit::uploading_in_series(const Inode& inode, bool for_log) {
   co_await stop_series(false);
   const Id id = next_in_series(inode.uploads, env_.random());
-  CO_ASSIGN_OR_RETURN(OpenedUpload opened,
-                      co_await service_.open_own_upload(target_.directory.id, target_.name, id, left()));
+  CO_ASSIGN_OR_RETURN(OpenedUpload opened, co_await service_.open_own_upload(target_.directory.id, target_.name, id,
+                                                                             caller_.tenant(), left()));
   // Its chunks are read in small parts.
   if (for_log) opened.policy.chunks.compression = chunker::Compression::none;
   StoreOptions options;

@@ -145,7 +145,8 @@ class FileService {
   // Has a patched file that is being read compacted: the member that changed it may have failed, or lost its name.
   Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
   // Opens an upload with this id, for what this member stores for the file with this name.
-  Task<Result<OpenedUpload>> open_own_upload(Id directory, std::string name, Id upload, Duration timeout);
+  Task<Result<OpenedUpload>> open_own_upload(Id directory, std::string name, Id upload, TenantTag tenant,
+                                             Duration timeout);
   using FollowUp = std::variant<UploadKey, dht::Key>;
   void follow(FollowUp work);
   Task<void> work();

@@ -6,11 +6,13 @@
 
 namespace vnetfs::node {
 
-Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::string name, Id upload, Duration timeout) {
+Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::string name, Id upload, TenantTag tenant,
+                                                        Duration timeout) {
   OpenedUpload opened;
   CO_ASSIGN_OR_RETURN(opened.policy, co_await policy_in(names_.tree(), directory, timeout));
   opened.required = options_.required_for(opened.policy.replicas_min);
   Upload upload_record{.wanted = opened.policy.protection(), .required = opened.required};
+  upload_record.tenant = opened.tenant = tenant;
   opened.upload.partition_key = names_.tree().upload_partition_key(directory, name);
   opened.upload.id = upload;
   CO_RETURN_IF_ERROR(co_await chunks_.open_upload_as(opened.upload, upload_record, timeout));

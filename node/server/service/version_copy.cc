@@ -18,7 +18,8 @@ class FileService::VersionCopy final : public FileTask {
 
 Task<Status> FileService::VersionCopy::work() {
   const Id id = service_.env_.random().id();
-  CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await service_.open_own_upload(directory_, name_, id, kStepTimeout));
+  CO_ASSIGN_OR_RETURN(OpenedUpload upload,
+                      co_await service_.open_own_upload(directory_, name_, id, inode_.tenant, kStepTimeout));
   upload.policy = service_.policy_of_file(inode_, upload.policy);
   CopySource source;
   source.inode = inode_;

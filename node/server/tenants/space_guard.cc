@@ -1,87 +1,223 @@
 #include "node/server/tenants/space_guard.h"
 
-#include <cmath>
-
+#include "base/deadline.h"
+#include "base/event.h"
 #include "base/units.h"
+#include "node/model/access/access_changes.h"
 #include "node/model/access/tenant_names.h"
 #include "node/server/namespace/quota_checks.h"
+#include "node/server/quotas/quota_account.h"
 
 namespace vnetfs::node {
 
 namespace {
-// However small its quota is, one of so many parts of a disk harms no other tenant.
-constexpr std::uint64_t kHarmlessOneIn = 50;
-constexpr Duration kTrashCountTimeout = seconds(5), kTrashCountValid = seconds(2);
-constexpr int kTrashCountIdleShare = 10;
+
+// The limit is twice the quota, since a file exists beside the one that it replaces, and this much.
+constexpr std::uint64_t kFootprintAllowance = 16 * kMiB;
+// Records may exceed the limit by one in so many parts, so that a store whose chunks have fitted can be committed.
+constexpr std::uint64_t kRecordsMarginOneIn = 20;
+// Abandoned shards are not erased early, so they may take only one in so many parts of the limit.
+constexpr std::uint64_t kStripesOneIn = 8;
+constexpr std::size_t kUnrecordedChunksMax = 65'536;
+constexpr Duration kTenantQuotaTimeout = seconds(1), kRecountAfter = milliseconds(200), kAdmittedWithin = seconds(3);
+// A replaced file is kept for 30 s, for mounts that have it open. Some scans follow until its chunks are erased.
+constexpr Duration kGarbageAwaited = seconds(60), kShortageEndsAfter = seconds(20);
+// Until then, chunks may count both as recorded and as unrecorded.
+constexpr Duration kReviewAwaited = seconds(1);
+constexpr std::uint32_t kShortageRetryMs = 500;
 constexpr Duration kRefusalReportedEvery = std::chrono::minutes(10);
-}  // namespace
+// For the pause after a count (QuotaAccount::kPausePerRecord): 2 ms for each member, and more while writes must wait.
+constexpr std::uint64_t kWorkPerMember = 500, kWorkInShortage = 12'500;
 
-std::shared_ptr<SpaceGuard::Account> SpaceGuard::account_of(const std::string& tenant) {
-  std::shared_ptr<Account>& account = accounts_[tenant];
-  if (!account) account = std::make_shared<Account>(env_);
-  const Instant now = env_.now();
-  const Duration passed = now - std::exchange(account->received_at, now);
-  account->received *= std::exp(-to_seconds(passed) / to_seconds(std::max(options_.reclaim_grace, Duration(1))));
-  return account;
-}
-
-void SpaceGuard::received(const std::string& tenant, std::size_t bytes) {
-  account_of(tenant)->received += static_cast<double>(bytes);
-}
-
-Task<Result<std::uint64_t>> SpaceGuard::quota_of(const std::string& tenant) {
+Task<Result<std::uint64_t>> quota_of_tenant(Tree& tree, std::string tenant) {
   CO_ASSIGN_OR_RETURN(const Path root, Path::parse(tenant_root(tenant)));
   Id directory = kRootDirectory;
   for (const std::string& name : root.names) {
-    CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree_.entry(directory, name, kTrashCountTimeout));
+    CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(directory, name, kTenantQuotaTimeout));
     if (!entry) co_return kUnlimited;
     directory = entry->id;
   }
-  co_return co_await quota_bytes_in(tree_, directory, kTrashCountTimeout);
+  co_return co_await quota_bytes_in(tree, directory, kTenantQuotaTimeout);
 }
 
-Task<Status> SpaceGuard::count(const std::string& tenant, Account& account) {
-  CO_ASSIGN_OR_RETURN(const std::uint64_t quota, co_await quota_of(tenant));
-  account.allowed = quota >= kUnlimited / 2 ? kUnlimited : std::max(2 * quota, options_.capacity / kHarmlessOneIn);
-  if (account.allowed == kUnlimited) co_return Status();
-  const TrashRange range = trash_range(tenant_root(tenant), true);
-  TreeUsage trash;
-  for (const Id& bin : tree_.partition_keys().bins()) {
-    for (ByteVector from = range.begin; !from.empty() && trash.bytes <= account.allowed;) {
-      CO_ASSIGN_OR_RETURN(dht::Page page,
-                          co_await tree_.records().scan(bin, from, range.end, dht::ScanLimits(), kTrashCountTimeout));
-      for (const dht::Record& record : page.records)
-        if (const auto label = trash_label_in(record.key.name)) trash = trash + TreeUsage{label->size, 1};
-      from = std::move(page.next);
-    }
+// Writes have not fitted for some time.
+struct Shortage {
+  Instant since = Instant::min(), until = Instant::min();
+  std::uint64_t bytes = 0;  // of the first one; it ends when as much fits
+};
+
+}  // namespace
+
+struct SpaceGuard::Account {
+  Account(Loop& loop, const KeyIdentity& client) : name(client.tenant), tag(*tenant_tag(client)), counted(loop) {}
+  bool is_limited() const { return quota < kUnlimited / 4; }
+  std::uint64_t limit() const { return 2 * quota + kFootprintAllowance; }
+
+  const std::string name;
+  const std::uint64_t tag;
+  std::uint64_t quota = kUnlimited;
+  Instant quota_read = Instant::min(), reported_until = Instant::min();
+  CountedFootprint footprint;
+  QuotaAccount state;
+  Shortage shortage;
+  bool counting = false;
+  Event counted;
+};
+
+struct SpaceGuard::Admitted {
+  Admitted(AccountPtr of, std::uint64_t bytes) : account(std::move(of)), added{bytes, 0} {
+    account->state.begin_change(added);
   }
-  account.trash = trash.bytes;
-  co_return Status();
+  Admitted(const Admitted&) = delete;
+  ~Admitted() {
+    if (at_end) at_end();
+    account->state.end_change(added);
+  }
+  const AccountPtr account;
+  const TreeUsage added;
+  std::function<void()> at_end;
+};
+
+SpaceGuard::SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report)
+    : env_(tree.env()),
+      tree_(tree),
+      counter_(counter),
+      report_(std::move(report)),
+      accounts_(2 * kAccountsMax),
+      counts_(env_.loop()) {}
+
+void SpaceGuard::introduce(const KeyIdentity& client) {
+  AccountPtr& account = accounts_[*tenant_tag(client)];
+  if (!account) account = std::make_shared<Account>(env_.loop(), client);
 }
 
-// After a failure, the earlier figures stay.
-Task<void> SpaceGuard::refresh(std::string tenant, std::shared_ptr<Account> account) {
-  const Instant begun = env_.now();
-  (void)(co_await count(tenant, *account)).ok();
-  account->counted_until = env_.now() + std::max(kTrashCountValid, (env_.now() - begun) * kTrashCountIdleShare);
+void SpaceGuard::ask_for_count(const AccountPtr& account) {
+  if (!counts_.cancelled() && !std::exchange(account->counting, true)) counts_.spawn(count(account));
 }
 
-Status SpaceGuard::admit(const std::string& tenant) {
-  if (disks_.least() >= kScarcePermille) return Status();
-  const std::shared_ptr<Account> account = account_of(tenant);
-  if (account->counted_until <= env_.now()) {
-    account->counted_until = Instant::max();
-    counts_.spawn(refresh(tenant, account));
+// It always waits first, so it does not end before ask_for_count() returns.
+Task<void> SpaceGuard::count(AccountPtr account) {
+  QuotaAccount& state = account->state;
+  (void)(co_await sleep_for(env_, std::max(state.pause_until() - env_.now(), Duration(1)))).ok();
+  bool known = true;  // earlier figures replace those that cannot be read
+  if (account->quota_read + kSettingsKnownFor / 2 <= env_.now() && !counts_.cancelled()) {
+    const auto quota = co_await quota_of_tenant(tree_, account->name);
+    if (quota.ok()) account->quota = *quota;
+    known = quota.ok() || account->quota_read != Instant::min();
+    if (known) account->quota_read = env_.now();
   }
-  if (static_cast<double>(account->trash) + account->received <= static_cast<double>(account->allowed)) return Status();
-  const std::string why = "disk space is scarce, and the tenant " + tenant +
-                          " has removed or recently sent more than " + format_size(account->allowed) +
-                          "; empty its trash, wait, or raise its quota";
-  if (account->reported_until <= env_.now()) {
-    account->reported_until = env_.now() + kRefusalReportedEvery;
-    options_.report(why);
+  if (account->is_limited() && !counts_.cancelled()) {
+    const bool waits = env_.now() < account->shortage.until;
+    net::CountFootprintRequest request{account->tag};
+    if (state.usage().bytes > account->limit() / 4 * 3) request.need = net::SpaceNeed::soon;
+    if (waits) request.need = net::SpaceNeed::now;
+    state.begin_count();
+    co_await counter_.count(request, account->footprint);
+    const std::uint64_t work = kWorkPerMember * counter_.members() + (waits ? kWorkInShortage : 0);
+    known = account->footprint.covers(tree_.partition_keys().bins().size());
+    // Other nodes may admit the writes for which garbage makes room. Waiting is useful as long as that goes on.
+    const std::uint64_t before = state.usage().bytes, after = account->footprint.bytes();
+    if (waits && (after > before || after + account->shortage.bytes <= before)) account->shortage.since = env_.now();
+    if (known) state.end_count({.usage = {account->footprint.bytes(), 0}, .work = work}, env_.now());
   }
+  if (!known && !counts_.cancelled()) (void)(co_await sleep_for(env_, kRecountAfter)).ok();
+  account->counting = false;
+  account->counted.notify_all();
+}
+
+Task<Status> SpaceGuard::await_count(AccountPtr account, Instant deadline) {
+  ask_for_count(account);
+  Status woken = Code::timed_out;
+  if (account->counting && env_.now() < deadline)
+    woken = co_await with_deadline<void>(env_, deadline, account->counted.notified());
+  if (!woken.is(Code::timed_out)) co_return woken;
+  co_return Error(Code::busy, Reason::tenant_overuse, "the space of the tenant could not be counted in time");
+}
+
+// Without a quota, only the first write of a tenant waits.
+Task<Result<SpaceGuard::AccountPtr>> SpaceGuard::limited_account(TenantTag tenant) {
+  const AccountPtr* known = tenant ? accounts_.find(*tenant) : nullptr;
+  if (known == nullptr) co_return AccountPtr();
+  const AccountPtr account = *known;
+  const Instant deadline = env_.now() + kAdmittedWithin;
+  while (account->quota_read == Instant::min()) CO_RETURN_IF_ERROR(co_await await_count(account, deadline));
+  if (account->is_limited()) co_return account;
+  if (account->quota_read + QuotaAccount::kCountValid <= env_.now()) ask_for_count(account);
+  co_return AccountPtr();
+}
+
+Error SpaceGuard::refusal(Account& account, std::uint64_t bytes) {
+  const Instant now = env_.now();
+  Shortage& shortage = account.shortage;
+  if (shortage.until <= now) shortage = {.since = now, .bytes = bytes};
+  shortage.until = now + kShortageEndsAfter;
+  const std::string why = "the tenant " + account.name + " occupies the " + format_size(account.limit()) +
+                          " that its quota allows for files, metadata, trash and unfinished stores; " +
+                          "empty its trash, wait, or raise its quota";
+  if (account.reported_until <= now && now >= shortage.since + kReviewAwaited) {
+    account.reported_until = now + kRefusalReportedEvery;
+    report_(why);
+  }
+  if (now < shortage.since + kGarbageAwaited)
+    return Error(Code::busy, Reason::tenant_overuse, why).with_retry_after(kShortageRetryMs);
   return Error(Code::no_space, Reason::tenant_overuse, why);
+}
+
+Task<Result<std::shared_ptr<SpaceGuard::Admitted>>> SpaceGuard::admit(AccountPtr account, std::uint64_t bytes,
+                                                                      Use use) {
+  const Instant deadline = env_.now() + kAdmittedWithin;
+  const QuotaAccount& state = account->state;
+  QuotaAccount::Request request{.added = {bytes, 0}, .nodes = counter_.members(), .arrived = state.counts_begun()};
+  while (account->is_limited()) {
+    request.limit.bytes = account->limit() + (use == Use::records ? account->limit() / kRecordsMarginOneIn : 0);
+    if (state.count_is_due(request, env_.now())) ask_for_count(account);
+    const QuotaAccount::Verdict verdict = state.judge(request, env_.now());
+    if (verdict == QuotaAccount::Verdict::allow) break;
+    if (verdict == QuotaAccount::Verdict::refuse) co_return refusal(*account, bytes);
+    CO_RETURN_IF_ERROR(co_await await_count(account, deadline));
+  }
+  if (bytes >= account->shortage.bytes) account->shortage = Shortage();
+  co_return std::make_shared<Admitted>(account, bytes);
+}
+
+Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve(TenantTag tenant, std::uint64_t bytes) {
+  if (!tenant || bytes == 0) co_return Reservation();
+  CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
+  if (!account) co_return Reservation();
+  CO_ASSIGN_OR_RETURN(Reservation admitted, co_await admit(account, bytes, Use::records));
+  co_return admitted;
+}
+
+Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) {
+  CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
+  if (!account) co_return Reservation();
+  const std::shared_ptr<UnrecordedChunks> unrecorded = counter_.unrecorded(*tenant);
+  if (unrecorded->size() >= kUnrecordedChunksMax) {
+    counter_.review_unrecorded(*tenant, true);
+    co_return Error(Code::busy, Reason::tenant_overuse, "the tenant has sent too many chunks that belong to no file");
+  }
+  // A repeated store sends the same chunks, which take no further space.
+  auto admitted = std::make_shared<Admitted>(account, 0);
+  if (!unrecorded->has_copy(chunk)) {
+    const std::uint64_t share = counter_.share_of_copy(UnrecordedChunks::charge_for(bytes));
+    CO_ASSIGN_OR_RETURN(admitted, co_await admit(account, share, Use::chunk));
+  }
+  admitted->at_end = [unrecorded, chunk, bytes] { unrecorded->add(UnrecordedChunks::Kind::copy, chunk, bytes); };
+  co_return Reservation(std::move(admitted));
+}
+
+Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_stripe(TenantTag tenant, ChunkId chunk,
+                                                                  std::uint64_t bytes) {
+  const Error as_copies(Code::permission_denied, "near its limit, a tenant must store new chunks as copies");
+  CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
+  if (!account) co_return Reservation();
+  const auto admitted = co_await admit(account, bytes, Use::chunk);
+  if (admitted.is(Code::cancelled)) co_return admitted.error();
+  const std::shared_ptr<UnrecordedChunks> unrecorded = counter_.unrecorded(*tenant);
+  const std::uint64_t bytes_max = account->limit() / (kStripesOneIn * counter_.members());
+  if (!admitted.ok() || unrecorded->bytes(UnrecordedChunks::Kind::stripe) + bytes > bytes_max) co_return as_copies;
+  unrecorded->add(UnrecordedChunks::Kind::stripe, chunk, bytes);
+  co_return Reservation(*admitted);
 }
 
 }  // namespace vnetfs::node

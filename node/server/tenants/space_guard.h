@@ -1,51 +1,48 @@
-// A quota counts what is in a tree. Removed, replaced and unfinished files take space too, so a tenant could fill the
-// disks, and the trash of all others would be emptied. While space is scarce, this stops such a tenant.
+// A quota counts what is in a tree. Removed, replaced and unfinished files take space too, and so do records. This
+// limits all of it, the footprint, for each tenant that has a quota of bytes (docs/design/tenants.md).
 #pragma once
 
 #include <functional>
 
-#include "base/lru_cache.h"
-#include "base/task_group.h"
-#include "node/model/access/access_changes.h"
 #include "node/server/namespace/tree.h"
-#include "node/server/scan/free_space.h"
+#include "node/server/references/tenant_space.h"
+#include "node/server/tenants/footprint_counter.h"
 
 namespace vnetfs::node {
 
-class SpaceGuard {
+class SpaceGuard final : public TenantSpace {
  public:
-  struct Options {
-    std::uint64_t capacity = 0;  // of this node
-    Duration reclaim_grace{};
-    std::function<void(std::string)> report;
-  };
-  // `tree` and `disks` must outlive it.
-  SpaceGuard(Tree& tree, const FreeSpace& disks, Options options)
-      : env_(tree.env()), tree_(tree), disks_(disks), options_(std::move(options)), counts_(env_.loop()) {}
+  // The arguments must outlive it. `report` gets the text of an event.
+  SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report);
   Task<void> stop() { return counts_.stop(); }
 
-  void received(const std::string& tenant, std::size_t bytes);
-  // `no_space` if the tenant must not send more data. The figures are some seconds old.
-  Status admit(const std::string& tenant);
+  // Call it before each request of a tenant: only this tells which tree belongs to a tag.
+  void introduce(const KeyIdentity& client);
+
+  Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes) override;
+  Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) override;
+  // For shards that this node distributes. `permission_denied` if the chunk must be stored as copies.
+  Task<Result<Reservation>> reserve_stripe(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
 
  private:
-  struct Account {
-    explicit Account(Env& env) : received_at(env.now()) {}
-    double received = 0;  // bytes; they fade as garbage is reclaimed
-    Instant received_at;
-    std::uint64_t allowed = kUnlimited, trash = 0;
-    Instant counted_until = Instant::min(), reported_until = Instant::min();
-  };
-  std::shared_ptr<Account> account_of(const std::string& tenant);
-  Task<Result<std::uint64_t>> quota_of(const std::string& tenant);
-  Task<Status> count(const std::string& tenant, Account& account);
-  Task<void> refresh(std::string tenant, std::shared_ptr<Account> account);
+  struct Account;
+  struct Admitted;
+  using AccountPtr = std::shared_ptr<Account>;
+  enum class Use { chunk, records };
+
+  // Null if the tenant has no limit.
+  Task<Result<AccountPtr>> limited_account(TenantTag tenant);
+  Task<Result<std::shared_ptr<Admitted>>> admit(AccountPtr account, std::uint64_t bytes, Use use);
+  Error refusal(Account& account, std::uint64_t bytes);
+  void ask_for_count(const AccountPtr& account);
+  Task<Status> await_count(AccountPtr account, Instant deadline);
+  Task<void> count(AccountPtr account);
 
   Env& env_;
   Tree& tree_;
-  const FreeSpace& disks_;
-  const Options options_;
-  LruCache<std::string, std::shared_ptr<Account>> accounts_{kAccountsMax};
+  FootprintCounter& counter_;
+  const std::function<void(std::string)> report_;
+  LruCache<std::uint64_t, AccountPtr> accounts_;
   TaskGroup counts_;
 };
 

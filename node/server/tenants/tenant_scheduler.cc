@@ -10,8 +10,6 @@ namespace {
 constexpr std::size_t kRenewalsAtOnce = 16;
 // Then a request is refused, so that its client knows that it was not executed.
 constexpr Duration kThrottledMax = seconds(5);
-// A larger change has more than names, so it is no removal.
-constexpr std::size_t kChangeOfNamesMax = 2 * kPathMax + kKiB;
 
 enum class Traffic {
   watch,    // waits for an event
@@ -48,21 +46,18 @@ TenantScheduler::Tenant::Tenant(RateSchedules& schedules, const std::string& nam
       renewals(schedules.env().loop(), kRenewalsAtOnce) {}
 
 TenantScheduler::TenantScheduler(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Tree& tree,
-                                 const FreeSpace& disks, SpaceGuard::Options space)
+                                 SpaceGuard& space)
     : env_(env),
       membership_(membership),
       schedules_(env, dispatcher, membership),
       meter_(env, dispatcher, membership, tree.records()),
-      space_(tree, disks, std::move(space)),
+      space_(space),
       queue_(env) {
   dispatcher.on<net::AwaitBandwidth>(&TenantScheduler::await_bandwidth, this);
   membership.server().schedule_with(*this);
 }
 
-Task<void> TenantScheduler::stop() {
-  co_await space_.stop();
-  co_await meter_.stop();
-}
+Task<void> TenantScheduler::stop() { co_await meter_.stop(); }
 
 std::shared_ptr<TenantScheduler::Tenant> TenantScheduler::find(const std::string& name) {
   std::shared_ptr<Tenant>& tenant = tenants_[name];
@@ -89,17 +84,6 @@ Task<Status> TenantScheduler::take(const KeyIdentity& client, SharedRate& rate, 
       .with_retry_after(net::kBusyRetryMs);
 }
 
-Status TenantScheduler::check_space(const std::string& tenant, std::string_view method, std::size_t bytes) {
-  const bool change = method == "ChangeFiles" && bytes > kChangeOfNamesMax;
-  if (!change && method != "OpenUpload" && method != "PutChunk" && method != "EncodeChunk" && method != "AddCopies")
-    return Status();
-  const Status admitted = space_.admit(tenant);
-  if (admitted.ok()) space_.received(tenant, bytes);
-  if (admitted.ok() || !change) return admitted;
-  // It may repeat a change that was executed, which must not be reported as refused.
-  return Error(Code::busy, std::string(admitted.error().message())).with_retry_after(net::kBusyRetryMs);
-}
-
 Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes,
                                   Task<void> handler) {
   const Traffic traffic = traffic_of(method);
@@ -113,7 +97,7 @@ Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::Method
     co_await std::move(handler);
     co_return Status();
   }
-  if (tenant) CO_RETURN_IF_ERROR(check_space(of->tenant, method.name, bytes));
+  if (tenant) space_.introduce(*of);
   if (tenant && traffic == Traffic::request) {
     CO_RETURN_IF_ERROR(co_await take(*of, tenant->requests, 1, of->requests_per_s, kThrottledMax));
     CO_RETURN_IF_ERROR(co_await take(*of, tenant->messages, bytes, of->bytes_per_s, kThrottledMax));
@@ -138,7 +122,6 @@ void TenantScheduler::count(const net::PeerInfo& client, std::size_t bytes_in, s
   const std::shared_ptr<const KeyIdentity> of = tenant_identity(client);
   if (!of) return;
   meter_.add(*of, {.bytes_in = bytes_in, .bytes_out = bytes_out});
-  if (bytes_in > 0) space_.received(of->tenant, bytes_in);
 }
 
 Task<Status> TenantScheduler::await_bandwidth(net::RequestContext context, net::AwaitBandwidthRequest request) {

@@ -3,6 +3,7 @@
 
 #include "net/fair_queue.h"
 #include "net/request_scheduler.h"
+#include "node/model/access/access_changes.h"
 #include "node/server/tenants/shared_rate.h"
 #include "node/server/tenants/space_guard.h"
 #include "node/server/tenants/traffic_meter.h"
@@ -12,8 +13,7 @@ namespace vnetfs::node {
 class TenantScheduler final : public net::RequestScheduler {
  public:
   // The arguments must outlive it, and it must outlive the connections of the member's server.
-  TenantScheduler(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Tree& tree,
-                  const FreeSpace& disks, SpaceGuard::Options space);
+  TenantScheduler(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Tree& tree, SpaceGuard& space);
   Task<void> stop();
 
   bool concerns(const net::PeerInfo& client) const override { return queue_.concerns(client.tenant()); }
@@ -33,7 +33,6 @@ class TenantScheduler final : public net::RequestScheduler {
   };
   std::shared_ptr<Tenant> find(const std::string& name);
   std::uint64_t copies_rate(const KeyIdentity& client) const;
-  Status check_space(const std::string& tenant, std::string_view method, std::size_t bytes);
   // `busy` after `wait_max`.
   Task<Status> take(const KeyIdentity& client, SharedRate& rate, std::uint64_t units, std::uint64_t units_per_s,
                     Duration wait_max);
@@ -43,7 +42,7 @@ class TenantScheduler final : public net::RequestScheduler {
   dht::Membership& membership_;
   RateSchedules schedules_;
   TrafficMeter meter_;
-  SpaceGuard space_;
+  SpaceGuard& space_;
   net::FairQueue queue_;
   LruCache<std::string, std::shared_ptr<Tenant>> tenants_{kAccountsMax};
 };

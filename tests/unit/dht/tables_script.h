@@ -21,7 +21,8 @@ inline constexpr std::uint8_t kTotal = 0xf0, kNote = 0xf1;
 inline const Summarizer kCounting{[](ByteView name) { return section_of(name) == 1 || section_of(name) == 2; },
                                   [](const KeyView& key, ByteView value) {
                                     const std::uint8_t kind = value.size() % 2 == 1 ? kNote : 0;
-                                    return Summary{Key{key.partition_key, {kTotal}}, Sums{{1, value.size(), 0}}, kind,
+                                    return Summary{{Addend{{key.partition_key, {kTotal}}, {{1, value.size(), 0}}}},
+                                                   kind,
                                                    to_vector(value.last(kind == 0 ? 0 : 1))};
                                   }};
 

@@ -4,6 +4,7 @@
 #include <list>
 #include <set>
 
+#include "node/model/schema/chunk_record.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/posix_acl.h"
 #include "node/model/schema/record_codec.h"
@@ -161,6 +162,45 @@ TEST_CASE("a count reads the totals of directories, and not their files") {
   EXPECT(counted.usage == TreeUsage{1402, 203});
   EXPECT_EQ(counted.directories, 1);
   EXPECT_EQ(counted.work, work);
+}
+
+TEST_CASE("extended attributes count for a quota beyond their first KiB") {
+  QuotaRig rig;
+  rig.limit("/q", 3000, kUnlimited);
+  auto set = [&](const std::string& path, std::size_t counted) {
+    AttributeChange change;
+    change.xattrs.push_back({"user.big", ByteVector(kKiB + counted - 16)});
+    return rig.base.run(
+        [&](Env&) { return rig.next().names.set(rig.caller, path, FollowSymlinks::no, change, Change()); });
+  };
+  REQUIRE((rig.put("/q/a", 0).ok() && rig.put("/free/b", 0).ok() && rig.mkdir("/free/d").ok()));
+  for (const char* path : {"/q", "/q/in", "/q/a", "/free/b", "/free/d"}) EXPECT(set(path, 1000).ok());
+  EXPECT_EQ(rig.usage("/q").bytes, 3000);
+  for (const char* path : {"/q", "/q/in", "/q/a"}) EXPECT(set(path, 1200).is(Code::no_space));
+  EXPECT(rig.link("/free/b", "/q/b").is(Code::no_space));
+  for (const char* path : {"/free/b", "/free/d"}) EXPECT(rig.rename(path, "/q/b").is(Code::no_space));
+  EXPECT(set("/q/a", 0).ok());
+  EXPECT(rig.rename("/free/d", "/q/d").ok());
+}
+
+TEST_CASE("a chunk counts for its tenant until it is erased, or only snapshots need it") {
+  dht::LocalPartitions partitions(1, kSummarizer);
+  ChunkRecord chunk{.stored_size = 5000, .holders = {Holder()}, .tenant = 7};
+  auto total = [&] {
+    partitions.commit({.writes = {{chunk_key(ChunkId()), encode_record(chunk)}}});
+    const auto found = partitions.get(footprint_key(7));
+    return found ? footprint_in(found->value) : 0;
+  };
+  EXPECT_EQ(total(), 5000 + kRecordFootprint);
+  chunk.unreferenced_since = 1;
+  EXPECT_EQ(total(), 5000 + kRecordFootprint);
+  chunk.held_by = 1;
+  EXPECT_EQ(total(), 0);
+  chunk.held_by.reset();
+  chunk.holders.clear();
+  EXPECT_EQ(total(), kRecordFootprint);
+  chunk.tenant = 8;
+  EXPECT_EQ(total(), 0);
 }
 
 TEST_CASE("sizes beyond 64 bits do not wrap a total around") {

@@ -212,7 +212,6 @@ TEST_CASE("a scan reads what has changed or has work pending, and its counts are
 TEST_CASE("entries and headers are readable with unknown extensions, but not with an unknown format") {
   dht::Record entry{entry_key(kRootDirectory, "a"), 1, encode_record(entry_with(Inode()))};
   dht::Record header{key_of(kRootDirectory, RecordKind::header), 1, encode_record(DirectoryHeader{kRootDirectory})};
-  entry.value.pop_back();  // its empty extensions
   for (dht::Record record : {entry, header}) {
     record.value.push_back(1);
     EXPECT(check_readable(record).is(Code::damaged));

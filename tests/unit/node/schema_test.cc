@@ -86,11 +86,13 @@ void expect_golden(const std::string& name) {
   EXPECT_EQ(to_hex(encode_record(*again)), to_hex(bytes));
   // Only extensions at the end may be missing: those of the record, and before them those of its last field.
   auto is_extensions = [](ByteView part) { return Decoder(part).finish_extensible().ok(); };
-  const std::size_t end_of_field = name == "Entry" || name == "SnapshotRecord" ? bytes.size() - 1 : bytes.size();
+  const std::size_t own_extensions = name == "Entry" ? 1 + encode(TenantTag(0)).size() : name == "SnapshotRecord";
+  const std::size_t end_of_field = bytes.size() - own_extensions;
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     const ByteView missing = ByteView(bytes).subspan(size);
     const bool ends_rule = name == "DirectorySettings" && missing.front() == 0 && is_extensions(missing.subspan(1));
-    if (!ends_rule && !is_extensions(missing) && !is_extensions(missing.first(end_of_field - size)))
+    const bool ends_field = size <= end_of_field && is_extensions(missing.first(end_of_field - size));
+    if (!ends_rule && !is_extensions(missing) && !ends_field)
       EXPECT(!decode_record<T>(ByteView(bytes).first(size)).ok());
   }
   bytes[0] = T::kFormat + 1;
@@ -103,7 +105,7 @@ TEST_CASE("an inode without its extensions can be read") {
   Inode inode;
   inode.size = 5;
   const ByteVector bytes = encode_record(inode);
-  const std::size_t extensions = 7 + sizeof(inode.holes);  // their length, and six fields of one byte
+  const std::size_t extensions = 8 + sizeof(inode.holes);  // their length, and seven fields of one byte
   EXPECT_EQ(encode_record(*decode_record<Inode>(ByteView(bytes).first(bytes.size() - extensions))), bytes);
 }
 

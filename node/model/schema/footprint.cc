@@ -1,0 +1,87 @@
+#include "node/model/schema/footprint.h"
+
+#include <algorithm>
+
+#include "node/model/schema/chunk_record.h"
+#include "node/model/schema/patches.h"
+#include "node/model/schema/trash.h"
+#include "node/model/schema/xattrs.h"
+
+namespace vnetfs::node {
+
+namespace {
+
+// Usual ACLs and S3 metadata fit, so that the usage of most trees is the sum of their sizes.
+constexpr std::uint64_t kAttributeBytesFree = 1 * kKiB;
+
+std::uint64_t attribute_bytes(const Attributes& attributes) {
+  std::uint64_t bytes = attributes.object ? attributes.object->bytes() : 0;
+  for (const Xattr& xattr : attributes.xattrs) bytes += xattr.name.size() + xattr.value.size() + kXattrOverhead;
+  return bytes;
+}
+
+Footprint header_footprint(ByteView value) {
+  if (const Result<Inode> inode = decode_record<Inode>(value); inode.ok()) return footprint_of(*inode);
+  Result<DirectoryHeader> header = decode_record<DirectoryHeader>(value);
+  return header.ok() ? footprint_of(to_inode(std::move(*header))) : Footprint();
+}
+
+Footprint entry_footprint(ByteView value) {
+  const Result<Entry> entry = decode_entry(value);
+  return entry.ok() ? footprint_of(*entry) : Footprint();
+}
+
+Footprint trash_footprint(ByteView key_name, ByteView value) {
+  const Result<TrashRecord> record = decode_record<TrashRecord>(value);
+  if (!record.ok()) return {};
+  Footprint kept = record->header.empty() ? entry_footprint(record->entry) : header_footprint(record->header);
+  if (record->tenant) kept.tenant = record->tenant;
+  kept.bytes += key_name.size() + record->path.size();
+  return kept;
+}
+
+// A tenant cannot delete snapshots, so it is not charged for a chunk that only they need.
+Footprint chunk_footprint(ByteView value) {
+  const Result<ChunkRecord> chunk = decode_record<ChunkRecord>(value);
+  if (!chunk.ok() || chunk->held_by) return {};
+  const std::uint64_t size = chunk->stripe ? chunk->stripe->layout.stored_size : chunk->stored_size;
+  return {chunk->tenant, kRecordFootprint + (chunk->held() ? size : 0)};
+}
+
+template <class Record>
+Footprint fixed_footprint(ByteView value) {
+  const Result<Record> record = decode_record<Record>(value);
+  return record.ok() ? Footprint{record->tenant, kRecordFootprint} : Footprint();
+}
+
+}  // namespace
+
+std::uint64_t quota_bytes_of(const Inode& file) {
+  return file.size + (std::max(attribute_bytes(file.attributes), kAttributeBytesFree) - kAttributeBytesFree);
+}
+
+Footprint footprint_of(const Inode& file) {
+  std::uint64_t bytes = kNameFootprint + attribute_bytes(file.attributes) + file.target.size();
+  if (file.settings) bytes += file.settings->document_bytes();
+  if (file.manifest) bytes += file.manifest->records.size() * chunker::kRecordSize + file.uploads.size() * Id::kSize;
+  // The inode does not tell the size of its patches.
+  if (file.uses_content_record()) bytes += std::min<std::uint64_t>(file.size, kPatchesMax);
+  return {file.tenant, bytes};
+}
+
+Footprint footprint_of(const Entry& entry) {
+  if (entry.inode) return footprint_of(*entry.inode);
+  return entry.kind == EntryKind::linked ? Footprint{entry.tenant, kNameFootprint} : Footprint();
+}
+
+Footprint footprint_of(ByteView key_name, ByteView value) {
+  if (name_in(key_name, RecordKind::entry)) return entry_footprint(value);
+  if (name_in(key_name, RecordKind::header)) return header_footprint(value);
+  if (name_in(key_name, RecordKind::trash)) return trash_footprint(key_name, value);
+  if (name_in(key_name, RecordKind::chunk)) return chunk_footprint(value);
+  if (name_in(key_name, RecordKind::reference)) return fixed_footprint<Reference>(value);
+  if (name_in(key_name, RecordKind::upload)) return fixed_footprint<Upload>(value);
+  return {};
+}
+
+}  // namespace vnetfs::node

@@ -1,0 +1,33 @@
+// What those who write for a tenant need to know about the limit of its footprint (node/server/tenants/space_guard.h).
+#pragma once
+
+#include <memory>
+
+#include "base/id.h"
+#include "base/result.h"
+#include "base/task.h"
+#include "node/model/access/rights.h"
+#include "node/model/schema/tenant_tag.h"
+
+namespace vnetfs::node {
+
+TenantTag tenant_tag(const KeyIdentity& client);
+// `rights` may be null.
+TenantTag tenant_tag(const net::AccessRights* rights);
+
+// This class limits nothing.
+class TenantSpace {
+ public:
+  // Keep it until the write has ended. Null if no limit applies.
+  using Reservation = std::shared_ptr<const void>;
+
+  static TenantSpace& unlimited();
+  virtual ~TenantSpace() = default;
+
+  // These fail with Reason::tenant_overuse: `busy` while garbage may still make room, and else `no_space`.
+  virtual Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes);
+  // For a copy of a chunk on this node.
+  virtual Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
+};
+
+}  // namespace vnetfs::node
