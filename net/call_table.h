@@ -22,6 +22,7 @@ class CallTable {
     std::uint64_t id = 0;
     std::size_t bytes = 0;
     Instant deadline;
+    Duration timeout{0};
   };
 
   std::size_t count() const { return count_; }

@@ -116,11 +116,24 @@ void Channel::check_deadlines() {
   if (open()) timer_.set(std::max(next, now + kGrain));
 }
 
+// A handler that hangs gains nothing by this: its own side ends the request in time.
+Instant Channel::moved_deadline(const MethodInfo& method, Instant deadline, Duration timeout) const {
+  if (peer_.role != Role::member || !follows_progress(method) || last_progress() + timeout <= deadline) return deadline;
+  return last_progress() + timeout + context_.link.stall_allowance();
+}
+
+void Channel::renew(std::uint64_t request, Duration timeout) {
+  if (open() && request != kNoticeId && requests_.renew(request, env_.now() + timeout))
+    writer_.send_control(Kind::pong, request);
+}
+
 Instant Channel::expire_calls(Instant now) {
   Instant next = Instant::max();
   calls_.for_each([this, now, &next](CallTable::Entry& entry) {
-    if (entry.deadline > now) {
-      next = std::min(next, entry.deadline);
+    const Instant deadline =
+        entry.deadline > now ? entry.deadline : moved_deadline(*entry.method, entry.deadline, entry.timeout);
+    if (deadline > now) {
+      next = std::min(next, deadline);
       return;
     }
     context_.metrics.calls_timed_out.add();
@@ -138,7 +151,7 @@ Instant Channel::expire_requests(Instant now) {
 }
 
 Instant Channel::check_peer(Instant now) {
-  PeerTimeouts::Activity activity{.write_by = writer_.deadline(),
+  PeerTimeouts::Activity activity{.write_by = writer_.deadline(last_progress()),
                                   .reads = !unread_.must_stop_reading(),
                                   .frame_size = parser_.under_way(),
                                   .frame = parser_.ended() + 1};

@@ -16,6 +16,7 @@
 #include "net/network_context.h"
 #include "net/peer_timeouts.h"
 #include "net/served_requests.h"
+#include "net/transfer_progress.h"
 #include "net/unread_responses.h"
 
 namespace vnetfs::net {
@@ -42,6 +43,10 @@ class Channel final : private Admission {
   void check_alive();
   // How long calls have waited without any frame from the peer; 0 if less than `timeout`. Pings a silent peer.
   Duration silence(Duration timeout);
+  // When a large frame last advanced, in either direction.
+  Instant last_progress() const { return progress_.last(); }
+  // The deadline of a call with this timeout, after the progress so far. See follows_progress().
+  Instant moved_deadline(const MethodInfo& method, Instant deadline, Duration timeout) const;
   // Only if the channel is not open.
   const Error& close_reason() const { return *close_reason_; }
 
@@ -49,7 +54,7 @@ class Channel final : private Admission {
   void confirm(std::shared_ptr<const AccessRights> rights);  // ends PeerInfo::unconfirmed
   Load::Party& party() { return party_; }
 
-  // Waits for space in the window, sends the request and waits for the response, all within the timeout.
+  // Waits for space in the window, sends the request and waits for the response; see moved_deadline().
   // `busy`: too many calls are waiting, or the peer is overloaded. `unreachable`: the request was not executed.
   // `closed` or `outcome_unknown`: the connection ended before the response; the latter if the method is not
   // idempotent. `timed_out`, `cancelled`: the peer is told, but may have executed the request. `too_large`: over a
@@ -92,6 +97,8 @@ class Channel final : private Admission {
   void answer(const MethodInfo& method, std::uint64_t request, const Error& error);
   void spawn(std::uint64_t request, const MethodInfo& method, Instant deadline, Task<void> task);
   bool finish(std::uint64_t request) { return requests_.finish(request); }
+  // The timeout of a running request begins anew, also at the caller.
+  void renew(std::uint64_t request, Duration timeout);
 
  private:
   friend class PendingCall;
@@ -106,6 +113,7 @@ class Channel final : private Admission {
   Status handle_request(Frame& frame);
   void refuse(const FrameHeader& header);
   Status handle_answer(Frame& frame);
+  void handle_pong(std::uint64_t id);
   Status handle_goodbye(const Frame& frame);
 
   // channel_call.cc
@@ -153,6 +161,7 @@ class Channel final : private Admission {
   Instant last_used_ = batch_at_;
 
   PeerTimeouts timeouts_{batch_at_};
+  TransferProgress progress_{peer_.role == Role::member ? &context_.link : nullptr};
   DeadlineTimer timer_;
 
   ServedRequests requests_{env_.loop(), context_.load, party_};

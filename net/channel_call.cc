@@ -52,7 +52,9 @@ void Channel::attach(PendingCall& call, const MethodInfo& method, Duration timeo
   if (calls_.count() == 0) timeouts_.call_begun(last_used_);
   const Instant deadline = last_used_ + std::clamp<Duration>(timeout, Duration(0), kCallTimeoutMax);
   call.channel_ = this;
-  call.id_ = calls_.add(call, method, bytes, deadline).id;
+  CallTable::Entry& entry = calls_.add(call, method, bytes, deadline);
+  entry.timeout = deadline - last_used_;
+  call.id_ = entry.id;
   context_.metrics.calls.add();
   timer_.set(deadline);
   window_.notify();

@@ -50,6 +50,7 @@ Task<void> Channel::read_loop() {
       continue;
     }
     MutableBytes free_space = parser_.free_space();
+    const std::size_t frame_size = parser_.under_way();
     auto size = co_await connection_->read_some(free_space);
     if (!open()) break;
     if (!size.ok()) {
@@ -59,8 +60,10 @@ Task<void> Channel::read_loop() {
       break;
     }
     parser_.received(*size);
-    batch_at_ = env_.now();
-    timeouts_.received(batch_at_);
+    const Instant previous = std::exchange(batch_at_, env_.now());
+    timeouts_.received(batch_at_, *size);
+    if (const auto report = progress_.received(*size, frame_size, previous, batch_at_))
+      writer_.send_control(Kind::pong, *report);
     context_.metrics.reads.add();
     context_.metrics.bytes_in.add(*size);
     more_frames_ = true;
@@ -149,6 +152,7 @@ Status Channel::handle(Frame& frame) {
       writer_.send_control(Kind::pong, frame.header.request_id);
       return Status();
     case Kind::pong:
+      handle_pong(frame.header.request_id);
       return Status();
     case Kind::goodbye:
       return handle_goodbye(frame);
@@ -166,7 +170,7 @@ Status Channel::handle_request(Frame& frame) {
   }
   const MethodInfo& method = *context_.dispatcher.describe(header.method);
   Duration timeout = std::min<Duration>(milliseconds(header.deadline_ms), kCallTimeoutMax);
-  Instant deadline = requests_.admitted_at() + timeout;
+  Instant deadline = (follows_progress(method) ? batch_at_ : requests_.admitted_at()) + timeout;
   if (deadline <= batch_at_) {
     context_.metrics.requests_expired.add();
     answer(method, header.request_id, Error(Code::timed_out, "the deadline passed before execution"));
@@ -237,6 +241,11 @@ Status Channel::handle_answer(Frame& frame) {
   }
   fail(*entry, error->to_error());
   return Status();
+}
+
+void Channel::handle_pong(std::uint64_t id) {
+  if (progress_.take_report(id, batch_at_) || peer_.role != Role::member) return;
+  if (CallTable::Entry* renewed = calls_.find(id)) renewed->deadline = batch_at_ + renewed->timeout;
 }
 
 Status Channel::handle_goodbye(const Frame& frame) {

@@ -17,7 +17,7 @@ namespace vnetfs::net {
 struct RequestContext {
   Channel* channel;       // the connection of the request, for calls to the peer
   const PeerInfo* peer;   // the peer that sent the request
-  Instant deadline;       // the handler is cancelled then
+  Instant deadline;       // the handler is cancelled then, unless it has a RequestRenewal
   std::uint64_t request;  // request id on this connection
   Buffer payload;         // of the request
 

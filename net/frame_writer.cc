@@ -70,13 +70,20 @@ Task<Status> FrameWriter::run() {
       continue;
     }
     if (batch_.empty()) queue_.take(batch_);
-    deadline_ = context_.env.now() + kWriteTimeout + seconds(batch_.bytes() / kSlowestBytesPerSecond);
+    write_begun_ = context_.env.now();
     writing_ = true;
     Status written = co_await connection_.write(batch_.pieces());
     writing_ = false;
     end_batch();
     if (!written.ok()) co_return written;
   }
+}
+
+// The peer may invent its reports, so the size limits the time as well.
+std::optional<Instant> FrameWriter::deadline(Instant progress) const {
+  if (!writing_) return std::nullopt;
+  const Instant latest = write_begun_ + seconds(std::max(batch_.bytes(), kWriteBatch) / kSlowestBytesPerSecond);
+  return std::clamp(progress, write_begun_, latest) + kWriteTimeout;
 }
 
 void FrameWriter::write_now() {

@@ -54,8 +54,8 @@ class FrameWriter {
   // Writes immediately if the connection supports it. run() writes the rest.
   void write_now();
 
-  // The deadline of the write in progress, if there is one.
-  std::optional<Instant> deadline() const { return writing_ ? std::optional(deadline_) : std::nullopt; }
+  // The deadline of the write in progress, if there is one. `progress`: when the connection last made any.
+  std::optional<Instant> deadline(Instant progress) const;
 
  private:
   Status send(Priority priority, FrameHeader header, Encodable body, std::size_t body_max, Buffer payload = Buffer(),
@@ -70,7 +70,7 @@ class FrameWriter {
   SendQueue::Batch batch_;  // being written, or empty
   WaitPoint wake_{context_.env.loop()};
   bool writing_ = false, finished_ = false, corked_ = false;
-  Instant deadline_;
+  Instant write_begun_;
   std::uint64_t bytes_sent_ = 0;
 };
 

@@ -79,10 +79,11 @@ inline constexpr Duration kSuspectPingTimeout = seconds(2);
 // An expired deadline is checked again after this delay: if this process was suspended, received data is read first.
 inline constexpr Duration kDeadlineRecheck = milliseconds(200);
 static_assert(kDeadlineRecheck < kSuspectPingTimeout && kSuspectPingTimeout < kPingTimeout);
-// The time limit for a write, plus the time that its size takes at the minimum rate.
+// A write fails after this time without progress.
 inline constexpr Duration kWriteTimeout = seconds(30);
-inline constexpr std::size_t kSlowestBytesPerSecond = 64 * kKiB;
-// The same for receiving a frame.
+// Below this rate, a connection only occupies memory. It lets 100 connections share 1 Mbit/s.
+inline constexpr std::size_t kSlowestBytesPerSecond = 1 * kKiB;
+// An incomplete frame must reach that rate within each such period.
 inline constexpr Duration kReadTimeout = kWriteTimeout;
 // How long a closing connection may take to send what is queued.
 inline constexpr Duration kLinger = milliseconds(500);

@@ -8,6 +8,7 @@
 #include "base/env.h"
 #include "base/metrics.h"
 #include "net/connection_limits.h"
+#include "net/link_meter.h"
 #include "net/load.h"
 #include "net/member_hosts.h"
 #include "net/messages/method.h"
@@ -50,6 +51,7 @@ class NetworkContext {
   // The longest delay between two attempts to connect to the same node.
   Duration backoff_max = kBackoffMax;
   Load load;
+  LinkMeter link{env};
   RequestScheduler* scheduler = nullptr;  // for the requests of clients
   MemberHosts member_hosts;
   NetMetrics metrics;

@@ -10,6 +10,15 @@ PeerTimeouts::Verdict failed(const char* why, bool reachable) { return {.failure
 
 }  // namespace
 
+void PeerTimeouts::received(Instant now, std::size_t bytes) {
+  last_received_ = now;
+  ping_sent_ = false;
+  period_bytes_ += bytes;
+  if (seconds(period_bytes_ / kSlowestBytesPerSecond) < kReadTimeout) return;
+  period_at_ = now;
+  period_bytes_ = 0;
+}
+
 // A check that is late itself proves nothing.
 bool PeerTimeouts::expired(Expiry& expiry, Instant deadline, Instant now, Duration late) {
   if (now < deadline) return false;
@@ -54,7 +63,7 @@ Instant PeerTimeouts::frame_deadline(const Activity& activity, Instant now) {
     frame_seen_ = activity.frame;
     frame_at_ = activity.frame_begun.value_or(now);
   }
-  return frame_at_ + kReadTimeout + seconds(activity.frame_size / kSlowestBytesPerSecond);
+  return std::max(frame_at_, period_at_) + kReadTimeout;
 }
 
 bool PeerTimeouts::suspect(Instant now) {

@@ -29,10 +29,7 @@ class PeerTimeouts {
 
   explicit PeerTimeouts(Instant now) : last_received_(now) {}
 
-  void received(Instant now) {
-    last_received_ = now;
-    ping_sent_ = false;
-  }
+  void received(Instant now, std::size_t bytes = 1);
   Instant last_received() const { return last_received_; }
   // The first of the calls in progress was made.
   void call_begun(Instant now) { waiting_since_ = now; }
@@ -63,6 +60,8 @@ class PeerTimeouts {
   Instant waiting_since_, asked_at_;  // when the oldest call may have begun, and when silence() last wanted a ping
   std::uint64_t frame_seen_ = 0;      // the frame that was incomplete at the last check; 0: none
   Instant frame_at_;                  // when it began, as far as known
+  Instant period_at_;                 // when the bytes of a period at the minimum rate were last complete
+  std::size_t period_bytes_ = 0;      // received since then
   Expiry write_expiry_, frame_expiry_, ping_expiry_;
 };
 

@@ -8,6 +8,21 @@
 
 namespace vnetfs::net {
 
+namespace {
+// Requests may travel at this rate before the first report of progress arrives.
+constexpr std::size_t kUnmeasuredBytesPerSecond = 64 * kKiB;
+constexpr std::size_t kSmallRequestMax = 2 * kKiB, kControlBacklogMin = 96 * kKiB, kControlBacklogMax = 4 * kMiB;
+
+// On a slow link, the contents of small files would keep the renewals of sessions and leases waiting.
+bool would_clog(const Channel* control, const Exchange& exchange, const LinkMeter& link) {
+  if (!control || !follows_progress(exchange.method)) return false;
+  const std::size_t window = link.window(Direction::send, seconds(1), kControlBacklogMin, kControlBacklogMax);
+  if (window == kControlBacklogMax) return false;
+  const std::size_t size = encode(exchange.request).size();
+  return size > kSmallRequestMax && control->call_bytes() + size > window;
+}
+}  // namespace
+
 Peers::Peers(NetworkContext& context, Handshaker& handshaker)
     : context_(context), env_(context.env), handshaker_(handshaker), users_left_(env_.loop()), tasks_(env_.loop()) {}
 
@@ -71,21 +86,34 @@ Result<Peers::Peer*> Peers::find_or_add(const Target& to) {
 }
 
 Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions options) {
-  Instant deadline = env_.now() + std::min(options.timeout, kCallTimeoutMax);
+  const Duration timeout = std::min(options.timeout, kCallTimeoutMax);
+  Instant deadline = env_.now() + timeout;
   for (bool last_try = false;; last_try = true) {
-    Channel* channel = open_channel(to, purpose_of(exchange.method));
+    Purpose purpose = purpose_of(exchange.method);
+    Channel* channel = open_channel(to, purpose);
+    if (purpose == Purpose::control && would_clog(channel, exchange, context_.link)) {
+      purpose = Purpose::bulk;
+      channel = open_channel(to, purpose);
+    }
     if (!channel) {
       last_try = true;
-      CO_ASSIGN_OR_RETURN(channel, co_await this->channel(to, purpose_of(exchange.method), deadline));
+      CO_ASSIGN_OR_RETURN(channel, co_await this->channel(to, purpose, deadline));
     }
-    if (!channel->has_space(options.payload.size(), exchange.method.priority))
-      CO_RETURN_IF_ERROR(co_await channel->wait_for_space(options.payload.size(), deadline));
+    for (bool fits = channel->has_space(options.payload.size(), exchange.method.priority); !fits;) {
+      const Status waited = co_await channel->wait_for_space(options.payload.size(), deadline);
+      deadline = channel->moved_deadline(exchange.method, deadline, timeout);
+      if (waited.ok()) break;
+      if (!waited.is(Code::timed_out) || env_.now() >= deadline) co_return waited;
+      fits = !channel->open() || channel->has_space(options.payload.size(), exchange.method.priority);
+    }
+    const Instant begun = env_.now();
     AwaitedCall waiting(env_.loop(), exchange);
-    Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - env_.now(), options.payload);
+    Status sent = channel->start(waiting, exchange.method, exchange.request, deadline - begun, options.payload);
     if (sent.is(Code::unreachable) && !last_try) continue;
     if (!sent.ok()) co_return sent;
     if (!waiting.finished()) co_await waiting.wait();
     Status result = waiting.take();
+    if (result.ok()) context_.link.add_round_trip(env_.now() - begun);
     bool lost = result.is(Code::unreachable) || (exchange.method.idempotent && result.is(Code::closed));
     if (last_try || !lost || env_.now() >= deadline) co_return result;
   }
@@ -185,7 +213,9 @@ Task<Result<AuthenticatedConnection>> Peers::connect(Peer& peer, Purpose purpose
 Task<Result<AuthenticatedConnection>> Peers::connect_to(Target to, Purpose purpose) {
   std::optional<NodeId> expected;
   if (!to.id.is_zero()) expected = to.id;
+  const Instant begun = env_.now();
   CO_ASSIGN_OR_RETURN(auto connection, co_await env_.network().connect(to.address));
+  context_.link.add_round_trip(env_.now() - begun);
   co_return co_await handshaker_.as_client(std::move(connection), expected, purpose);
 }
 
@@ -230,6 +260,11 @@ void Peers::renew(const NodeId& id, Purpose purpose, const Error& reason) {
   if (link.channel) link.close(reason);
 }
 
+Instant Peers::last_progress(const NodeId& id) {
+  const Channel* channel = connected(id, Purpose::bulk);
+  return channel ? channel->last_progress() : Instant();
+}
+
 void Peers::check_alive(const NodeId& id) {
   auto found = peers_.find(Key(id, Address()));
   if (found == peers_.end()) return;
@@ -246,9 +281,10 @@ std::vector<Peers::SilentPeer> Peers::silent_peers(Duration at_least) {
       if (connecting) one.silent = std::max<Duration>(one.silent, env_.now() - link.begun);
       if (!link.channel) continue;
       one.silent = std::max(one.silent, link.channel->silence(at_least));
-      one.sending = std::max<Duration>(one.sending, seconds(link.channel->call_bytes() / kSlowestBytesPerSecond));
+      one.sending = std::max<Duration>(one.sending, seconds(link.channel->call_bytes() / kUnmeasuredBytesPerSecond));
       one.target.id = link.channel->peer().id;
     }
+    one.sending += context_.link.stall_allowance();
     if (one.silent >= at_least) silent.push_back(std::move(one));
   }
   return silent;

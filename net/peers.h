@@ -44,6 +44,10 @@ class Peers {
   // Closes a connection that appears to be broken, and permits an immediate attempt to reconnect.
   void renew(const NodeId& id, Purpose purpose, const Error& reason);
 
+  const LinkMeter& link_meter() const { return context_.link; }
+  // See Channel::last_progress(); for the bulk connection.
+  Instant last_progress(const NodeId& id);
+
   // Other members report that this node is dead: its open connections are checked, so that pending calls fail soon if
   // it is.
   void check_alive(const NodeId& id);

@@ -48,6 +48,13 @@ bool ServedRequests::finish(std::uint64_t id) {
   return wanted;
 }
 
+bool ServedRequests::renew(std::uint64_t id, Instant deadline) {
+  auto found = running_.find(id);
+  if (found == running_.end() || found->second.cancelled) return false;
+  found->second.deadline = deadline;
+  return true;
+}
+
 bool ServedRequests::cancel(std::uint64_t id) {
   auto found = running_.find(id);
   if (found == running_.end() || found->second.cancelled) return false;

@@ -41,6 +41,8 @@ class ServedRequests {
   bool finish(std::uint64_t id);
   // The peer does not want the response any more. False if the request has ended or was cancelled before.
   bool cancel(std::uint64_t id);
+  // Moves the deadline. False if the request has ended or was cancelled.
+  bool renew(std::uint64_t id, Instant deadline);
   // Cancels the tasks whose deadlines have passed, and calls expired(id, method) for each. Returns the next deadline.
   template <class Expired>
   Instant expire(Instant now, Expired expired);

@@ -14,6 +14,11 @@ constexpr std::size_t kClientBufferSize = 256 * kKiB;
 constexpr std::size_t kIdleConnectionsMax = 128;
 // Firewalls forget idle connections without a notice.
 constexpr Duration kIdleTimeMax = seconds(20);
+// Less than a packet, and more than most responses without a body.
+constexpr std::size_t kLargeReadMin = 1200;
+constexpr Duration kDeliveryCheckedEvery = seconds(1);
+// TCP can starve a connection for long while others fill a slow link. A transfer then gets so many timeouts.
+constexpr int kStarvedTimeouts = 4;
 
 Result<std::string> request_header(const Url& server, const Request& request) {
   std::string text = request.method + " " + request.target + " HTTP/1.1\r\nhost: " + server.authority +
@@ -30,14 +35,15 @@ Result<std::string> request_header(const Url& server, const Request& request) {
 
 }  // namespace
 
-// A connection whose reads and writes have a timeout.
+// A connection whose reads and writes fail after a time without progress.
 class ClientConnection {
  public:
-  ClientConnection(Env& env, std::unique_ptr<Connection> stream, Duration timeout)
-      : env_(env), stream_(std::move(stream)), timeout_(timeout) {}
+  ClientConnection(Env& env, std::unique_ptr<Connection> stream, Duration timeout, Instant& any_progress)
+      : env_(env), stream_(std::move(stream)), timeout_(timeout), any_progress_(any_progress) {}
   ~ClientConnection() { env_.clock().cancel(timer_); }
 
   Task<Status> write(std::string header, const Payload& payload) {
+    transfers_ = payload.length >= kLargeReadMin;
     for (std::uint64_t offset = 0; !header.empty() || offset < payload.length; header.clear()) {
       const MutableBytes piece =
           buffer_.writable().first(std::min<std::uint64_t>(buffer_.size(), payload.length - offset));
@@ -46,6 +52,7 @@ class ClientConnection {
       start_timeout();
       CO_RETURN_IF_ERROR(co_await stream_->write(pieces));
       offset += piece.size();
+      if (offset > kClientBufferSize) any_progress_ = env_.now();
     }
     co_return Status();
   }
@@ -56,28 +63,47 @@ class ClientConnection {
     deadline_.reset();
     if (timed_out_) co_return Error(Code::timed_out, "the server has not responded for " + format_duration(timeout_));
     if (!got.ok()) co_return got.error();
+    if (*got >= kLargeReadMin) {
+      transfers_ = true;
+      any_progress_ = env_.now();
+    }
     co_return buffer_.view().first(*got);
   }
 
  private:
   void start_timeout() {
     deadline_ = env_.now() + timeout_;
-    if (timer_ == kNoTimer) watch();
+    delivered_.reset();
+    if (timer_ == kNoTimer) watch_until(*deadline_);
+  }
+  void watch_until(Instant deadline) {
+    timer_ = env_.clock().call_at(std::min(deadline, env_.now() + kDeliveryCheckedEvery), [this] { watch(); });
   }
   void watch() {
     timer_ = kNoTimer;
     if (!deadline_ || timed_out_) return;
-    timed_out_ = env_.now() >= *deadline_;
+    // The buffer of the socket can hold more than a slow link carries within the timeout.
+    const std::uint64_t delivered = stream_->bytes_delivered();
+    if (std::exchange(delivered_, delivered).value_or(delivered) != delivered && transfers_) {
+      any_progress_ = env_.now();
+      deadline_ = env_.now() + timeout_;
+    }
+    const Instant latest = transfers_ ? *deadline_ + (kStarvedTimeouts - 1) * timeout_ : *deadline_;
+    const Instant deadline = std::clamp(any_progress_ + timeout_, *deadline_, latest);
+    timed_out_ = env_.now() >= deadline;
     if (timed_out_) return stream_->close();
-    timer_ = env_.clock().call_at(*deadline_, [this] { watch(); });
+    watch_until(deadline);
   }
 
   Env& env_;
   const std::unique_ptr<Connection> stream_;
   const Duration timeout_;
+  Instant& any_progress_;  // of all connections of the client
   Buffer buffer_ = Buffer::allocate(kClientBufferSize);
   TimerId timer_ = kNoTimer;  // outlasts a request, since a timer for each one would cost more than its signature
   std::optional<Instant> deadline_;
+  std::optional<std::uint64_t> delivered_;  // at the last check
+  bool transfers_ = false;                  // the request or its response is large
   bool timed_out_ = false;
 };
 
@@ -164,7 +190,7 @@ Task<Result<std::unique_ptr<ClientConnection>>> Client::connect() {
     CO_RETURN_IF_ERROR(co_await encrypted->connect(server_.server.host));
     stream = std::move(encrypted);
   }
-  co_return std::make_unique<ClientConnection>(env_, std::move(stream), options_.timeout);
+  co_return std::make_unique<ClientConnection>(env_, std::move(stream), options_.timeout, last_progress_);
 }
 
 Task<Result<Exchange>> Client::open(const Request& request) {

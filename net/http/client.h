@@ -79,6 +79,8 @@ class Client {
   Task<Result<Exchange>> open(const Request& request);
   Task<Result<Response>> send(const Request& request);
   const Url& server() const { return server_; }
+  // When a large body last advanced, on any connection.
+  Instant last_progress() const { return last_progress_; }
 
  private:
   friend class Exchange;
@@ -92,6 +94,7 @@ class Client {
   const Url server_;
   ClientOptions options_;
   std::vector<Idle> idle_;  // the oldest first
+  Instant last_progress_;
 };
 
 }  // namespace vnetfs::http

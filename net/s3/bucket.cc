@@ -6,11 +6,19 @@
 
 namespace vnetfs::s3_client {
 
+namespace {
+// Dozens of connections on a slow link lose packets, and starve each other and small requests. So the window holds what
+// is transferred in this time, but at least two objects. Callers limit the memory.
+constexpr Duration kBucketWindowTime = seconds(8);
+constexpr std::size_t kBucketWindowFirst = 9 * kMiB, kBucketWindowMax = 1024 * kMiB, kWindowedBytesMin = 128 * kKiB;
+}  // namespace
+
 Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options)
     : env_(env),
       name_(location.bucket),
       prefix_(location.prefix),
-      client_(env, std::move(endpoint), location.credentials, std::move(options)) {}
+      client_(env, std::move(endpoint), location.credentials, std::move(options)),
+      window_(env.loop(), kBucketWindowFirst) {}
 
 Result<std::unique_ptr<Bucket>> Bucket::open(Env& env, const Location& location, ClientOptions options) {
   ASSIGN_OR_RETURN(http::Url endpoint, parse_endpoint(location.endpoint));
@@ -30,6 +38,18 @@ Request Bucket::for_object(std::string method, const std::string& key) const {
   return {{}, std::move(method), "/" + name_ + "/" + prefix_ + key};
 }
 
+Task<Result<Response>> Bucket::transfer(const Request& request, std::size_t bytes) {
+  if (bytes < kWindowedBytesMin) co_return co_await client_.send(request);
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await window_.acquire(bytes));
+  const Instant begun = env_.now();
+  Result<Response> response = co_await client_.send(request);
+  const auto took_ms = static_cast<std::size_t>((env_.now() - begun) / milliseconds(1)) + 1;
+  const std::size_t carried = window_.used() * static_cast<std::size_t>(kBucketWindowTime / milliseconds(1)) / took_ms;
+  // During an outage, requests must not wait for each other's timeouts.
+  if (!response.is(Code::cancelled)) window_.set_limit(response.ok() ? std::max(carried, 2 * bytes) : kBucketWindowMax);
+  co_return response;
+}
+
 Task<Status> Bucket::put(std::string key, ByteView bytes) {
   auto md5 = [bytes] {
     const auto digest = http::make_md5();
@@ -43,7 +63,7 @@ Task<Status> Bucket::put(std::string key, ByteView bytes) {
   request.source = [bytes](MutableBytes into, std::uint64_t offset) {
     std::copy_n(bytes.data() + offset, into.size(), into.data());
   };
-  CO_RETURN_IF_ERROR(co_await client_.send(request));
+  CO_RETURN_IF_ERROR(co_await transfer(request, bytes.size()));
   co_return Status();
 }
 
@@ -70,7 +90,7 @@ Task<Result<Buffer>> Bucket::get_range(std::string key, std::uint64_t offset, st
     std::copy(bytes.begin(), bytes.end(), buffer.writable().data() + at);
     return Status();
   };
-  CO_ASSIGN_OR_RETURN(const Response response, co_await client_.send(request));
+  CO_ASSIGN_OR_RETURN(const Response response, co_await transfer(request, length));
   const bool right_start =
       response.status == 206 ? response.header("content-range").starts_with("bytes " + range + "/") : offset == 0;
   if (!right_start || received != length) co_return std::move(wrong).with_context("GET " + request.path);

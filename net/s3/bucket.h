@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "base/semaphore.h"
 #include "net/s3/client.h"
 #include "net/s3/listing.h"
 
@@ -35,11 +36,14 @@ class Bucket {
 
  private:
   Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options);
+  // Sends a request that moves so many bytes, when the link has room for it.
+  Task<Result<Response>> transfer(const Request& request, std::size_t bytes);
   Task<Result<Listing>> list_page(Request request, std::string marker, std::string version_marker);
 
   Env& env_;
   const std::string name_, prefix_;
   Client client_;
+  Semaphore window_;  // bytes of large transfers
 };
 
 }  // namespace vnetfs::s3_client

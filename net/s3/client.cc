@@ -95,17 +95,23 @@ Task<Result<http::Exchange>> Client::attempt(const Request& request, bool with_b
 }
 
 Task<Result<http::Exchange>> Client::with_retries(const Request& request, bool with_body) {
-  Backoff backoff(env_, env_.now() + retry_for_, kFirstRetryPause, kRetryPauseMax);
+  const Instant begun = env_.now();
+  std::optional<Backoff> backoff;
+  Instant deadline = begun + retry_for_;
   while (true) {
-    if (env_.now() < paused_until_)
-      CO_RETURN_IF_ERROR(co_await sleep_until(env_, std::min(paused_until_, backoff.deadline())));
+    if (env_.now() < paused_until_) CO_RETURN_IF_ERROR(co_await sleep_until(env_, std::min(paused_until_, deadline)));
     Result<http::Exchange> exchange = co_await attempt(request, with_body);
     if (exchange.ok()) co_return std::move(exchange);
+    if (!backoff) {
+      // A transfer that breaks after a long time is repeated, too.
+      if (request.method == "GET" || request.length > 0) deadline = std::max(begun, last_progress()) + retry_for_;
+      backoff.emplace(env_, deadline, kFirstRetryPause, kRetryPauseMax);
+    }
     Error error = exchange.error();
     paused_until_ = std::max(paused_until_, env_.now() + milliseconds(error.retry_after_ms()));
-    if (!code_info(error.code()).retry_may_help || paused_until_ >= backoff.deadline())
+    if (!code_info(error.code()).retry_may_help || paused_until_ >= deadline)
       co_return std::move(error).with_context(request.method + " " + http_.server().origin() + request.path);
-    CO_RETURN_IF_ERROR(co_await backoff.pause());
+    CO_RETURN_IF_ERROR(co_await backoff->pause());
   }
 }
 

@@ -39,6 +39,7 @@ class Client {
   Task<Result<Response>> send(const Request& request);
   // Returns when the header of the response has arrived.
   Task<Result<http::Exchange>> open(const Request& request);
+  Instant last_progress() const { return http_.last_progress(); }
 
  private:
   http::Request signed_request(const Request& request);

@@ -57,7 +57,7 @@ TEST_CASE("the peers of a process that was suspended are not blamed for it") {
   EXPECT(timeouts.check(idle, verdict.next, Duration(0)).failure);
 }
 
-TEST_CASE("a message must arrive completely within a time that fits its size") {
+TEST_CASE("a message of any size must arrive at the minimum rate") {
   for (std::size_t size : {std::size_t(1), 100 * kSlowestBytesPerSecond}) {
     PeerTimeouts timeouts(kBegin);
     PeerTimeouts::Activity receiving;
@@ -73,7 +73,7 @@ TEST_CASE("a message must arrive completely within a time that fits its size") {
     }
     EXPECT(verdict.failure);
     EXPECT(verdict.reachable);
-    const Duration allowed = kReadTimeout + seconds(size / kSlowestBytesPerSecond);
+    const Duration allowed = kReadTimeout;
     EXPECT(now - kBegin >= allowed);
     EXPECT(now - kBegin <= allowed + 2 * kDeadlineRecheck);
   }
