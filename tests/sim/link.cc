@@ -81,6 +81,11 @@ Duration Link::arrival(std::size_t bytes) {
     auto transfer = static_cast<Duration::rep>(bytes * 1'000'000'000 / speed);
     now = busy_until_ = std::max(busy_until_, now) + Duration(transfer);
   }
+  if (Bottleneck* line = bottleneck_) {
+    line->bytes += bytes;
+    line->busy_until = std::max(line->busy_until, now) + Duration(bytes * 1'000'000'000 / line->bytes_per_second);
+    now = line->busy_until + line->delay;
+  }
   now += retransmissions();
   return now + extra_delay_ + options.latency.sample(fabric_.dice());
 }

@@ -37,6 +37,14 @@ class Delivery : public ScheduledEvent {
   Duration held_since_{0};
 };
 
+// One direction of the line that all links of a machine share.
+struct Bottleneck {
+  std::uint64_t bytes_per_second = 0;
+  Duration delay{0};
+  Duration busy_until{0};
+  std::uint64_t bytes = 0;  // carried so far
+};
+
 class Link {
  public:
   Link(Fabric& fabric, Machine& from, Machine& to) : fabric_(fabric), from_(from), to_(to) {}
@@ -55,6 +63,9 @@ class Link {
   bool clogged() const { return clogged_; }
   // 0 and 0 select the network's defaults.
   void set_speed(Duration extra_delay, std::uint64_t bytes_per_second);
+  // Null: none. It must outlive its use.
+  void set_bottleneck(Bottleneck* shared) { bottleneck_ = shared; }
+  bool has_bottleneck() const { return bottleneck_ != nullptr; }
 
   // The arrival time of bytes that are sent now.
   Duration arrival(std::size_t bytes);
@@ -72,6 +83,7 @@ class Link {
   Duration extra_delay_{0};
   std::uint64_t bytes_per_second_ = 0;
   Duration busy_until_{0};
+  Bottleneck* bottleneck_ = nullptr;
   std::vector<Delivery*> held_;
 };
 

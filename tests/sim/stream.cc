@@ -69,7 +69,8 @@ void Stream::push(Side side, Segment::Kind kind, ByteView bytes) {
   End& from = end(side);
   Duration now = fabric_.world().now();
   if (!from.under_way.empty() && from.under_way.back().kind == Segment::Kind::reset) return;
-  if (kind == Segment::Kind::data && !from.under_way.empty()) {
+  // Bytes that join a segment take no time.
+  if (kind == Segment::Kind::data && !from.under_way.empty() && !from.out->has_bottleneck()) {
     Segment& last = from.under_way.back();
     if (last.kind == kind && last.sent == now && last.bytes.size() + bytes.size() <= kTogetherMax) {
       last.bytes.insert(last.bytes.end(), bytes.begin(), bytes.end());

@@ -71,7 +71,7 @@ Task<Status> ManifestCopy::send_once(const chunker::StoredChunk& chunk, std::vec
   auto staged = co_await holders.touch(owners.front(), chunk.id, timeout);
   if (staged.is(Code::not_found)) {
     CO_RETURN_IF_ERROR(co_await link_.will_send(chunk.stored.size()));
-    staged = co_await holders.put(owners.front(), chunk.id, form_of(chunk.header), chunk.stored, 10 * timeout);
+    staged = co_await holders.put(owners.front(), chunk.id, form_of(chunk.header), chunk.stored, timeout);
   }
   CO_RETURN_IF_ERROR(staged);
   net::EncodeChunkRequest forward{.chunk = chunk.id, .targets = {owners.begin() + 1, owners.end()}};
@@ -210,9 +210,6 @@ Task<Result<std::optional<Inode>>> copy_content(MirrorLink& link, const OpenedFi
   CO_ASSIGN_OR_RETURN(const OpenedUpload upload, co_await link.to.files.open_upload(path, 0, link.to.timeout));
   StoreOptions options;
   options.window_bytes = kMirrorWindow;
-  // Many chunks share a link that may be slow. Substitutes would only add to that.
-  options.send.put_timeout = 10 * link.to.timeout;
-  options.send.slow_after = link.to.timeout;
   UploadRun run(link.env, link.to.files, link.to.holders, upload, options);
   ManifestCopy copy(link, source, run, bytes_max);
   auto manifest = co_await copy.build();

@@ -15,6 +15,10 @@ namespace {
 constexpr std::size_t kBufferedEntriesMax = 4096, kBufferedBytesMax = 16 * kMiB, kBufferedLevelsMax = 16;
 constexpr Duration kEntryStuck = seconds(2);
 
+std::size_t buffered_bytes_max(MountClient& client) {
+  return client.files().link().window(net::Direction::send, kEntryStuck, 2 * kInlineMax, kBufferedBytesMax);
+}
+
 // The buffered directories from this one upwards, and at least the size of its path.
 struct BufferedPath {
   explicit BufferedPath(const MountedInode* directory) {
@@ -78,7 +82,7 @@ bool BufferedEntries::is_stuck() const {
 Task<Result<bool>> BufferedEntries::await_space(MountedInode& directory, bool for_directory) {
   CO_RETURN_IF_ERROR(co_await leases_.await_grant(directory));
   while (leases_.is_open(directory) && !is_stuck()) {
-    const bool full = entries_.size() >= kBufferedEntriesMax || bytes_ >= kBufferedBytesMax;
+    const bool full = entries_.size() >= kBufferedEntriesMax || bytes_ >= buffered_bytes_max(client_);
     const bool deep = for_directory && (leases_.is_full() || BufferedPath(&directory).levels >= kBufferedLevelsMax);
     if (!full && !deep) co_return true;
     make_due(env_.now(), Instant());
@@ -150,7 +154,7 @@ void BufferedEntries::note_change(MountedInode& directory, FileTime now) {
 bool BufferedEntries::may_change(const MountedInode& inode, std::uint64_t size) const {
   if (!inode.buffered || inode.buffered->sent) return false;
   const MountedInode& directory = *inode.buffered->directory;
-  const bool fits = size == 0 || (size <= directory.lease->defaults.inline_max && bytes_ < kBufferedBytesMax);
+  const bool fits = size == 0 || (size <= directory.lease->defaults.inline_max && bytes_ < buffered_bytes_max(client_));
   return fits && leases_.is_open(directory) && !is_stuck();
 }
 

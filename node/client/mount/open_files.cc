@@ -3,8 +3,8 @@
 
 #include <algorithm>
 
-#include "base/deadline.h"
 #include "base/decrease.h"
+#include "base/progress_timer.h"
 #include "node/client/mount/snapshot_inodes.h"
 #include "node/client/transfer/file_reader.h"
 #include "node/model/schema/content_attributes.h"
@@ -244,7 +244,7 @@ std::shared_ptr<ReadAhead> OpenFiles::make_reader(const OpenFile& file) {
   if (file.inode.patched) opened.content = file.content;
   auto reader = std::make_shared<FileReader>(env_, client_.files(), holders_, std::move(opened));
   auto fetch = [reader](std::uint64_t offset, std::uint64_t length) { return reader->read(offset, length); };
-  return std::make_shared<ReadAhead>(env_, group_, file.inode.size, std::move(fetch));
+  return std::make_shared<ReadAhead>(env_, group_, file.inode.size, std::move(fetch), client_.files().link());
 }
 
 Task<Result<std::vector<Buffer>>> OpenFiles::read_stored(MountedInode& inode, std::uint64_t offset,
@@ -344,6 +344,7 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
 bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(use.inode()))
     return false;
+  if (write_back_.exceeds_link()) return false;
   std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
   if (reservation) buffer(use, place, bytes, std::move(*reservation));
   return reservation.has_value();
@@ -353,10 +354,12 @@ Task<Result<Permit>> OpenFiles::reserve(FileUse& use, std::size_t bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax)
     CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
+  CO_RETURN_IF_ERROR(co_await write_back_.await_link());
   std::optional<Permit> reservation = write_memory_.try_acquire(bytes);
   if (reservation) co_return std::move(*reservation);
   write_back_.store_changed(env_.now());
-  auto freed = co_await with_timeout<Permit>(env_, client_.timeout(), write_memory_.acquire(bytes));
+  const std::function<Instant()> sent = [this] { return client_.files().link().last_progress(net::Direction::send); };
+  auto freed = co_await with_stall_timeout<Permit>(env_, client_.timeout(), sent, write_memory_.acquire(bytes));
   if (freed.is(Code::timed_out) && use->write_back.failing()) co_return use->write_back.failure();
   co_return freed;
 }

@@ -1,6 +1,7 @@
 #include "node/client/mount/read_ahead.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 
 #include "base/event.h"
@@ -14,6 +15,8 @@ namespace {
 constexpr std::uint64_t kSegmentMax = kChunkSizeDefault;
 constexpr std::uint64_t kFirstWindow = 256 * kKiB;
 constexpr std::size_t kSegmentsAhead = 2;
+// Other reads of the mount wait behind the segments, so these shrink with the link.
+constexpr Duration kSegmentTime = seconds(2);
 constexpr std::size_t kSegmentsMax = 8;
 // The kernel sends several requests at once, so a program that reads in order appears to jump a little.
 constexpr std::uint64_t kReorderWindow = 2 * kMiB;
@@ -38,7 +41,9 @@ Task<void> ReadAhead::fill(Fetch fetch, SegmentPtr segment) {
 ReadAhead::SegmentPtr ReadAhead::begin_segment(std::uint64_t offset, std::uint64_t end) {
   auto segment = std::make_shared<Segment>(env_.loop());
   auto after = segments_.upper_bound(offset);
-  end = std::max(end, std::min(offset + window_, (offset / kSegmentMax + 1) * kSegmentMax));
+  const std::uint64_t length =
+      std::bit_floor(link_.window(net::Direction::receive, kSegmentTime, kFirstWindow, window_));
+  end = std::max(end, std::min(offset + length, (offset / kSegmentMax + 1) * kSegmentMax));
   if (after != segments_.end()) end = std::min(end, after->first);
   segment->offset = offset;
   segment->length = std::min(end, size_) - offset;

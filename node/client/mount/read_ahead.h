@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/env.h"
 #include "base/task_group.h"
+#include "net/link_meter.h"
 
 namespace vnetfs::node {
 
@@ -18,8 +19,8 @@ class ReadAhead {
   using Fetch = std::function<Task<Result<Buffer>>(std::uint64_t offset, std::uint64_t length)>;
 
   // `size`: of the file. Segments are fetched by tasks in `group`, which may outlive this object.
-  ReadAhead(Env& env, TaskGroup& group, std::uint64_t size, Fetch fetch)
-      : env_(env), group_(group), size_(size), fetch_(std::move(fetch)) {}
+  ReadAhead(Env& env, TaskGroup& group, std::uint64_t size, Fetch fetch, const net::LinkMeter& link)
+      : env_(env), group_(group), size_(size), fetch_(std::move(fetch)), link_(link) {}
 
   // Returns the bytes of the range, truncated at the end of the file. Any number of calls at once; keep the object
   // until they have returned.
@@ -38,6 +39,7 @@ class ReadAhead {
   TaskGroup& group_;
   const std::uint64_t size_;
   const Fetch fetch_;
+  const net::LinkMeter& link_;
   std::map<std::uint64_t, SegmentPtr> segments_;  // by offset; they do not overlap
   std::uint64_t next_ = 0;                        // where a program that reads in order continues
   std::uint64_t window_ = 0;                      // size of the next segment; 0 for random access

@@ -24,6 +24,8 @@ constexpr unsigned kStoreChecksPerPeriod = 4;
 constexpr std::size_t kPiecesInSecond = 100;
 // Consecutive bytes are sent without a copy from this size on, which costs a request more.
 constexpr std::size_t kStreamFrom = 4 * kMiB;
+constexpr Duration kBufferedLinkTime = kWriteLeaseRevoked * 3 / 4;
+constexpr std::size_t kBufferedForLinkMin = 1 * kMiB;
 
 // Changes of these files can never be stored: the file is gone, or the lock under which it was changed was lost.
 bool is_permanent(const Error& error) {
@@ -412,6 +414,28 @@ Task<Status> WriteBack::store(MountedInode& inode) {
   }
   // Changes that were given up count as stored.
   if (use->write_back.failing() && use->write_back.failures() != failures) co_return use->write_back.failure();
+  co_return Status();
+}
+
+bool WriteBack::exceeds_link() const {
+  const std::size_t window =
+      client_.files().link().window(net::Direction::send, kBufferedLinkTime, kBufferedForLinkMin, SIZE_MAX);
+  if (files_.buffered() < window) return false;
+  std::size_t bytes = 0;
+  for (const MountedInode* inode : changed_) bytes += inode->file->fresh.bytes() + inode->file->sending.bytes();
+  return bytes >= window;
+}
+
+Task<Status> WriteBack::await_link() {
+  for (Status stored; stored.ok() && exceeds_link();) {
+    store_changed(env_.now());
+    const auto sound = std::ranges::find_if(changed_, [](const MountedInode* one) {
+      return !one->file->write_back.failing() && one->file->write_back.stored() < one->file->write_back.changes();
+    });
+    if (sound == changed_.end()) break;
+    stored = co_await store(**sound);
+    if (stored.is(Code::cancelled)) co_return stored;
+  }
   co_return Status();
 }
 

@@ -30,6 +30,10 @@ class WriteBack : OpenFilesPart {
   Task<void> store_old_changes();
   // Begins to store the changes of files that have had some since this time.
   void store_changed(Instant before);
+  // Whether more changes are buffered than the link carries while a recall of their leases waits.
+  bool exceeds_link() const;
+  // Stores changes until that ends, or storing fails. Fails only with `cancelled`.
+  Task<Status> await_link();
 
  private:
   Task<void> store_changes(MountedInode& inode);

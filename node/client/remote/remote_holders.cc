@@ -133,7 +133,8 @@ Task<Result<HeldBytes>> RemoteHolders::get_to_copy(NodeId node, ChunkId chunk, D
 
 Task<Result<HeldBytes>> RemoteHolders::get(NodeId node, net::ReadChunkRequest request, Duration timeout) {
   Result<net::Reply<net::ReadChunk>> reply = Code::unreachable;
-  if (own.read && node == own.id) reply = co_await own.read(request, timeout);
+  // Only the timeout of a connection follows the progress of a tier.
+  if (own.read && node == own.id && !request.from_tier) reply = co_await own.read(request, timeout);
   if (reply.is(Code::unreachable)) reply = co_await call<net::ReadChunk>(node, request, net::CallOptions(timeout));
   if (request.token && reply.is(Code::expired)) view_.refused_token(request.id, view_.target(node));
   if (!reply.ok()) co_return std::move(reply).error();

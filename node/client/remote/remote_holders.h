@@ -45,6 +45,8 @@ class RemoteHolders final : public ChunkHolders {
   bool takes_data(const NodeId& node) override;
   bool has_zones() override { return view_.ring().zones() > 1; }
   bool paced() override { return view_.pacer() != nullptr; }
+  const net::LinkMeter* link() override { return &peers_.link_meter(); }
+  Instant last_progress(const NodeId& node) override { return peers_.last_progress(node); }
   Task<Status> await_bandwidth(std::size_t bytes) override;
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;

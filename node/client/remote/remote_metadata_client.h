@@ -82,6 +82,7 @@ class RemoteMetadataClient final : public MetadataClient {
  public:
   RemoteMetadataClient(Env& env, net::Peers& peers, NodeSelector& selector)
       : env_(env), peers_(peers), selector_(selector) {}
+  const net::LinkMeter& link() const { return peers_.link_meter(); }
 
   Task<Result<OpenedFile>> open(std::string path, Duration timeout) override;
   Task<Result<OpenedFile>> open_again(std::string path, ChunkId refused, Duration timeout) override;

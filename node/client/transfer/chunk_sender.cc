@@ -7,6 +7,7 @@
 #include "base/decrease.h"
 #include "base/event.h"
 #include "base/join_or_cancel.h"
+#include "base/progress_timer.h"
 
 namespace vnetfs::node {
 
@@ -18,6 +19,8 @@ constexpr std::size_t kSyncReceipts = 256;
 constexpr Duration kAskOwnersAgain = milliseconds(200);
 // Longer than nodes let a tenant wait for its garbage to be erased.
 constexpr Duration kTenantSpaceAwaited = seconds(90);
+// On a link that carries less in a second, a further copy costs more than the round trips that avoid it.
+constexpr std::size_t kRelayedBelow = 16 * kMiB;
 
 // Errors after which the same node may accept the chunk a moment later.
 bool for_now(const Error& error) {
@@ -66,9 +69,17 @@ class SyncRound {
 // One attempt to stage a chunk on several owners at once, with substitutes for those that fail or are slow.
 struct ChunkSender::Race {
   explicit Race(Loop& loop) : changed(loop) {}
-  void expire() {
-    ++timeouts;
-    changed.notify_all();
+  // Counts a timeout when all requests in flight are late.
+  void start_timer(Env& env, ChunkHolders& holders, Duration delay) {
+    auto all_late_at = [this, &holders, delay, begun = env.now()] {
+      Instant at = begun + delay;
+      for (const NodeId& node : awaited) at = std::max(at, holders.late_at(node, begun, delay));
+      return at;
+    };
+    timer.emplace(env, all_late_at, [this] {
+      ++timeouts;
+      changed.notify_all();
+    });
   }
 
   PendingChunk* pending = nullptr;
@@ -79,19 +90,20 @@ struct ChunkSender::Race {
   bool repeated = false;     // earlier attempts have taken longer than `slow_after`
   bool may_recover = false;  // a node has failed with a transient error
   Instant retry_until;
-  std::vector<NodeId> busy;
+  std::vector<NodeId> awaited, busy;
+  std::optional<ProgressTimer> timer;
   Error last{Code::too_few_nodes};
   Event changed;
 };
 
-Task<Result<Receipt>> ChunkSender::send_one(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored) {
-  if (stored.size() >= options_.probe_from) {
-    auto touched = co_await holders_.touch(node, chunk, options_.put_timeout);
-    if (touched.ok()) ++stats_.copies_found;
+Task<Result<Receipt>> ChunkSender::send_one(NodeId node, const PendingChunk& pending) {
+  const std::size_t size = pending.stored.size();
+  if (size >= options_.probe_from) {
+    auto touched = co_await holders_.touch(node, pending.chunk, options_.put_timeout);
+    if (touched.ok()) ++(pending.relayed ? stats_.copies_sent : stats_.copies_found);
     if (touched.ok() || !touched.is(Code::not_found)) co_return touched;
   }
-  std::size_t size = stored.size();
-  auto put = co_await holders_.put(node, chunk, form, std::move(stored), options_.put_timeout);
+  auto put = co_await holders_.put(node, pending.chunk, pending.form, pending.stored, options_.put_timeout);
   if (put.ok()) {
     ++(put->checked ? stats_.copies_found : stats_.copies_sent);
     stats_.bytes_sent += size;
@@ -105,7 +117,9 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
     const Status paused = co_await sleep_for(env_, kAskOwnersAgain);
     if (!paused.ok()) co_return;
   }
-  auto receipt = co_await send_one(node, race.pending->chunk, race.pending->form, race.pending->stored);
+  race.awaited.push_back(node);
+  auto receipt = co_await send_one(node, *race.pending);
+  std::erase(race.awaited, node);
   decrease(race.running);
   if (wave < race.wave) decrease(race.late);
   bool matches = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
@@ -142,20 +156,54 @@ bool ChunkSender::is_elsewhere(const PendingChunk& pending, const NodeId& node, 
 
 Task<Status> ChunkSender::stage(PendingChunk& pending) {
   if (holders_.paced()) CO_RETURN_IF_ERROR(co_await holders_.await_bandwidth(pending.stored.size()));
+  in_flight_.set_limit(window(SIZE_MAX));
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await in_flight_.acquire(pending.stored.size()));
+  in_flight_.set_limit(window(SIZE_MAX));  // the link may have been measured meanwhile
   CO_ASSIGN_OR_RETURN(pending.staged, co_await stripes_.stage(pending.chunk, pending.stored));
   pending.coded = !pending.staged.empty();
   if (pending.coded) co_return Status();
+  CO_RETURN_IF_ERROR(co_await relay(pending));
   co_return co_await stage_copies(pending);
 }
 
+Task<Status> ChunkSender::relay(PendingChunk& pending) {
+  const net::LinkMeter* link = holders_.link();
+  const bool slow = link && link->window(net::Direction::send, seconds(1), 0, kRelayedBelow) < kRelayedBelow;
+  if (!slow || pending.stored.size() < options_.probe_from) co_return Status();
+  auto owners = holders_.targets(options_.storage_class, pending.chunk, options_.copies);
+  owners.resize(std::min(owners.size(), options_.copies));
+  std::erase_if(owners, std::bind_front(&ChunkHolders::dead, &holders_));
+  if (owners.size() < 2) co_return Status();
+  const MovingDeadline late_at =
+      std::bind_front(&ChunkHolders::late_at, &holders_, owners.front(), env_.now(), options_.slow_after);
+  const Status staged = co_await with_moving_deadline(env_, late_at, stage_through(pending, std::move(owners)));
+  co_return staged.is(Code::cancelled) ? staged : Status();
+}
+
+Task<Status> ChunkSender::stage_through(PendingChunk& pending, std::vector<NodeId> owners) {
+  const NodeId first = owners.front();
+  CO_ASSIGN_OR_RETURN(const Receipt receipt, co_await send_one(first, pending));
+  if (receipt.node != first || receipt.chunk != pending.chunk) co_return Code::bad_message;
+  pending.staged.push_back(receipt);
+  if (receipt.checked) co_return Status();  // it existed, so the others probably have it
+  net::EncodeChunkRequest forward{.chunk = pending.chunk, .targets = {owners.begin() + 1, owners.end()}};
+  CO_RETURN_IF_ERROR(co_await holders_.encode(first, std::move(forward), Buffer(), options_.put_timeout));
+  pending.relayed = true;
+  co_return Status();
+}
+
 Task<Status> ChunkSender::stage_copies(PendingChunk& pending) {
-  const Instant begun = env_.now(), retry_until = begun + options_.retry_for;
-  while (true) {
+  const Instant begun = env_.now();
+  Instant retry_until = begun + options_.retry_for;
+  for (bool first = true;; first = false) {
     Race race(env_.loop());
     race.pending = &pending;
     race.retry_until = retry_until;
     race.repeated = env_.now() > begun + options_.slow_after;
     CO_RETURN_IF_ERROR(co_await ask_owners(race));
+    // A long transfer that breaks has not used up the time for retries.
+    if (const net::LinkMeter* link = holders_.link(); link && first)
+      retry_until = link->explains_wait_until(begun, link->last_progress(net::Direction::send)) + options_.retry_for;
     const dht::Spread::Level narrow = too_narrow(pending);
     // Without an error, the missing node has joined so recently that this client does not know it yet.
     const bool may_appear = race.last.is(Code::too_few_nodes);
@@ -212,8 +260,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   launch(wanted - std::min(wanted, pending.staged.size()));
   // The timer expires twice: then substitutes are started for slow nodes, and finally the minimum of copies is
   // accepted.
-  auto expire = [&race] { race.expire(); };
-  TimerId timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
+  race.start_timer(env_, holders_, options_.slow_after);
   bool cancelled = false;
   while (!cancelled) {
     std::size_t missing = wanted - std::min(wanted, pending.staged.size());
@@ -229,7 +276,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     if (race.timeouts > 0 && race.wave == 0) {
       race.wave = 1;
       race.late = race.running;
-      timer = env_.clock().call_at(env_.now() + options_.slow_after, UniqueFunction<void()>(expire));
+      race.start_timer(env_, holders_, options_.slow_after);
     }
     CHECK(race.late <= race.running);
     std::size_t on_time = race.running - race.late;
@@ -245,7 +292,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     }
     cancelled = !co_await race.changed.wait();
   }
-  env_.clock().cancel(timer);
+  race.timer.reset();
   co_await group.stop();
   if (cancelled) co_return Code::cancelled;
   co_return Status();

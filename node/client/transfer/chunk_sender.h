@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/semaphore.h"
 #include "base/task_group.h"
 #include "chunker/pack.h"
 #include "dht/ring/spread.h"
@@ -46,6 +47,7 @@ struct PendingChunk {
   std::vector<Receipt> durable;
   bool coded = false;               // the receipts are those of shards
   bool staged_in_one_zone = false;  // no other zone took a copy
+  bool relayed = false;             // one owner has passed it on to the others
 
   std::size_t copies() const { return staged.size() + durable.size(); }
 };
@@ -68,10 +70,15 @@ class ChunkSender {
   Task<Status> make_durable(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
   // Gives up all shards, and makes copies of their chunks durable.
   Task<Status> replace_stripes(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
+  std::size_t window(std::size_t max) { return holders_.window(net::Direction::send, max); }
   const SendStats& stats() const { return stats_; }
 
  private:
   struct Race;
+  // Sends the chunk to one owner, which passes it on to the others. There, stage_copies() finds it.
+  Task<Status> stage_through(PendingChunk& pending, std::vector<NodeId> owners);
+  // Does that if the link is slow. Fails only when cancelled.
+  Task<Status> relay(PendingChunk& pending);
   Task<Status> stage_copies(PendingChunk& pending);
   // Stages copies of the coded chunks that lack a durable shard. Returns whether there were any.
   Task<Result<bool>> replace_incomplete(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
@@ -83,7 +90,7 @@ class ChunkSender {
   // Sends the chunk to owners that do not have it, until enough have it. Fails only when cancelled.
   Task<Status> ask_owners(Race& race);
   Task<void> send_to(Race& race, NodeId node);
-  Task<Result<Receipt>> send_one(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored);
+  Task<Result<Receipt>> send_one(NodeId node, const PendingChunk& pending);
   Task<void> sync_round(std::vector<std::unique_ptr<PendingChunk>>& pending_chunks);
   Task<void> sync_node(NodeId node, std::vector<Receipt> staged, std::vector<Receipt>& durable);
 
@@ -91,6 +98,7 @@ class ChunkSender {
   ChunkHolders& holders_;
   const SendOptions options_;
   SendStats stats_;
+  Semaphore in_flight_{env_.loop(), SIZE_MAX};  // bytes of the chunks that are being staged
   StripeSender stripes_{env_, holders_, options_, stats_};
 };
 

@@ -5,6 +5,7 @@
 #include "base/decrease.h"
 #include "base/event.h"
 #include "base/pool.h"
+#include "base/progress_timer.h"
 #include "base/task_group.h"
 #include "chunker/unpack.h"
 
@@ -73,7 +74,8 @@ Task<void> ChunkSources::read_copy(Race& race, NodeId node) {
     if (!verified.ok()) held = verified.error();
   }
   if (held.ok()) {
-    times_.note(node, env_.now() - begun);
+    // The time of a manifest node says nothing about that of a chunk.
+    if (race.wanted.file_offset || held->bytes.size() >= kCodedBytesMin) times_.note(node, env_.now() - begun);
     if (race.wanted.large) holders_.stripes.expects_shards = race.record && !race.record->storage_class.empty();
     StoredBytes bytes{.buffers = Buffers(1, held->bytes), .compressed = compressed};
     if (!race.won) race.won = std::move(bytes);
@@ -180,7 +182,7 @@ Task<Status> ChunkSources::run(Race& race) {
   std::size_t& next = race.next;
   Status status;
   while (!race.decided() && !race.only_in_tier() && status.ok() && (race.running > 0 || next < race.sources.size())) {
-    TimerId timer = kNoTimer;
+    std::optional<ProgressTimer> hedge;
     if (next < race.sources.size()) {
       const std::optional<NodeId> source = race.sources[next++];
       const std::size_t running = ++race.running;
@@ -188,10 +190,12 @@ Task<Status> ChunkSources::run(Race& race) {
       if (race.running < running) continue;
       const Duration delay = source ? times_.hedge_delay(*source) : options_.hedge_max;
       auto wake = [&race] { race.changed.notify_all(); };
-      if (next < race.sources.size()) timer = env_.clock().call_at(env_.now() + delay, UniqueFunction<void()>(wake));
+      auto late_at = [this, source, delay, begun = env_.now()] {
+        return source ? holders_.late_at(*source, begun, delay) : begun + delay;
+      };
+      if (next < race.sources.size()) hedge.emplace(env_, late_at, wake);
     }
     if (!race.decided()) status = co_await race.changed.notified();
-    env_.clock().cancel(timer);
   }
   co_await group.stop();
   if (status.ok() && !race.decided() && race.record && race.record->has_object() && options_.from_tiers)
@@ -202,7 +206,8 @@ Task<Status> ChunkSources::run(Race& race) {
 Task<Result<StoredBytes>> ChunkSources::read(WantedBytes wanted) {
   const std::size_t bytes = wanted.range.whole ? wanted.stored_size : wanted.range.length;
   if (holders_.paced() && bytes > 0) CO_RETURN_IF_ERROR(co_await holders_.await_bandwidth(bytes));
-  const Instant deadline = env_.now() + options_.reconnect_timeout;
+  const Instant begun = env_.now();
+  std::optional<Instant> deadline;
   std::optional<std::vector<Holder>> named;  // by the record that was read last
   std::optional<Error> damage;               // a holder reports it once, and then removes its copy
   for (unsigned moves = 0;;) {
@@ -221,7 +226,11 @@ Task<Result<StoredBytes>> ChunkSources::read(WantedBytes wanted) {
       named = race.record->all_holders();
       continue;
     }
-    if (!race.errors.reconnecting || env_.now() + kReconnectPause >= deadline) co_return damage.value_or(error);
+    // A long transfer that breaks has not used up the time for retries.
+    if (const net::LinkMeter* link = holders_.link(); !deadline)
+      deadline = (link ? link->explains_wait_until(begun, link->last_progress(net::Direction::receive)) : begun) +
+                 options_.reconnect_timeout;
+    if (!race.errors.reconnecting || env_.now() + kReconnectPause >= *deadline) co_return damage.value_or(error);
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kReconnectPause));
   }
 }

@@ -93,7 +93,8 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       extents.assign(found->extents.begin(), found->extents.end());
       found_to = found->covered_to;
     }
-    bool free_space = slots.empty() || (in_flight < options.window_bytes && slots.size() < kSlotsMax);
+    const std::size_t window = holders_.window(net::Direction::receive, options.window_bytes);
+    bool free_space = slots.empty() || (in_flight < window && slots.size() < kSlotsMax);
     if (!extents.empty() && free_space) {
       auto slot = std::make_unique<FetchSlot>(env_.loop());
       slot->placed = extents.front();
@@ -140,7 +141,8 @@ Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64
   Status status;
   TaskGroup group(env_.loop());
   while (status.ok() && (at < end || !parts.empty())) {
-    if (at < end && parts.size() < kPatchedPartsAtOnce && at < hole_at) {
+    const std::size_t window = holders_.window(net::Direction::receive, kPatchedPartsAtOnce * kPatchedPart);
+    if (at < end && parts.size() * kPatchedPart < window && at < hole_at) {
       PatchedPart& part = *parts.emplace_back(std::make_unique<PatchedPart>(env_.loop()));
       part.offset = at;
       part.length = std::min(kPatchedPart, std::min(end, hole_at) - at);

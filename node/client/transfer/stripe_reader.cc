@@ -51,7 +51,8 @@ class StripeReader::Requests {
   struct Request {
     Source& source;
     chunker::ShardPiece piece;
-    Instant begun, late_at;
+    Instant begun;
+    Duration hedge_delay;
     bool running = true;
     std::optional<Buffer> bytes;
 
@@ -72,6 +73,9 @@ class StripeReader::Requests {
   // Does nothing if an earlier request to this source covers the piece.
   void start(Source& source, chunker::ShardPiece piece);
   Task<void> ask(Request& request);
+  Instant late_at(const Request& request) const {
+    return reader_.holders_.late_at(request.source.node, request.begun, request.hedge_delay);
+  }
   // Until a request ends or becomes late.
   Task<Status> wait();
 
@@ -164,7 +168,7 @@ void StripeReader::Requests::start(Source& source, chunker::ShardPiece piece) {
   // With the header of the chunk, the first data shard can also serve to restore the beginning of another one.
   if (piece.offset <= 2 * chunker::kHeaderSize) piece = {piece.shard, 0, piece.offset + piece.length};
   const Instant now = env_.now();
-  requests_.push_back(Request{source, piece, now, now + reader_.times_.hedge_delay(source.node)});
+  requests_.push_back(Request{source, piece, now, reader_.times_.hedge_delay(source.node)});
   tasks_.spawn(ask(requests_.back()));
 }
 
@@ -197,7 +201,7 @@ Task<Status> StripeReader::Requests::wait() {
   auto can_be_late = [](const Request& request) { return request.running && request.source.rank < SourceRank::late; };
   std::optional<Instant> next;
   for (const Request& request : requests_)
-    if (can_be_late(request)) next = std::min(request.late_at, next.value_or(request.late_at));
+    if (can_be_late(request)) next = std::min(late_at(request), next.value_or(late_at(request)));
   Status status;
   if (!ended_) {
     auto wake = [this] { changed_.notify_all(); };
@@ -207,7 +211,7 @@ Task<Status> StripeReader::Requests::wait() {
   }
   ended_ = false;
   for (Request& request : requests_)
-    if (can_be_late(request) && request.late_at <= env_.now()) request.source.rank = SourceRank::late;
+    if (can_be_late(request) && late_at(request) <= env_.now()) request.source.rank = SourceRank::late;
   co_return status;
 }
 
@@ -249,7 +253,7 @@ Task<void> StripeReader::Requests::stop() {
   const Instant now = env_.now();
   for (const Request& request : requests_) {
     const Duration time = std::min<Duration>((now - request.begun) * kAvoidanceFactor, kAvoidanceMax);
-    if (request.running && request.late_at <= now) reader_.holders_.stripes.avoid(request.source.node, now + time);
+    if (request.running && late_at(request) <= now) reader_.holders_.stripes.avoid(request.source.node, now + time);
   }
   return tasks_.stop();
 }

@@ -3,8 +3,7 @@
 #include <algorithm>
 
 #include "base/backoff.h"
-#include "base/deadline.h"
-#include "base/pending_result.h"
+#include "base/progress_timer.h"
 #include "node/client/transfer/chunk_sender.h"
 
 namespace vnetfs::node {
@@ -14,11 +13,6 @@ namespace {
 // Longer than a client takes to learn that a node is dead.
 constexpr Duration kCodingPause = seconds(20);
 constexpr Duration kBusyEncoderAwaited = seconds(1), kBusyEncoderPause = milliseconds(50);
-
-Task<void> deliver_stripe(Task<Result<net::EncodedChunk>> work, PendingResult<net::EncodedChunk>& into) {
-  auto encoded = co_await std::move(work);
-  into.set(std::move(encoded));
-}
 
 }  // namespace
 
@@ -41,7 +35,8 @@ Task<Result<std::vector<Receipt>>> StripeSender::stage(ChunkId chunk, Buffer sto
   if (options_.code.coded() && stored.size() >= kCodedBytesMin && env_.now() >= holders_.copies_until)
     request.targets = targets(chunk);
   if (request.targets.empty()) co_return std::vector<Receipt>();
-  auto encoded = co_await unless_stalled(find_or_send(std::move(request), std::move(stored)));
+  const NodeId encoder = request.targets.front();
+  auto encoded = co_await unless_stalled(encoder, find_or_send(std::move(request), std::move(stored)));
   if (encoded.ok()) {
     progress_ = env_.now();
     co_return std::move(encoded->receipts);
@@ -81,16 +76,12 @@ Task<Result<net::EncodedChunk>> StripeSender::ask(net::EncodeChunkRequest reques
 }
 
 // While other chunks arrive, this one may only be waiting for the client's link, on which copies would take longer.
-Task<Result<net::EncodedChunk>> StripeSender::unless_stalled(Task<Result<net::EncodedChunk>> work) {
+Task<Result<net::EncodedChunk>> StripeSender::unless_stalled(NodeId encoder, Task<Result<net::EncodedChunk>> work) {
   const Duration stalled_after = 2 * options_.slow_after;  // for two hops
-  PendingResult<net::EncodedChunk> pending(env_.loop());
-  TaskGroup group(env_.loop());
-  group.spawn(deliver_stripe(std::move(work), pending));
-  auto encoded = co_await with_timeout(env_, stalled_after, pending.wait());
-  while (encoded.is(Code::timed_out) && !pending.is_set() && env_.now() < progress_ + stalled_after)
-    encoded = co_await with_deadline(env_, progress_ + stalled_after, pending.wait());
-  co_await group.stop();
-  co_return encoded;
+  auto stalled_at = [this, encoder, stalled_after, begun = env_.now()] {
+    return std::max(progress_ + stalled_after, holders_.late_at(encoder, begun, stalled_after));
+  };
+  return with_moving_deadline(env_, stalled_at, std::move(work));
 }
 
 }  // namespace vnetfs::node

@@ -25,7 +25,7 @@ class StripeSender {
   std::vector<NodeId> targets(const ChunkId& chunk);
   Task<Result<net::EncodedChunk>> find_or_send(net::EncodeChunkRequest request, Buffer stored);
   Task<Result<net::EncodedChunk>> ask(net::EncodeChunkRequest request, Buffer stored);
-  Task<Result<net::EncodedChunk>> unless_stalled(Task<Result<net::EncodedChunk>> work);
+  Task<Result<net::EncodedChunk>> unless_stalled(NodeId encoder, Task<Result<net::EncodedChunk>> work);
 
   Env& env_;
   ChunkHolders& holders_;

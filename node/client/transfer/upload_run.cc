@@ -91,7 +91,7 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   PendingChunk& sent = *batch_->pending_chunks.emplace_back(std::make_unique<PendingChunk>());
   sent = {.chunk = chunk.id, .form = form_of(chunk.header), .stored = std::move(chunk.stored)};
   batch_->staging.spawn(stage(sent));
-  if (batch_->held >= options_.window_bytes / 2) CO_RETURN_IF_ERROR(close_batch());
+  if (batch_->held >= sender_.window(options_.window_bytes / 2)) CO_RETURN_IF_ERROR(close_batch());
   co_return Status();
 }
 

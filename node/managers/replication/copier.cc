@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "base/decrease.h"
 #include "base/mac.h"
 #include "base/pool.h"
 #include "chunker/form.h"
 #include "chunker/unpack.h"
 #include "net/channel.h"
+#include "net/request_renewal.h"
 #include "node/managers/replication/stripe_fetch.h"
 #include "node/server/throttle/client_metrics.h"
 
@@ -22,7 +24,7 @@ constexpr Duration kFullFor = seconds(30);
 // A copy that would wait longer than this at the current rate is refused as `busy`.
 constexpr Duration kQueueWaitMax = seconds(30);
 // How long to try the sources of a copy. A source that is serving clients may respond late.
-constexpr Duration kSourceTimeout = seconds(60);
+constexpr Duration kSourceTimeout = seconds(60), kSourceTimeoutMin = seconds(3);
 // Busy sources are asked again after this time.
 constexpr Duration kSourceRetryDelay = milliseconds(200);
 // The assumed speed of the disk when no rate limit applies.
@@ -137,6 +139,7 @@ Task<Result<Permit>> Copier::enter(std::size_t size, bool urgent) {
   const Instant asked = env_.now();
   CO_RETURN_IF_ERROR(co_await rate_.take(static_cast<double>(size)));
   if (rate_.rate() != TokenBucket::kUnlimited && env_.now() - asked > kHeldBack) held_back_ = env_.now();
+  lane(urgent).memory.set_limit(holders_.window(net::Direction::receive, kBytesInFlight));
   co_return co_await lane(urgent).memory.acquire(std::max<std::size_t>(size, 1));
 }
 
@@ -179,7 +182,8 @@ Task<Result<HeldBytes>> Copier::fetch(const net::CopyChunkRequest& request, net:
     auto left = static_cast<int>(sources.size());
     for (const NodeId& source : sources) {
       const Holder holder{.node = source, .shard = request.shard};
-      auto held = co_await fetch_from(request, holder, (deadline - env_.now()) / left--, copied.fingerprint);
+      const Duration timeout = std::max<Duration>((deadline - env_.now()) / left--, kSourceTimeoutMin);
+      auto held = co_await fetch_from(request, holder, timeout, copied.fingerprint);
       if (held.is(Code::cancelled)) co_return Code::cancelled;
       if (held.ok()) {
         copied.moved = held->bytes.size();
@@ -227,10 +231,17 @@ Task<Result<HeldBytes>> Copier::rebuild(const net::CopyChunkRequest& request, ne
 }
 
 Task<Result<HeldBytes>> Copier::obtain(const net::CopyChunkRequest& request, net::CopyResult& copied) {
+  ++obtaining_;
   auto held = co_await fetch(request, copied);
-  if (held.ok() || held.is(Code::cancelled) || held.is(Code::busy)) co_return held;
-  if (request.stripe) held = co_await rebuild(request, copied);
-  if (held.ok() || held.is(Code::cancelled) || !request.object || request.shard != 0 || !read_object) co_return held;
+  const bool lacking = !held.ok() && !held.is(Code::cancelled) && !held.is(Code::busy);
+  if (lacking && request.stripe) held = co_await rebuild(request, copied);
+  if (lacking && !held.ok() && !held.is(Code::cancelled) && request.object && request.shard == 0 && read_object)
+    held = co_await recall(request, copied);
+  decrease(obtaining_);
+  co_return held;
+}
+
+Task<Result<HeldBytes>> Copier::recall(const net::CopyChunkRequest& request, net::CopyResult& copied) {
   HeldBytes recalled{.form = request.object->compressed ? kFormCompressed : ValueForm(0)};
   CO_ASSIGN_OR_RETURN(recalled.bytes, co_await read_object(request.chunk, *request.object));
   copied.moved = recalled.bytes.size();
@@ -247,6 +258,7 @@ Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, P
   if (!staged.ok()) co_return staged.error();
   CO_ASSIGN_OR_RETURN(Permit written, co_await lane(urgent).not_durable.acquire(size));
   memory.release();
+  lane(urgent).memory.set_limit(holders_.window(net::Direction::receive, kBytesInFlight));
   co_return co_await durable(std::move(*staged));
 }
 
@@ -294,8 +306,13 @@ Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Finger
   co_return verified.ok() && verified->number >= at_least;
 }
 
+Task<Result<net::CopyResult>> Copier::serve_copy(net::RequestContext context, net::CopyChunkRequest request) {
+  const net::RequestRenewal renewal(env_, context, [this] { return obtaining_ > 0 ? env_.now() : Instant(); });
+  co_return co_await copy(std::move(request));
+}
+
 void Copier::serve(net::Dispatcher& dispatcher) {
-  dispatcher.on<net::CopyChunk>([this](net::RequestContext, auto request) { return copy(std::move(request)); });
+  dispatcher.on<net::CopyChunk>(&Copier::serve_copy, this);
   dispatcher.on<net::VerifyChunk>(verify_copy, this);
 }
 

@@ -47,6 +47,7 @@ class Copier {
     Semaphore memory;  // bytes of copies in memory
     Semaphore not_durable;
   };
+  Task<Result<net::CopyResult>> serve_copy(net::RequestContext context, net::CopyChunkRequest request);
   Lane& lane(bool urgent) { return urgent ? urgent_ : others_; }
   std::size_t queue_max(bool urgent) const;
   Task<Result<Permit>> enter(std::size_t size, bool urgent);
@@ -63,10 +64,11 @@ class Copier {
   Task<Result<Buffer>> read_shard(const net::CopyChunkRequest& request, Holder source, Duration timeout);
   Task<Result<HeldBytes>> fetch_from(const net::CopyChunkRequest& request, Holder source, Duration timeout,
                                      net::Fingerprint& fingerprint);
-  // These return the requested value, from a source, from the stripe or from either, and fill in `copied` except for
-  // the receipt.
+  // These return the requested value, from a source, the stripe, the tier or any of them, and fill in `copied` except
+  // for the receipt.
   Task<Result<HeldBytes>> fetch(const net::CopyChunkRequest& request, net::CopyResult& copied);
   Task<Result<HeldBytes>> rebuild(const net::CopyChunkRequest& request, net::CopyResult& copied);
+  Task<Result<HeldBytes>> recall(const net::CopyChunkRequest& request, net::CopyResult& copied);
   Task<Result<HeldBytes>> obtain(const net::CopyChunkRequest& request, net::CopyResult& copied);
   Task<Result<Receipt>> keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory);
 
@@ -78,6 +80,7 @@ class Copier {
   // Held by the only normal copy that waits for clients and for the rate, so that endangered chunks and reads by other
   // nodes do not queue behind all normal copies.
   Semaphore admission_;
+  std::size_t obtaining_ = 0;  // copies that wait for other nodes or a tier, with timeouts that follow progress
   TokenBucket rate_;
   std::optional<Instant> full_;       // when a copy last failed for lack of space
   std::optional<Instant> held_back_;  // when the rate last delayed a copy

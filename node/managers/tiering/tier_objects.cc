@@ -1,6 +1,6 @@
 #include "node/managers/tiering/tier_objects.h"
 
-#include "base/deadline.h"
+#include "base/progress_timer.h"
 #include "chunker/unpack.h"
 
 namespace vnetfs::node {
@@ -138,7 +138,11 @@ Task<Result<Chunk>> TierObjects::read(ChunkId chunk, std::uint64_t offset, std::
   const TierObject object = *record->object;
   if (offset > object.stored_size) co_return Error(Code::invalid_argument, "the range begins behind the chunk");
   length = std::min(length, object.stored_size - offset);
-  auto bytes = co_await with_timeout(env_, kReadTimeout, read_range(chunk, object, offset, length));
+  const std::function<Instant()> progress = [this, &object] {
+    const auto store = registry_.stores().find(object.tier);
+    return store == registry_.stores().end() ? Instant() : store->second->last_progress();
+  };
+  auto bytes = co_await with_stall_timeout(env_, kReadTimeout, progress, read_range(chunk, object, offset, length));
   const ValueForm form = object.compressed ? kFormCompressed : ValueForm(0);
   if (bytes.ok()) co_return Chunk{std::move(*bytes), object.stored_size, form};
   if (bytes.is(Code::cancelled)) co_return Code::cancelled;

@@ -49,6 +49,11 @@ Tiering::Tiering(Env& env, dht::Membership& membership, Metadata& metadata, File
   };
   records.erase_object = std::bind_front(&TierObjects::erase, &objects_);
   files.chunk_service().read_tier = std::bind_front(&TierObjects::read, &objects_);
+  files.chunk_service().tier_progress = [this] {
+    Instant last;
+    for (const auto& named : registry_.stores()) last = std::max(last, named.second->last_progress());
+    return last;
+  };
   copier.read_object = std::bind_front(&TierObjects::read_all, &objects_);
   copies.tiers = &objects_;
 }

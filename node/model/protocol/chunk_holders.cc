@@ -2,6 +2,20 @@
 
 namespace vnetfs::node {
 
+namespace {
+// Enough to keep the link busy during the round trips between two chunks.
+constexpr Duration kTransferWindowTime = seconds(8);
+constexpr std::size_t kTransferWindowMin = 2 * kChunkSizeDefault + kMiB;
+}  // namespace
+
+std::size_t ChunkHolders::window(net::Direction direction, std::size_t max) {
+  return link() ? link()->window(direction, kTransferWindowTime, kTransferWindowMin, max) : max;
+}
+
+Instant ChunkHolders::late_at(const NodeId& node, Instant begun, Duration delay) {
+  return (link() ? link()->explains_wait_until(begun, last_progress(node)) : begun) + delay;
+}
+
 Task<Status> ChunkHolders::await_bandwidth(std::size_t) { co_return Status(); }
 
 Task<Result<HeldBytes>> ChunkHolders::get_shard(NodeId node, ChunkId chunk, ValueForm shard, std::uint64_t offset,

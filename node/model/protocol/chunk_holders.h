@@ -8,6 +8,7 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "net/call.h"
+#include "net/link_meter.h"
 #include "net/messages/location.h"
 #include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
@@ -58,6 +59,15 @@ class ChunkHolders {
   // Fails only with `cancelled`.
   virtual Task<Status> await_bandwidth(std::size_t bytes);
   virtual bool paced() { return false; }
+  // Null if there is no network.
+  virtual const net::LinkMeter* link() { return nullptr; }
+  // When chunks last moved from or to this node. The timeouts below count from then.
+  virtual Instant last_progress(const NodeId&) { return Instant(); }
+  // The bytes that a transfer should have in flight, at most `max`.
+  std::size_t window(net::Direction direction, std::size_t max);
+  // When a request has waited for the node for `delay`. The time that it waits for the link does not count, since
+  // another node would not help then.
+  Instant late_at(const NodeId& node, Instant begun, Duration delay);
 
   // Receipts for staged copies. touch() fails with `not_found` when the node does not have the bytes; they must be put
   // then.

@@ -8,6 +8,7 @@
 #include "base/pool.h"
 #include "dht/ring/spread.h"
 #include "net/channel.h"
+#include "net/request_renewal.h"
 #include "node/model/access/may_write.h"
 
 namespace vnetfs::node {
@@ -80,6 +81,11 @@ Task<Result<net::EncodedChunk>> ChunkEncoder::handle(net::RequestContext context
   bool permitted = reads_everything(*context.peer);
   if (request.existing) permitted = co_await service_.may_find(context, request.chunk);
   if (!permitted) co_return Error(Code::permission_denied, "this access key must store new chunks as copies");
+  const net::RequestRenewal renewal(env_, context, [this, targets = request.targets] {
+    Instant last;
+    for (const NodeId& node : targets) last = std::max(last, holders_.last_progress(node));
+    return last;
+  });
   if (!request.code.coded() && !request.existing && context.payload.empty())
     co_return co_await forward_copies(env_, store_, holders_, arriving_.memory, request);
   if (context.peer->role != net::Role::member && !request.existing && context.payload.size() < kCodedBytesMin)

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "chunker/unpack.h"
+#include "net/request_renewal.h"
 #include "node/model/access/key_use.h"
 #include "node/model/access/may_write.h"
 #include "node/model/protocol/chunk_messages.h"
@@ -112,6 +113,7 @@ Task<Result<net::Reply<net::ReadChunk>>> get(ChunkService& service, ChunkStore& 
   if (request.background && context.peer->role == net::Role::member) {
     CO_ASSIGN_OR_RETURN(chunk, co_await service.get_to_copy(value));
   } else if (request.from_tier) {
+    const net::RequestRenewal renewal(service.env(), context, service.tier_progress);
     CO_ASSIGN_OR_RETURN(chunk, co_await service.get_tiered(request.id, request.offset, request.length));
   } else {
     CO_ASSIGN_OR_RETURN(chunk, co_await store.get(value, request.offset, request.length));
@@ -162,6 +164,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
   Chunk chunk;
   // Before the reservation, which reads from the disk would wait for.
   if (request.from_tier) {
+    const net::RequestRenewal renewal(service.env(), context, service.tier_progress);
     CO_ASSIGN_OR_RETURN(chunk, co_await service.get_tiered(request.id, request.offset, request.length));
   }
   CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(context.peer->share(), bytes_max));

@@ -61,6 +61,7 @@ class ChunkService {
   // See ChunkHolders::get_tiered().
   Task<Result<Chunk>> get_tiered(ChunkId chunk, std::uint64_t offset, std::uint64_t length);
   std::function<Task<Result<Chunk>>(ChunkId, std::uint64_t offset, std::uint64_t length)> read_tier;
+  std::function<Instant()> tier_progress;  // when a transfer with a tier last advanced
   // While it returns an error, all new copies and shards are refused with that.
   std::function<Status()> takes_chunks = [] { return Status(); };
 

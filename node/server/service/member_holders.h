@@ -22,6 +22,8 @@ class MemberHolders final : public ChunkHolders {
   std::string name(const NodeId& node) override { return others_.name(node); }
   bool takes_data(const NodeId& node) override { return others_.takes_data(node); }
   bool has_zones() override { return others_.has_zones(); }
+  const net::LinkMeter* link() override { return others_.link(); }
+  Instant last_progress(const NodeId& node) override { return others_.last_progress(node); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout) override;

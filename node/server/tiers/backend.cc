@@ -10,7 +10,7 @@ namespace {
 class DirectoryBackend final : public Backend {
  public:
   DirectoryBackend(Env& env, std::string root)
-      : disk_(env.disk()), root_(std::move(root)), calls_(env.loop(), kCallsAtOnce) {}
+      : env_(env), disk_(env.disk()), root_(std::move(root)), calls_(env.loop(), kCallsAtOnce) {}
 
   Task<Status> put(std::string name, Buffer bytes) override {
     CO_ASSIGN_OR_RETURN(const Permit call, co_await calls_.acquire(1));
@@ -25,6 +25,7 @@ class DirectoryBackend final : public Backend {
     CO_ASSIGN_OR_RETURN(const auto file, co_await disk_.open(path(name), options));
     const std::vector<ByteView> pieces(1, bytes.view());
     CO_RETURN_IF_ERROR(co_await file->write_durable(0, pieces));
+    progress_ = env_.now();
     CO_RETURN_IF_ERROR(co_await disk_.sync_directory(folder));
     co_return co_await disk_.sync_directory(root_);
   }
@@ -35,9 +36,16 @@ class DirectoryBackend final : public Backend {
     options.read_only = true;
     CO_ASSIGN_OR_RETURN(const auto file, co_await disk_.open(path(name), options));
     Buffer bytes = Buffer::allocate(length);
-    CO_ASSIGN_OR_RETURN(const std::size_t read, co_await file->read_at(offset, bytes.writable()));
-    co_return bytes.slice(0, read);
+    for (std::size_t at = 0; at < length; at += kReadAtOnce) {
+      const MutableBytes piece = bytes.writable().subspan(at, std::min(kReadAtOnce, length - at));
+      CO_ASSIGN_OR_RETURN(const std::size_t read, co_await file->read_at(offset + at, piece));
+      if (read < piece.size()) co_return bytes.slice(0, at + read);
+      if (length >= kReadAtOnce) progress_ = env_.now();
+    }
+    co_return bytes;
   }
+
+  Instant last_progress() const override { return progress_; }
 
   Task<Status> erase(std::string name) override {
     CO_ASSIGN_OR_RETURN(const Permit call, co_await calls_.acquire(1));
@@ -70,12 +78,15 @@ class DirectoryBackend final : public Backend {
   // A file server that hangs must not take all threads that the node has for its own disk.
   static constexpr std::size_t kCallsAtOnce = 4;
   static constexpr std::size_t kNamesAtOnce = 1000;
+  static constexpr std::size_t kReadAtOnce = 512 * kKiB;  // so that a slow file server shows progress
 
   std::string path(const std::string& name) const { return root_ + "/" + name; }
 
+  Env& env_;
   Disk& disk_;
   const std::string root_;
   Semaphore calls_;
+  Instant progress_;
 };
 
 class S3Backend final : public Backend {
@@ -93,6 +104,7 @@ class S3Backend final : public Backend {
     for (s3_client::ListedObject& object : listing.objects) page.names.push_back(std::move(object.key));
     co_return page;
   }
+  Instant last_progress() const override { return bucket_->client().last_progress(); }
 
  private:
   const std::unique_ptr<s3_client::Bucket> bucket_;

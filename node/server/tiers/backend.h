@@ -27,6 +27,8 @@ class Backend {
   virtual Task<Status> erase(std::string name) = 0;
   // `prefix` is empty, or includes a folder. `token` is empty, or `next` of the page before.
   virtual Task<Result<ObjectNames>> list(std::string prefix, std::string token) = 0;
+  // When any transfer last advanced, if the backend can tell. Timeouts count from then.
+  virtual Instant last_progress() const { return Instant(); }
 };
 
 // Creates the backends of a program that embeds a node. Returns null for a URL that it does not know.

@@ -2,6 +2,7 @@
 
 #include "base/deadline.h"
 #include "base/metrics.h"
+#include "base/progress_timer.h"
 #include "chunker/unpack.h"
 
 namespace vnetfs::node {
@@ -66,7 +67,8 @@ Status TierStore::health() const {
 }
 
 Task<Status> TierStore::change(Task<Status> request) {
-  const Status done = co_await with_timeout<void>(env_, kRequestTimeout, std::move(request));
+  const std::function<Instant()> progress = std::bind_front(&TierStore::last_progress, this);
+  const Status done = co_await with_stall_timeout<void>(env_, kRequestTimeout, progress, std::move(request));
   if (done.ok() || done.is(Code::cancelled)) co_return done;
   note_refusal(failed(done.error()));
   co_return refusal_;
@@ -96,7 +98,9 @@ Task<Result<Buffer>> TierStore::read(ChunkId chunk, TierObject object, std::size
   const ObjectFormat::Range wanted{offset, length}, range = ObjectFormat::sealed_range(object, wanted);
   const std::string name = format_.name(chunk, object);
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await enter("get", range.length));
-  auto bytes = co_await with_timeout(env_, kRequestTimeout, (*backend_)->get(name, range.offset, range.length));
+  const std::function<Instant()> progress = std::bind_front(&TierStore::last_progress, this);
+  auto bytes =
+      co_await with_stall_timeout(env_, kRequestTimeout, progress, (*backend_)->get(name, range.offset, range.length));
   auto open = [&] { return format_.open(chunk, object, wanted, *bytes); };
   if (bytes.ok()) bytes = co_await env_.pool().run(open);
   if (bytes.ok()) co_return bytes;

@@ -23,6 +23,7 @@ class TierStore {
   // The result of the last probe, or else the error of a recent put or erase.
   Status health() const;
   bool responds() const { return probed_.ok(); }
+  Instant last_progress() const { return backend_.ok() ? (*backend_)->last_progress() : Instant(); }
   bool needs_probe(Duration period) const {
     return probes_ == 0 && (!confirmed_at_ || env_.now() >= *confirmed_at_ + period);
   }
