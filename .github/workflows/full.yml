@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tier: [foreign, coverage, sanitizers, mutants, fuzz, seeds]
+        tier: [foreign, links, coverage, sanitizers, mutants, fuzz, seeds]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
