@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/loop_scheduler.h"
+
 namespace vnetfs {
 
 Task<bool> WaitPoint::suspend(bool cancellable) {
@@ -12,7 +14,13 @@ Task<bool> WaitPoint::suspend(bool cancellable) {
     begin_wait(frame->detach_thread(), &woken, cancellable);
     return nullptr;
   };
+  Loop& loop = loop_;
+  std::shared_ptr<LoopWork> work;
+  if (loop.work_) work = LoopScheduler::switch_to(loop, nullptr);
   co_await stop_here;
+  if (!work) co_return woken;
+  if (LoopScheduler::must_wait(*work)) co_await LoopScheduler::wait_for_turn(*work);
+  LoopScheduler::switch_to(loop, std::move(work));
   co_return woken;
 }
 
@@ -47,6 +55,7 @@ void WaitPoint::wake() {
 }
 
 void WaitPoint::wake_now() {
+  const LoopCharge interrupted(loop_);
   if (continuation_) end_wait(true, true);
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 
 #include "base/asio.h"
@@ -9,7 +10,9 @@
 
 namespace vnetfs {
 
+class LoopScheduler;
 class WaitPoint;
+struct LoopWork;
 
 // A node's protocol state is used by the loop thread only. From other threads, only asio::post(context(), …) is safe.
 class Loop {
@@ -23,11 +26,17 @@ class Loop {
 
   // The number of suspended coroutines. Zero after everything was stopped.
   std::size_t suspended() const { return suspended_; }
+  // What the running code is charged to; usually null. See loop_scheduler.h.
+  const std::shared_ptr<LoopWork>& work() const { return work_; }
 
  private:
+  friend class LoopCharge;
+  friend class LoopScheduler;
   friend class WaitPoint;
   asio::io_context& context_;
   std::size_t suspended_ = 0;
+  LoopScheduler* scheduler_ = nullptr;
+  std::shared_ptr<LoopWork> work_;
 };
 
 // Where a coroutine waits to be woken; one at a time. All other ways to wait are built on this one.
@@ -47,7 +56,8 @@ class WaitPoint {
 
   // Resumes the waiting coroutine through the run queue, never inside this call. No effect if none waits.
   void wake();
-  // Resumes it inside this call. Only for handlers that the event loop calls directly.
+  // Resumes it inside this call, unless its client must wait for a turn. Only for handlers that the event loop calls
+  // directly.
   void wake_now();
   bool has_waiter() const { return continuation_.has_value(); }
 

@@ -3,6 +3,8 @@
 #include <exception>
 #include <utility>
 
+#include "base/loop_scheduler.h"
+
 namespace vnetfs {
 
 TaskGroup::~TaskGroup() { CHECK(running_.empty()); }
@@ -20,6 +22,7 @@ void TaskGroup::spawn(Task<void> task, Handle& handle) {
     running_.erase(entry);
     if (running_.empty()) joined_.wake();
   };
+  const LoopCharge interrupted(loop_);
   asio::co_spawn(loop_.context(), run(entry, std::move(task)),
                  asio::bind_cancellation_slot(entry->signal.slot(), ended));
 }
@@ -29,7 +32,9 @@ Task<void> TaskGroup::run(std::list<Running>::iterator entry, Task<void> task) {
   // Asio throws if a signal arrives before this point, so an earlier cancellation is delivered now.
   entry->started = true;
   if (cancelled_ || entry->cancelled) entry->signal.emit(asio::cancellation_type::terminal);
+  if (work_) LoopScheduler::switch_to(loop_, work_);
   co_await std::move(task);
+  if (work_) LoopScheduler::switch_to(loop_, nullptr);
 }
 
 void TaskGroup::cancel() {

@@ -20,7 +20,7 @@ class TaskGroup {
     Running* running_ = nullptr;
   };
 
-  explicit TaskGroup(Loop& loop) : loop_(loop), joined_(loop) {}
+  explicit TaskGroup(Loop& loop) : loop_(loop), work_(loop.work()), joined_(loop) {}
   // All tasks must have ended.
   ~TaskGroup();
   TaskGroup(const TaskGroup&) = delete;
@@ -50,6 +50,7 @@ class TaskGroup {
   Task<void> run(std::list<Running>::iterator entry, Task<void> task);
 
   Loop& loop_;
+  const std::shared_ptr<LoopWork> work_;  // its tasks are charged like the code that has created it
   std::list<Running> running_;
   WaitPoint joined_;
   bool cancelled_ = false;

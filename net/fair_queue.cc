@@ -67,19 +67,19 @@ class FairQueue::Party {
 
   // Returns whether the request may begin at once.
   bool arrive() {
-    const bool free = has_space() && line_.used() == 0;
-    demand_ += (static_cast<double>(running_.size() + line_.used() + line_.waiting() + 1) - demand_) / 16;
+    const bool free = has_space() && waiting_ == 0;
+    demand_ += (static_cast<double>(running_.size() + waiting_ + 1) - demand_) / 16;
     return free;
   }
 
-  Task<Result<std::uint64_t>> begin_later() {
-    CO_ASSIGN_OR_RETURN(const Permit first, co_await line_.acquire(1));
-    while (!has_space()) {
-      spare_.note_waiting();
-      const Status woken = co_await first_.wait(running_.begin()->second + kCountedMax);
-      if (woken.is(Code::cancelled)) co_return woken.error();
-    }
-    co_return begin();
+  Task<Result<std::uint64_t>> begin_later(std::string user) {
+    const auto own = users_.try_emplace(std::move(user), env_.loop()).first;
+    ++waiting_;
+    ++own->second.requests;
+    const auto number = co_await begin_behind(own->second.line);
+    --waiting_;
+    if (--own->second.requests == 0) users_.erase(own);
+    co_return number;
   }
 
   std::uint64_t begin() {
@@ -96,6 +96,23 @@ class FairQueue::Party {
   }
 
  private:
+  struct User {
+    explicit User(Loop& loop) : line(loop, 1) {}
+    Semaphore line;            // held by its request that is in the line of the party
+    std::size_t requests = 0;  // that wait
+  };
+
+  Task<Result<std::uint64_t>> begin_behind(Semaphore& of_user) {
+    CO_ASSIGN_OR_RETURN(const Permit first_of_user, co_await of_user.acquire(1));
+    CO_ASSIGN_OR_RETURN(const Permit first, co_await line_.acquire(1));
+    while (!has_space()) {
+      spare_.note_waiting();
+      const Status woken = co_await first_.wait(running_.begin()->second + kCountedMax);
+      if (woken.is(Code::cancelled)) co_return woken.error();
+    }
+    co_return begin();
+  }
+
   std::size_t window() const { return std::min(static_cast<std::size_t>(share_ * spare_.factor()), kWindowMax); }
 
   bool has_space() {
@@ -107,6 +124,8 @@ class FairQueue::Party {
   Semaphore line_;                            // held by the first request that waits
   WaitQueue first_;                           // for that one
   std::map<std::uint64_t, Instant> running_;  // the requests that count, and when they began
+  std::map<std::string, User> users_;         // those with requests that wait
+  std::size_t waiting_ = 0;
   std::uint64_t next_ = 0;
   Instant active_at_;
   double demand_ = 1;  // the moving average of its requests that run or wait
@@ -133,14 +152,14 @@ void FairQueue::compare_parties() {
   }
 }
 
-Task<Result<FairQueue::Turn>> FairQueue::enter(std::string tenant) {
+Task<Result<FairQueue::Turn>> FairQueue::enter(std::string tenant, std::string user) {
   std::shared_ptr<Party>& known = parties_[tenant];
   if (!known) known = std::make_shared<Party>(env_);
   const std::shared_ptr<Party> party = known;
   if (!tenant.empty()) tenants_active_until_ = env_.now() + kActiveFor;
   if (env_.now() >= compare_at_) compare_parties();
   if (party->arrive() || tenant.empty()) co_return Turn(party, party->begin());
-  CO_ASSIGN_OR_RETURN(const std::uint64_t number, co_await party->begin_later());
+  CO_ASSIGN_OR_RETURN(const std::uint64_t number, co_await party->begin_later(std::move(user)));
   co_return Turn(party, number);
 }
 

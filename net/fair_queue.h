@@ -38,8 +38,8 @@ class FairQueue {
 
   // Clients of no tenant have an empty name. They never wait, and need to enter only while tenants are active.
   bool concerns(std::string_view tenant) const { return !tenant.empty() || env_.now() < tenants_active_until_; }
-  // Waits behind the earlier requests of the tenant. Fails only with `cancelled`.
-  Task<Result<Turn>> enter(std::string tenant);
+  // Waits behind the earlier requests of the user. The users of a tenant take turns. Fails only with `cancelled`.
+  Task<Result<Turn>> enter(std::string tenant, std::string user = std::string());
 
  private:
   void compare_parties();

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "base/loop_scheduler.h"
 #include "base/network.h"
 #include "net/messages/levels.h"
 #include "net/messages/method.h"
@@ -18,11 +19,20 @@ struct AccessRights {
   virtual bool administrator() const { return false; }
   // Empty if the key belongs to none.
   virtual std::string_view tenant() const { return {}; }
+  virtual std::string_view user() const { return {}; }
 };
 
-// The name under which an access key gets its share of a limit. All keys of a tenant have one share together.
+// The name under which an access key gets its share of a limit. All keys of a tenant have one share together, and so
+// have those of a user without a tenant.
 inline std::string share_of(const AccessRights* rights, const std::string& key) {
-  return rights && !rights->tenant().empty() ? std::string(rights->tenant()).append("/") : key;
+  if (rights && !rights->tenant().empty()) return std::string(rights->tenant()).append("/");
+  return rights && !rights->user().empty() && !rights->administrator() ? std::string("/").append(rights->user()) : key;
+}
+
+// The client to which the processor time for an access key is charged.
+inline LoopClient loop_client_of(const AccessRights* rights, const std::string& key) {
+  if (!rights || rights->administrator()) return {};
+  return {share_of(rights, key), std::string(rights->user())};
 }
 
 // The purpose of a connection, chosen by the side that connects.

@@ -1,10 +1,12 @@
 #include "base/real/real_env.h"
 
+#include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <thread>
 
+#include "base/loop_scheduler.h"
 #include "base/real/descriptors.h"
 #include "base/real/log_sink.h"
 #include "base/real/os_random.h"
@@ -20,6 +22,38 @@ std::size_t pool_threads(const RealOptions& options) {
   if (options.pool_threads > 0) return options.pool_threads;
   return std::max<std::size_t>(std::thread::hardware_concurrency(), 1);
 }
+
+// The time in which the thread was preempted must not count. Asking for its processor time takes a system call, so
+// short steps are measured by the clock alone.
+class ThreadStepTimer final : public StepTimer {
+ public:
+  explicit ThreadStepTimer(const Clock& clock) : clock_(clock) {}
+
+  void start() override {
+    started_ = clock_.now();
+    if (started_ - kShortStep < sampled_at_) return;
+    sample_ = thread_time();
+    started_ = sampled_at_ = clock_.now();
+  }
+  Duration stop() override {
+    const Duration passed = clock_.now() - started_;
+    return passed < kShortStep ? passed : std::min(passed, thread_time() - sample_);
+  }
+
+ private:
+  static constexpr Duration kShortStep = std::chrono::microseconds(250);
+
+  static Duration thread_time() {
+    timespec time{};
+    ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+    return seconds(time.tv_sec) + Duration(time.tv_nsec);
+  }
+
+  const Clock& clock_;
+  Instant started_, sampled_at_ = Instant::min();
+  Duration sample_{0};
+};
+
 class RealEnv final : public Env {
  public:
   RealEnv(asio::io_context& context, const RealOptions& options)
@@ -48,6 +82,7 @@ class RealEnv final : public Env {
  private:
   Loop loop_;
   RealClock clock_{loop_};
+  LoopScheduler scheduler_{loop_, clock_, std::make_unique<ThreadStepTimer>(clock_)};
   DescriptorLogSink stderr_sink_{STDERR_FILENO, LogFormat::text};
   Log log_;
   Metrics metrics_;

@@ -265,6 +265,7 @@ Task<Reply> RestService::answer(HttpConnection& http) {
   if (caller.is(Code::permission_denied)) co_return ask_for_credentials();
   if (!caller.ok()) co_return explain(caller.error(), s3::kInvalidAccessKeyId);
   CO_ASSIGN_OR_EXPLAIN(auto client, co_await admit_request(keys_, http, *caller), s3::kInvalidAccessKeyId);
+  const LoopCharge charge(client->parts.env.loop(), net::loop_client_of(caller->key.rights.get(), caller->id));
   VersionedTree tree(client->parts, versioning_);
   const auto path = plain_path(request.path);
   if (!path.ok()) co_return refuse(s3::kInvalidRequest, path.error());

@@ -9,6 +9,21 @@ namespace {
 // A dead process that still has work after this many steps is considered stuck.
 constexpr std::size_t kUnwindSteps = 1'000'000;
 
+// Steps take no virtual time. Charging some makes the scheduler reorder them, as it does in a real process.
+class SimStepTimer final : public StepTimer {
+ public:
+  explicit SimStepTimer(const Clock& clock) : clock_(clock) {}
+  void start() override {}
+  // At most one step at a time has a cost, so that no party pauses: a dead process has no timers.
+  Duration stop() override {
+    return std::exchange(charged_at_, clock_.now()) != clock_.now() ? microseconds(200) : Duration(0);
+  }
+
+ private:
+  const Clock& clock_;
+  Instant charged_at_;
+};
+
 class Body final : public Program {
  public:
   Body(Env& env, const std::function<Task<void>(Env&)>& body) : env_(env), body_(body) {}
@@ -32,6 +47,7 @@ Process::Process(Machine& machine, std::uint64_t number)
       work_(context_.get_executor()),
       loop_(context_),
       clock_(*this),
+      scheduler_(loop_, clock_, std::make_unique<SimStepTimer>(clock_)),
       random_(world_.seed(), "process " + machine.name(), number),
       openssl_dice_(world_.seed(), "secrets " + machine.name(), number),
       pool_(*this),

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/loop_scheduler.h"
 #include "base/metrics.h"
 #include "base/task_group.h"
 #include "tests/sim/clock.h"
@@ -83,6 +84,7 @@ class Process final : public Env, private LogSink {
   asio::executor_work_guard<asio::io_context::executor_type> work_;
   Loop loop_;
   SimClock clock_;
+  LoopScheduler scheduler_;
   Dice random_, openssl_dice_;
   SimPool pool_;
   SimNetwork network_;

@@ -91,6 +91,11 @@ void World::run_for(Duration duration) {
 void World::poll(Process& process) {
   polling_ = &process;
   process.touched_ = false;
+  for (bool more = true; more && observer_;) {
+    observer_(false);
+    more = process.context_.poll_one() > 0;
+    observer_(true);
+  }
   process.context_.poll();
   polling_ = nullptr;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -104,6 +105,9 @@ class World {
   // Calls `check` every `period`; it reports problems with violation().
   void every(Duration period, UniqueFunction<void()> check);
 
+  // Calls `observer` before (false) and after (true) each handler of a run queue. An empty one ends that.
+  void observe_handlers(std::function<void(bool ended)> observer) { observer_ = std::move(observer); }
+
   void violation(FailureKind failure, std::string text);
   const std::vector<Violation>& violations() const { return violations_; }
   FailureKind failure() const { return violations_.empty() ? FailureKind::none : violations_.front().failure; }
@@ -172,6 +176,7 @@ class World {
   const WorldOptions options_;
   Duration now_{0};
   bool stopped_ = false;
+  std::function<void(bool)> observer_;
   Trace trace_;
   EventQueue event_queue_;
   std::vector<Process*> ready_;

@@ -187,6 +187,8 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect_in_turn(std::string
 }
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net::Secret secret, std::string tenant) {
+  // Later requests use the connections, too.
+  const LoopCharge shared(env_.loop());
   const Known* known = known_.find(node::GatewayCredential::key_of(id));
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.

@@ -355,7 +355,7 @@ Result<LockInfo> read_lock_info(std::string_view xml) {
   bool scoped = false;
   for (const pugi::xml_node& child : root.children()) {
     const std::string_view name = local_name(child);
-    if (name == "owner") {
+    if (name == "owner" && info.owner.empty()) {
       ASSIGN_OR_RETURN(info.owner, whole_element(child));
     }
     if (name != "lockscope") continue;

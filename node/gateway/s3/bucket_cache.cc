@@ -1,5 +1,6 @@
 #include "node/gateway/s3/bucket_cache.h"
 
+#include "base/loop_scheduler.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/object_path.h"
 
@@ -37,6 +38,7 @@ Task<Result<BucketCache::Settings>> BucketCache::find(std::string bucket) {
   auto settings = std::make_shared<BucketSettings>();
   const auto path = path_of_bucket(bucket);
   if (!path.ok()) co_return Settings(settings);
+  const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
   const Instant asked = env_.now();
   // With the slash, a symbolic link is followed.
@@ -61,6 +63,7 @@ Task<Result<Versioning>> BucketCache::versioning(std::string bucket) {
 Task<Status> BucketCache::wait_for_all_nodes() { return sleep_for(env_, kBucketKnownFor * 5 / 4); }
 
 Task<Result<node::Inode>> BucketCache::find_file(std::string path) {
+  const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await lookups_.acquire(1));
   co_return co_await find_(std::move(path));
 }

@@ -99,6 +99,13 @@ Task<Reply> check_host_is_no_bucket(BucketCache& buckets, const node::Rights& ri
                              "the host name of the endpoint, or use path style with another host name"));
 }
 
+// The visitors of a bucket count as one user of its tenant.
+LoopClient payer_of(const node::Rights* rights, const BucketSettings& bucket) {
+  if (rights) return net::loop_client_of(rights, rights->identity().key);
+  if (!bucket.access || !bucket.access->public_key) return {.party = "anonymous"};
+  return net::loop_client_of(bucket.access->public_key->rights.get(), bucket.access->record.public_key);
+}
+
 Reply refuse_bucket_name(bool creates) {
   return creates ? refuse(s3::kInvalidBucketName, "this name is reserved, or cannot be that of a bucket")
                  : refuse(s3::kNoSuchBucket);
@@ -162,6 +169,8 @@ Task<Reply> S3Service::perform(Call call) {
     CO_ASSIGN_OR_EXPLAIN(auto settings, co_await buckets_.find(act.bucket), s3::kNoSuchBucket);
     authorization.add(std::move(act), std::move(settings));
   }
+  const LoopCharge charge(env_.loop(), payer_of(rights, *authorization.settings()));
+  CO_EXPLAIN_IF_ERROR(co_await next_turn(env_.loop()), s3::kNoSuchBucket);
   const Verdict verdict = authorization.decide(call.key);
   const bool knows_bucket = rights && rights->allow_traversal("/" + call.bucket);
   const bool of_tenant = rights && !call.key->expired && tenant == node::tenant_of_path("/" + call.bucket);

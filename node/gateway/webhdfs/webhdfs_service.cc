@@ -212,6 +212,7 @@ Task<Result<Reply>> Service::answer(HttpConnection& http, std::string path, Retr
     co_return Error(Code::invalid_argument, "the operation " + name + " needs " + std::string(route->method));
   CO_ASSIGN_OR_RETURN(path, normalized(path));
   CO_ASSIGN_OR_RETURN(const auto client, co_await admit_request(keys_, http, caller));
+  const LoopCharge charge(client->parts.env.loop(), net::loop_client_of(caller.key.rights.get(), caller.id));
   VersionedTree tree(client->parts, std::bind_front(&BucketCache::versioning, &buckets_));
   Call call{http, caller, *rights, client->parts, tree, limits_, buckets_, retries, path, parameters};
   if (request.method != "GET") CO_RETURN_IF_ERROR(call.require(node::Permission::create, path));

@@ -45,7 +45,7 @@ constexpr std::size_t kPolicyListingBytes = ResponseMemory::kKeyBytesMax / 4;
 Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, ResponseMemory& memory,
                                                       net::RequestContext context, std::optional<Id> after) {
   const Caller caller = files.caller_of(context);
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller.share(), kPolicyListingBytes));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(caller, kPolicyListingBytes));
   Env& env = files.env();
   const Instant enough = env.now() + time_left(env, context) / 4;
   SettingsIndex index(files.names().tree(), after);

@@ -95,6 +95,7 @@ class Rights final : public net::AccessRights {
   bool administer(std::string_view tenant) const { return allow(Permission::admin, tenant_root(tenant)); }
   bool administrator() const override { return administer(); }
   std::string_view tenant() const override { return identity_.tenant; }
+  std::string_view user() const override { return identity_.user; }
   const std::vector<AccessRule>& rules() const { return rules_; }
   const std::string& label() const { return label_; }  // of the access key; may be empty
   // Signs the file handles of the access key. Only members know it.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/deadline.h"
+#include "base/loop_scheduler.h"
 #include "base/pool.h"
 
 namespace vnetfs::node {
@@ -26,6 +27,7 @@ Task<Result<std::string>> PasswordVerifier::verify(std::string user, std::string
   const auto key = co_await registry_.find_key(id, deadline - env_.now());
   if (!key.ok() && !key.is(Code::not_found)) co_return key.error();
   if (!key.ok() || !key->password) co_return wrong;
+  const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await hashing_.acquire(1));
   auto compare = [wrapped = *key->password, password] {
     const Result<UserKey> derived = UserKey::from_passphrase(password, wrapped.origin);

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "base/join_or_cancel.h"
+#include "base/loop_scheduler.h"
 #include "base/units.h"
 #include "net/call_until_accepted.h"
 #include "net/messages/admin.h"
@@ -145,6 +146,7 @@ Task<Status> ClusterClock::renew() {
 
 Task<Result<ClusterTime>> ClusterClock::read() {
   const Instant asked = env_.now();
+  const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await renewing_.acquire(1));
   if (!valid_until_ || *valid_until_ <= asked) CO_RETURN_IF_ERROR(co_await renew());
   const Duration now = env_.now().time_since_epoch();

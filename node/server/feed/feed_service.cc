@@ -131,7 +131,7 @@ Task<Result<FeedPage>> FeedService::read(Caller caller, net::ReadChangesRequest 
   if (!sealed || (!sealed->empty() && sealed->size() <= Cipher::kSealBytes))
     co_return Error(Code::invalid_argument, "that is not a cursor of the change feed");
   CO_ASSIGN_OR_RETURN(const Id bin, first_bin(tree_));
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory_.reserve(caller.share(), kFeedRequestBytes));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory_.reserve(caller, kFeedRequestBytes));
   CO_ASSIGN_OR_RETURN(const auto at, co_await files_.read_at(caller, std::move(request.path), timeout));
   CO_ASSIGN_OR_RETURN(const Namespace::Base top, co_await find_top(at, caller, timeout));
   dht::Records& records = at.names->tree().records();

@@ -60,7 +60,7 @@ void ClientLeases::serve(net::Dispatcher& dispatcher) {
   auto on_cache = [](ClientLeases* self, std::shared_ptr<ResponseMemory> memory, net::RequestContext context,
                      net::CacheDirectoryRequest request) -> Task<Result<net::CacheDirectoryResponse>> {
     Caller caller = self->files_.caller_of(context);
-    CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller.key, kEntriesAtOnce));
+    CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory->reserve_listing(caller, kEntriesAtOnce));
     const Duration timeout = time_left(self->env_, context);
     co_return co_await self->keep(std::move(caller), std::move(request), timeout);
   };

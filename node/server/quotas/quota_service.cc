@@ -77,7 +77,7 @@ Task<Result<net::ListQuotasResponse>> QuotaService::answer(net::RequestContext c
   const Duration timeout = time_left(env_, context);
   const Instant deadline = env_.now() + timeout, enough = env_.now() + timeout / 4;
   const Caller caller = files_.caller_of(context);
-  CO_ASSIGN_OR_RETURN(const auto turn, co_await listings_.reserve(caller.share(), kQuotaListingBytes));
+  CO_ASSIGN_OR_RETURN(const auto turn, co_await listings_.reserve(caller, kQuotaListingBytes));
   SettingsIndex index(files_.names().tree(), request.after);
   net::ListQuotasResponse response;
   do {
@@ -144,7 +144,7 @@ Task<Result<net::MeasureTreeResponse>> QuotaService::answer(net::RequestContext 
                                                             net::MeasureTreeRequest request) {
   const Instant deadline = env_.now() + time_left(env_, context);
   const Caller caller = files_.caller_of(context);
-  CO_ASSIGN_OR_RETURN(const auto turn, co_await measures_.reserve(caller.share(), kMeasureBytes));
+  CO_ASSIGN_OR_RETURN(const auto turn, co_await measures_.reserve(caller, kMeasureBytes));
   CO_ASSIGN_OR_RETURN(const CountedUsage counted, co_await measure(caller, std::move(request.path), deadline));
   if (counted.unreadable > 0) co_return Error(Code::damaged, "records cannot be read; run 'vortex doctor --deep'");
   const std::uint64_t files = counted.usage.files - std::min(counted.usage.files, counted.directories);

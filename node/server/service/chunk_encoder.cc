@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "base/bounded_tasks.h"
+#include "base/loop_scheduler.h"
 #include "base/mac.h"
 #include "base/pool.h"
 #include "dht/ring/spread.h"
@@ -111,6 +112,7 @@ Status ChunkEncoder::check_targets(const net::EncodeChunkRequest& request) {
 Task<Result<net::EncodedChunk>> ChunkEncoder::encode(net::EncodeChunkRequest request, Buffer stored, bool matches) {
   CO_RETURN_IF_ERROR(check_targets(request));
   if (request.existing) co_return co_await touch_stripe(request);
+  const LoopCharge shared(env_.loop());
   Lane& lane = !stored.empty() ? arriving_ : request.urgent ? urgent_ : background_;
   const std::optional<Permit> entered = lane.requests.try_acquire(1);
   if (!entered) co_return Error(Code::busy, "too many chunks are being encoded on this node");

@@ -167,7 +167,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
     const net::RequestRenewal renewal(service.env(), context, service.tier_progress);
     CO_ASSIGN_OR_RETURN(chunk, co_await service.get_tiered(request.id, request.offset, request.length));
   }
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(context.peer->share(), bytes_max));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(*context.peer, bytes_max));
   if (!request.from_tier) {
     CO_ASSIGN_OR_RETURN(chunk, co_await read_value(store, request));
   }

@@ -23,13 +23,13 @@ class LoggedLayouts {
   explicit LoggedLayouts(FileService& service) : service_(service), loading_(service.env().loop()) {}
 
   // Returns a layout without a log.
-  Task<Result<Layout>> resolve(ByteView encoded, std::string access_key, ChunkReader& reader) {
+  Task<Result<Layout>> resolve(ByteView encoded, const net::PeerInfo& client, ChunkReader& reader) {
     CO_ASSIGN_OR_RETURN(FileLayout layout, decode<FileLayout>(encoded));
     if (!layout.log) co_return std::make_shared<const FileLayout>(std::move(layout));
     const Id id = FileLayout::id_of(encoded);
     if (const Layout* known = cache_.find(id)) co_return *known;
     // One index at a time for each key, so that its requests do not delay those of others.
-    CO_ASSIGN_OR_RETURN(const auto permit, co_await loading_.reserve(access_key, ResponseMemory::kKeyBytesMax));
+    CO_ASSIGN_OR_RETURN(const auto permit, co_await loading_.reserve(client, ResponseMemory::kKeyBytesMax));
     if (const Layout* known = cache_.find(id)) co_return *known;
     FileExtents extents(service_.env().loop(), reader, service_.cached_nodes(), layout.manifest, layout.log);
     CO_ASSIGN_OR_RETURN(const LogIndex* index, co_await extents.index());
@@ -68,11 +68,12 @@ Task<Result<net::Reply<net::ReadFilePart>>> read_file_part(FileService& service,
   ReadOptions options;
   options.reconnect_timeout = Duration(0);  // the client repeats its request
   ChunkReader reader(service.env(), locator, *service.holders(), options);
-  CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout, co_await layouts.resolve(request.layout, key, reader));
+  CO_ASSIGN_OR_RETURN(const LoggedLayouts::Layout layout,
+                      co_await layouts.resolve(request.layout, *context.peer, reader));
   FileRange range{.offset = request.offset, .length = request.length};
   CO_ASSIGN_OR_RETURN(const chunker::FileExtent placed, co_await extent_with(service, layout->manifest, range));
   const std::size_t unpacked = placed.extent.compressed ? kChunkStoredMax : range.length;
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(context.peer->share(), unpacked + range.length));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(*context.peer, unpacked + range.length));
   CO_ASSIGN_OR_RETURN(Buffer bytes,
                       co_await reader.read(placed.extent, placed.offset, range.offset - placed.offset, range.length));
   if (layout->is_patched(range.offset, range.length)) {

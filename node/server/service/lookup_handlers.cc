@@ -108,7 +108,7 @@ Task<Result<DetailedListing>> serve_listing(FileService& service, ResponseMemory
                                             net::ListFilesRequest request) {
   Caller caller = service.caller_of(context);
   caller.lease = request.lease;
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.share(), request.max));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller, request.max));
   const Duration timeout = time_left(service.env(), context);
   auto page = co_await service.list_details(std::move(caller), request.path, request.after, request.max, timeout);
   if (page.ok()) fit_to_response(*page);
@@ -125,7 +125,7 @@ Task<Result<TreePage>> serve_tree_listing(FileService& service, ResponseMemory& 
     co_return Error(Code::invalid_path, "the tree is too deep to be listed");
   // Directories are read ahead of the page.
   const std::size_t entries = TreeQuery::kEntriesMax + 2 * std::min(query.max, TreeQuery::kEntriesMax);
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller.share(), entries));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve_listing(caller, entries));
   const Duration timeout = time_left(service.env(), context);
   CO_ASSIGN_OR_RETURN(
       TreePage page, co_await service.list_tree(std::move(caller), std::move(request.path), std::move(query), timeout));
@@ -170,7 +170,7 @@ Task<Result<net::ReadSmallFilesResponse>> read_small_files(FileService& service,
   SmallFilesRead read{.caller = service.caller_of(context)};
   if (request.names.size() > net::kSmallFilesMax) co_return Code::too_large;
   const std::size_t bytes_max = net::kSmallFilesBytesMax + kSmallFilesAtOnce * kInlineMax;
-  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(read.caller.key, bytes_max));
+  CO_ASSIGN_OR_RETURN(const auto reserved, co_await memory.reserve(read.caller, bytes_max));
   read.request = std::move(request);
   read.deadline = service.env().now() + time_left(service.env(), context);
   BoundedTasks reads(service.env().loop(), kSmallFilesAtOnce);

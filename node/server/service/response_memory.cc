@@ -9,12 +9,13 @@ namespace {
 constexpr std::size_t kListingBytes = 1 * kMiB, kListingEntryBytes = 1 * kKiB, kListingEntriesMax = 10'000;
 }  // namespace
 
-Task<Result<std::unique_ptr<ResponseMemory::Reservation>>> ResponseMemory::reserve(std::string access_key,
-                                                                                   std::size_t bytes) {
-  if (!by_key_.contains(access_key)) std::erase_if(by_key_, [](const auto& known) { return known.second.expired(); });
-  std::weak_ptr<Semaphore>& known = by_key_[access_key];
+Task<Result<std::unique_ptr<ResponseMemory::Reservation>>> ResponseMemory::reserve_in(std::shared_ptr<Semaphore> pool,
+                                                                                      std::string share,
+                                                                                      std::size_t bytes) {
+  if (!by_key_.contains(share)) std::erase_if(by_key_, [](const auto& known) { return known.second.expired(); });
+  std::weak_ptr<Semaphore>& known = by_key_[share];
   auto reserved = std::make_unique<Reservation>();
-  reserved->all = all_;
+  reserved->all = std::move(pool);
   reserved->of_key = known.lock();
   if (!reserved->of_key) reserved->of_key = std::make_shared<Semaphore>(loop_, kKeyBytesMax);
   known = reserved->of_key;
@@ -23,9 +24,8 @@ Task<Result<std::unique_ptr<ResponseMemory::Reservation>>> ResponseMemory::reser
   co_return reserved;
 }
 
-Task<Result<std::unique_ptr<ResponseMemory::Reservation>>> ResponseMemory::reserve_listing(std::string access_key,
-                                                                                           std::size_t entries) {
-  return reserve(std::move(access_key), kListingBytes + std::min(entries, kListingEntriesMax) * kListingEntryBytes);
+std::size_t ResponseMemory::listing_bytes(std::size_t entries) {
+  return kListingBytes + std::min(entries, kListingEntriesMax) * kListingEntryBytes;
 }
 
 }  // namespace vnetfs::node

@@ -84,6 +84,10 @@ Task<Status> TenantScheduler::take(const KeyIdentity& client, SharedRate& rate, 
       .with_retry_after(net::kBusyRetryMs);
 }
 
+bool TenantScheduler::concerns(const net::PeerInfo& client) const {
+  return client.rights && (!client.rights->administrator() || env_.now() < shared_until_);
+}
+
 Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes,
                                   Task<void> handler) {
   const Traffic traffic = traffic_of(method);
@@ -94,6 +98,11 @@ Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::Method
     if (tenant && traffic == Traffic::renewal) {
       CO_ASSIGN_OR_RETURN(place, co_await tenant->renewals.acquire(1));
     }
+    // They have a share of their own, so that they do not wait behind the other requests.
+    LoopClient payer = net::loop_client_of(client.rights.get(), client.credential);
+    if (!payer.party.empty()) payer.party += " renewals";
+    const LoopCharge charge(env_.loop(), payer);
+    CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
     co_await std::move(handler);
     co_return Status();
   }
@@ -104,7 +113,13 @@ Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::Method
   } else if (tenant) {
     CO_RETURN_IF_ERROR(co_await take(*of, tenant->copies, bytes, copies_rate(*of), net::kCallTimeoutMax));
   }
-  CO_ASSIGN_OR_RETURN(const net::FairQueue::Turn turn, co_await queue_.enter(std::string(client.tenant())));
+  const LoopClient payer = net::loop_client_of(client.rights.get(), client.credential);
+  if (!payer.party.empty()) shared_until_ = env_.now() + net::FairQueue::kActiveFor;
+  // Keys without a user are the cluster's own.
+  const std::string party = tenant || !payer.user.empty() ? payer.party : std::string();
+  CO_ASSIGN_OR_RETURN(const net::FairQueue::Turn turn, co_await queue_.enter(party, payer.user));
+  const LoopCharge charge(env_.loop(), payer);
+  CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
   if (tenant) meter_.add(*of, net::TenantTraffic{.requests = traffic == Traffic::request, .bytes_in = bytes});
   co_await std::move(handler);
   co_return Status();

@@ -1,4 +1,4 @@
-// Runs the requests of tenants within their rate limits and their fair share of the node (docs/design/tenants.md).
+// Runs the requests of clients within their rate limits and their fair share of the node (docs/design/tenants.md).
 #pragma once
 
 #include "net/fair_queue.h"
@@ -16,7 +16,7 @@ class TenantScheduler final : public net::RequestScheduler {
   TenantScheduler(Env& env, net::Dispatcher& dispatcher, dht::Membership& membership, Tree& tree, SpaceGuard& space);
   Task<void> stop();
 
-  bool concerns(const net::PeerInfo& client) const override { return queue_.concerns(client.tenant()); }
+  bool concerns(const net::PeerInfo& client) const override;
   Task<Status> run(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes,
                    Task<void> handler) override;
   void responded(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes) override;
@@ -44,6 +44,7 @@ class TenantScheduler final : public net::RequestScheduler {
   TrafficMeter meter_;
   SpaceGuard& space_;
   net::FairQueue queue_;
+  Instant shared_until_ = Instant::min();  // clients other than administrators are active
   LruCache<std::string, std::shared_ptr<Tenant>> tenants_{kAccountsMax};
 };
 

@@ -1,6 +1,7 @@
 #include "node/server/tiers/tier_registry.h"
 
 #include "base/log.h"
+#include "base/loop_scheduler.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/server/references/stored_record.h"
 
@@ -24,6 +25,7 @@ void TierRegistry::learn(const TierList& list) {
 
 // A damaged file or a full disk must not keep this node from using the tiers: the other nodes have copies, too.
 Task<Status> TierRegistry::update_file() {
+  const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit lock, co_await file_.acquire(1));
   if (!saved_) {
     const auto loaded = co_await load_tier_list(env_.disk(), options_.directory, options_.cipher);

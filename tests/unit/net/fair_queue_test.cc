@@ -12,12 +12,13 @@ struct QueuedLoad {
   std::string tenant;
   std::size_t clients = 0;
   Duration takes = milliseconds(10);
+  std::string user;
   std::uint64_t done = 0;
 };
 
 Task<Status> send_through(Env& env, FairQueue& queue, Semaphore& workers, QueuedLoad& load, Instant until) {
   while (env.now() < until) {
-    CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue.enter(load.tenant));
+    CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue.enter(load.tenant, load.user));
     CO_ASSIGN_OR_RETURN(const Permit worker, co_await workers.acquire(1));
     CO_RETURN_IF_ERROR(co_await sleep_for(env, load.takes));
     ++load.done;
@@ -55,6 +56,11 @@ TEST_CASE("a tenant uses the capacity that others leave") {
   const auto loads = served_by(32, {{"greedy", 200}, {"modest", 1}});
   EXPECT(loads[0].done > 20'000);
   EXPECT(loads[1].done > 500);
+}
+
+TEST_CASE("a user that floods a server leaves half of its tenant's share to another user") {
+  const auto loads = served_by(4, {{"other", 8}, {"one", 500, milliseconds(10), "greedy"}, {"one", 8}});
+  EXPECT(loads[2].done > 400);
 }
 
 TEST_CASE("requests that wait for long do not block their tenant") {

@@ -1,0 +1,200 @@
+#include "base/loop_scheduler.h"
+
+#include <algorithm>
+#include <cmath>
+#include <list>
+#include <map>
+#include <utility>
+
+#include "base/lru_cache.h"
+
+namespace vnetfs {
+
+namespace {
+
+// After a slice of processor time, a party goes to the end of the run queue.
+constexpr Duration kTimeSliceMin = std::chrono::microseconds(200), kTimeSliceMax = milliseconds(2);
+// A step cannot be interrupted, and a request of another client needs the loop many times. So a party that overruns its
+// slice pauses for a multiple of that time, though the loop may then be idle.
+constexpr Duration kOverrunFree = std::chrono::microseconds(500);
+// The multiple grows with the recent steps of others: an occasional request does not justify an idle loop.
+constexpr double kPausePerOverrunMax = 15, kStepsPerMultiple = 16;
+// Occasional overruns are forgiven.
+constexpr Duration kPauseForgiven = milliseconds(100), kPartyPauseMax = seconds(1);
+// A party competes for this long after a step.
+constexpr Duration kCompetesFor = milliseconds(100);
+// A party that is evicted loses only its debt.
+constexpr std::size_t kLoopPartiesMax = 16'384;
+
+}  // namespace
+
+struct LoopWork {
+  std::shared_ptr<LoopScheduler::Party> party;  // null after the end of its LoopCharge
+  std::string user;
+};
+
+struct LoopScheduler::State {
+  Loop& loop;
+  Clock& clock;
+  const std::unique_ptr<StepTimer> timer;
+  LruCache<std::string, std::shared_ptr<Party>> parties{kLoopPartiesMax};
+  int backlogged = 0;            // parties with steps that wait
+  const void* latest = nullptr;  // the party of the latest step; null for administrators
+  Instant latest_at = Instant::min(), other_at = Instant::min();  // that step, and the latest of any other party
+  std::uint64_t steps = 0;
+
+  void note_activity(const void* party) {
+    ++steps;
+    if (std::exchange(latest, party) != party) other_at = latest_at;
+    latest_at = clock.now();
+  }
+  bool has_competitor(const void* party, Instant at) const {
+    return (party == latest ? other_at : latest_at) > at - kCompetesFor;
+  }
+};
+
+class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
+ public:
+  explicit Party(State& state) : state_(state), counted_steps_(state.steps), counted_at_(state.clock.now()) {}
+
+  Loop& loop() const { return state_.loop; }
+  bool must_wait() const { return scheduled_ || used_ >= slice_; }
+
+  void charge(Duration step) {
+    state_.note_activity(this);
+    ++counted_steps_;
+    const Duration before = overrun();
+    used_ += step;
+    const Instant now = state_.latest_at;
+    if (overrun() == before) return;
+    const double multiple = std::min(recent_steps_of_others(now) / kStepsPerMultiple, kPausePerOverrunMax);
+    const auto pause = std::chrono::duration_cast<Duration>((overrun() - before) * multiple);
+    paused_until_ = std::min(std::max(paused_until_, now - kPauseForgiven) + pause, now + kPartyPauseMax);
+  }
+
+  void enqueue(const std::string& user, WaitPoint& step) {
+    const auto [line, added] = lines_.try_emplace(user);
+    line->second.push_back(&step);
+    ++waiting_;
+    if (added) order_.emplace(virtual_time_, line);
+    if (std::exchange(scheduled_, true)) return;
+    ++state_.backlogged;
+    schedule();
+  }
+
+ private:
+  using Lines = std::map<std::string, std::list<WaitPoint*>>;
+
+  Duration overrun() const { return std::max(used_ - slice_ - kOverrunFree, Duration(0)); }
+
+  // A moving sum over about kCompetesFor.
+  double recent_steps_of_others(Instant now) {
+    const double periods = to_seconds(now - std::exchange(counted_at_, now)) / to_seconds(kCompetesFor);
+    const auto steps = static_cast<double>(state_.steps - std::exchange(counted_steps_, state_.steps));
+    return of_others_ = of_others_ * std::exp(-periods) + steps / std::max(periods, 1.0);
+  }
+
+  void schedule() {
+    const Instant now = state_.clock.now();
+    auto serve = [self = shared_from_this(), due = std::max(now, paused_until_)] { self->run_slice(due); };
+    if (paused_until_ > now) {
+      state_.clock.call_at(paused_until_, std::move(serve));
+    } else {
+      asio::post(loop().context(), std::move(serve));
+    }
+  }
+
+  // The slice grows with the time in the run queue, so that work that never waits cannot starve the party.
+  void run_slice(Instant due) {
+    const Instant now = state_.clock.now();
+    const Duration share = std::clamp((now - due) / (1 + state_.backlogged), kTimeSliceMin, kTimeSliceMax);
+    slice_ = state_.has_competitor(this, now) ? share : kTimeSliceMax;
+    used_ = Duration(0);
+    while (waiting_ > 0 && used_ < slice_) run_step();
+    if (waiting_ > 0) return schedule();
+    scheduled_ = false;
+    --state_.backlogged;
+  }
+
+  // Start-time fair queueing. A line stays in the order after its last step, so that its user keeps its place.
+  void run_step() {
+    auto place = order_.extract(order_.begin());
+    virtual_time_ = place.key();
+    std::list<WaitPoint*>& line = place.mapped()->second;
+    if (line.empty()) {
+      lines_.erase(place.mapped());
+      return;
+    }
+    WaitPoint* step = line.front();
+    line.pop_front();
+    --waiting_;
+    const Duration before = used_;
+    step->wake_now();
+    place.key() += used_ - before;
+    order_.insert(std::move(place));
+  }
+
+  State& state_;
+  std::uint64_t counted_steps_;  // its own, and those that `of_others_` includes
+  Instant counted_at_;
+  double of_others_ = 0;
+  Duration slice_ = kTimeSliceMin, used_{0};
+  Instant paused_until_ = Instant::min();
+  bool scheduled_ = false;                          // run_slice() is due or running
+  Lines lines_;                                     // the steps that wait, by user
+  std::multimap<Duration, Lines::iterator> order_;  // each line, by the virtual time of its next step
+  Duration virtual_time_{0};
+  std::size_t waiting_ = 0;  // steps in all lines
+};
+
+LoopScheduler::LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer)
+    : state_(new State{loop, clock, std::move(timer)}), replaced_(std::exchange(loop.scheduler_, this)) {}
+
+LoopScheduler::~LoopScheduler() { state_->loop.scheduler_ = replaced_; }
+
+std::shared_ptr<LoopWork> LoopScheduler::switch_to(Loop& loop, std::shared_ptr<LoopWork> work) {
+  if (work && !work->party) work.reset();
+  if (work == loop.work_) return work;
+  StepTimer& timer = *loop.scheduler_->state_->timer;
+  if (loop.work_) loop.work_->party->charge(timer.stop());
+  if (work) timer.start();
+  return std::exchange(loop.work_, std::move(work));
+}
+
+bool LoopScheduler::must_wait(const LoopWork& work) { return work.party && work.party->must_wait(); }
+
+Task<void> LoopScheduler::wait_for_turn(const LoopWork& work) {
+  WaitPoint turn(work.party->loop());
+  work.party->enqueue(work.user, turn);
+  co_await turn.wait_uncancellable();
+}
+
+LoopCharge::LoopCharge(Loop& loop) : loop_(loop), outer_(LoopScheduler::switch_to(loop, nullptr)) {}
+
+LoopCharge::LoopCharge(Loop& loop, const LoopClient& client) : LoopCharge(loop) {
+  if (!loop.scheduler_) return;
+  LoopScheduler::State& state = *loop.scheduler_->state_;
+  if (client.party.empty()) {
+    state.note_activity(nullptr);
+    return;
+  }
+  std::shared_ptr<LoopScheduler::Party>& party = state.parties[client.party];
+  if (!party) party = std::make_shared<LoopScheduler::Party>(state);
+  own_ = std::make_shared<LoopWork>(LoopWork{party, client.user});
+  LoopScheduler::switch_to(loop, own_);
+}
+
+LoopCharge::~LoopCharge() {
+  LoopScheduler::switch_to(loop_, std::move(outer_));
+  if (own_) own_->party.reset();
+}
+
+Task<Status> next_turn(Loop& loop) {
+  std::shared_ptr<LoopWork> work = LoopScheduler::switch_to(loop, nullptr);
+  if (work && LoopScheduler::must_wait(*work)) co_await LoopScheduler::wait_for_turn(*work);
+  LoopScheduler::switch_to(loop, std::move(work));
+  const auto state = co_await asio::this_coro::cancellation_state;
+  co_return state.cancelled() == asio::cancellation_type::none ? Status() : Status(Code::cancelled);
+}
+
+}  // namespace vnetfs

@@ -1,0 +1,70 @@
+// Shares the time of an event loop among clients, by what their requests really use (docs/design/tenants.md).
+// A step is what a coroutine does between two waits. Work that is charged to no client never waits here.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/clock.h"
+#include "base/loop.h"
+
+namespace vnetfs {
+
+// Parties get equal shares of a loop, and the users of a party equal shares of that.
+struct LoopClient {
+  std::string party;  // empty: an administrator, who competes with the others but never waits
+  std::string user;
+};
+
+// Measures the processor time of one step at a time.
+class StepTimer {
+ public:
+  virtual ~StepTimer() = default;
+  virtual void start() = 0;
+  virtual Duration stop() = 0;
+};
+
+// Schedules the loop while it exists. It must outlive the tasks that are charged, and the arguments must outlive it.
+class LoopScheduler {
+ public:
+  LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer);
+  ~LoopScheduler();
+  LoopScheduler(const LoopScheduler&) = delete;
+  LoopScheduler& operator=(const LoopScheduler&) = delete;
+
+  // Ends the present step, and charges what follows to `work`, which may be null. Returns the previous work.
+  static std::shared_ptr<LoopWork> switch_to(Loop& loop, std::shared_ptr<LoopWork> work);
+  static bool must_wait(const LoopWork& work);
+  // Requires that nothing is being charged. Ignores cancellation: many cancelled steps must not run at once either.
+  static Task<void> wait_for_turn(const LoopWork& work);
+
+ private:
+  friend class LoopCharge;
+  friend struct LoopWork;
+  struct State;
+  class Party;
+
+  const std::unique_ptr<State> state_;
+  LoopScheduler* const replaced_;
+};
+
+// A local variable of a coroutine. While it exists, the steps of that coroutine are charged to the client, as are those
+// of the tasks in TaskGroups that it creates.
+class LoopCharge {
+ public:
+  LoopCharge(Loop& loop, const LoopClient& client);
+  // Charges no client: for work that other clients may wait for.
+  explicit LoopCharge(Loop& loop);
+  ~LoopCharge();
+  LoopCharge(const LoopCharge&) = delete;
+  LoopCharge& operator=(const LoopCharge&) = delete;
+
+ private:
+  Loop& loop_;
+  std::shared_ptr<LoopWork> own_, outer_;
+};
+
+// Ends a step, and waits if its client has used its share. Fails only with `cancelled`.
+Task<Status> next_turn(Loop& loop);
+
+}  // namespace vnetfs

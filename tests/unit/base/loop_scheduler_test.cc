@@ -1,0 +1,88 @@
+#include "base/loop_scheduler.h"
+
+#include "base/deadline.h"
+#include "base/yield.h"
+#include "tests/sim/world.h"
+#include "tests/unit/test.h"
+
+namespace vnetfs {
+namespace {
+
+// Steps take no virtual time, so they declare what they have used.
+struct DeclaredSteps final : StepTimer {
+  explicit DeclaredSteps(Duration& declared) : used(declared) {}
+  void start() override { used = Duration(0); }
+  Duration stop() override { return used; }
+  Duration& used;
+};
+
+struct LoopLoad {
+  LoopClient client;
+  int requests = 1;
+  Duration step = std::chrono::microseconds(20);
+  Duration waits{0};  // between steps
+  Duration got{0};
+};
+
+struct SharedLoop {
+  std::vector<LoopLoad> loads;
+  Duration declared{0}, left = milliseconds(500);
+
+  Task<Status> take_steps(Env& env, LoopLoad& load) {
+    while (true) {
+      if (load.waits > Duration(0)) CO_RETURN_IF_ERROR(co_await sleep_for(env, load.waits));
+      co_await yield(env.loop());
+      if (left <= Duration(0)) co_return Status();
+      declared += load.step;
+      load.got += load.step;
+      left -= load.step;
+    }
+  }
+  // The steps are those of a child task.
+  Task<void> request(Env& env, LoopLoad& load) {
+    const LoopCharge charge(env.loop(), load.client);
+    const Status done = co_await with_timeout<void>(env, seconds(100), take_steps(env, load));
+    EXPECT(done.ok());
+  }
+  Task<Duration> serve(Env& env) {
+    const LoopScheduler scheduler(env.loop(), env.clock(), std::make_unique<DeclaredSteps>(declared));
+    const Instant begun = env.now();
+    TaskGroup tasks(env.loop());
+    for (LoopLoad& load : loads)
+      for (int i = 0; i < load.requests; ++i) tasks.spawn(request(env, load));
+    co_await tasks.join();
+    co_return env.now() - begun;
+  }
+  // Returns for how long the loop was idle.
+  Duration run() {
+    sim::World world(1);
+    return world.run(world.add_machine(), [this](Env& env) { return serve(env); });
+  }
+};
+
+TEST_CASE("parties share a loop equally, and so do their users, whatever they send") {
+  SharedLoop loop{{{{"a", "greedy"}, 1000, std::chrono::microseconds(100)}, {{"a", "modest"}, 50}, {{"b", ""}, 50}}};
+  loop.run();
+  EXPECT(loop.loads[0].got > milliseconds(100));
+  EXPECT(loop.loads[1].got > milliseconds(100));
+  EXPECT(loop.loads[2].got > milliseconds(200));
+}
+
+TEST_CASE("long steps make a party pause only as far as others need the loop") {
+  const LoopLoad expensive{{"a", ""}, 100, milliseconds(10), milliseconds(100)};
+  auto beside = [&expensive](Duration interval) {
+    return SharedLoop{{{{"b", ""}, 1, Duration(1), interval}, expensive}}.run();
+  };
+  EXPECT(SharedLoop{{expensive}}.run() == 2 * expensive.waits);
+  EXPECT(beside(milliseconds(50)) < milliseconds(500));
+  EXPECT(beside(std::chrono::microseconds(500)) > seconds(5));
+}
+
+TEST_CASE("administrators never pause") {
+  SharedLoop loop{{{{"b", ""}}, {LoopClient(), 1, milliseconds(10)}}};
+  EXPECT(loop.run() == Duration(0));
+  EXPECT(loop.loads[1].got > milliseconds(450));
+}
+
+}  // namespace
+}  // namespace vnetfs
