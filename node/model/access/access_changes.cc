@@ -246,7 +246,7 @@ Status AccessChanges::check_size_of(std::string_view tenant) const {
   for (const auto& [name, group] : records_.groups) add(name, group);
   if (count <= kTenantRecordsMax && bytes <= kTenantBytesMax) return Status();
   return Error(Code::too_large, "a tenant can have at most " + std::to_string(kTenantRecordsMax) +
-                                    " users, groups, passwords and keys together, in 512 KiB");
+                                    " users, groups, passwords and keys together, in 768 KiB");
 }
 
 // Each tenant has ids of its own.

@@ -12,7 +12,7 @@ inline constexpr Duration kKeyLifeMax = std::chrono::hours(24 * 365 * 100);
 
 inline constexpr std::size_t kTenantNameMax = 32;
 // The encoded users, groups and keys of a tenant. Each node reads all of them after every change.
-inline constexpr std::size_t kTenantRecordsMax = 1024, kTenantBytesMax = 512 * kKiB;
+inline constexpr std::size_t kTenantRecordsMax = 4096, kTenantBytesMax = 768 * kKiB;
 // Below these, single requests would time out.
 inline constexpr std::uint64_t kTenantRequestsMin = 10, kTenantBandwidthMin = 1 * kMiB, kTenantRateMax = 1024 * kGiB;
 

@@ -51,6 +51,29 @@ std::map<dht::Key, ByteVector> encoded_records(const AccessRecords& records) {
   return all;
 }
 
+// Copies the records that differ from `before` to `old`, and from `after` to `fresh`.
+template <class Records>
+void add_changed(const Records& before, const Records& after, Records& old, Records& fresh) {
+  auto earlier = before.begin();
+  for (const auto& later : after) {
+    while (earlier != before.end() && earlier->first < later.first) old.insert(*earlier++);
+    if (earlier != before.end() && earlier->first == later.first && encode(earlier->second) == encode(later.second)) {
+      ++earlier;
+    } else {
+      fresh.insert(later);
+    }
+  }
+  old.insert(earlier, before.end());
+}
+
+bool has_records_of(const AccessRecords& records, const std::string& tenant) {
+  auto belongs = [&](const auto& account) { return tenant_of_account(account.first) == tenant; };
+  return records.tenants.contains(tenant) || std::ranges::any_of(records.users, belongs) ||
+         std::ranges::any_of(records.groups, belongs) ||
+         std::ranges::any_of(records.keys, [&](const auto& key) { return key.second.owning_tenant() == tenant; }) ||
+         std::ranges::any_of(records.buckets, [&](const auto& each) { return tenant_of_path(each.first) == tenant; });
+}
+
 }  // namespace
 
 bool is_credential_id(std::string_view name) {
@@ -150,10 +173,14 @@ dht::Batch AccessRecords::changes_since(const AccessRecords& before) const {
   dht::Batch batch;
   batch.conditions.push_back({.key = key_of_counter(), .version = before.version});
   batch.writes.push_back({key_of_counter(), encode(CounterRecord{.ids_from = ids_from})});
-  std::map<dht::Key, ByteVector> old = encoded_records(before);
-  std::set<std::string> remaining, changed;  // tenants
-  for (auto& [key, value] : encoded_records(*this)) {
-    if (const auto name = TenantRecordName::parse(key.name)) remaining.emplace(name->tenant);
+  AccessRecords replaced, fresh;
+  add_changed(before.keys, keys, replaced.keys, fresh.keys);
+  add_changed(before.buckets, buckets, replaced.buckets, fresh.buckets);
+  for (const auto kind : {net::AccountKind::user, net::AccountKind::group, net::AccountKind::tenant})
+    add_changed(before.accounts(kind), accounts(kind), replaced.accounts(kind), fresh.accounts(kind));
+  std::map<dht::Key, ByteVector> old = encoded_records(replaced);
+  std::set<std::string> changed;  // tenants
+  for (auto& [key, value] : encoded_records(fresh)) {
     const auto same = old.extract(key);
     if (!same || same.mapped() != value) batch.writes.push_back({key, std::move(value)});
   }
@@ -162,7 +189,7 @@ dht::Batch AccessRecords::changes_since(const AccessRecords& before) const {
     if (const auto name = TenantRecordName::parse(write.key.name)) changed.emplace(name->tenant);
   for (const std::string& tenant : changed) {
     batch.writes.push_back({.key = key_of_tenant_counter(tenant)});
-    if (remaining.contains(tenant)) batch.writes.back().value.emplace();
+    if (has_records_of(*this, tenant)) batch.writes.back().value.emplace();
   }
   return batch;
 }
@@ -170,6 +197,15 @@ dht::Batch AccessRecords::changes_since(const AccessRecords& before) const {
 std::uint32_t AccessRecords::gid_of(const AccountRecord& user) const {
   const auto first = user.groups.empty() ? groups.end() : groups.find(user.groups.front());
   return first == groups.end() ? user.id : first->second.id;
+}
+
+bool AccessRecords::is_in_force(const KeyRecord& key, std::int64_t now_ns) const {
+  auto enabled = [](const Accounts& accounts, const std::string& name) {
+    const auto found = accounts.find(name);
+    return found == accounts.end() ? name.empty() : !found->second.disabled;
+  };
+  return (key.expires_ns == 0 || key.expires_ns > now_ns) && enabled(users, key.user) &&
+         enabled(tenants, std::string(key.owning_tenant()));
 }
 
 net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns) const {
@@ -182,7 +218,7 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
   identity.rules = key.rules;
   identity.expires_ns = key.expires_ns;
   std::vector<AccessRule> rules = key.rules;
-  bool expired = key.expires_ns != 0 && key.expires_ns <= now_ns;
+  const bool expired = !is_in_force(key, now_ns);
   if (const auto found = users.find(key.user); found != users.end()) {
     const AccountRecord& user = found->second;
     identity.uid = user.id;
@@ -197,10 +233,7 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
     for (const std::string& name : user.groups)
       if (const auto group = groups.find(name); group != groups.end())
         rules.insert(rules.end(), group->second.rules.begin(), group->second.rules.end());
-    if (!key.rules.empty()) rules = common_rules(key.rules, rules);
-    expired = expired || user.disabled;
-  } else if (!key.user.empty()) {
-    expired = true;
+    if (!key.rules.empty() && !expired) rules = common_rules(key.rules, rules);
   }
   if (const auto tenant = tenants.find(identity.tenant); tenant != tenants.end()) {
     identity.tenant_created_ns = tenant->second.created_ns;
@@ -208,9 +241,6 @@ net::AccessKey AccessRecords::resolve(const KeyRecord& key, std::int64_t now_ns)
     identity.bytes_per_s = tenant->second.bytes_per_s;
     identity.tiers = tenant->second.tiers;
     std::erase_if(rules, [&tenant](const AccessRule& rule) { return tenant_of_path(rule.prefix) != tenant->first; });
-    expired = expired || tenant->second.disabled;
-  } else if (!identity.tenant.empty()) {
-    expired = true;
   }
   if (expired) rules.clear();
   return {.secret = key.secret,

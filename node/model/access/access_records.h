@@ -127,7 +127,10 @@ struct AccessRecords {
   Accounts& accounts(net::AccountKind kind) {
     return kind == net::AccountKind::user ? users : kind == net::AccountKind::group ? groups : tenants;
   }
+  const Accounts& accounts(net::AccountKind kind) const { return const_cast<AccessRecords*>(this)->accounts(kind); }
   std::uint32_t gid_of(const AccountRecord& user) const;
+  // False if the key has expired, or if its user or tenant is missing or disabled.
+  bool is_in_force(const KeyRecord& key, std::int64_t now_ns) const;
   // Returns the key with the rights that follow from its user and the user's groups. One that has expired, or whose
   // user or tenant is disabled, has none.
   net::AccessKey resolve(const KeyRecord& key, std::int64_t now_ns) const;

@@ -65,11 +65,52 @@ ActionSet grantable_with(const Rights& rights, const std::string& bucket) {
   return ~actions_that_need('a') & ~(rights.allow(Permission::write, bucket) ? 0 : actions_that_need('w'));
 }
 
-Rights rights_of_author(const AccessRecords& records, const AuthoredText& text, std::int64_t now_ns) {
-  if (text.user.empty() && text.key.empty()) return Rights::everything();
+// Without the rules that say nothing about the bucket as a whole.
+AccountRecord account_in_bucket(const AccountRecord& account, const std::string& bucket) {
+  std::map<std::string, std::uint8_t> above;
+  for (const AccessRule& rule : account.rules)
+    if (is_at_or_below(bucket, rule.prefix)) above[rule.prefix] |= rule.permissions;
+  AccountRecord part{.groups = account.groups, .home = account.home};
+  for (const auto& [prefix, permissions] : above) part.rules.push_back({prefix, permissions});
+  return part;
+}
+
+// Runs for each bucket after each change, and an author can have a thousand long rules.
+ActionSet grantable_by(const AccessRecords& records, const AuthoredText& text, const std::string& bucket,
+                       std::int64_t now_ns) {
+  if (text.user.empty() && text.key.empty()) return grantable_with(Rights::everything(), bucket);
   KeyRecord key{.rules = text.rules, .user = text.user};
   if (const auto found = records.keys.find(text.key); found != records.keys.end()) key = found->second;
-  return static_cast<const Rights&>(*records.resolve(key, now_ns).rights);
+  if (!records.is_in_force(key, now_ns)) return 0;
+  AccessRecords part;
+  if (const std::string tenant(key.owning_tenant()); !tenant.empty()) part.tenants.try_emplace(tenant);
+  if (!key.user.empty()) {
+    const AccountRecord& user = part.users[key.user] = account_in_bucket(records.users.at(key.user), bucket);
+    for (const std::string& group : user.groups)
+      if (records.groups.contains(group)) part.groups[group] = account_in_bucket(records.groups.at(group), bucket);
+  }
+  return grantable_with(static_cast<const Rights&>(*part.resolve(key, now_ns).rights), bucket);
+}
+
+struct BucketBasis {
+  BucketRecord record;
+  ActionSet of_policy = 0, of_acl = 0;
+  AccountRecord tenant;
+  std::optional<KeyRecord> public_key;
+  VORTEX_FIELDS(record, of_policy, of_acl, tenant, public_key)
+};
+
+ByteVector basis_of(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns) {
+  const BucketRecord& record = records.buckets.at(bucket);
+  BucketBasis basis{record, grantable_by(records, record.policy, bucket, now_ns),
+                    grantable_by(records, record.acl, bucket, now_ns)};
+  basis.record.policy.text.clear();
+  const auto tenant = records.tenants.find(std::string(tenant_of_path(bucket)));
+  if (tenant != records.tenants.end()) basis.tenant = tenant->second;
+  basis.tenant.id = 0;  // each new user changes it
+  const auto key = records.keys.find(record.public_key);
+  if (key != records.keys.end() && records.is_in_force(key->second, now_ns)) basis.public_key = key->second;
+  return encode(basis);
 }
 
 bool exceeds(const PolicyStatement& statement, ActionSet grantable) {
@@ -157,14 +198,14 @@ bool allow_each(const Rights& rights, std::uint8_t permissions, std::string_view
 
 BucketAccess::BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns,
                            const BucketAccess* previous)
-    : path(bucket), record(records.buckets.at(bucket)) {
+    : path(bucket), record(records.buckets.at(bucket)), basis(basis_of(records, bucket, now_ns)) {
   parsed = previous && previous->record.policy.text == record.policy.text
                ? previous->parsed
                : std::make_shared<const std::vector<PolicyStatement>>(statements_of_policy(record.policy.text, path));
   const auto tenant = records.tenants.find(std::string(tenant_of_path(path)));
   const bool disabled = tenant != records.tenants.end() && tenant->second.disabled;
   auto add = [&](const char* what, std::vector<PolicyStatement> all, const AuthoredText& source, bool without_public) {
-    const ActionSet grantable = grantable_with(rights_of_author(records, source, now_ns), path);
+    const ActionSet grantable = grantable_by(records, source, path, now_ns);
     for (PolicyStatement& each : all) {
       if (!disabled && exceeds(each, grantable)) problem = lost_author(what + path, source);
       if (!each.denies) each.actions &= grantable;
@@ -183,6 +224,10 @@ BucketAccess::BucketAccess(const AccessRecords& records, const std::string& buck
                "set it again to see what is wrong with it, or remove it"};
   }
   add("the access control list of ", statements_of_acl(record.acl.text), record.acl, block.ignore_acls || !public_key);
+}
+
+bool BucketAccess::is_current(const AccessRecords& records, std::int64_t now_ns) const {
+  return records.buckets.at(path).policy.text == record.policy.text && basis == basis_of(records, path, now_ns);
 }
 
 Applies BucketAccess::denies(PolicyQuestion question) const {

@@ -10,7 +10,7 @@
 namespace vnetfs::node {
 
 // These limits apply to each tenant, and to the buckets of no tenant: all nodes keep the records in memory.
-inline constexpr std::size_t kBucketRecordsMax = 1000, kBucketRecordsBytesMax = 2 * kMiB;
+inline constexpr std::size_t kBucketRecordsMax = 4096, kBucketRecordsBytesMax = 2 * kMiB;
 // The condition key for the access control list of the object.
 inline constexpr std::string_view kObjectAclKey = "object-acl";
 
@@ -28,11 +28,14 @@ struct BucketAccess {
   std::vector<PolicyStatement> statements;
   std::optional<net::AccessKey> public_key;  // nothing if it was revoked
   std::optional<net::Problem> problem;       // an author may no longer grant all that it has granted
+  ByteVector basis;                          // all that the statements depend on, besides the text of the policy
 
   // `previous`: an earlier state of the same bucket, or null. It saves parsing a policy that has not changed.
   BucketAccess(const AccessRecords& records, const std::string& bucket, std::int64_t now_ns,
                const BucketAccess* previous = nullptr);
 
+  // Whether these records would yield the same again.
+  bool is_current(const AccessRecords& records, std::int64_t now_ns) const;
   Applies denies(PolicyQuestion question) const;
   Applies grants(PolicyQuestion question, PublicGrants everyone) const;
   bool is_public() const;

@@ -22,12 +22,34 @@ net::Secret GatewayCredential::secret(const Rights& of_key) const {
       hmac_sha256(of_key.handle_secret().bytes, as_bytes("gateway credential " + id())).bytes);
 }
 
+GrantCache::GrantCache() : known_(32 * kMiB) {}
+
+const std::vector<AccessRule>& GrantCache::rules(const BucketsByPath& buckets, const KeyIdentity* who,
+                                                 PublicGrants everyone) {
+  std::string name = everyone == PublicGrants::yes ? "+" : "-";
+  name += who ? who->key + who->user + '\0' : buckets.begin()->first;
+  if (who) name.append(as_text(encode(who->groups))).append(as_text(encode(who->rules)));
+  auto same = [](const auto& then, const auto& now) { return then.lock() == now.second; };
+  if (const Grants* known = known_.find(name); known && std::ranges::equal(known->from, buckets, same))
+    return known->rules;
+  Grants grants;
+  for (const auto& [path, bucket] : buckets) {
+    grants.from.push_back(bucket);
+    std::ranges::move(bucket->granted_rules(who, everyone), std::back_inserter(grants.rules));
+  }
+  std::size_t bytes = kKiB + name.size() + grants.from.size() * sizeof(grants.from[0]);
+  for (const AccessRule& rule : grants.rules) bytes += sizeof rule + rule.prefix.size();
+  return known_.put(std::move(name), std::move(grants), bytes).rules;
+}
+
 BucketPolicies::BucketPolicies(const AccessRecords& records, std::int64_t now_ns, const BucketPolicies* previous,
                                bool uses_tls)
     : version_(records.version), uses_tls_(uses_tls) {
   for (const auto& [path, record] : records.buckets) {
-    buckets_[path] =
-        std::make_shared<const BucketAccess>(records, path, now_ns, previous ? previous->find(path) : nullptr);
+    const BucketAccess* earlier = previous ? previous->find(path) : nullptr;
+    buckets_[path] = earlier && earlier->is_current(records, now_ns)
+                         ? previous->buckets_.at(path)
+                         : std::make_shared<const BucketAccess>(records, path, now_ns, earlier);
     if (!record.public_key.empty()) public_keys_[record.public_key] = path;
   }
   for (const auto& [name, user] : records.users) users_[{std::string(tenant_of_account(name)), user.id}] = name;
@@ -56,13 +78,15 @@ PolicyLimits BucketPolicies::limits_for(const Rights& own) const {
     limits.anonymous = true;
     limits.buckets.insert(*buckets_.find(bucket->second));
   } else {
+    auto names = [&own](const PolicyStatement& each) { return each.names(&own.identity()); };
     for (const auto& each : buckets_)
-      if (tenant_of_path(each.first) == own.identity().tenant) limits.buckets.insert(each);
+      if (tenant_of_path(each.first) == own.identity().tenant && std::ranges::any_of(each.second->statements, names))
+        limits.buckets.insert(each);
   }
   return limits;
 }
 
-net::AccessKey BucketPolicies::apply(net::AccessKey key, const std::string& credential) const {
+net::AccessKey BucketPolicies::apply(net::AccessKey key, const std::string& credential, GrantCache* cache) const {
   const Rights& own = static_cast<const Rights&>(*key.rights);
   const auto gateway = GatewayCredential::parse(credential);
   if (gateway) key.secret = gateway->secret(own);
@@ -74,12 +98,12 @@ net::AccessKey BucketPolicies::apply(net::AccessKey key, const std::string& cred
   const KeyIdentity* who = limits.anonymous ? nullptr : &own.identity();
   if (!gateway) std::erase_if(limits.buckets, [who](const auto& each) { return !who || !each.second->concerns(*who); });
   if (limits.buckets.empty()) return key;
-  std::vector<AccessRule> granted, for_gateway;
-  for (const auto& [path, bucket] : limits.buckets) {
-    std::ranges::move(bucket->granted_rules(who, gateway ? PublicGrants::yes : PublicGrants::no),
-                      std::back_inserter(granted));
+  GrantCache once;
+  const auto& granted =
+      (cache ? *cache : once).rules(limits.buckets, who, gateway ? PublicGrants::yes : PublicGrants::no);
+  std::vector<AccessRule> for_gateway;
+  for (const auto& [path, bucket] : limits.buckets)
     if (gateway) std::ranges::move(bucket->gateway_rules(who, gateway->permissions), std::back_inserter(for_gateway));
-  }
   Rights rights = Rights::with_policies(granted, std::move(limits));
   if (gateway) rights = Rights::with_policies(for_gateway, PolicyLimits{.own = rights.own(), .direct = rights});
   key.rights = std::make_shared<const Rights>(std::move(rights));

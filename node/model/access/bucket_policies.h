@@ -2,6 +2,7 @@
 // docs/design/bucket-policies.md. It never changes, so threads can share it.
 #pragma once
 
+#include "base/lru_cache.h"
 #include "node/model/access/bucket_access.h"
 #include "node/model/access/key_use.h"
 #include "node/model/access/policy_limits.h"
@@ -23,6 +24,21 @@ struct GatewayCredential {
   net::Secret secret(const Rights& of_key) const;
 };
 
+// Keeps the rules that policies grant to keys, until the key or one of these policies changes.
+class GrantCache {
+ public:
+  GrantCache();
+  // The sum of BucketAccess::granted_rules(). It is valid until the next call.
+  const std::vector<AccessRule>& rules(const BucketsByPath& buckets, const KeyIdentity* who, PublicGrants everyone);
+
+ private:
+  struct Grants {
+    std::vector<std::weak_ptr<const BucketAccess>> from;
+    std::vector<AccessRule> rules;
+  };
+  LruCache<std::string, Grants> known_;
+};
+
 class BucketPolicies {
  public:
   BucketPolicies() = default;
@@ -37,10 +53,10 @@ class BucketPolicies {
   // The name of the tenant's user with this id; empty if there is none.
   std::string user_with(std::uint32_t uid, std::string_view tenant) const;
   // `key`: as AccessRecords::resolve() returns it. `credential`: its id with a KeyUse, or that of a GatewayCredential.
-  net::AccessKey apply(net::AccessKey key, const std::string& credential) const;
+  net::AccessKey apply(net::AccessKey key, const std::string& credential, GrantCache* cache = nullptr) const;
 
  private:
-  // All buckets whose statements can name the key.
+  // All buckets whose statements name the key.
   PolicyLimits limits_for(const Rights& own) const;
 
   dht::Version version_ = 0;

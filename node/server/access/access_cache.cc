@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "base/deadline.h"
+#include "base/loop_scheduler.h"
+
 namespace vnetfs::node {
 
 namespace {
@@ -21,8 +24,15 @@ Task<Result<std::vector<dht::Record>>> read_access_range(Env& env, dht::Records&
   co_return found;
 }
 
-Task<Result<AccessRecords>> AccessCache::read(Instant deadline) {
-  const std::shared_ptr<const Copy> known = copy_;
+bool AccessCopy::has_same_records(const AccessCopy& other, const std::string& tenant) const {
+  const auto here = tenants.find(tenant), there = other.tenants.find(tenant);
+  if (here == tenants.end() || there == other.tenants.end()) return false;
+  return here->second != 0 && here->second == there->second && recovery == other.recovery && expires == other.expires;
+}
+
+Task<Result<SharedAccess>> AccessCache::read(Instant deadline) {
+  const LoopCharge shared(env_.loop());
+  const std::uint64_t earlier = updates_;
   const AccessRange range = AccessRange::of_counter_and_recovery();
   CO_ASSIGN_OR_RETURN(const auto found, co_await read_access_range(env_, records_, range, deadline));
   AccessRecords counter;
@@ -31,25 +41,28 @@ Task<Result<AccessRecords>> AccessCache::read(Instant deadline) {
     CO_RETURN_IF_ERROR(counter.add(record));
     if (record.key == AccessRecords::key_of_recovery()) recovery = record.version;
   }
-  const bool usable = known && known->recovery == recovery && env_.now() < known->expires;
-  if (usable && known->records.version == counter.version) co_return known->records;
+  auto usable = [&] { return copy_ && copy_->recovery == recovery && env_.now() < copy_->expires; };
+  auto current = [&] { return usable() && (copy_->records.version == counter.version || copy_->number > earlier); };
+  if (current()) co_return copy_;
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await with_deadline<Permit>(env_, deadline, updating_.acquire(1)));
+  if (current()) co_return copy_;
 
-  const auto copy = std::make_shared<Copy>();
+  const auto copy = std::make_shared<AccessCopy>();
   copy->expires = env_.now() + kAccessCopyLife;
-  if (usable) *copy = *known;
+  if (usable()) *copy = *copy_;
+  copy->number = ++updates_;
   CO_RETURN_IF_ERROR(co_await update(*copy, deadline));
   copy->records.ids_from = counter.ids_from;
   copy->records.version = counter.version;
   copy->recovery = recovery;
-  // If this replaces the newer copy of a concurrent call, the next call reads the difference again.
   copy_ = copy;
-  co_return copy->records;
+  co_return copy_;
 }
 
-Task<Status> AccessCache::update(Copy& copy, Instant deadline) {
+Task<Status> AccessCache::update(AccessCopy& copy, Instant deadline) {
   const AccessRange range = AccessRange::of_tenant_counters();
   CO_ASSIGN_OR_RETURN(const auto counters, co_await read_access_range(env_, records_, range, deadline));
-  TenantVersions current, different;
+  AccessCopy::TenantVersions current, different;
   for (const dht::Record& each : counters)
     current.emplace(as_text(each.key.name).substr(range.from.name.size()), each.version);
   std::ranges::set_symmetric_difference(copy.tenants, current, std::inserter(different, different.end()));
@@ -69,7 +82,7 @@ Task<Status> AccessCache::update(Copy& copy, Instant deadline) {
   co_return Status();
 }
 
-Task<Status> AccessCache::add_range(Copy& copy, AccessRange range, Instant deadline) {
+Task<Status> AccessCache::add_range(AccessCopy& copy, AccessRange range, Instant deadline) {
   CO_ASSIGN_OR_RETURN(const auto found, co_await read_access_range(env_, records_, range, deadline));
   for (const dht::Record& record : found) {
     CO_RETURN_IF_ERROR(copy.records.add(record));

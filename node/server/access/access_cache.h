@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/semaphore.h"
 #include "node/model/access/access_records.h"
 
 namespace vnetfs::node {
@@ -20,31 +21,43 @@ inline constexpr Duration kAccessCopyLife = std::chrono::minutes(15);
 Task<Result<std::vector<dht::Record>>> read_access_range(Env& env, dht::Records& records, AccessRange range,
                                                          Instant deadline);
 
-class AccessCache {
- public:
-  AccessCache(Env& env, dht::Records& records) : env_(env), records_(records) {}
-
-  // Has every change that was committed before the call. If it has a part of a later one, its `version` is outdated.
-  Task<Result<AccessRecords>> read(Instant deadline);
-
- private:
+// The access records at one time. Each version was read before the records that it stands for.
+struct AccessCopy {
   // The versions of the tenants' counters. 0: the tenant has records, but its counter was lost.
   using TenantVersions = std::map<std::string, dht::Version>;
-  // Each version was read before the records that it stands for.
-  struct Copy {
-    AccessRecords records;
-    TenantVersions tenants;
-    dht::Version recovery = 0;  // of the recovery mark
-    Instant expires;
-  };
 
+  AccessRecords records;
+  TenantVersions tenants;
+  dht::Version recovery = 0;  // of the recovery mark
+  Instant expires;
+  std::uint64_t number = 0;  // of the update that has made it
+
+  // False if in doubt.
+  bool has_same_records(const AccessCopy& other, const std::string& tenant) const;
+};
+using SharedAccess = std::shared_ptr<const AccessCopy>;
+
+class AccessCache {
+ public:
+  AccessCache(Env& env, dht::Records& records) : env_(env), records_(records), updating_(env.loop(), 1) {}
+
+  // Has every change that was committed before the call. If it has a part of a later one, its `version` is outdated.
+  Task<Result<SharedAccess>> read(Instant deadline);
+  // Null before the first read() has succeeded.
+  const SharedAccess& latest() const { return copy_; }
+  // A copy with a higher number has every change that is committed now.
+  std::uint64_t updates_begun() const { return updates_; }
+
+ private:
   // Reads the tenants whose counters differ from those in `copy`.
-  Task<Status> update(Copy& copy, Instant deadline);
-  Task<Status> add_range(Copy& copy, AccessRange range, Instant deadline);
+  Task<Status> update(AccessCopy& copy, Instant deadline);
+  Task<Status> add_range(AccessCopy& copy, AccessRange range, Instant deadline);
 
   Env& env_;
   dht::Records& records_;
-  std::shared_ptr<const Copy> copy_;  // shared with the calls in progress; null before the first one has ended
+  SharedAccess copy_;
+  std::uint64_t updates_ = 0;
+  Semaphore updating_;  // one update serves all calls that wait
 };
 
 }  // namespace vnetfs::node

@@ -5,6 +5,7 @@
 
 #include "base/deadline.h"
 #include "base/hash.h"
+#include "base/loop_scheduler.h"
 #include "dht/partition/limits.h"
 #include "node/model/access/access_events.h"
 #include "node/model/access/bucket_policies.h"
@@ -39,6 +40,18 @@ JoinTokenInfo info_of(const std::string& id, const TokenRecord& record) {
   return {id, record.created_ns, record.expires_ns, record.uses_left, record.redeemed_by, record.maker};
 }
 
+// Saves resolving the keys of ordinary users.
+bool names_administration(const AccessRecords& records, const KeyRecord& key) {
+  auto names = [](const std::vector<AccessRule>& rules) {
+    return std::ranges::any_of(rules, [](const AccessRule& rule) { return rule.grants(Permission::admin); });
+  };
+  const auto user = records.users.find(key.user);
+  if (user == records.users.end()) return names(key.rules);
+  return names(user->second.rules) || std::ranges::any_of(user->second.groups, [&](const std::string& group) {
+           return records.groups.contains(group) && names(records.groups.at(group).rules);
+         });
+}
+
 // The ids of the keys that can administer the cluster. `lasting`: only those that do not expire, and that are of use
 // without a console.
 std::set<std::string> administrators(const AccessRecords& records, std::int64_t now_ns, bool lasting) {
@@ -46,9 +59,13 @@ std::set<std::string> administrators(const AccessRecords& records, std::int64_t 
   for (const auto& [id, key] : records.keys) {
     if (!tenant_of_account(key.user).empty()) continue;
     if (lasting && (key.expires_ns != 0 || key.password)) continue;
-    if (records.resolve(key, now_ns).rights->administrator()) ids.insert(id);
+    if (names_administration(records, key) && records.resolve(key, now_ns).rights->administrator()) ids.insert(id);
   }
   return ids;
+}
+
+Error too_many_access_changes() {
+  return Error(Code::busy, "too many access keys are being changed at the same time; try again");
 }
 
 dht::Condition must_exist(dht::Key key) { return {std::move(key), dht::Must::exist}; }
@@ -85,6 +102,11 @@ Status check_limits(const dht::TokenLimits& limits) {
 }
 
 }  // namespace
+
+AccessRegistry::AccessRegistry(Env& env, dht::Records& records)
+    : env_(env), records_(records), cache_(env, records), grants_(std::make_unique<GrantCache>()) {}
+
+AccessRegistry::~AccessRegistry() = default;
 
 bool AccessRegistry::keeps(const Id& partition_key) {
   return partition_key == keys_partition_key() || partition_key == traffic_partition_key() ||
@@ -152,7 +174,10 @@ Task<Result<std::string>> AccessRegistry::id_for(std::string name, Duration time
   co_return name;
 }
 
-Task<Result<AccessRecords>> AccessRegistry::read_all(Duration timeout) { return cache_.read(env_.now() + timeout); }
+Task<Result<AccessRecords>> AccessRegistry::read_all(Duration timeout) {
+  CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await read_shared(timeout));
+  co_return current->records;
+}
 
 Task<Result<std::vector<AccessKeyInfo>>> AccessRegistry::keys(Duration timeout) {
   CO_ASSIGN_OR_RETURN(const AccessRecords records, co_await read_all(timeout));
@@ -169,13 +194,21 @@ Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration 
     AccessChanges changes(records, caller, env_.random(), now_ns);
     return apply(changes);
   };
-  co_return co_await commit_edit(&caller, std::move(edit), timeout);
+  const Instant deadline = env_.now() + timeout;
+  std::erase_if(changing_, [](const auto& each) { return each.second.expired(); });
+  std::weak_ptr<Semaphore>& known = changing_[net::share_of(&caller, caller.identity().key)];
+  const std::shared_ptr<Semaphore> line = known.expired() ? std::make_shared<Semaphore>(env_.loop(), 1) : known.lock();
+  known = line;
+  const Result<Permit> turn = co_await with_deadline<Permit>(env_, deadline, line->acquire(1));
+  if (!turn.ok()) co_return turn.is(Code::cancelled) ? turn.error() : too_many_access_changes();
+  co_return co_await commit_edit(&caller, std::move(edit), deadline - env_.now());
 }
 
 Task<Result<bool>> AccessRegistry::commit_edit(const Rights* author, Edit edit, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
   for (int i = 0; i < kChangeTries && env_.now() < deadline; ++i) {
-    CO_ASSIGN_OR_RETURN(const AccessRecords before, co_await read_all(deadline - env_.now()));
+    CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await read_shared(deadline - env_.now()));
+    const AccessRecords& before = current->records;
     const std::int64_t now = wall_now();
     AccessRecords after = before;
     CO_RETURN_IF_ERROR(edit(after, now));
@@ -190,7 +223,7 @@ Task<Result<bool>> AccessRegistry::commit_edit(const Rights* author, Edit edit, 
     if (commit.done)
       co_return !std::ranges::includes(administrators(after, now, false), administrators(before, now, false));
   }
-  co_return Error(Code::busy, "too many access keys are being changed at the same time; try again");
+  co_return too_many_access_changes();
 }
 
 Task<Status> AccessRegistry::revoke_key(std::string id, Duration timeout) {
@@ -216,17 +249,33 @@ Task<Result<std::optional<ByteVector>>> AccessRegistry::value_of(Instant deadlin
 
 Task<Result<net::AccessKey>> AccessRegistry::find_key(std::string id, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
+  const std::uint64_t earlier = cache_.updates_begun();
   const ReadLocally read = std::bind_front(&AccessRegistry::value_of, this, deadline);
   CO_ASSIGN_OR_RETURN(net::AccessKey key, co_await read_key(GatewayCredential::key_of(id), read));
   const auto current = co_await policies(deadline - env_.now());
-  if (current.ok()) co_return (*current)->apply(std::move(key), id);
   // Administrators must be able to connect in order to repair the records.
-  if (current.is(Code::cancelled) || !key.rights->administrator()) co_return current.error();
-  co_return BucketPolicies().apply(std::move(key), id);
+  if (!current.ok() && !current.is(Code::cancelled) && key.rights->administrator())
+    co_return BucketPolicies().apply(std::move(key), id);
+  CO_RETURN_IF_ERROR(current);
+  const LoopCharge charge(env_.loop(), net::loop_client_of(key.rights.get(), id));
+  CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
+  // The key may have been revoked during a long wait.
+  if (policies_from_->number > earlier) co_return cached_key(id);
+  co_return policies_->apply(std::move(key), id, grants_.get());
 }
 
-SharedPolicies AccessRegistry::renew_policies(const AccessRecords& records) {
-  return policies_ = std::make_shared<const BucketPolicies>(records, wall_now(), policies_.get(), uses_tls_);
+Result<net::AccessKey> AccessRegistry::cached_key(const std::string& id) {
+  const AccessRecords& records = policies_from_->records;
+  const auto found = records.keys.find(GatewayCredential::key_of(id));
+  if (found == records.keys.end()) return Code::not_found;
+  return policies_->apply(records.resolve(found->second, wall_now()), id, grants_.get());
+}
+
+SharedPolicies AccessRegistry::renew_policies() {
+  const LoopCharge shared(env_.loop());
+  policies_from_ = cache_.latest();
+  return policies_ =
+             std::make_shared<const BucketPolicies>(policies_from_->records, wall_now(), policies_.get(), uses_tls_);
 }
 
 Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {
@@ -237,8 +286,8 @@ Task<Result<SharedPolicies>> AccessRegistry::policies(Duration timeout) {
     if (counter.is(Code::cancelled)) co_return Code::cancelled;
     if (!counter.ok() || policies_->version() == (*counter ? (*counter)->version : 0)) co_return policies_;
   }
-  CO_ASSIGN_OR_RETURN(const AccessRecords records, co_await read_all(deadline - env_.now()));
-  co_return renew_policies(records);
+  CO_RETURN_IF_ERROR(co_await read_shared(deadline - env_.now()));
+  co_return policies_from_ == cache_.latest() ? policies_ : renew_policies();
 }
 
 Task<Result<net::AccessKey>> AccessRegistry::read_key(std::string id, const ReadLocally& read) const {

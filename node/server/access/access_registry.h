@@ -26,6 +26,7 @@ inline constexpr Duration kTokenLifeMax = std::chrono::hours(24 * 365);
 inline constexpr const char* kRootKeyLabel = "root";
 
 class BucketPolicies;
+class GrantCache;
 
 struct AccessKeyInfo {
   std::string id;
@@ -47,7 +48,8 @@ struct JoinTokenInfo {
 // An expired token stays until it is revoked, so that a node that presents it gets a specific error.
 class AccessRegistry {
  public:
-  AccessRegistry(Env& env, dht::Records& records) : env_(env), records_(records), cache_(env, records) {}
+  AccessRegistry(Env& env, dht::Records& records);
+  ~AccessRegistry();
 
   // Generates the secret. This is the only time that it is returned for display.
   Task<Result<net::Secret>> create_key(std::vector<AccessRule> rules, std::string label, Duration timeout);
@@ -59,6 +61,8 @@ class AccessRegistry {
   Task<Result<std::string>> id_for(std::string name, Duration timeout);
   Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);
   // Reads only what has changed since the last call.
+  Task<Result<SharedAccess>> read_shared(Duration timeout) { return cache_.read(env_.now() + timeout); }
+  // The same as a copy.
   Task<Result<AccessRecords>> read_all(Duration timeout);
   // Applies a change for this caller. `precondition_failed`: no key could administer the cluster any more, or only
   // until it expires. Returns whether some key has lost that right.
@@ -72,8 +76,10 @@ class AccessRegistry {
   Task<Result<std::shared_ptr<const BucketPolicies>>> policies(Duration timeout);
   // Tells policies whether clients connect to this node with TLS. Call it before any other method.
   void set_uses_tls(bool uses_tls) { uses_tls_ = uses_tls; }
-  // Rebuilds the cached policies from records that were just read.
-  std::shared_ptr<const BucketPolicies> renew_policies(const AccessRecords& records);
+  // Rebuilds the cached policies from the latest records. Requires that some were read.
+  std::shared_ptr<const BucketPolicies> renew_policies();
+  // Like find_key(), but from the records of the last renew_policies().
+  Result<net::AccessKey> cached_key(const std::string& id);
   // The value of a record as this node has it, though it may be outdated; nothing if the record does not exist.
   // `not_leader` if this node has no replica of it.
   using ReadLocally = std::function<Task<Result<std::optional<ByteVector>>>(const dht::Key&)>;
@@ -121,6 +127,9 @@ class AccessRegistry {
   AccessCache cache_;
   bool uses_tls_ = true;
   std::shared_ptr<const BucketPolicies> policies_;
+  SharedAccess policies_from_;
+  const std::unique_ptr<GrantCache> grants_;
+  std::map<std::string, std::weak_ptr<Semaphore>> changing_;  // by share; concurrent changes would only conflict
 };
 
 }  // namespace vnetfs::node

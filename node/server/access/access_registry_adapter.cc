@@ -1,8 +1,6 @@
 #include "node/server/access/access_registry_adapter.h"
 #include "node/model/access/bucket_policies.h"
 
-#include <algorithm>
-
 namespace vnetfs::node {
 
 namespace {
@@ -71,9 +69,7 @@ Task<Result<net::AccessKey>> AccessRegistryAdapter::find_access_key(std::string 
 Task<Result<net::AccessKey>> AccessRegistryAdapter::find_by_id_or_name(std::string text) {
   if (text.empty() || text == recovery_key_id_ || GatewayCredential::key_of(text) != text) co_return Code::not_found;
   // A known name also works while the records cannot be read.
-  const auto known =
-      std::ranges::find_if(known_.all(), [&text](const auto& each) { return each.second.login.name == text; });
-  std::string tried = known != known_.all().end() ? known->first : text;
+  const std::string tried = known_.id_for(text);
   auto found = co_await find_access_key(tried);
   if (!found.is(Code::not_found)) co_return found;
   CO_ASSIGN_OR_RETURN(std::string id, co_await registry_.id_for(text, kAdapterTimeout));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/loop_scheduler.h"
 #include "base/yield.h"
 #include "node/model/access/bucket_policies.h"
 
@@ -9,6 +10,12 @@ namespace vnetfs::node {
 
 namespace {
 constexpr Duration kKeyLookupTimeout = seconds(10);
+constexpr Duration kBacklogAwaited = seconds(1);
+
+// The authors of a tenant's policies may belong to no tenant.
+bool keeps_its_rights(const std::string& tenant, const AccessCopy& now, const AccessCopy* before) {
+  return before && !tenant.empty() && now.has_same_records(*before, tenant) && now.has_same_records(*before, "");
+}
 }  // namespace
 
 void KeyMonitor::apply(const std::string& id, const Result<net::AccessKey>& key) {
@@ -23,41 +30,74 @@ void KeyMonitor::apply(const std::string& id, const Result<net::AccessKey>& key)
   }
 }
 
-Task<Status> KeyMonitor::check(std::string spared) {
+Task<Status> KeyMonitor::compare(std::string spared) {
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await checking_.acquire(1));
   // A key that connects later may be newer than the records.
-  const std::set<std::string> here = connected_.all();
-  CO_ASSIGN_OR_RETURN(AccessRecords current, co_await registry_.read_all(kKeyLookupTimeout));
+  const std::set<std::string> here = connected_.all(), unconfirmed = connected_.unconfirmed();
+  CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await registry_.read_shared(kKeyLookupTimeout));
+  const AccessRecords& records = current->records;
   const std::int64_t now = registry_.wall_now();
-  const SharedPolicies policies = registry_.renew_policies(current);
+  const SharedPolicies policies = registry_.renew_policies();
   if (report_) report_(policies->problems());
+  if (known_.has_expired_key(now)) compared_.reset();
   for (const std::string& id : here) {
-    const auto found = current.keys.find(GatewayCredential::key_of(id));
-    Result<net::AccessKey> key = Code::not_found;
-    if (found != current.keys.end()) key = policies->apply(current.resolve(found->second, now), id);
-    if (without_use(id) == spared && (!key.ok() || key->expired)) {
-      due_ = env_.now() + kConfirmInterval;
-    } else {
-      apply(id, key);
+    const auto found = records.keys.find(GatewayCredential::key_of(id));
+    if (found == records.keys.end() || !records.is_in_force(found->second, now)) {
+      if (without_use(id) == spared) {
+        due_ = env_.now() + kConfirmInterval;
+      } else {
+        apply(id, registry_.cached_key(id));
+      }
+      continue;
     }
-    // The cost of policies is limited for one key, and a node may have thousands.
-    if (key.ok() && static_cast<const Rights&>(*key->rights).policy_limits()) co_await yield(env_.loop());
+    const std::string tenant(found->second.owning_tenant());
+    if (keeps_its_rights(tenant, *current, compared_.get()) && compared_keys_.contains(id) && !unconfirmed.contains(id))
+      continue;
+    const auto [backlog, added] = backlogs_.try_emplace(tenant, Backlog{.since = env_.now()});
+    backlog->second.keys.insert(id);
+    if (added) tasks_.spawn(work_off(tenant));
   }
-  known_.replace(std::move(current), now);
+  compared_ = current;
+  compared_keys_ = here;
+  known_.replace(std::shared_ptr<const AccessRecords>(current, &records), now);
   co_return Status();
 }
 
-bool KeyMonitor::has_expired_key() const {
-  return std::ranges::any_of(known_.all(), [now = registry_.wall_now()](const auto& known) {
-    const std::int64_t expires = static_cast<const Rights&>(*known.second.rights).identity().expires_ns;
-    return !known.second.expired && expires != 0 && expires <= now;
-  });
+// Goes round the keys, so that each gets its turn although checks add them again.
+Task<void> KeyMonitor::work_off(std::string tenant) {
+  const LoopCharge charge(env_.loop(), LoopClient{tenant + "/", "/monitor"});
+  std::set<std::string>& keys = backlogs_.at(tenant).keys;
+  co_await yield(env_.loop());
+  for (std::string id; !keys.empty() && !tasks_.cancelled();) {
+    const auto next = keys.upper_bound(id);
+    id = keys.extract(next == keys.end() ? keys.begin() : next).value();
+    const Result<net::AccessKey> key = registry_.cached_key(id);
+    // Only a check closes connections, since it knows which to spare.
+    if (key.ok() && !key->expired) apply(id, key);
+    (void)(co_await next_turn(env_.loop())).ok();
+  }
+  backlogs_.erase(tenant);
+  worked_off_.notify_all();
+}
+
+Task<Status> KeyMonitor::check(std::string spared) {
+  const LoopCharge shared(env_.loop());
+  CO_RETURN_IF_ERROR(co_await compare(std::move(spared)));
+  for (const Instant compared_at = env_.now();;) {
+    Instant until = env_.now();
+    for (const auto& each : backlogs_)
+      if (each.second.since <= compared_at) until = std::max(until, each.second.since + kBacklogAwaited);
+    if (until <= env_.now()) co_return Status();
+    const Status woken = co_await worked_off_.wait(until);
+    if (woken.is(Code::cancelled)) co_return woken;
+  }
 }
 
 // What cannot be read now is checked the next time.
 Task<void> KeyMonitor::run() {
   Status done;
   while (!done.is(Code::cancelled)) {
+    compared_.reset();
     done = co_await check();
     if (!done.is(Code::cancelled)) done = co_await sleep_for(env_, kKeyCheckInterval);
   }
@@ -69,7 +109,8 @@ Task<void> KeyMonitor::confirm() {
     done = co_await sleep_for(env_, kConfirmInterval);
     const bool due = due_ && *due_ <= env_.now();
     if (due) due_.reset();
-    if (done.ok() && (due || !connected_.unconfirmed().empty() || has_expired_key())) done = co_await check();
+    if (done.ok() && (due || !connected_.unconfirmed().empty() || known_.has_expired_key(registry_.wall_now())))
+      done = co_await check();
   }
 }
 

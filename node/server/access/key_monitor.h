@@ -2,6 +2,7 @@
 // them changed rights, and confirms keys that could not be looked up when the client connected.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -10,6 +11,7 @@
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/messages/problem.h"
+#include "net/wait_queue.h"
 #include "node/server/access/access_registry.h"
 #include "node/server/access/known_keys.h"
 
@@ -39,6 +41,7 @@ class KeyMonitor {
         known_(known),
         connected_(connected),
         checking_(env.loop(), 1),
+        worked_off_(env),
         tasks_(env.loop()) {}
 
   // Each check reports the bucket policies that are not in force.
@@ -49,13 +52,21 @@ class KeyMonitor {
   }
   Task<void> stop() { return tasks_.stop(); }
   // Applies the present records to all connections. Those of the key `spared` are closed only by the next check, which
-  // follows soon: a client that has revoked its own key gets its response.
+  // follows soon: a client that has revoked its own key gets its response. A tenant whose policies are too expensive to
+  // apply within a second gets its new rights after the return.
   Task<Status> check(std::string spared = std::string());
 
  private:
+  // The connected keys of one tenant whose rights are yet to be derived.
+  struct Backlog {
+    std::set<std::string> keys;
+    Instant since;
+  };
+
   void apply(const std::string& id, const Result<net::AccessKey>& key);
-  // Whether a key has expired since the last check.
-  bool has_expired_key() const;
+  // Closes connections, and fills the backlogs.
+  Task<Status> compare(std::string spared);
+  Task<void> work_off(std::string tenant);
   Task<void> run();
   Task<void> confirm();
 
@@ -63,9 +74,13 @@ class KeyMonitor {
   AccessRegistry& registry_;
   KnownKeys& known_;
   ConnectedKeys& connected_;
-  net::ReportProblems report_;  // may be empty
-  std::optional<Instant> due_;  // of a check before the regular one
-  Semaphore checking_;          // for one task, so that older rights do not replace newer ones
+  net::ReportProblems report_;               // may be empty
+  std::optional<Instant> due_;               // of a check before the regular one
+  Semaphore checking_;                       // for one task, so that older rights do not replace newer ones
+  SharedAccess compared_;                    // by the last check; null if the next one must not skip unchanged tenants
+  std::set<std::string> compared_keys_;      // those that were connected then
+  std::map<std::string, Backlog> backlogs_;  // each has a task
+  net::WaitQueue worked_off_;
   TaskGroup tasks_;
 };
 

@@ -10,36 +10,30 @@
 
 namespace vnetfs::node {
 
-inline constexpr std::size_t kKnownKeysMax = 4096;
-
 class KnownKeys {
  public:
   // Replaces all keys by the current ones of the cluster, so that revoked keys are forgotten.
-  void replace(AccessRecords current, std::int64_t now_ns) {
-    keys_.clear();
-    for (const auto& [id, key] : current.keys) remember(id, current.resolve(key, now_ns));
-    current.keys.clear();
-    accounts_ = std::move(current);
-  }
+  void replace(std::shared_ptr<const AccessRecords> current, std::int64_t now_ns);
+  void remember(const std::string& id, const net::AccessKey& key);
+  void forget(const std::string& id);
+
   // The users and groups as of then.
-  const AccessRecords& accounts() const { return accounts_; }
-  void remember(const std::string& id, const net::AccessKey& key) {
-    if (keys_.size() < kKnownKeysMax) keys_[id] = key;
-  }
-  const std::map<std::string, net::AccessKey>& all() const { return keys_; }
-  void forget(const std::string& id) { keys_.erase(id); }
+  AccessRecords accounts() const;
+  std::map<std::string, net::AccessKey> all() const;
   // The key is returned as unconfirmed.
-  std::optional<net::AccessKey> find(const std::string& id) const {
-    auto known = keys_.find(id);
-    if (known == keys_.end()) return std::nullopt;
-    net::AccessKey key = known->second;
-    key.unconfirmed = true;
-    return key;
-  }
+  std::optional<net::AccessKey> find(const std::string& id) const;
+  // The id of the key whose login has this name, or else the name itself.
+  std::string id_for(const std::string& name) const;
+  // Whether a key has expired since replace().
+  bool has_expired_key(std::int64_t now_ns) const { return next_expiry_ns_ <= now_ns; }
 
  private:
-  std::map<std::string, net::AccessKey> keys_;
-  AccessRecords accounts_;
+  void note(const std::string& id, const std::string& login, std::int64_t expires_ns);
+
+  std::shared_ptr<const AccessRecords> records_ = std::make_shared<const AccessRecords>();
+  std::int64_t read_at_ns_ = 0, next_expiry_ns_ = INT64_MAX;
+  std::map<std::string, std::optional<net::AccessKey>> later_;  // what was found out since; nothing: revoked
+  std::map<std::string, std::string> ids_;                      // by the names of logins
 };
 
 }  // namespace vnetfs::node

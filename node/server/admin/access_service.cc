@@ -29,9 +29,7 @@ net::AccountReport account_report(const AccessRecords& records, net::AccountKind
   report.bytes_per_s = account.bytes_per_s;
   report.tiers = account.tiers;
   if (kind == net::AccountKind::user) {
-    auto signs_in = [&name](const auto& key) { return key.second.password && key.second.user == name; };
     report.of_provider = account.provider.has_value();
-    report.has_password = std::ranges::any_of(records.keys, signs_in);
     return report;
   }
   for (const auto& [user_name, user] : records.users)
@@ -75,7 +73,8 @@ Task<Result<net::CreateKeyResponse>> AccessService::answer(Rights caller, net::C
 Task<Result<net::ListKeysResponse>> AccessService::answer(Rights caller, net::ListKeysRequest request,
                                                           Instant deadline) {
   CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
-  CO_ASSIGN_OR_RETURN(const AccessRecords records, co_await registry_.read_all(deadline - env_.now()));
+  CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await registry_.read_shared(deadline - env_.now()));
+  const AccessRecords& records = current->records;
   net::ListKeysResponse response;
   for (const auto& [id, key] : records.keys) {
     // The key behind a password is no secret that could be handed out.
@@ -131,8 +130,12 @@ Task<Status> AccessService::answer(Rights caller, net::ChangeAccountRequest requ
 Task<Result<net::ListAccountsResponse>> AccessService::answer(Rights caller, net::ListAccountsRequest request,
                                                               Instant deadline) {
   CO_RETURN_IF_ERROR(AccessChanges::check_manages_any(caller));
-  CO_ASSIGN_OR_RETURN(AccessRecords records, co_await registry_.read_all(deadline - env_.now()));
+  CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await registry_.read_shared(deadline - env_.now()));
+  const AccessRecords& records = current->records;
   const AccessRecords::Accounts& accounts = records.accounts(request.kind);
+  std::set<std::string_view> with_password;
+  for (const auto& key : records.keys)
+    if (key.second.password && request.kind == net::AccountKind::user) with_password.insert(key.second.user);
   net::ListAccountsResponse response;
   std::size_t bytes = 0;
   for (auto each = accounts.lower_bound(request.from); each != accounts.end() && response.next.empty(); ++each) {
@@ -143,7 +146,9 @@ Task<Result<net::ListAccountsResponse>> AccessService::answer(Rights caller, net
       response.next = each->first;
     } else {
       response.accounts.push_back(account_report(records, request.kind, each->first, each->second));
+      response.accounts.back().has_password = with_password.contains(each->first);
       bytes += encode(response.accounts.back()).size();
+      CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
     }
   }
   co_return response;

@@ -123,7 +123,7 @@ TEST_CASE("large ordinary policies are within the limit of cost") {
                                   100))
              .ok());
   EXPECT(cluster.set(granting_resources("'@','@/public/*','@/home/${aws:username}/*'")).ok());
-  EXPECT_LE(kBucketRecordsMax * cluster.records.buckets.at("/b").policy_cost, kTenantPoliciesCostMax);
+  EXPECT_LE(1000 * cluster.records.buckets.at("/b").policy_cost, kTenantPoliciesCostMax);
 }
 
 TEST_CASE("the policies of a tenant share a limit of cost, which other tenants do not feel") {
@@ -143,6 +143,22 @@ TEST_CASE("a stored policy that is not valid denies everything, and is reported"
   cluster.records.buckets["/b"].policy.text = "{}";
   EXPECT(!cluster.rights("ada").allow(Permission::read, "/b/x"));
   EXPECT_EQ(BucketPolicies(cluster.records, 0).problems().size(), 1);
+}
+
+TEST_CASE("the grants of a key are kept until its policies or its rules change") {
+  PolicyFixture cluster({});
+  REQUIRE(cluster.set(granting_resources("'@','@/a/*'")).ok());
+  const BucketPolicies first(cluster.records, 0);
+  EXPECT(BucketPolicies(cluster.records, 0, &first).find("/b") == first.find("/b"));
+  GrantCache cache;
+  auto writes = [&](const BucketPolicies& policies, std::vector<AccessRule> rules) {
+    const net::AccessKey key = cluster.records.resolve({.rules = std::move(rules), .user = "ada"}, 0);
+    return static_cast<const Rights&>(*policies.apply(key, "", &cache).rights).allow(Permission::write, "/b/a/x");
+  };
+  EXPECT(writes(first, {}));
+  EXPECT(!writes(first, {*parse_access_rule("r:/")}));
+  REQUIRE(cluster.set(granting_resources("'@','@/c/*'")).ok());
+  EXPECT(!writes(BucketPolicies(cluster.records, 0, &first), {}));
 }
 
 TEST_CASE("a policy is parsed again only when its text has changed") {

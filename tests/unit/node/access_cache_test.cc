@@ -153,6 +153,21 @@ TEST_CASE("the access cache reads one record if nothing has changed, and otherwi
   });
 }
 
+TEST_CASE("a thousand readers share one update of the access cache") {
+  with_two_registries([](TwoRegistries& nodes) -> Task<Status> {
+    CO_RETURN_IF_ERROR(co_await nodes.add_tenant("acme", 30));
+    auto read = [](AccessRegistry& registry) -> Task<void> {
+      const auto copy = co_await registry.read_shared(kAccessWithin);
+      EXPECT((copy.ok() && (*copy)->records.keys.size() == 30));
+    };
+    TaskGroup readers(nodes.env.loop());
+    for (int i = 0; i < 1000; ++i) readers.spawn(read(nodes.reader));
+    co_await readers.join();
+    EXPECT_LT(nodes.counted.take_count(), 1100);
+    co_return Status();
+  });
+}
+
 TEST_CASE("the access cache has each change at once, although other reads overlap it") {
   with_two_registries([](TwoRegistries& nodes) -> Task<Status> {
     bool done = false;
