@@ -22,8 +22,27 @@ std::string_view local_name(const pugi::xml_node& node) {
   return name.substr(name.find(':') + 1);
 }
 
+// The tags and attributes of a document. Each takes up to 128 bytes of memory, so they are counted before it is parsed.
+// The first limits fit 10,000 parts and 1,000 keys. WebDAV searches the attributes around each element for namespaces.
+constexpr std::size_t kPartListMarkupMax = 160'000, kMarkupMax = 16'384, kWebDavMarkupMax = 2048;
+// No element of a setting has a longer name, and each leaf repeats the names above it.
+constexpr std::size_t kSettingNameMax = 48;
+
+bool has_more_markup(std::string_view xml, std::size_t max) {
+  std::size_t count = 0;
+  for (std::size_t at = xml.find('<'); at != xml.npos && count <= max; at = xml.find('<', at + 1)) ++count;
+  for (std::size_t at = xml.find('='); at < xml.size() && count <= max; at = xml.find('=', at)) {
+    at = xml.find_first_not_of('=', at);
+    if (at != xml.npos && (xml[at] == '"' || xml[at] == '\'' || static_cast<unsigned char>(xml[at]) <= ' ')) ++count;
+  }
+  return count > max;
+}
+
 // The root element, whatever its namespace. References to entities are not expanded.
-Result<pugi::xml_node> parse_xml(pugi::xml_document& document, std::string_view xml, std::string_view root) {
+Result<pugi::xml_node> parse_xml(pugi::xml_document& document, std::string_view xml, std::string_view root,
+                                 std::size_t markup_max = kMarkupMax) {
+  if (has_more_markup(xml, markup_max))
+    return Error(Code::bad_message, "the body has more than " + std::to_string(markup_max) + " tags and attributes");
   const auto parsed = document.load_buffer(xml.data(), xml.size(),
                                            pugi::parse_escapes | pugi::parse_cdata | pugi::parse_ws_pcdata_single);
   const pugi::xml_node first = document.first_child();
@@ -36,7 +55,7 @@ void add_leaves(const pugi::xml_node& parent, const std::string& path, unsigned 
   auto is_element = [](const pugi::xml_node& node) { return node.type() == pugi::node_element; };
   for (const pugi::xml_node& child : parent.children()) {
     if (!is_element(child)) continue;
-    const std::string name = path + std::string(local_name(child).substr(0, kNameMax));
+    const std::string name = path + std::string(local_name(child).substr(0, kSettingNameMax));
     if (depth > 1 && child.find_child(is_element)) {
       if (parents) into.push_back(HttpField{name + "/", ""});
       add_leaves(child, name + "/", depth - 1, parents, into);
@@ -201,6 +220,7 @@ Result<std::string> whole_element(const pugi::xml_node& element) {
 }  // namespace
 
 std::string element_in(std::string_view text) {
+  if (has_more_markup(text, 2 * kWebDavMarkupMax)) return std::string();
   pugi::xml_document document;
   const auto parsed = document.load_buffer(text.data(), text.size(),
                                            pugi::parse_escapes | pugi::parse_cdata | pugi::parse_ws_pcdata_single);
@@ -303,7 +323,7 @@ Result<DeleteList> read_delete_list(std::string_view xml) {
 
 Result<std::vector<PartClaim>> read_part_list(std::string_view xml) {
   pugi::xml_document document;
-  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "CompleteMultipartUpload"));
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "CompleteMultipartUpload", kPartListMarkupMax));
   std::vector<PartClaim> parts;
   for (const pugi::xml_node& part : root.children("Part")) {
     const unsigned number = part.child("PartNumber").text().as_uint();
@@ -350,7 +370,7 @@ Result<std::string> read_value(std::string_view xml, std::string_view root, cons
 
 Result<LockInfo> read_lock_info(std::string_view xml) {
   pugi::xml_document document;
-  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "lockinfo"));
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "lockinfo", kWebDavMarkupMax));
   LockInfo info;
   bool scoped = false;
   for (const pugi::xml_node& child : root.children()) {
@@ -369,7 +389,7 @@ Result<LockInfo> read_lock_info(std::string_view xml) {
 
 Result<std::vector<PropertyChange>> read_property_changes(std::string_view xml) {
   pugi::xml_document document;
-  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "propertyupdate"));
+  ASSIGN_OR_RETURN(const pugi::xml_node root, parse_xml(document, xml, "propertyupdate", kWebDavMarkupMax));
   std::vector<PropertyChange> changes;
   std::size_t bytes = 0;
   for (const pugi::xml_node& action : root.children()) {
@@ -396,7 +416,7 @@ Result<std::vector<XmlName>> read_property_names(std::string_view xml) {
   pugi::xml_document document;
   std::vector<XmlName> names;
   if (xml.empty()) return names;
-  ASSIGN_OR_RETURN(const pugi::xml_node request, parse_xml(document, xml, "propfind"));
+  ASSIGN_OR_RETURN(const pugi::xml_node request, parse_xml(document, xml, "propfind", kWebDavMarkupMax));
   for (const pugi::xml_node& list : request.children()) {
     if (local_name(list) != "prop") continue;
     for (const pugi::xml_node& property : list.children()) {

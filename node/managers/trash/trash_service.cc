@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/loop_scheduler.h"
 #include "net/typed_handlers.h"
 #include "node/model/schema/readable.h"
 #include "node/server/namespace/settings_index.h"
@@ -52,6 +53,7 @@ Task<Result<net::ListPoliciesResponse>> list_policies(FileService& files, Respon
   net::ListPoliciesResponse response;
   std::size_t bytes = 0;
   do {
+    CO_RETURN_IF_ERROR(co_await next_turn(env.loop()));
     CO_ASSIGN_OR_RETURN(auto found, co_await index.next(time_left(env, context)));
     response.next.reset();
     if (!found) break;

@@ -17,9 +17,9 @@ constexpr std::size_t kLinkRightsBytesMax = 2 * kPathMax;
 constexpr std::size_t kRestrictionsMax = 128;
 
 // The right to create is left out: a key that may write could be made to replace a file through the link.
-Rights common_rights(const Rights& one, const Rights& other) {
+Rights rights_for_link(const std::vector<AccessRule>& rules) {
   std::vector<AccessRule> common;
-  for (AccessRule rule : common_rules(one.rules(), other.rules())) {
+  for (AccessRule rule : rules) {
     rule.permissions &= static_cast<std::uint8_t>(Permission::read) | static_cast<std::uint8_t>(Permission::write);
     if (rule.permissions != 0 && common.size() < kAccessRulesMax && std::ranges::count(common, rule) == 0)
       common.push_back(std::move(rule));
@@ -30,7 +30,8 @@ Rights common_rights(const Rights& one, const Rights& other) {
 // Clients choose the attributes of new entries, so there may be several with this name.
 Rights link_rights_in(const std::vector<Xattr>& xattrs, Rights limit) {
   for (const Xattr& xattr : xattrs)
-    if (xattr.name == kLinkRightsAttribute) limit = common_rights(limit, decode_link_rights(xattr.value));
+    if (xattr.name == kLinkRightsAttribute)
+      limit = rights_for_link(common_rules(limit.rules(), decode_link_rights(xattr.value).rules()));
   return limit;
 }
 
@@ -57,9 +58,10 @@ std::vector<AccessRule> denials_in(const std::vector<Xattr>& xattrs, const Right
       std::ranges::move(rules_marked("-", xattr.value, kAccessRulesMax + 1), std::back_inserter(denials));
   if (const PolicyLimits* limits = rights ? rights->policy_limits() : nullptr) {
     for (const auto& [bucket, access] : limits->buckets) {
+      if (denials.size() > kAccessRulesMax) break;
       AccessRule rule{.prefix = bucket};
       for (const Permission right : {Permission::read, Permission::write})
-        if (rights->allow_traversal(bucket) && limits->forbid_below(right, bucket))
+        if (limits->forbid_below(right, bucket) && rights->allow_traversal(bucket))
           rule.permissions |= static_cast<std::uint8_t>(right);
       if (rule.permissions != 0 && std::ranges::count(denials, rule) == 0) denials.push_back(std::move(rule));
     }
@@ -73,7 +75,7 @@ Rights decode_link_rights(ByteView value) { return Rights(rules_marked("", value
 
 void narrow_link_rights(std::vector<Xattr>& xattrs, const Rights& rights) {
   if (restricts_nothing(rights)) return;
-  const Rights common = link_rights_in(xattrs, common_rights(rights, rights));
+  const Rights common = link_rights_in(xattrs, rights_for_link(rights.rules()));
   std::string text;
   for (const AccessRule& rule : denials_in(xattrs, &rights)) text.append("-").append(to_string(rule)) += '\0';
   for (const AccessRule& rule : common.rules()) {

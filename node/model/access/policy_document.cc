@@ -261,19 +261,40 @@ Result<PolicyStatement> StatementReader::read(const PolicyJson& json) {
   return statement;
 }
 
-// Of two elements with one name, the parser would drop the first, which may be a condition.
-Status parse_without_repetitions(std::string_view text, PolicyJson& into) {
+// The parser with a callback would take quadratic time for a list of objects.
+struct RepetitionFinder final : PolicyJson::json_sax_t {
   std::vector<std::set<std::string>> open;
   std::optional<std::string> repeated;
-  auto watch = [&](int, PolicyJson::parse_event_t event, PolicyJson& value) {
-    if (event == PolicyJson::parse_event_t::object_start) open.emplace_back();
-    if (event == PolicyJson::parse_event_t::object_end) open.pop_back();
-    if (event == PolicyJson::parse_event_t::key && !open.back().insert(value.get<std::string>()).second)
-      repeated = value.get<std::string>();
+
+  bool start_object(std::size_t) override {
+    open.emplace_back();
     return true;
-  };
-  into = PolicyJson::parse(text, watch, false);
-  if (repeated) return wrong_policy("an object has the element " + *repeated + " twice");
+  }
+  bool key(std::string& name) override {
+    if (!open.back().insert(name).second) repeated = name;
+    return !repeated;
+  }
+  bool end_object() override {
+    open.pop_back();
+    return true;
+  }
+  bool null() override { return true; }
+  bool boolean(bool) override { return true; }
+  bool number_integer(number_integer_t) override { return true; }
+  bool number_unsigned(number_unsigned_t) override { return true; }
+  bool number_float(number_float_t, const std::string&) override { return true; }
+  bool string(std::string&) override { return true; }
+  bool binary(binary_t&) override { return true; }
+  bool start_array(std::size_t) override { return true; }
+  bool end_array() override { return true; }
+  bool parse_error(std::size_t, const std::string&, const PolicyJson::exception&) override { return false; }
+};
+
+// Of two elements with one name, the parser would drop the first, which may be a condition.
+Status parse_without_repetitions(std::string_view text, PolicyJson& into) {
+  RepetitionFinder finder;
+  if (PolicyJson::sax_parse(text, &finder)) into = PolicyJson::parse(text, nullptr, false);
+  if (finder.repeated) return wrong_policy("an object has the element " + *finder.repeated + " twice");
   return Status();
 }
 

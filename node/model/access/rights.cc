@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "base/limits.h"
@@ -32,6 +33,8 @@ bool has(const AccessRule& rule, Permission permission) {
 // Appends the rules of `from`, as far as `limit` permits the same.
 void add_common_rules(const std::vector<AccessRule>& from, const std::vector<AccessRule>& limit,
                       std::vector<AccessRule>& common) {
+  std::set<std::pair<std::string, std::uint8_t>> present;
+  for (const AccessRule& rule : common) present.emplace(rule.prefix, rule.permissions);
   for (const AccessRule& rule : from) {
     AccessRule both{.prefix = rule.prefix};
     // In this order, what another permission implies is left out.
@@ -43,7 +46,8 @@ void add_common_rules(const std::vector<AccessRule>& from, const std::vector<Acc
       if (rule.grants(permission) && !both.grants(permission) && std::ranges::any_of(limit, permits))
         both.permissions |= static_cast<std::uint8_t>(permission);
     }
-    if (both.permissions != 0 && std::ranges::find(common, both) == common.end()) common.push_back(std::move(both));
+    if (both.permissions != 0 && present.emplace(both.prefix, both.permissions).second)
+      common.push_back(std::move(both));
   }
 }
 
@@ -114,8 +118,11 @@ bool Rights::reveal(std::string_view from, std::string_view to) const {
   if (allow(Permission::read, from)) return false;
   if (allow(Permission::read, to) || is_uploads_directory(to)) return true;
   // Neither is readable as a whole: check each part below `to` that would be readable.
+  // Each may take an evaluation of a policy, so too many count as revealing.
+  std::size_t parts_left = limits_ ? 8 : rules_.size();
   auto reveals = [&](const AccessRule& rule) {
     if (!has(rule, Permission::read) || !covers(to, rule.prefix)) return false;
+    if (parts_left-- == 0) return true;
     const std::string_view rest = std::string_view(rule.prefix).substr(to == "/" ? 0 : to.size());
     return !allow(Permission::read, std::string(from == "/" ? "" : from).append(rest));
   };

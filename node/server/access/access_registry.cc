@@ -174,6 +174,13 @@ Task<Result<std::string>> AccessRegistry::id_for(std::string name, Duration time
   co_return name;
 }
 
+Task<Result<SharedAccess>> AccessRegistry::read_shared(Duration timeout) {
+  CO_RETURN_IF_ERROR(co_await cache_.read(env_.now() + timeout));
+  // The cache charges no client, so all calls that have waited for it would continue at once.
+  CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
+  co_return cache_.latest();
+}
+
 Task<Result<AccessRecords>> AccessRegistry::read_all(Duration timeout) {
   CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await read_shared(timeout));
   co_return current->records;

@@ -61,7 +61,7 @@ class AccessRegistry {
   Task<Result<std::string>> id_for(std::string name, Duration timeout);
   Task<Result<std::vector<AccessKeyInfo>>> keys(Duration timeout);
   // Reads only what has changed since the last call.
-  Task<Result<SharedAccess>> read_shared(Duration timeout) { return cache_.read(env_.now() + timeout); }
+  Task<Result<SharedAccess>> read_shared(Duration timeout);
   // The same as a copy.
   Task<Result<AccessRecords>> read_all(Duration timeout);
   // Applies a change for this caller. `precondition_failed`: no key could administer the cluster any more, or only

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/loop_scheduler.h"
 #include "node/model/schema/path_text.h"
 
 namespace vnetfs::node {
@@ -27,6 +28,7 @@ std::string ChangeFilter::visible(const std::string& directory, const std::strin
 }
 
 Task<Result<std::string>> ChangeFilter::present_path(Id directory) {
+  CO_RETURN_IF_ERROR(co_await next_turn(loop_));
   // Parents that are read at different times may form a cycle. The renames follow in the feed.
   CO_ASSIGN_OR_RETURN(const std::optional<Path> below, co_await ancestors_.path_below(top_id_, directory, timeout_));
   if (!below) co_return std::string();

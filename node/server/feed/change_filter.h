@@ -21,7 +21,8 @@ class ChangeFilter {
  public:
   // The references must outlive it.
   ChangeFilter(Env& env, dht::Records& records, const Caller& caller, const Namespace::Base& top, Duration timeout)
-      : records_(records),
+      : loop_(env.loop()),
+        records_(records),
         caller_(caller),
         top_id_(top.id),
         top_(top.path.to_string()),
@@ -41,6 +42,7 @@ class ChangeFilter {
   Task<Status> locate(const JournalRecord& record, const JournalName& name, std::string& path, std::string& present);
   Task<Status> add(const JournalRecord& record, const JournalChange& change, std::vector<FeedChange>& changes);
 
+  Loop& loop_;
   dht::Records& records_;
   const Caller& caller_;
   const Id top_id_;

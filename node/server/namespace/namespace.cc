@@ -1,6 +1,7 @@
 #include "node/server/namespace/namespace.h"
 
 #include "base/bounded_tasks.h"
+#include "base/loop_scheduler.h"
 #include "node/model/access/bucket_paths.h"
 #include "node/model/access/unfinished_uploads.h"
 #include "node/model/schema/object_names.h"
@@ -220,6 +221,7 @@ Task<Result<Inode>> Namespace::mkdir_all(Caller caller, std::string path, Attrib
   // The directory `upper`. Nothing once a symbolic link leads there: then each step resolves the whole path.
   std::optional<FoundDirectory> directory = FoundDirectory(kRootDirectory);
   for (std::size_t i = 0; i + 1 < parsed.names.size(); ++i) {
+    CO_RETURN_IF_ERROR(co_await next_turn(tree_.env().loop()));
     upper.names.push_back(parsed.names[i]);
     // A key for a single file may write to its upload, but not to the directory of all uploads (private_uploads.h).
     const bool of_uploads = i + 2 == parsed.names.size() && parsed.names[i] == kUploadsDirectory;

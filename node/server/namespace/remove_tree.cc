@@ -4,6 +4,7 @@
 
 #include "base/decrease.h"
 #include "base/join_or_cancel.h"
+#include "base/loop_scheduler.h"
 #include "base/semaphore.h"
 #include "node/model/schema/object_places.h"
 #include "node/server/namespace/change_steps.h"
@@ -190,6 +191,8 @@ Task<void> TreeRemoval::remove_entries(Id directory, const Lineage& in, const Li
                                        const Tree::Trash& trash) {
   TaskGroup group(tree_.env().loop());
   for (const Listed& listed : listing.entries) {
+    Status turn = co_await next_turn(tree_.env().loop());
+    note(std::move(turn));
     if (!goes_on()) break;
     if (keeps_versions && listed.name == kVersionsDirectory) continue;
     if (!is_subdirectory(listed)) {

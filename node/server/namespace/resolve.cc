@@ -1,6 +1,7 @@
 // Resolving paths to directories and names.
 #include <algorithm>
 
+#include "base/loop_scheduler.h"
 #include "node/model/access/private_uploads.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/schema/object_places.h"
@@ -11,6 +12,9 @@
 namespace vnetfs::node {
 
 namespace {
+
+// Each step of a walk may check the whole path, and links can make tens of thousands of them.
+constexpr std::size_t kStepsInOneTurn = 8;
 
 // A key that may only write could read what others store through its link.
 bool leads_into_upload(const Path& named, const Path& found) {
@@ -247,7 +251,8 @@ Task<Result<Resolved>> Namespace::resolve(Caller caller, std::string text, Permi
   if (!caller.may(right, whole)) co_return denied(whole);
   walk.todo.assign(path.names.rbegin(), path.names.rend());
   walk.wants_directory = path.directory;
-  while (!walk.todo.empty()) {
+  for (std::size_t steps = 0; !walk.todo.empty(); ++steps) {
+    if (steps >= kStepsInOneTurn) CO_RETURN_IF_ERROR(co_await next_turn(tree_.env().loop()));
     std::string name = std::move(walk.todo.back());
     walk.todo.pop_back();
     bool last = walk.todo.empty();

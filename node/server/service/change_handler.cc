@@ -2,6 +2,7 @@
 #include <map>
 
 #include "base/bounded_tasks.h"
+#include "base/loop_scheduler.h"
 #include "node/model/protocol/change_messages.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/session.h"
@@ -187,6 +188,7 @@ Task<Status> ChangeBatch::run(std::vector<FileChange>& changes, std::vector<Chan
       co_return Error(Code::invalid_argument, "a batch can only store small files and create directories");
   BoundedTasks tasks(service_.env().loop(), kBatchedAtOnce);
   for (std::size_t i = 0; i < changes.size(); ++i) {
+    (void)(co_await next_turn(service_.env().loop())).ok();
     std::optional<Permit> created;
     if (creates(changes[i])) created = directory(changes[i].path + "/").mutex.try_acquire(1);
     co_await tasks.start(execute(changes[i], results[i], std::move(created)));

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "base/bounded_tasks.h"
+#include "base/loop_scheduler.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/kill_points.h"
@@ -149,6 +150,7 @@ struct SmallFilesRead {
 
 // Fails if no further file should be read.
 Task<Status> add_small_file(FileService& service, SmallFilesRead& read, std::string name) {
+  CO_RETURN_IF_ERROR(co_await next_turn(service.env().loop()));
   const Duration timeout = read.deadline - service.env().now();
   if (timeout <= Duration::zero()) co_return Code::timed_out;
   std::string path = (read.request.directory == "/" ? "" : read.request.directory) + "/" + name;

@@ -1,6 +1,7 @@
 // Paths that contain `.snapshots`: reading in snapshots, and creating and deleting them like directories.
 #include <algorithm>
 
+#include "base/loop_scheduler.h"
 #include "node/server/namespace/snapshots.h"
 #include "node/server/namespace/tree_listing.h"
 #include "node/server/service/file_service.h"
@@ -20,16 +21,18 @@ Status may_create(const Caller& caller) {
 }
 
 // Unlike a rule, a policy can deny a part of a tree. Leaving entries out would make them look deleted.
-Status apply_bucket_policies(const Caller& caller, Path path, const TreeQuery& query, TreePage& page) {
+Task<Status> apply_bucket_policies(Loop& loop, const Caller& caller, Path path, const TreeQuery& query,
+                                   TreePage& page) {
   const std::size_t top = path.names.size();
   path.names.insert(path.names.end(), query.after.begin(), query.after.end());
   for (TreeListed& listed : page.entries) {
     path.names.resize(top + listed.depth);
-    RETURN_IF_ERROR(caller.check_listing(path));
+    CO_RETURN_IF_ERROR(co_await next_turn(loop));
+    CO_RETURN_IF_ERROR(caller.check_listing(path));
     path.names.push_back(listed.name);
     if (listed.content && !caller.may(Permission::read, path)) listed.content.reset();
   }
-  return Status();
+  co_return Status();
 }
 
 }  // namespace
@@ -87,7 +90,8 @@ Task<Result<TreePage>> FileService::list_tree(Caller caller, std::string path, T
                         co_await at.names->find_directory(caller, std::move(at.path), Permission::read, timeout));
     CO_RETURN_IF_ERROR(caller.check_listing(directory.path));
     CO_ASSIGN_OR_RETURN(TreePage page, co_await node::list_tree(at.names->tree(), directory.id, query, timeout));
-    if (caller.rights->policy_limits()) CO_RETURN_IF_ERROR(apply_bucket_policies(caller, directory.path, query, page));
+    if (caller.rights->policy_limits())
+      CO_RETURN_IF_ERROR(co_await apply_bucket_policies(env().loop(), caller, directory.path, query, page));
     co_return page;
   }
   // The snapshots of a directory: a page has the rest of one of them, or the name of the next.

@@ -36,6 +36,8 @@ TEST_CASE("the properties that a request names are read, each once") {
 TEST_CASE("a short request cannot name much more than it contains") {
   const std::string long_name(30'000, 'n');
   EXPECT(read_property_names(request_for(long_name, repeated("<a/>", 8'700))).is(Code::bad_message));
+  EXPECT(read_property_names(request_for(long_name, repeated("<a/>", 1000))).is(Code::bad_message));
+  EXPECT(read_property_names(request_for("DAV:", repeated("<a/>", 3000))).is(Code::bad_message));
   std::string many;
   for (int i = 0; i < 101; ++i) many.append("<a" + std::to_string(i) + "/>");
   EXPECT(read_property_names(request_for("DAV:", many)).is(Code::too_large));
