@@ -16,6 +16,7 @@ class SimStepTimer final : public StepTimer {
   void start() override {}
   // At most one step at a time has a cost, so that no party pauses: a dead process has no timers.
   Duration stop() override {
+    if (World::current()->observes_handlers()) return microseconds(200);
     return std::exchange(charged_at_, clock_.now()) != clock_.now() ? microseconds(200) : Duration(0);
   }
 

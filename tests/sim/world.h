@@ -107,6 +107,7 @@ class World {
 
   // Calls `observer` before (false) and after (true) each handler of a run queue. An empty one ends that.
   void observe_handlers(std::function<void(bool ended)> observer) { observer_ = std::move(observer); }
+  bool observes_handlers() const { return bool(observer_); }
 
   void violation(FailureKind failure, std::string text);
   const std::vector<Violation>& violations() const { return violations_; }
