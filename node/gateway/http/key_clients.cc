@@ -147,7 +147,11 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
 }
 
 Task<Result<net::AccessKey>> KeyClients::look_up(std::string id) {
-  CO_ASSIGN_OR_RETURN(Permit permit, co_await lookups_.acquire(1));
+  // A known key may wait for the turn of its tenant, and must not keep others waiting meanwhile.
+  Permit permit;
+  if (!known_.contains(id)) {
+    CO_ASSIGN_OR_RETURN(permit, co_await lookups_.acquire(1));
+  }
   auto key = co_await find_(id);
   if (!key.ok()) {
     known_.erase(id);
@@ -180,7 +184,9 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::client(std::string id, net:
 
 Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect_in_turn(std::string id, net::Secret secret,
                                                                      std::string tenant) {
-  CO_ASSIGN_OR_RETURN(net::FairQueue::Turn turn, co_await turns_.enter(tenant));
+  const Known* known = known_.find(node::GatewayCredential::key_of(id));
+  const std::string user(known && known->key.rights ? known->key.rights->user() : "");
+  CO_ASSIGN_OR_RETURN(net::FairQueue::Turn turn, co_await turns_.enter(tenant, user));
   CO_ASSIGN_OR_RETURN(auto connected, co_await connect(std::move(id), secret, std::move(tenant)));
   auto both = std::make_shared<std::pair<std::shared_ptr<KeyClient>, net::FairQueue::Turn>>(connected, std::move(turn));
   co_return std::shared_ptr<KeyClient>(std::move(both), connected.get());
@@ -208,8 +214,12 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   if (client->connected) co_return client;
   CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));
   if (client->connected) co_return client;
-  Permit handshake;
+  std::erase_if(tenants_connecting_, [](const auto& each) { return each.second.expired(); });
+  std::shared_ptr<Semaphore> line = tenants_connecting_[tenant].lock();
+  if (!line) tenants_connecting_[tenant] = line = std::make_shared<Semaphore>(env_.loop(), kConnectingMax / 2);
+  Permit of_tenant, handshake;
   if (!administrator) {
+    CO_ASSIGN_OR_RETURN(of_tenant, co_await line->acquire(1));
     CO_ASSIGN_OR_RETURN(handshake, co_await connecting_.acquire(1));
   }
   CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kConnectTimeout));

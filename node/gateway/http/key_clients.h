@@ -86,6 +86,8 @@ class KeyClients {
   const node::SessionOptions common_;
   const MakeOwnNode own_node_;
   Semaphore lookups_, connecting_;
+  // A handshake waits for the turn of its tenant at the node, so one tenant must not hold all of `connecting_`.
+  std::map<std::string, std::weak_ptr<Semaphore>> tenants_connecting_;
   std::set<std::string> guessed_;  // ids that are being looked up, and "PEER:NAME" of passwords that are being checked
   Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;
