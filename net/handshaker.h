@@ -23,10 +23,11 @@ struct AccessRights {
 };
 
 // The name under which an access key gets its share of a limit. All keys of a tenant have one share together, and so
-// have those of a user without a tenant.
+// have those of a user without a tenant. What a client appends to the id of its key, behind a colon, does not count.
 inline std::string share_of(const AccessRights* rights, const std::string& key) {
   if (rights && !rights->tenant().empty()) return std::string(rights->tenant()).append("/");
-  return rights && !rights->user().empty() && !rights->administrator() ? std::string("/").append(rights->user()) : key;
+  if (rights && !rights->user().empty() && !rights->administrator()) return std::string("/").append(rights->user());
+  return key.substr(0, key.find(':'));
 }
 
 // The client to which the processor time for an access key is charged.
