@@ -208,9 +208,6 @@ Task<Result<Buffer>> ChunkReader::read_blocks(chunker::Extent extent, std::uint6
   CO_ASSIGN_OR_RETURN(const StoredBytes first, co_await get(wanted));
   CO_ASSIGN_OR_RETURN(const auto index, chunker::BlockIndex::of_stored(concatenate(first.buffers)));
   if (from + count > index.plain_size()) co_return Code::damaged;
-  // With such a token, holders send only ranges that include the header.
-  const auto token = holders_.tokens() ? holders_.tokens()->find(extent.chunk) : std::nullopt;
-  if (token && ChunkGrant::of(*token).plain_size != 0) co_return Code::unsupported;
   const chunker::BlockIndex::Range plain{from, count}, stored = index.stored_range(plain);
   wanted.range = StoredRange{extent.chunk, stored.offset, stored.length, false};
   CO_ASSIGN_OR_RETURN(const StoredBytes blocks, co_await get(std::move(wanted)));

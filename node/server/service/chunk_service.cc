@@ -150,6 +150,14 @@ Task<Result<Chunk>> read_value(ChunkStore& store, const net::ReadChunkRequest& r
   co_return value;
 }
 
+Task<Status> check_header(ChunkService& service, ChunkStore& store, ChunkGrant grant, net::ReadChunkRequest request) {
+  request.offset = 0;
+  request.length = chunker::kHeaderSize;
+  auto reading = request.from_tier ? service.get_tiered(request.id, 0, request.length) : read_value(store, request);
+  CO_ASSIGN_OR_RETURN(const Chunk header, co_await std::move(reading));
+  co_return check_plain_size(grant, header.form, header.bytes);
+}
+
 Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore& store, ResponseMemory& memory,
                                               net::RequestContext context, net::ReadChunkRequest request) {
   CopyThrottle::ClientRequest timed(throttle_for(service, request), RequestKind::get_chunk, context);
@@ -159,7 +167,8 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
     co_return Error(Code::expired, "the permission to read the chunk is not valid any more; open the file again");
   const ChunkGrant grant = ChunkGrant::of(token);
   const bool has_header = request.offset == 0 && request.length >= chunker::kHeaderSize;
-  if (ChunkGrant::withhold_data(token) || (grant.plain_size != 0 && !has_header)) co_return only_part_readable();
+  if (ChunkGrant::withhold_data(token)) co_return only_part_readable();
+  if (grant.plain_size != 0 && !has_header) CO_RETURN_IF_ERROR(co_await check_header(service, store, grant, request));
   const std::size_t bytes_max = std::clamp<std::uint64_t>(request.length, 1, kChunkStoredMax);
   Chunk chunk;
   // Before the reservation, which reads from the disk would wait for.
@@ -172,7 +181,7 @@ Task<Result<net::Reply<net::ReadChunk>>> read(ChunkService& service, ChunkStore&
     CO_ASSIGN_OR_RETURN(chunk, co_await read_value(store, request));
   }
   kill_point(service.env(), kill_points::kChunkRead);
-  if (grant.plain_size != 0) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.form, chunk.bytes));
+  if (grant.plain_size != 0 && has_header) CO_RETURN_IF_ERROR(check_plain_size(grant, chunk.form, chunk.bytes));
   net::ChunkTokens tokens;
   if (token.level > 0 && request.shard == 0 && chunk.bytes.size() == chunk.length) {
     const auto level = static_cast<std::uint8_t>(token.level - 1);
