@@ -24,11 +24,16 @@ Pipeline::Pipeline(Loop& loop, Pool& pool, const Policy& policy, const Options& 
     : loop_(loop),
       policy_(policy),
       salt_(options.salt),
-      buffer_size_(buffer_size_for(policy.cut)),
+      buffer_size_(std::min(buffer_size_for(policy.cut), options.expected_bytes + 1)),
       cutter_(policy.cut),
       chunk_begin_(options.file_offset),
       window_(loop, pool, options.window, [](const ReadyChunk& ready) { return ready.chunk.memory; }) {
   CHECK(validate(policy).ok());
+}
+
+std::size_t Pipeline::buffer_memory() const {
+  const bool is_short = buffer_size_ < buffer_size_for(policy_.cut) && (!buffer_ || buffer_->size() < buffer_size_);
+  return is_short ? buffer_size_ : cutter_.chunk_max();
 }
 
 MutableBytes Pipeline::space() {

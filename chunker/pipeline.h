@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "base/limits.h"
 #include "chunker/cutter.h"
 #include "chunker/ordered_window.h"
 #include "chunker/pack.h"
@@ -31,10 +32,15 @@ class Pipeline {
     std::uint64_t file_offset = 0;        // of the first byte, for appending to a file
     std::size_t window = kWindowDefault;  // maximum memory of chunks in progress, waiting or in use
     std::uint64_t salt = 0;
+    std::size_t expected_bytes = kChunkSizeMax;  // of the stream, at most; a short one needs a smaller buffer
     Options() {}
   };
   // The policy must be valid.
   Pipeline(Loop& loop, Pool& pool, const Policy& policy, const Options& options);
+
+  // The memory for the chunk that is being filled, at most, and for the complete ones that were not released yet.
+  std::size_t buffer_memory() const;
+  std::size_t window_memory() const { return window_.weight(); }
 
   // Returns the buffer for the next bytes of the stream. Never empty; valid until commit().
   MutableBytes space();

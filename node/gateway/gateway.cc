@@ -19,6 +19,30 @@ std::size_t http_connections_max(std::size_t gateways) {
   return std::max<std::size_t>(std::min(descriptors_max() / 4, usable_memory() / gateways / kMiB), 256);
 }
 
+std::size_t http_memory_max(std::size_t gateways) { return std::max(usable_memory() / 5 / gateways, 64 * kMiB); }
+
+Task<void> report_memory(Env& env, Metrics& metrics, const SharedLimit& memory, net::ReportProblems report) {
+  constexpr Duration kReportedEvery = seconds(2), kRefusalsShownFor = std::chrono::minutes(10);
+  metrics.gauge("vortex_http_memory_limit_bytes", "memory that HTTP requests may reserve").set(memory.limit());
+  Gauge& used = metrics.gauge("vortex_http_memory_bytes", "memory that HTTP requests have reserved or borrowed");
+  Gauge& waiting = metrics.gauge("vortex_http_waiting_requests", "HTTP requests that wait for memory");
+  std::uint64_t refusals = 0;
+  Instant shown_until = Instant::max();
+  for (Status slept; slept.ok();) {
+    used.set(memory.used());
+    waiting.set(memory.waiting());
+    if (std::exchange(refusals, memory.refusals()) < memory.refusals()) {
+      shown_until = env.now() + kRefusalsShownFor;
+      report({{"HTTP requests were refused because other transfers took the memory for them",
+               "spread the clients over more nodes, or give this one more memory"}});
+    } else if (env.now() >= shown_until) {
+      shown_until = Instant::max();
+      report({});
+    }
+    slept = co_await sleep_for(env, kReportedEvery);
+  }
+}
+
 Task<Result<WallTime>> wall_time_of(Env& env) { co_return env.clock().wall_now(); }
 Task<Result<std::string>> impairment_of(node::Node& node) { co_return std::string(node.impairment()); }
 Task<Result<bool>> requires_encryption(const node::Node& node) { co_return node.requires_encryption(); }
@@ -143,6 +167,8 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   background.spawn(follow_clock());
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
+  service.memory().set_limit(http_memory_max(options_.gateways));
+  background.spawn(report_memory(env, env_.metrics(), service.memory(), problems_of("http")));
   service.keep_retry_cache(
       [this](dht::Batch batch) { return ask_node<dht::Commit>([=, this] { return node_.commit_records(batch); }); });
   service.learn_impairment_from([this] { return ask_node<std::string>([this] { return impairment_of(node_); }); });

@@ -41,10 +41,10 @@ HttpService::HttpService(Env& env, Metrics& metrics, KeyClients& keys, BucketCac
       buckets_(buckets),
       domain_(std::move(domain)),
       website_domain_(std::move(website_domain)),
-      limits_(env.loop()),
-      s3_(env, metrics, keys, limits_, buckets, domain_),
-      rest_(keys, limits_, std::move(find), std::bind_front(&BucketCache::versioning, &buckets)),
-      webhdfs_(keys, limits_, buckets) {}
+      memory_(env.loop()),
+      s3_(env, metrics, keys, memory_, buckets, domain_),
+      rest_(keys, memory_, std::move(find), std::bind_front(&BucketCache::versioning, &buckets)),
+      webhdfs_(keys, memory_, buckets) {}
 
 Task<void> HttpService::serve(HttpConnection& http) {
   const HttpRequest& request = http.request();

@@ -18,13 +18,14 @@ class HttpService {
   Task<void> serve(HttpConnection& http);
   // They get all requests below /_/ but those for health and metrics.
   NodePages& add_pages(const MakePages& make, Env& env, KeyClients& keys) {
-    pages_ = make(env, keys, limits_, rest_);
+    pages_ = make(env, keys, memory_, rest_);
     return *pages_;
   }
   void serve_metrics_from(std::function<std::string()> text) { metrics_text_ = std::move(text); }
   // See Node::impairment().
   void learn_impairment_from(std::function<Task<Result<std::string>>()> ask) { impairment_ = std::move(ask); }
   void keep_retry_cache(webhdfs::CommitRecords commit) { webhdfs_.keep_retry_cache(std::move(commit)); }
+  SharedLimit& memory() { return memory_; }
   void stop_pages() {
     if (pages_) pages_->stop();
   }
@@ -40,7 +41,7 @@ class HttpService {
   std::function<Task<Result<std::string>>()> impairment_;  // may be empty
   BucketCache& buckets_;
   const std::string domain_, website_domain_;
-  TransferLimits limits_;
+  SharedLimit memory_;
   S3Service s3_;
   RestService rest_;
   webhdfs::Service webhdfs_;

@@ -155,7 +155,7 @@ Task<Reply> send_attributes(VersionedTree& tree, std::string path) {
 }
 
 // `action`: append, offset or size, with its value.
-Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, std::string path,
+Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, SharedLimit& memory, std::string path,
                           HttpField action) {
   const bool appends = action.name == "append";
   const auto number = parse_number(action.value);
@@ -166,7 +166,7 @@ Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, TransferLim
   ObjectBody body(http);
   node::StoreOptions options = object_options(tree.client(), body.size());
   CO_RETURN_IF_REFUSED(co_await read_store_conditions(http.request(), tree.client(), path, options.change.only_if));
-  ObjectWriter writer(tree.client(), limits.uploads, nullptr);
+  ObjectWriter writer(tree.client(), memory, nullptr);
   const node::EditRequest resizing{.size = number};
   auto change = action.name == "size" ? tree.edit(path, resizing, options.change)
                                       : writer.write(path, number.value_or(node::Storer::kAtEnd), body, options);
@@ -180,7 +180,7 @@ Task<Reply> edit_in_place(HttpConnection& http, VersionedTree& tree, TransferLim
 }
 
 // These changes do not use POST, which any web page can make a browser send with the credentials that it remembers.
-Task<Reply> patch_path(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, DavGuard& guard,
+Task<Reply> patch_path(HttpConnection& http, VersionedTree& tree, SharedLimit& memory, DavGuard& guard,
                        std::string path) {
   const HttpRequest& request = http.request();
   const HttpField action = request.query.size() == 1 ? request.query.front() : HttpField();
@@ -192,7 +192,7 @@ Task<Reply> patch_path(HttpConnection& http, VersionedTree& tree, TransferLimits
   if (moves || action.name == "copy-to")
     co_return co_await move_or_copy(request, tree, guard, path, action.value, moves);
   CO_RETURN_IF_REFUSED(co_await guard.check(path, DavChange::content));
-  co_return co_await edit_in_place(http, tree, limits, std::move(path), action);
+  co_return co_await edit_in_place(http, tree, memory, std::move(path), action);
 }
 
 }  // namespace
@@ -215,7 +215,7 @@ Task<Reply> RestService::get(HttpConnection& http, VersionedTree& tree, std::str
   describe(file->inode, response);
   guess_type(path, response);
   const DownloadOptions options{.plain_http = true};
-  co_return co_await send_file(http, client, limits_, std::move(*file), std::move(response), options);
+  co_return co_await send_file(http, client, memory_, std::move(*file), std::move(response), options);
 }
 
 Task<Reply> RestService::put(HttpConnection& http, VersionedTree& tree, DavGuard& guard, std::string path) {
@@ -232,7 +232,7 @@ Task<Reply> RestService::put(HttpConnection& http, VersionedTree& tree, DavGuard
   auto metadata = metadata_in(http.request());
   if (!metadata.ok()) co_return refuse_metadata(metadata.error());
   options.attributes.xattrs = std::move(*metadata);
-  ObjectWriter writer(client, limits_.uploads, [&body] { return body.labels(); });
+  ObjectWriter writer(client, memory_, [&body] { return body.labels(); });
   writer.keep_attributes(guard.preserved_attributes(path));
   auto stored = co_await writer.store(std::move(path), body, std::move(options));
   if (body.refused()) co_return refuse(*body.refused());
@@ -274,9 +274,9 @@ Task<Reply> RestService::answer(HttpConnection& http) {
   if (!condition.ok()) co_return refuse(s3::kInvalidRequest, condition.error());
   DavGuard guard(client->parts, find_, caller->key.rights, std::move(*condition));
   if (request.method == "PUT") co_return co_await put(http, tree, guard, *path);
-  if (request.method == "PATCH") co_return co_await patch_path(http, tree, limits_, guard, *path);
+  if (request.method == "PATCH") co_return co_await patch_path(http, tree, memory_, guard, *path);
   if (request.method == "DELETE") co_return co_await remove_path(request, tree, guard, *path);
-  if (is_webdav(request.method)) co_return co_await answer_webdav(http, tree, limits_, guard, *path);
+  if (is_webdav(request.method)) co_return co_await answer_webdav(http, tree, memory_, guard, *path);
   co_return refuse(s3::kMethodNotAllowed);
 }
 

@@ -11,8 +11,8 @@ namespace vnetfs::gateway {
 class RestService {
  public:
   // The arguments must outlive it.
-  RestService(KeyClients& keys, TransferLimits& limits, FindFile find, VersionedTree::FindBucketVersioning versioning)
-      : keys_(keys), limits_(limits), find_(std::move(find)), versioning_(std::move(versioning)) {}
+  RestService(KeyClients& keys, SharedLimit& memory, FindFile find, VersionedTree::FindBucketVersioning versioning)
+      : keys_(keys), memory_(memory), find_(std::move(find)), versioning_(std::move(versioning)) {}
   Task<void> serve(HttpConnection& http);
   // Whether the request has the credentials of such an access key.
   Task<bool> may_read_everything(HttpConnection& http);
@@ -26,7 +26,7 @@ class RestService {
   Task<Reply> put(HttpConnection& http, VersionedTree& tree, DavGuard& guard, std::string path);
 
   KeyClients& keys_;
-  TransferLimits& limits_;
+  SharedLimit& memory_;
   const FindFile find_;
   const VersionedTree::FindBucketVersioning versioning_;
 };

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "tools/cli/command.h"
 #include "tools/console/api.h"
 

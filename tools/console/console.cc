@@ -75,10 +75,10 @@ bool is_for_tenants(std::string_view name) {
 
 class Console final : public gateway::NodePages {
  public:
-  Console(Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest,
+  Console(Env& env, gateway::KeyClients& keys, gateway::SharedLimit& memory, gateway::RestService& rest,
           const ConsoleOptions& options, const gateway::NodeAccounts& accounts)
       : keys_(keys),
-        limits_(limits),
+        memory_(memory),
         rest_(rest),
         authenticator_(env, keys, options.cookie),
         sessions_(env, authenticator_, accounts, options),
@@ -136,7 +136,7 @@ class Console final : public gateway::NodePages {
     if (route == "GET list") co_return co_await list_files(request);
     if (route == "GET changes") co_return co_await list_changes(request);
     if (route == "GET search") co_return co_await search_files(request);
-    if (route == "GET content") co_return co_await send_content(request, limits_);
+    if (route == "GET content") co_return co_await send_content(request, memory_);
     if (route == "PUT content") co_return co_await store_content(request);
     if (route == "POST share") co_return co_await share_file(request);
     if (route == "POST presign") co_return presign_request(request);
@@ -161,7 +161,7 @@ class Console final : public gateway::NodePages {
   }
 
   gateway::KeyClients& keys_;
-  gateway::TransferLimits& limits_;
+  gateway::SharedLimit& memory_;
   gateway::RestService& rest_;
   Authenticator authenticator_;
   SessionApi sessions_;
@@ -173,8 +173,8 @@ class Console final : public gateway::NodePages {
 }  // namespace
 
 gateway::MakePages pages(ConsoleOptions options, gateway::NodeAccounts accounts) {
-  return [=](Env& env, gateway::KeyClients& keys, gateway::TransferLimits& limits, gateway::RestService& rest) {
-    return std::make_unique<Console>(env, keys, limits, rest, options, accounts);
+  return [=](Env& env, gateway::KeyClients& keys, gateway::SharedLimit& memory, gateway::RestService& rest) {
+    return std::make_unique<Console>(env, keys, memory, rest, options, accounts);
   };
 }
 

@@ -150,7 +150,7 @@ Task<Reply> search_files(ApiRequest& request) {
   co_return entries_reply(std::move(found), skipped || !waiting.empty());
 }
 
-Task<Reply> send_content(ApiRequest& request, gateway::TransferLimits& limits) {
+Task<Reply> send_content(ApiRequest& request, gateway::SharedLimit& memory) {
   const std::string path = request.parameter("path");
   auto file = co_await request.client.files.open(path, kApiTimeout);
   if (!file.ok()) co_return file_error(request, Attempt::read, path, file.error());
@@ -169,7 +169,7 @@ Task<Reply> send_content(ApiRequest& request, gateway::TransferLimits& limits) {
   response.add("Cache-Control", "no-store");
   const gateway::DownloadOptions options;
   Reply reply =
-      co_await gateway::send_file(request.http, request.client, limits, std::move(*file), std::move(response), options);
+      co_await gateway::send_file(request.http, request.client, memory, std::move(*file), std::move(response), options);
   co_return with_json_error(std::move(reply));
 }
 

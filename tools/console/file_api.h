@@ -1,7 +1,7 @@
 // The parts of the API about files that are no commands. The parameter `path` names the file or directory.
 #pragma once
 
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "tools/console/api.h"
 
 namespace vnetfs::console {
@@ -13,7 +13,7 @@ Task<gateway::Reply> list_files(ApiRequest& request);
 Task<gateway::Reply> search_files(ApiRequest& request);
 // The content, with ranges. Only pictures, videos, sound and PDF are shown by browsers, unless there is a parameter
 // `download`. What was stored with the file, such as its type, is not trusted.
-Task<gateway::Reply> send_content(ApiRequest& request, gateway::TransferLimits& limits);
+Task<gateway::Reply> send_content(ApiRequest& request, gateway::SharedLimit& memory);
 // A link that lets its holder read the file until `expires`: a presigned URL of S3, without scheme and host.
 Task<gateway::Reply> share_file(ApiRequest& request);
 // The same for any request of S3 about a bucket or an object, given by `method` and `query`. It is valid for minutes.

@@ -9,7 +9,7 @@
 #include "base/prometheus.h"
 #include "net/messages/status.h"
 #include "node/client/remote/client_parts.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "tools/commands/state_json.h"
 #include "tools/console/api.h"
 

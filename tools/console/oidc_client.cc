@@ -6,7 +6,7 @@
 #include "net/http/digest.h"
 #include "net/http/uri.h"
 #include "net/http/url.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "tools/console/api.h"
 #include "tools/console/id_token.h"
 

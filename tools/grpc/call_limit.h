@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 
 namespace vnetfs::rpc {
 

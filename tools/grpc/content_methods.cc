@@ -59,9 +59,8 @@ class ResponseSink final : public node::ByteSink {
 
 class RequestSource final : public node::ByteSource {
  public:
-  // `memory`: what the store takes once the content is too large to be inline.
-  RequestSource(Context& context, pb::WriteRequest& first, std::size_t memory)
-      : context_(context), message_(first), memory_(memory), begun_(context.call.env().now()) {}
+  RequestSource(Context& context, pb::WriteRequest& first)
+      : context_(context), message_(first), begun_(context.call.env().now()) {}
 
   Task<Result<node::Piece>> read(MutableBytes into) override {
     Call& call = context_.call;
@@ -74,9 +73,6 @@ class RequestSource final : public node::ByteSource {
     }
     // Members keep the records of operations for a limited time only.
     if (call.is_retry() && call.env().now() - begun_ > node::kRetryTimeMax) co_return Code::outcome_unknown;
-    if (!permit_ && call.received() > kInlineMax) {
-      CO_ASSIGN_OR_RETURN(permit_, co_await context_.limits.uploads.acquire(context_.client, memory_));
-    }
     const node::Piece piece{.bytes = message_.data().copy(reinterpret_cast<char*>(into.data()), into.size(), used_)};
     used_ += piece.bytes;
     co_return piece;
@@ -86,9 +82,7 @@ class RequestSource final : public node::ByteSource {
   Context& context_;
   pb::WriteRequest& message_;
   std::size_t used_ = 0;  // of its data
-  const std::size_t memory_;
   const Instant begun_;
-  gateway::KeyPermit permit_;
 };
 
 Task<Status> read_content(Context& context) {
@@ -105,10 +99,9 @@ Task<Status> read_content(Context& context) {
   options.offset = std::min(request.range().offset(), file.inode.size);
   options.length = std::min(length_of(request.range()), file.inode.size - options.offset);
   options.window_bytes = kFetchWindow;
-  gateway::KeyPermit permit;
-  if (options.length > kMessageDataMax) {
-    CO_ASSIGN_OR_RETURN(permit, co_await context.limits.downloads.acquire(client, 1));
-  }
+  gateway::SharedTransferMemory memory(context.memory, client);
+  options.memory = &memory;
+  if (file.inode.manifest) CO_RETURN_IF_ERROR(co_await memory.reserve(node::FetchOptions::kNarrowWindow));
   CO_RETURN_IF_ERROR(co_await context.call.send(first));
   ResponseSink sink(context.call);
   node::Fetcher fetcher(client.env, client.files, client.holders);
@@ -126,7 +119,10 @@ Task<Status> write_content(Context& context) {
   CO_ASSIGN_OR_RETURN(options.attributes, attributes_of(client.env, target.attributes(), 0644));
   options.change = context.change_if(target);
   options.change.only_if.absent = target.if_absent();
-  RequestSource source(context, request, options.window_bytes + options.pipeline_bytes);
+  gateway::SharedTransferMemory memory(context.memory, client);
+  memory.add_overhead(kMessageDataMax);
+  options.memory = &memory;
+  RequestSource source(context, request);
   node::Storer storer(client.env, client.files, client.holders);
   const std::string path = from_utf8(target.path());
   const std::uint64_t offset = target.append() ? node::Storer::kAtEnd : target.offset();

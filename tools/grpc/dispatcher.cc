@@ -37,7 +37,7 @@ Dispatcher::Dispatcher(Env& env, ParentNode& parent, gateway::KeyClients& keys, 
       keys_(keys),
       connections_(connections),
       public_methods_(standard_methods([&parent] { return parent.ready(); })),
-      transfers_(env.loop()),
+      memory_(env.loop()),
       anonymous_(kAnonymousCallsMax, "calls without a key are in progress"),
       authenticating_(kCallsMax, "calls wait for the check of their key"),
       authenticated_(kCallsMax, "calls are in progress") {
@@ -72,7 +72,7 @@ Task<Status> Dispatcher::handle(Call& call) {
   const node::KeyUse use = connections_.use_tls() ? node::KeyUse::ordinary : node::KeyUse::without_tls;
   CO_ASSIGN_OR_RETURN(const auto client, co_await keys_.client(node::credential_for(id, use), key.secret, tenant));
   CO_ASSIGN_OR_RETURN(const auto operation, operation_of(call, key));
-  Context context{call, host, client->parts, transfers_, {call.env(), client->parts.files, operation}};
+  Context context{call, host, client->parts, memory_, {call.env(), client->parts.files, operation}};
   call.allow_large_messages();
   TaskGroup checking(call.env().loop());
   checking.spawn(cancel_when_revoked(call, id));

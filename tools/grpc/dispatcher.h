@@ -25,7 +25,7 @@ class Dispatcher {
   Connections& connections_;
   const PublicMethods public_methods_;
   Methods methods_;  // by their full names
-  gateway::TransferLimits transfers_;
+  gateway::SharedLimit memory_;
   CallLimit anonymous_, authenticating_;  // by address
   CallLimit authenticated_;               // by tenant, or else by key
 };

@@ -7,7 +7,7 @@
 #include <map>
 
 #include "node/client/remote/client_parts.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "tools/grpc/call.h"
 #include "tools/grpc/names.h"
 
@@ -23,7 +23,7 @@ struct Context {
   Call& call;
   const std::string& host;    // of the client
   node::ClientParts& client;  // of that key
-  gateway::TransferLimits& limits;
+  gateway::SharedLimit& memory;
   node::RemoteNamespace names;  // for one change, with the caller's operation id
   const Duration timeout = client.timeout;
 

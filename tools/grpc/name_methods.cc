@@ -125,7 +125,7 @@ Task<Status> delete_snapshot(Context& context, const pb::SnapshotRequest& reques
 Task<Status> list_trash(Context& context) {
   pb::PathRequest request;
   CO_RETURN_IF_ERROR(co_await context.call.receive(request));
-  CO_ASSIGN_OR_RETURN(const auto permit, co_await context.limits.uploads.acquire(context.client, kTrashMemory));
+  CO_ASSIGN_OR_RETURN(const auto permit, co_await context.memory.acquire(context.client, kTrashMemory));
   CO_ASSIGN_OR_RETURN(const auto items, co_await vortex::list_trash(context.client, from_utf8(request.path())));
   for (const vortex::TrashItem& item : items) {
     pb::TrashItem response;
@@ -143,7 +143,7 @@ Task<Status> list_trash(Context& context) {
 Task<Status> restore_trash(Context& context, const pb::RestoreRequest& request, pb::RestoreResponse& response) {
   vortex::RestoreOptions options{.to = from_utf8(request.to())};
   if (request.has_id()) options.id = request.id();
-  CO_ASSIGN_OR_RETURN(const auto permit, co_await context.limits.uploads.acquire(context.client, kTrashMemory));
+  CO_ASSIGN_OR_RETURN(const auto permit, co_await context.memory.acquire(context.client, kTrashMemory));
   CO_ASSIGN_OR_RETURN(auto tree, co_await vortex::restore_trash(context.client, from_utf8(request.path()), options));
   response.set_restored(tree.restored);
   response.set_skipped(tree.skipped);

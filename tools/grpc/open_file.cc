@@ -80,7 +80,7 @@ Task<Status> use_session(Context& context, node::ProgramSession& session, pb::Op
     if (received.is(Code::end_of_stream)) co_return co_await session.close(number);
     CO_RETURN_IF_ERROR(received);
     if (!memory && (request.has_read() || request.has_write())) {
-      CO_ASSIGN_OR_RETURN(memory, co_await context.limits.uploads.acquire(context.client, kOpenFileMemory));
+      CO_ASSIGN_OR_RETURN(memory, co_await context.memory.acquire(context.client, kOpenFileMemory));
     }
     response.Clear();
     CO_RETURN_IF_ERROR(co_await file.execute(request, response));

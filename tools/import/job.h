@@ -6,7 +6,7 @@
 
 #include "net/s3/bucket.h"
 #include "node/client/remote/client_parts.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/objects/version_label.h"
 #include "tools/backup/problems.h"
 #include "tools/remote/progress.h"

@@ -18,9 +18,10 @@ struct ClientParts {
         names(e, files) {}
 
   Env& env;
-  const Duration timeout;      // for one request
-  bool administrator = false;  // set by programs that limit what each of their clients may use
-  std::string tenant;          // the same
+  const Duration timeout;  // for one request
+  // Set by programs that limit what each of their clients may use. `user`: or else the id of the key.
+  bool administrator = false, anonymous = false;
+  std::string tenant, user;
   Session session;
   RemoteMetadataClient files;
   RemoteHolders holders;

@@ -26,9 +26,8 @@ constexpr unsigned kBlockReadsMax = 32;
 
 bool large_enough_to_code(const chunker::Extent& extent) { return extent.stored_size >= kCodedBytesMin; }
 
-// A read from the beginning of a chunk probably goes on to its end.
-bool suits_blocks(const chunker::Extent& extent, std::uint64_t from, std::uint64_t count) {
-  const bool small_part = count > 0 && count <= 4 * chunker::kBlockSize && extent.chunk_offset + from > 0;
+bool suits_blocks(const chunker::Extent& extent, std::uint64_t count) {
+  const bool small_part = count > 0 && count <= 4 * chunker::kBlockSize;
   const std::uint64_t size_min = std::max<std::uint64_t>(extent.stored_size, extent.chunk_offset + extent.length);
   return extent.compressed && small_part && size_min > 2 * std::max(count, chunker::kBlockSize);
 }
@@ -180,10 +179,13 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
         co_return Error(Code::damaged, "a chunk is shorter than its extent in the manifest");
       co_return std::move(range->buffers);
     }
+    extent.compressed = !keep_chunks_;  // or else each range would fetch all of it
   }
   if (!plain_.contains(extent.chunk)) plain_.put(extent.chunk, std::make_shared<Plain>(env_.loop()));
   const std::shared_ptr<Plain> entry = plain_[extent.chunk];
-  if (suits_blocks(extent, from, count) && entry->block_reads < kBlockReadsMax) {
+  // A read from the beginning of a chunk probably goes on to its end.
+  const bool wants_all = keep_chunks_ && (extent.chunk_offset + from == 0 || entry->block_reads >= kBlockReadsMax);
+  if (suits_blocks(extent, count) && !wants_all) {
     ++entry->block_reads;
     auto part = co_await read_blocks(extent, file_offset + from, extent.chunk_offset + from, count);
     if (part.ok()) co_return Buffers(1, *part);
@@ -196,7 +198,7 @@ Task<Result<Buffers>> ChunkReader::read_chunk(chunker::Extent extent, std::uint6
   if (plain.size() < extent.length || plain.size() - extent.length < extent.chunk_offset)
     co_return Error(Code::damaged, "the chunk is shorter than its extent");
   Buffer part = plain.slice(extent.chunk_offset + from, count);
-  if (extent.length * chunker::kSlackMax < plain.size()) part = Buffer::copy_of(part);
+  if ((keep_chunks_ ? extent.length : count) * chunker::kSlackMax < plain.size()) part = Buffer::copy_of(part);
   co_return Buffers(1, part);
 }
 
@@ -220,7 +222,7 @@ Task<Result<Buffer>> ChunkReader::read_plain(std::shared_ptr<Plain> entry, chunk
   if (entry->bytes) co_return *entry->bytes;
   Result<Buffer> plain = co_await fetch_plain(extent, file_offset);
   if (plain.is(Code::cancelled)) co_return plain;
-  if (!plain.ok() || plain->size() == count) plain_.erase(extent.chunk);
+  if (!plain.ok() || plain->size() == count || !keep_chunks_) plain_.erase(extent.chunk);
   entry->bytes.emplace(plain);
   co_return plain;
 }

@@ -31,6 +31,7 @@ class ChunkReader final : public chunker::NodeSource {
         files_(files),
         holders_(holders),
         record_timeout_(options.record_timeout),
+        keep_chunks_(options.keep_chunks),
         sources_(env, files, holders, options),
         file_(std::move(file)),
         renewing_(env.loop(), 1) {}
@@ -67,6 +68,7 @@ class ChunkReader final : public chunker::NodeSource {
   ChunkLocator& files_;
   ChunkHolders& holders_;
   const Duration record_timeout_;
+  const bool keep_chunks_;
   ChunkSources sources_;
   const ReadFile file_;
   Semaphore renewing_;

@@ -24,6 +24,48 @@ std::uint64_t end_of_range(std::uint64_t size, const FetchOptions& options) {
   return options.offset + std::min(options.length, size - options.offset);
 }
 
+// Decides how much a fetch with shared memory reads ahead: more than its reservation only while the sink keeps up.
+class FetchMemory {
+ public:
+  FetchMemory(Env& env, TransferMemory* memory) : env_(env), memory_(memory) {}
+
+  // How many of the bytes may be read now; none only while others have not been written.
+  std::uint64_t admit(std::uint64_t wanted) {
+    const std::uint64_t piece = FetchOptions::kNarrowWindow / (lag_ > kLagTolerated ? 2 : 1);
+    if (!may_hold(held_ + wanted)) wanted = held_ == 0 ? piece : 0;
+    held_ += wanted;
+    return wanted;
+  }
+
+  void note_written(std::uint64_t bytes, Instant begun) {
+    decrease(held_, bytes);
+    written_ += bytes;
+    const Duration allowed = Duration(seconds(1)) * static_cast<std::int64_t>(bytes) / kFastRate;
+    lag_ = std::clamp<Duration>(lag_ + (env_.now() - begun) - allowed, Duration(0), kLagMax);
+    if (memory_) memory_->try_hold(held_, TransferMemory::Term::brief);
+  }
+
+  std::uint64_t held() const { return held_; }
+
+ private:
+  static constexpr std::int64_t kFastRate = 2 * kMiB;  // bytes per second
+  static constexpr Duration kLagTolerated = milliseconds(250), kLagMax = seconds(4);
+  // So much can vanish in the buffers of sockets and proxies, however slow the client is.
+  static constexpr std::uint64_t kBufferedMax = 16 * kMiB;
+
+  bool may_hold(std::uint64_t bytes) {
+    if (!memory_ || bytes <= FetchOptions::kNarrowWindow) return true;
+    if (lag_ > kLagTolerated) return false;
+    if (written_ >= kBufferedMax) return memory_->try_hold(bytes, TransferMemory::Term::brief);
+    return bytes <= kChunkSizeMax && memory_->try_hold(bytes, TransferMemory::Term::unknown);
+  }
+
+  Env& env_;
+  TransferMemory* const memory_;
+  std::uint64_t held_ = 0, written_ = 0;
+  Duration lag_{0};  // of the sink, behind kFastRate
+};
+
 // A part of the file that is being read; parts are written to the sink in order.
 struct FetchSlot {
   explicit FetchSlot(Loop& loop) : filled(loop) {}
@@ -38,11 +80,16 @@ Task<void> fill_slot(Env& env, ChunkReader& reader, FetchSlot& slot) {
   slot.filled.set(std::move(bytes));
 }
 
-Task<Status> write_buffers(ByteSink& sink, std::uint64_t offset, Buffers buffers) {
+Task<Status> write_slot(Env& env, FetchSlot& slot, ByteSink& sink, FetchMemory& memory) {
+  CO_ASSIGN_OR_RETURN(Buffers buffers, co_await slot.filled.wait());
+  std::uint64_t offset = slot.placed.offset + slot.from;
+  if (slot.placed.extent.is_hole()) co_return co_await sink.hole(offset, slot.count);
+  const Instant begun = env.now();
   for (Buffer& buffer : buffers) {
     const std::uint64_t at = std::exchange(offset, offset + buffer.size());
     CO_RETURN_IF_ERROR(co_await sink.write(at, std::move(buffer)));
   }
+  memory.note_written(slot.count, begun);
   co_return Status();
 }
 
@@ -75,12 +122,13 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
     Buffer range = Buffer::copy_of(ByteView(*file.content).subspan(asked, end - asked));
     co_return co_await sink.write(asked, std::move(range));
   }
-  if (file.inode.patched) co_return co_await fetch_patched(std::move(file), sink, asked, end, options.read);
+  if (options.memory) options.read.keep_chunks = false;
+  if (file.inode.patched) co_return co_await fetch_patched(std::move(file), sink, asked, end, options);
   ChunkReader reader(env_, files_, holders_, options.read, ReadFile(file));
   chunker::ManifestReader manifest(reader, std::move(*file.inode.manifest));
   std::deque<std::unique_ptr<FetchSlot>> slots;
   std::deque<chunker::FileExtent> extents;
-  std::size_t in_flight = 0;
+  FetchMemory memory(env_, options.memory);
   std::uint64_t found_to = asked;
   Status status;
   TaskGroup group(env_.loop());
@@ -94,19 +142,20 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       found_to = found->covered_to;
     }
     const std::size_t window = holders_.window(net::Direction::receive, options.window_bytes);
-    bool free_space = slots.empty() || (in_flight < window && slots.size() < kSlotsMax);
-    if (!extents.empty() && free_space) {
+    bool free_space = slots.empty() || (memory.held() < window && slots.size() < kSlotsMax);
+    const std::uint64_t extent_end = extents.empty() ? asked : extents.front().offset + extents.front().extent.length;
+    std::uint64_t count = free_space ? std::min(end, extent_end) - asked : 0;
+    if (count > 0 && !extents.front().extent.is_hole()) count = memory.admit(count);
+    if (count > 0) {
       auto slot = std::make_unique<FetchSlot>(env_.loop());
       slot->placed = extents.front();
-      extents.pop_front();
-      const std::uint64_t extent_end = slot->placed.offset + slot->placed.extent.length;
       slot->from = asked - slot->placed.offset;
-      slot->count = std::min(end, extent_end) - asked;
-      asked += slot->count;
+      slot->count = count;
+      asked += count;
+      if (asked == extent_end) extents.pop_front();
       if (slot->placed.extent.is_hole()) {
         slot->filled.set(Buffers());
       } else {
-        in_flight += slot->count;
         group.spawn(fill_slot(env_, reader, *slot));
       }
       slots.push_back(std::move(slot));
@@ -116,17 +165,7 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
       status = Error(Code::damaged, "the manifest ends before the end of the file");
       break;
     }
-    FetchSlot& front = *slots.front();
-    auto bytes = co_await front.filled.wait();
-    std::uint64_t at = front.placed.offset + front.from;
-    if (!bytes.ok()) {
-      status = bytes.error();
-    } else if (front.placed.extent.is_hole()) {
-      status = co_await sink.hole(at, front.count);
-    } else {
-      decrease(in_flight, front.count);
-      status = co_await write_buffers(sink, at, std::move(*bytes));
-    }
+    status = co_await write_slot(env_, *slots.front(), sink, memory);
     if (status.ok()) slots.pop_front();
   }
   co_await group.stop();
@@ -134,18 +173,21 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
 }
 
 Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
-                                    ReadOptions options) {
-  FileReader reader(env_, files_, holders_, std::move(file), std::move(options));
+                                    FetchOptions options) {
+  FileReader reader(env_, files_, holders_, std::move(file), options.read);
+  FetchMemory memory(env_, options.memory);
   std::deque<std::unique_ptr<PatchedPart>> parts;
   std::uint64_t hole_at = at;  // the end of the data that is being read
   Status status;
   TaskGroup group(env_.loop());
   while (status.ok() && (at < end || !parts.empty())) {
     const std::size_t window = holders_.window(net::Direction::receive, kPatchedPartsAtOnce * kPatchedPart);
-    if (at < end && parts.size() * kPatchedPart < window && at < hole_at) {
+    const bool reads = at < end && parts.size() * kPatchedPart < window && at < hole_at;
+    const std::uint64_t length = reads ? memory.admit(std::min(kPatchedPart, std::min(end, hole_at) - at)) : 0;
+    if (length > 0) {
       PatchedPart& part = *parts.emplace_back(std::make_unique<PatchedPart>(env_.loop()));
       part.offset = at;
-      part.length = std::min(kPatchedPart, std::min(end, hole_at) - at);
+      part.length = length;
       at += part.length;
       group.spawn(read_patched(reader, part));
       continue;
@@ -153,7 +195,9 @@ Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64
     if (!parts.empty()) {
       auto bytes = co_await parts.front()->bytes.wait();
       if (!bytes.ok()) status = bytes.error();
+      const Instant begun = env_.now();
       if (bytes.ok()) status = co_await sink.write(parts.front()->offset, std::move(*bytes));
+      memory.note_written(parts.front()->length, begun);
       if (status.ok()) parts.pop_front();
       continue;
     }

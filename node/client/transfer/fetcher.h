@@ -6,6 +6,7 @@
 #include "base/block_allocator.h"
 #include "node/client/transfer/chunk_reader.h"
 #include "node/client/transfer/stream.h"
+#include "node/client/transfer/transfer_memory.h"
 
 namespace vnetfs::node {
 
@@ -15,6 +16,9 @@ struct FetchOptions {
   // Bytes requested and not yet written to the sink. Twice as much made fetching nearly half as fast, since it no
   // longer fit into memory that was used before.
   std::size_t window_bytes = kUnusedBlockBytesMax / 2;
+  // May be null. The caller has reserved kNarrowWindow of it, which is all that a slow sink gets.
+  TransferMemory* memory = nullptr;
+  static constexpr std::size_t kNarrowWindow = 256 * kKiB;
   Duration record_timeout = seconds(30);
   ReadOptions read;
   bool accept_ciphertext = false;  // of an object that is encrypted with the key of an S3 client
@@ -33,7 +37,8 @@ class Fetcher {
 
  private:
   // Fetches [at, end) of a file with patches.
-  Task<Status> fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end, ReadOptions options);
+  Task<Status> fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
+                             FetchOptions options);
 
   Env& env_;
   MetadataClient& files_;

@@ -20,6 +20,8 @@ struct ReadOptions {
   // Reads all available shards of coded chunks, and fails with `damaged` if one differs from the encoded chunk.
   bool verify_shards = false;
   bool from_tiers = true;
+  // Of a compressed chunk, the reader keeps the rest for the next read. Otherwise it prefers single blocks.
+  bool keep_chunks = true;
 
   ReadOptions() {}
 };

@@ -19,6 +19,7 @@
 #include "chunker/pipeline.h"
 #include "node/client/transfer/chunk_sender.h"
 #include "node/client/transfer/stream.h"
+#include "node/client/transfer/transfer_memory.h"
 #include "node/model/protocol/metadata_client.h"
 
 namespace vnetfs::node {
@@ -35,9 +36,11 @@ struct StoreOptions {
   // Memory for chunks that are not durable yet. Half of it is one batch.
   std::size_t window_bytes = 48 * kMiB;
   std::size_t pipeline_bytes = 32 * kMiB;
+  TransferMemory* memory = nullptr;            // narrows both to a single chunk if it has nothing to spare; may be null
+  std::size_t expected_bytes = kChunkSizeMax;  // of the source, at most; a short one needs less memory
   Duration renew_every = seconds(10);
   // A batch is closed after this time even if it is small, so that a slow source's chunks are recorded. Checked on each
-  // renewal.
+  // renewal and with each chunk.
   Duration batch_lasts = seconds(40);
   SendOptions send;  // the code and the numbers of copies are set from the policy
 
@@ -133,6 +136,8 @@ class UploadRun {
   Task<Status> sync_and_record(Batch& batch);
   Task<Status> record(const Batch& batch);
   Task<void> renew();
+  Task<Status> wait_for_memory();
+  bool try_hold_memory();
   Task<Status> feed(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole);
   Task<void> produce(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole,
                      Status& status);
@@ -144,6 +149,7 @@ class UploadRun {
   const StoreOptions options_;
   ChunkSender sender_;
   Semaphore window_;
+  const chunker::Pipeline* pipeline_ = nullptr;  // while a stream is added
   std::unique_ptr<Batch> batch_;
   static constexpr std::size_t kKnownMax = 64 * 1024;
   LruCache<ChunkId, bool> known_{kKnownMax};  // recently sent by this upload

@@ -24,11 +24,11 @@ SendOptions send_options(const OpenedUpload& upload, SendOptions options) {
 
 // Chunks that become durable and are recorded together.
 struct UploadRun::Batch {
-  explicit Batch(Loop& loop) : staging(loop) {}
+  explicit Batch(Env& env) : begun(env.now()), staging(env.loop()) {}
   std::vector<std::unique_ptr<PendingChunk>> pending_chunks;
   std::vector<Permit> permits;
   std::size_t held = 0;  // bytes of the window
-  Instant begun;         // when its first chunk was added
+  Instant begun;
   TaskGroup staging;
 };
 
@@ -40,7 +40,7 @@ UploadRun::UploadRun(Env& env, MetadataClient& files, ChunkHolders& holders, Ope
       options_(options),
       sender_(env, holders, send_options(upload_, options.send)),
       window_(env.loop(), options.window_bytes),
-      batch_(std::make_unique<Batch>(env.loop())),
+      batch_(std::make_unique<Batch>(env)),
       changed_(env.loop()),
       renewing_(env.loop()),
       group_(env.loop()) {
@@ -85,20 +85,20 @@ Task<Status> UploadRun::add(chunker::StoredChunk chunk) {
   }
   if (!status_.ok()) co_return status_;
   known_.put(chunk.id, true);
-  if (batch_->pending_chunks.empty()) batch_->begun = env_.now();
   batch_->held += held;
   batch_->permits.push_back(std::move(*reservation));
   PendingChunk& sent = *batch_->pending_chunks.emplace_back(std::make_unique<PendingChunk>());
   sent = {.chunk = chunk.id, .form = form_of(chunk.header), .stored = std::move(chunk.stored)};
   batch_->staging.spawn(stage(sent));
-  if (batch_->held >= sender_.window(options_.window_bytes / 2)) CO_RETURN_IF_ERROR(close_batch());
+  const bool old = env_.now() - batch_->begun >= options_.batch_lasts;
+  if (old || batch_->held >= sender_.window(options_.window_bytes / 2)) CO_RETURN_IF_ERROR(close_batch());
   co_return Status();
 }
 
 Status UploadRun::close_batch() {
   if (batch_->pending_chunks.empty()) return Status();
   closed_batches_.insert(batch_.get());
-  group_.spawn(record_batch(std::exchange(batch_, std::make_unique<Batch>(env_.loop()))));
+  group_.spawn(record_batch(std::exchange(batch_, std::make_unique<Batch>(env_))));
   return status_;
 }
 
@@ -135,6 +135,8 @@ Task<void> UploadRun::record_batch(std::unique_ptr<Batch> batch) {
   if (recorded.ok()) recorded = co_await sync_and_record(*batch);
   if (!recorded.ok()) fail(recorded.error());
   closed_batches_.erase(batch.get());
+  batch.reset();
+  if (options_.memory && pipeline_) try_hold_memory();
   changed_.notify_all();
 }
 
@@ -169,10 +171,27 @@ Task<Result<chunker::Manifest>> UploadRun::add_all(StreamPrefix prefix, ByteSour
   co_return manifest;
 }
 
+bool UploadRun::try_hold_memory() {
+  const std::size_t bytes = pipeline_->buffer_memory() + pipeline_->window_memory() + window_.used();
+  return options_.memory->try_hold(bytes, TransferMemory::Term::brief);
+}
+
+// Returns when the pipeline may fill a chunk. Without memory to spare, all earlier ones must be recorded first.
+Task<Status> UploadRun::wait_for_memory() {
+  while (pipeline_->window_memory() + window_.used() > 0) {
+    if (try_hold_memory()) co_return Status();
+    CO_RETURN_IF_ERROR(close_batch());
+    CO_RETURN_IF_ERROR(co_await changed_.notified());
+  }
+  co_return co_await options_.memory->reserve(pipeline_->buffer_memory());
+}
+
 // Feeds the pipeline up to the next hole or the end of the source.
 Task<Status> UploadRun::feed(chunker::Pipeline& pipeline, ByteVector first, ByteSource& source, std::uint64_t& hole) {
+  if (options_.memory) CO_RETURN_IF_ERROR(co_await wait_for_memory());
   CO_RETURN_IF_ERROR(co_await pipeline.write(first));
   while (hole == 0) {
+    if (options_.memory) CO_RETURN_IF_ERROR(co_await wait_for_memory());
     MutableBytes into = pipeline.space();
     CO_ASSIGN_OR_RETURN(Piece piece, co_await source.read(into));
     hole = piece.hole;
@@ -209,7 +228,9 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
     settings.file_offset = offset;
     settings.salt = upload_.policy.salt;
     settings.window = options_.pipeline_bytes;
+    settings.expected_bytes = options_.expected_bytes;
     chunker::Pipeline pipeline(env_.loop(), env_.pool(), upload_.policy.chunks, settings);
+    pipeline_ = &pipeline;
     TaskGroup producer(env_.loop());
     Status produced, consumed;
     producer.spawn(produce(pipeline, std::exchange(first, ByteVector()), source, hole, produced));
@@ -221,9 +242,12 @@ Task<Status> UploadRun::add_stream(ByteVector first, std::uint64_t hole, ByteSou
       consumed = take(chunker::Extent::of(chunk));
       if (consumed.ok()) consumed = co_await add(std::move(chunk));
       if (consumed.ok() && builder) consumed = co_await add_nodes(builder->take_nodes());
+      (*ready)->share.release();
+      changed_.notify_all();
     }
     co_await producer.stop();
     co_await pipeline.stop();
+    pipeline_ = nullptr;
     // After a failed read the consumer only sees `cancelled`: return the producer's error.
     if (consumed.ok() || consumed.is(Code::cancelled)) CO_RETURN_IF_ERROR(std::move(produced));
     CO_RETURN_IF_ERROR(std::move(consumed));

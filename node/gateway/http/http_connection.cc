@@ -293,6 +293,7 @@ Task<Status> HttpConnection::end_body() {
 }
 
 Task<bool> HttpConnection::finish() {
+  response_memory_.release();
   if (body_ended()) co_return keep_alive_;
   ByteVector unused(kBufferSize);
   while (keep_alive_ && !body_ended()) {

@@ -8,6 +8,7 @@
 
 #include "base/env.h"
 #include "node/gateway/http/http_parser.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/http/trusted_proxies.h"
 
 namespace vnetfs::gateway {
@@ -48,6 +49,8 @@ class HttpConnection {
   // The next bytes of the body; 0 at its end.
   Task<Result<std::size_t>> read_body(MutableBytes into);
 
+  // For the memory of a response that a slow client has not received yet.
+  void keep_until_answered(KeyPermit memory) { response_memory_ = std::move(memory); }
   // Sends a complete response. To a HEAD request only its header is sent.
   Task<Status> respond(HttpResponse response, std::string body);
   // Sends a header, together with the beginning of the body if there is one. Then exactly `length` bytes must follow
@@ -117,6 +120,7 @@ class HttpConnection {
   unsigned status_ = 0;
   const char* interface_ = "";
   std::string user_;
+  KeyPermit response_memory_;
   Pace reading_;
   Duration write_timeout_{};  // for a write that delivers next to nothing
   bool is_writing_ = false;

@@ -196,6 +196,7 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   // Later requests use the connections, too.
   const LoopCharge shared(env_.loop());
   const Known* known = known_.find(node::GatewayCredential::key_of(id));
+  const net::AccessRights* rights = known ? known->key.rights.get() : nullptr;
   const bool administrator = known && is_administrator(known->key);
   // A name may belong to another key later.
   if (!node::is_credential_id(node::GatewayCredential::key_of(id))) id = node::AccessKeyText::id_of(secret);
@@ -206,10 +207,12 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
     options.credential = id;
     clients_[id] = std::make_shared<KeyClient>(env_, std::move(options));
     clients_[id]->parts.tenant = tenant;
+    clients_[id]->parts.user = node::GatewayCredential::key_of(id);
     if (own_node_) clients_[id]->parts.holders.own = own_node_(id);
   }
   std::shared_ptr<KeyClient> client = clients_[id];
   if (known) client->parts.administrator = administrator;
+  if (rights && !rights->user().empty()) client->parts.user = rights->user();
   client->used = env_.now();
   if (client->connected) co_return client;
   CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));

@@ -15,7 +15,7 @@ namespace vnetfs::gateway {
 class HttpConnection;
 class KeyClients;
 class RestService;
-struct TransferLimits;
+class SharedLimit;
 
 // Created, used and destroyed on the gateway's thread.
 class NodePages {
@@ -36,6 +36,6 @@ struct NodeAccounts {
 };
 
 // The arguments outlive the pages.
-using MakePages = std::function<std::unique_ptr<NodePages>(Env&, KeyClients&, TransferLimits&, RestService&)>;
+using MakePages = std::function<std::unique_ptr<NodePages>(Env&, KeyClients&, SharedLimit&, RestService&)>;
 
 }  // namespace vnetfs::gateway

@@ -19,8 +19,7 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kFetchWindow = 16 * kMiB;
-// Larger files are read in chunks.
-constexpr std::uint64_t kSmallDownload = 1 * kMiB;
+constexpr std::size_t kCompressorMemory = 512 * kKiB;
 constexpr std::size_t kRangesMax = 32;
 constexpr std::uint64_t kCompressedMin = 1 * kKiB;
 
@@ -195,27 +194,28 @@ BodyPlan plan_ranges(Env& env, std::vector<ByteRange> ranges, std::uint64_t size
 }
 
 Task<Status> fetch_stored(node::ClientParts& client, const node::OpenedFile& file, ByteRange range,
-                          node::ByteSink& sink) {
+                          node::ByteSink& sink, node::TransferMemory& memory) {
   node::Fetcher fetcher(client.env, client.files, client.holders);
   node::FetchOptions options;
   options.offset = range.first;
   options.length = range.length;
   options.window_bytes = kFetchWindow;
+  options.memory = &memory;
   options.record_timeout = client.timeout;
   options.accept_ciphertext = true;
   co_return co_await fetcher.fetch(file, sink, std::move(options));
 }
 
 Task<Status> send_body(BodyWriter& body, node::ClientParts& client, const node::OpenedFile& file, const BodyPlan& plan,
-                       const std::optional<ObjectCipher>& cipher) {
+                       const std::optional<ObjectCipher>& cipher, node::TransferMemory& memory) {
   for (std::size_t i = 0; i < plan.ranges.size(); ++i) {
     if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts[i])));
     if (cipher) {
       RangeDecryptor decryptor(*cipher, plan.ranges[i]);
       DecryptingSink sink(decryptor, body);
-      CO_RETURN_IF_ERROR(co_await fetch_stored(client, file, decryptor.stored_range(), sink));
+      CO_RETURN_IF_ERROR(co_await fetch_stored(client, file, decryptor.stored_range(), sink, memory));
     } else {
-      CO_RETURN_IF_ERROR(co_await fetch_stored(client, file, plan.ranges[i], body));
+      CO_RETURN_IF_ERROR(co_await fetch_stored(client, file, plan.ranges[i], body, memory));
     }
   }
   if (!plan.texts.empty()) CO_RETURN_IF_ERROR(co_await body.add(as_bytes(plan.texts.back())));
@@ -250,7 +250,7 @@ bool conditions_hold(const HttpRequest& request, const node::Inode& file) {
   return !unmodified || modified_s(file) <= *unmodified;
 }
 
-Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,
+Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, SharedLimit& memory, node::OpenedFile file,
                       HttpResponse response, DownloadOptions options) {
   const HttpRequest& request = http.request();
   if (!options.cipher) CO_EXPLAIN_IF_ERROR(node::check_plaintext(file.inode), s3::kNoSuchKey);
@@ -280,17 +280,18 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
   plan.ranges.push_back(options.part.value_or(ByteRange{0, size}));
   if (options.part && options.part->length > 0 && !options.part_as_whole) ranges = plan.ranges;
   if (ranges) plan = plan_ranges(client.env, *ranges, size, response);
-  KeyPermit permit;
   const bool whole_answer = request.method != "HEAD";
-  if (whole_answer && plan.length() > kSmallDownload) {
-    auto acquired = co_await limits.downloads.acquire(client, 1);
-    if (acquired.is(Code::cancelled)) co_return already_sent();
-    if (!acquired.ok()) co_return explain(acquired.error(), s3::kNoSuchKey);
-    permit = std::move(*acquired);
+  SharedTransferMemory window(memory, client);
+  if (options.cipher) window.add_overhead(2 * kConvertedAtOnce);
+  if (whole_answer && file.inode.manifest) {
+    const std::size_t piece = std::min<std::uint64_t>(file.inode.size, node::FetchOptions::kNarrowWindow);
+    const Status reserved = co_await window.reserve(piece);
+    if (reserved.is(Code::cancelled)) co_return already_sent();
+    CO_EXPLAIN_IF_ERROR(reserved, s3::kNoSuchKey);
   }
-  std::optional<Permit> compression;
+  std::optional<KeyPermit> compression;
   if (compressible && whole_answer && !ranges && accepts_gzip(request.header("accept-encoding")))
-    compression = limits.compressions.try_acquire(1);
+    compression = memory.try_acquire(client, kCompressorMemory);
   std::optional<std::uint64_t> length = plan.length();
   if (compression) {
     length.reset();
@@ -298,7 +299,7 @@ Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferL
     response.add("Content-Encoding", "gzip");
   }
   BodyWriter body(http, std::move(response), length, compression.has_value());
-  auto sending = whole_answer ? send_body(body, client, file, plan, options.cipher) : body.begin();
+  auto sending = whole_answer ? send_body(body, client, file, plan, options.cipher, window) : body.begin();
   const Status sent = co_await std::move(sending);
   // The error does not keep its code: a missing chunk must not look like a missing file.
   if (!body.has_begun() && !sent.is(Code::cancelled))

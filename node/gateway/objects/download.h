@@ -5,7 +5,7 @@
 #include "node/gateway/http/byte_ranges.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/objects/object_cipher.h"
 
 namespace vnetfs::gateway {
@@ -18,7 +18,7 @@ struct DownloadOptions {
 };
 
 // `response` has the headers that describe the file.
-Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, TransferLimits& limits, node::OpenedFile file,
+Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, SharedLimit& memory, node::OpenedFile file,
                       HttpResponse response, DownloadOptions options);
 
 // The status if the conditions of the request forbid a normal response, or else 0. `prefix`: of the headers' names.

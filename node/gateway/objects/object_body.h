@@ -11,7 +11,7 @@
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/pooled_digests.h"
 #include "node/gateway/http/reply.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/objects/object_metadata.h"
 
 namespace vnetfs::gateway {
@@ -65,8 +65,8 @@ struct BodyText {
   KeyPermit memory;
   std::string text;
 };
-// Reads at most `max` bytes, after it has acquired `reserved` bytes of `limits.texts`. Otherwise the reply says why.
-Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, TransferLimits& limits, std::size_t reserved,
+// Reads at most `max` bytes, after it has acquired `reserved` bytes of `memory`. Otherwise the reply says why.
+Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, SharedLimit& memory, std::size_t reserved,
                            std::size_t max, BodyText& into);
 
 // Computes the MD5 of a source while it is read, and a checksum.

@@ -6,8 +6,11 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// With a smaller window, storing waits for the disks most of the time.
-constexpr std::size_t kStoreWindowMin = 8 * kMiB, kStoreWindowMax = 48 * kMiB, kStorePipeline = 16 * kMiB;
+constexpr std::size_t kStorePipeline = 16 * kMiB;
+// For decoding and hashing the body of a request.
+constexpr std::size_t kBodyBuffers = 832 * kKiB;
+// What a slow client has sent does not stay in memory until it has sent more.
+constexpr Duration kGatewayBatchLasts = seconds(1);
 // Inside a cluster, sending a smaller chunk in vain takes no longer than asking first.
 constexpr std::size_t kGatewayProbeFrom = 512 * kKiB;
 
@@ -19,10 +22,17 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   options.change = client.names.change(client.timeout);
   options.change.interface = node::Interface::versions;
   options.record_timeout = client.timeout;
-  options.window_bytes = std::clamp<std::uint64_t>(size.value_or(UINT64_MAX), kStoreWindowMin, kStoreWindowMax);
+  // Encryption adds a little.
+  if (size && *size < kChunkSizeMax) options.expected_bytes = *size + *size / kKiB + kKiB;
+  options.batch_lasts = kGatewayBatchLasts;
   options.pipeline_bytes = kStorePipeline;
   options.send.probe_from = kGatewayProbeFrom;
   return options;
+}
+
+ObjectWriter::ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels)
+    : client_(client), files_(client.files), memory_(memory, client), labels_(std::move(labels)) {
+  memory_.add_overhead(kBodyBuffers);
 }
 
 ContentLabels ObjectWriter::labels() const {
@@ -39,7 +49,7 @@ void ObjectWriter::label(node::Attributes& attributes, const chunker::Etag& cont
 }
 
 Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource& content, node::StoreOptions options) {
-  needed_ = options.window_bytes + options.pipeline_bytes;
+  options.memory = &memory_;
   node::Storer storer(client_.env, *this, client_.holders);
   node::ByteSource& stored = cipher_ ? encrypted_.emplace(*cipher_, part_, content, client_.env.random()) : content;
   co_return co_await storer.store(std::move(path), stored, std::move(options));
@@ -47,14 +57,15 @@ Task<Result<node::Inode>> ObjectWriter::store(std::string path, node::ByteSource
 
 Task<Result<node::Inode>> ObjectWriter::join(std::string path, std::vector<node::SourceRange> ranges,
                                              node::StoreOptions options) {
-  needed_ = options.window_bytes + options.pipeline_bytes;
+  options.memory = &memory_;
+  read_from_files();
   node::Storer storer(client_.env, *this, client_.holders);
   co_return co_await storer.join(std::move(path), std::move(ranges), std::move(options));
 }
 
 Task<Result<node::Inode>> ObjectWriter::write(std::string path, std::uint64_t offset, node::ByteSource& content,
                                               node::StoreOptions options) {
-  needed_ = options.window_bytes + options.pipeline_bytes;
+  options.memory = &memory_;
   node::Storer storer(client_.env, *this, client_.holders);
   co_return co_await storer.write(std::move(path), offset, content, std::move(options));
 }
@@ -113,11 +124,6 @@ Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector
 }
 
 Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std::uint8_t replicas, Duration timeout) {
-  while (!permit_) {
-    auto acquired = co_await memory_.acquire(client_, needed_);
-    if (acquired.is(Code::busy) && client_.env.now() < memory_deadline_) continue;
-    CO_ASSIGN_OR_RETURN(permit_, std::move(acquired));
-  }
   while (true) {
     if (target_) path = target_->path();
     auto opened = co_await files_.open_upload(path, replicas, timeout);

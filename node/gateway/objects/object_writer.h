@@ -6,7 +6,7 @@
 
 #include "node/client/remote/client_parts.h"
 #include "node/client/transfer/storer.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/objects/object_cipher.h"
 #include "node/gateway/objects/object_metadata.h"
 #include "node/gateway/objects/object_target.h"
@@ -27,14 +27,15 @@ struct PreservedAttributes {
 class ObjectWriter final : public node::MetadataClient {
  public:
   // `labels` is called when the content is complete. `memory`: bytes for objects that are stored in chunks.
-  ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels)
-      : client_(client), files_(client.files), memory_(memory), labels_(std::move(labels)) {}
+  ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels);
 
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
   // outlive the writer.
   void use_target(ObjectTarget& target) { target_ = &target; }
   // Makes the writer wait for memory, which suits a client that cannot send its content again after `busy`.
-  void wait_for_memory(Duration timeout) { memory_deadline_ = client_.env.now() + timeout; }
+  void wait_for_memory(Duration timeout) { memory_.wait_until(client_.env.now() + timeout); }
+  // The content comes from other files, and reading them takes memory, too.
+  void read_from_files() { memory_.add_overhead(kChunkSizeMax); }
   // `find` is called before the content is committed, and again if the file has changed until then.
   using FindPreserved = std::function<Task<Result<PreservedAttributes>>()>;
   void keep_attributes(FindPreserved find) { find_preserved_ = std::move(find); }
@@ -77,12 +78,9 @@ class ObjectWriter final : public node::MetadataClient {
 
   node::ClientParts& client_;
   node::MetadataClient& files_;
-  SharedLimit& memory_;
-  std::size_t needed_ = 0;  // bytes of memory
-  KeyPermit permit_;
+  SharedTransferMemory memory_;
   const std::function<ContentLabels()> labels_;
   ObjectTarget* target_ = nullptr;
-  Instant memory_deadline_ = Instant::min();
   FindPreserved find_preserved_;
   std::optional<ObjectCipher> cipher_;
   unsigned part_ = 0;

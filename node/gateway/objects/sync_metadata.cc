@@ -34,18 +34,18 @@ Task<Result<ByteVector>> compute_md5(node::ClientParts& client, const node::Open
 
 }  // namespace
 
-Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, TransferLimits& limits,
+Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, SharedLimit& memory,
                                                 const node::OpenedFile& file) {
   if (file.inode.size <= kInlineMax) co_return co_await compute_md5(client, file);
   const auto content = std::pair(file.inode.id, file.inode.etag);
   if (const ByteVector* known = known_.find(content)) co_return *known;
-  CO_ASSIGN_OR_RETURN(const auto permit, co_await limits.downloads.acquire(client, 1));
+  CO_ASSIGN_OR_RETURN(const auto permit, co_await memory.acquire(client, kReadForMd5));
   CO_ASSIGN_OR_RETURN(ByteVector md5, co_await compute_md5(client, file));
   known_[content] = md5;
   co_return md5;
 }
 
-Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& client, TransferLimits& limits,
+Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& client, SharedLimit& memory,
                                const node::OpenedFile& file, HttpResponse& response) {
   // s3cmd does not name itself.
   const std::string_view agent = request.header("user-agent");
@@ -57,7 +57,7 @@ Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& cl
   const bool present = std::ranges::count(response.headers, name, &HttpField::name) > 0;
   if (present || !has_derived_etag(file.inode) || file.inode.size == 0 || file.inode.size > size_max)
     co_return Status();
-  auto md5 = co_await find_md5(client, limits, file);
+  auto md5 = co_await find_md5(client, memory, file);
   if (md5.is(Code::not_found) || md5.is(Code::stale))
     co_return Error(Code::busy, "the object was replaced while it was read; try again");
   if (!md5.ok()) co_return md5.error();

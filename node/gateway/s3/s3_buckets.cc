@@ -95,7 +95,7 @@ Task<Reply> check_creation_body(S3Request& request) {
   ObjectBody body(request.http, request.signatures);
   BodyText document;
   Reply read =
-      co_await read_body_text(body, request.client, request.limits, kConfigurationMax, kConfigurationMax, document);
+      co_await read_body_text(body, request.client, request.memory, kConfigurationMax, kConfigurationMax, document);
   if (read.error == &s3::kEntityTooLarge) co_return refuse(s3::kInvalidRequest, kMisaddressedHint);
   CO_RETURN_IF_REFUSED(std::move(read));
   // SDKs send a checksum with an empty object, but not with a new bucket.

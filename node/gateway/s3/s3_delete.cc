@@ -115,7 +115,7 @@ Task<Reply> delete_objects(S3Request& request) {
   ObjectBody body(request.http, request.signatures);
   const std::size_t size = std::min<std::uint64_t>(body.size().value_or(kDeleteBodyMax), kDeleteBodyMax);
   BodyText document;
-  CO_RETURN_IF_REFUSED(co_await read_body_text(body, request.client, request.limits, size, kDeleteBodyMax, document));
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, request.client, request.memory, size, kDeleteBodyMax, document));
   const auto list = read_delete_list(document.text);
   if (!list.ok() || list->objects.size() > kDeleteListMax) co_return refuse(s3::kMalformedXml);
   CO_RETURN_IF_REFUSED(co_await check_bucket(request));

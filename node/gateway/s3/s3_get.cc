@@ -254,10 +254,10 @@ Task<Reply> get_object(S3Request& request) {
     describe_lock(file.inode, response);
     override_headers(request.head, response);
     CO_EXPLAIN_IF_ERROR(
-        co_await request.sync_metadata.add(request.head, request.client, request.limits, file, response),
+        co_await request.sync_metadata.add(request.head, request.client, request.memory, file, response),
         s3::kNoSuchKey);
   }
-  co_return co_await send_file(request.http, request.client, request.limits, std::move(file), std::move(response),
+  co_return co_await send_file(request.http, request.client, request.memory, std::move(file), std::move(response),
                                options);
 }
 

@@ -83,7 +83,6 @@ Task<Reply> listen_to_bucket(S3Request& request) {
     co_return refuse(s3::kNotImplemented, "the only events are those of s3:ObjectCreated and s3:ObjectRemoved");
   CO_ASSIGN_OR_EXPLAIN(std::string bucket, path_of_bucket(request.bucket), s3::kNoSuchBucket);
   node::ClientParts& client = request.client;
-  CO_ASSIGN_OR_EXPLAIN(const KeyPermit place, co_await request.limits.watchers.acquire(client, 1), s3::kNoSuchBucket);
   node::ChangeFeed feed(client.env, client.files, client.timeout);
   // The key may have rights for a part of the bucket only.
   Result<node::FeedPage> present = Code::permission_denied;

@@ -73,13 +73,14 @@ void describe_source(const ObjectFile& source, HttpResponse& response) {
 // `guarded`: the condition of the target is that it is still the source.
 Task<std::optional<Reply>> copy_file(S3Request& request, const UnlockedSource& source, ObjectTarget& target,
                                      bool guarded, std::vector<node::Xattr> metadata, HashedSource* content) {
-  node::StoreOptions options = object_options(request.client, content ? source.inode.size : 0);
+  node::StoreOptions options = object_options(request.client, source.inode.size);
   const std::int64_t modified = options.attributes.modified;
   options.attributes.xattrs = std::move(metadata);
   options.attributes.object.emplace().origin = node::ObjectOrigin::copy;
   std::vector<node::SourceRange> ranges(source.inode.size > 0 ? 1 : 0, whole_range(source));
   auto labels = [&source, content] { return content ? content->labels() : labels_of(source.inode); };
-  ObjectWriter writer(request.client, request.limits.uploads, labels);
+  ObjectWriter writer(request.client, request.memory, labels);
+  if (content) writer.read_from_files();
   writer.use_target(target);
   writer.use_cipher(content ? new_cipher(request) : source.cipher);
   auto copy = content ? writer.store(target.path(), *content, std::move(options))
@@ -204,7 +205,7 @@ Task<Reply> put_object(S3Request& request) {
   if (!possible.ok()) co_return explain_store(possible.error(), target);
   node::StoreOptions options = object_options(request.client, body.size());
   options.attributes.xattrs = std::move(*metadata);
-  ObjectWriter writer(request.client, request.limits.uploads, [&body] { return body.labels(); });
+  ObjectWriter writer(request.client, request.memory, [&body] { return body.labels(); });
   writer.use_target(target);
   writer.use_cipher(new_cipher(request));
   auto stored = co_await writer.store(target.path(), body, std::move(options));

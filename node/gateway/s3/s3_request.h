@@ -10,7 +10,7 @@
 #include "node/gateway/http/aws_chunks.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/file_changes.h"
 #include "node/gateway/objects/object_target.h"
@@ -31,7 +31,7 @@ struct S3Request {
   const HttpRequest& head;
   node::ClientParts& client;  // with the rights of the key that signed the request
   KeyClients& keys;
-  TransferLimits& limits;
+  SharedLimit& memory;
   BucketCache& buckets;
   SyncMetadata& sync_metadata;
   // The settings of the bucket when the request began. The client need not have the right to see them.

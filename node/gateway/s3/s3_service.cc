@@ -20,21 +20,8 @@ namespace vnetfs::gateway {
 
 namespace {
 
-// Limits for clients without credentials: concurrent requests, large downloads among them, and buckets.
-constexpr std::size_t kAnonymousRequestsMax = 256, kAnonymousDownloadsMax = 16, kAnonymousKeysMax = 24;
-
-// A tenant may use as much as it leaves to others: at its rate limit, its requests would soon take all places.
-// `running`: the number of requests by "TENANT/KEY".
-bool fits_anonymous_share(const std::map<std::string, unsigned>& running, const std::string& id) {
-  const std::string_view tenant = node::tenant_of_account(id);
-  std::size_t requests = 0, keys = 0;
-  for (const auto& [other, count] : running) {
-    const std::size_t weight = !tenant.empty() && node::tenant_of_account(other) == tenant ? 2 : 1;
-    requests += weight * count;
-    keys += weight;
-  }
-  return requests < kAnonymousRequestsMax && (keys < kAnonymousKeysMax || running.contains(id));
-}
+// A page of 1,000 keys with their XML, or of events.
+constexpr std::size_t kListingMemory = 2 * kMiB;
 
 Reply refuse_signature(const Error& error, bool presigned) {
   if (error.is(Code::busy)) return refuse(s3::kSlowDown, error);
@@ -125,19 +112,15 @@ struct S3Service::Call {
   std::string bucket;
 };
 
-S3Service::S3Service(Env& env, Metrics& metrics, KeyClients& keys, TransferLimits& limits, BucketCache& buckets,
+S3Service::S3Service(Env& env, Metrics& metrics, KeyClients& keys, SharedLimit& memory, BucketCache& buckets,
                      std::string domain)
     : env_(env),
       keys_(keys),
-      limits_(limits),
+      memory_(memory),
       buckets_(buckets),
       domain_(std::move(domain)),
       denials_(metrics.counter("vortex_s3_policy_denials_total",
-                               "requests to S3 that a statement of a bucket policy denied")),
-      anonymous_limits_(env.loop()),
-      anonymous_requests_(env.loop(), kAnonymousRequestsMax) {
-  anonymous_limits_.downloads.set_limit(kAnonymousDownloadsMax);
-}
+                               "requests to S3 that a statement of a bucket policy denied")) {}
 
 S3Service::DerivedKey S3Service::derive(const std::string& id, const net::AccessKey& key, const std::string& scope) {
   DerivedKey& known = derived_[id];
@@ -176,7 +159,7 @@ Task<Reply> S3Service::perform(Call call) {
   const bool of_tenant = rights && !call.key->expired && tenant == node::tenant_of_path("/" + call.bucket);
   if (!call.of_website && (knows_bucket || of_tenant || verdict == Verdict::as_anonymous))
     CO_RETURN_IF_REFUSED(apply_concealed_cors(call.http, call.bucket, *authorization.settings(), verdict));
-  if (verdict == Verdict::as_key) co_return co_await run(call, authorization, limits_);
+  if (verdict == Verdict::as_key) co_return co_await run(call, authorization);
   if (verdict == Verdict::as_anonymous) co_return co_await run_anonymously(call, authorization);
   if (verdict == Verdict::denied) denials_.add();
   if (verdict == Verdict::denied && knows_bucket)
@@ -184,7 +167,7 @@ Task<Reply> S3Service::perform(Call call) {
   co_return refuse(s3::kAccessDenied);
 }
 
-Task<Reply> S3Service::run(Call& call, const Authorization& authorization, TransferLimits& limits) {
+Task<Reply> S3Service::run(Call& call, const Authorization& authorization) {
   HttpConnection& http = call.http;
   const net::AccessKey key = authorization.key();
   // The nodes would refuse, too, but possibly after many steps, which depend on the settings of the bucket.
@@ -195,11 +178,12 @@ Task<Reply> S3Service::run(Call& call, const Authorization& authorization, Trans
     co_return refuse(s3::kAccessDenied, "the access key does not permit to change this bucket");
   CO_ASSIGN_OR_EXPLAIN(auto client, co_await authorization.client(keys_, call.signer), s3::kInvalidAccessKeyId);
   http.set_user(call.signer);
+  client->parts.anonymous = authorization.anonymous();
   S3Request request{.http = http,
                     .head = http.request(),
                     .client = client->parts,
                     .keys = keys_,
-                    .limits = limits,
+                    .memory = memory_,
                     .buckets = buckets_,
                     .sync_metadata = sync_metadata_,
                     .settings = authorization.settings(),
@@ -212,18 +196,19 @@ Task<Reply> S3Service::run(Call& call, const Authorization& authorization, Trans
                     .bucket = call.bucket,
                     .key = call.name.key};
   CO_RETURN_IF_REFUSED(co_await prepare_request(request, call.headers, changes));
-  co_return co_await call.handler(request);
+  if (http.request().method != "GET" || !call.name.key.empty()) co_return co_await call.handler(request);
+  CO_ASSIGN_OR_EXPLAIN(KeyPermit listing, co_await memory_.acquire(client->parts, kListingMemory), s3::kNoSuchBucket);
+  Reply reply = co_await call.handler(request);
+  listing.shrink_to(reply.body.size());
+  http.keep_until_answered(std::move(listing));
+  co_return reply;
 }
 
 Task<Reply> S3Service::run_anonymously(Call& call, const Authorization& authorization) {
   const node::BucketAccess& bucket = *authorization.settings()->access;
   call.signer = bucket.record.public_key;
-  const std::string id = std::string(node::tenant_of_path(bucket.path)) + "/" + call.signer;
-  const std::optional<Permit> place = anonymous_requests_.try_acquire(1);
-  if (!place || !fits_anonymous_share(anonymous_keys_, id)) co_return refuse(s3::kSlowDown);
-  ++anonymous_keys_[id];
-  Reply reply = co_await run(call, authorization, anonymous_limits_);
-  if (--anonymous_keys_[id] == 0) anonymous_keys_.erase(id);
+  if (!call.key) call.http.set_authenticated("anonymous " + std::string(node::tenant_of_path(bucket.path)), false);
+  Reply reply = co_await run(call, authorization);
   // Errors of the nodes name paths and keys.
   if (reply.error == &s3::kAccessDenied) reply.message = reply.error->message;
   co_return reply;

@@ -1,8 +1,6 @@
 // S3 for clients that sign their requests or forms with an access key, and for readers of public buckets.
 #pragma once
 
-#include <map>
-
 #include "base/lru_cache.h"
 #include "base/metrics.h"
 #include "node/gateway/http/key_clients.h"
@@ -15,7 +13,7 @@ namespace vnetfs::gateway {
 class S3Service {
  public:
   // The arguments must outlive it. `domain`: its subdomains are buckets; may be empty.
-  S3Service(Env& env, Metrics& metrics, KeyClients& keys, TransferLimits& limits, BucketCache& buckets,
+  S3Service(Env& env, Metrics& metrics, KeyClients& keys, SharedLimit& memory, BucketCache& buckets,
             std::string domain);
   Task<void> serve(HttpConnection& http);
   // Serves a request without credentials if a public bucket permits it. Otherwise returns false, and sends nothing.
@@ -45,21 +43,17 @@ class S3Service {
   Call call_in(HttpConnection& http) const;
   // Runs the call if rules or policies permit it.
   Task<Reply> perform(Call call);
-  Task<Reply> run(Call& call, const Authorization& authorization, TransferLimits& limits);
+  Task<Reply> run(Call& call, const Authorization& authorization);
   Task<Reply> run_anonymously(Call& call, const Authorization& authorization);
   Task<void> send(HttpConnection& http, Reply reply);
 
   Env& env_;
   KeyClients& keys_;
-  TransferLimits& limits_;
+  SharedLimit& memory_;
   BucketCache& buckets_;
   const std::string domain_;
   SyncMetadata sync_metadata_;
   Counter& denials_;
-  // Clients without credentials cannot use up what the others need.
-  TransferLimits anonymous_limits_;
-  Semaphore anonymous_requests_;
-  std::map<std::string, unsigned> anonymous_keys_;  // requests in progress by "TENANT/KEY"
   static constexpr std::size_t kDerivedMax = 16 * 1024;
   LruCache<std::string, DerivedKey> derived_{kDerivedMax};  // by the id of the access key
 };

@@ -333,7 +333,7 @@ Task<Reply> put_setting(S3Request& request) {
   ObjectBody body(request.http, request.signatures);
   BodyText document;
   CO_RETURN_IF_REFUSED(
-      co_await read_body_text(body, request.client, request.limits, kSettingMax, kSettingMax, document));
+      co_await read_body_text(body, request.client, request.memory, kSettingMax, kSettingMax, document));
   co_return co_await setter(request, std::move(holder), std::move(document.text));
 }
 

@@ -362,10 +362,10 @@ Task<Reply> join_parts(S3Request& request, Completion object, ObjectTarget& targ
       if (object.ranges.empty()) co_return reply;
     }
     // Hardly any bytes are stored.
-    node::StoreOptions options = object_options(request.client, 0);
+    node::StoreOptions options = object_options(request.client, std::nullopt);
     options.attributes.xattrs = object.upload.metadata;
     name_operation(request.head.parameter_text("uploadId"), object.claims, options.change);
-    ObjectWriter writer(request.client, request.limits.uploads, known);
+    ObjectWriter writer(request.client, request.memory, known);
     writer.use_target(target);
     writer.use_cipher(object.upload.cipher);
     stored = co_await writer.join(target.path(), object.ranges, std::move(options));
@@ -408,7 +408,8 @@ Task<Reply> find_copied_range(S3Request& request, node::SourceRange& into, std::
 
 Task<Reply> store_copied_part(S3Request& request, const Upload& upload, unsigned number, HashedSource& hashed,
                               std::uint64_t size) {
-  ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
+  ObjectWriter writer(request.client, request.memory, [&hashed] { return hashed.labels(); });
+  writer.read_from_files();
   writer.use_cipher(upload.cipher, number);
   CO_ASSIGN_OR_EXPLAIN(
       auto stored,
@@ -466,7 +467,7 @@ Task<Reply> put_part(S3Request& request) {
   CO_RETURN_IF_REFUSED(unlock_upload(request, upload, true));
   if (!request.head.header("x-amz-copy-source").empty()) co_return co_await copy_part(request, upload, number);
   ObjectBody body(request.http, request.signatures);
-  ObjectWriter writer(request.client, request.limits.uploads, [&body] { return body.labels(); });
+  ObjectWriter writer(request.client, request.memory, [&body] { return body.labels(); });
   writer.use_cipher(upload.cipher, number);
   auto stored =
       co_await writer.store(part_path(upload.directory, number), body, object_options(request.client, body.size()));
@@ -484,7 +485,7 @@ Task<Reply> complete_upload(S3Request& request) {
   const std::size_t text_size = std::min<std::uint64_t>(body.size().value_or(kPartListMax), kPartListMax);
   BodyText document;
   CO_RETURN_IF_REFUSED(
-      co_await read_body_text(body, request.client, request.limits, text_size, kPartListMax, document));
+      co_await read_body_text(body, request.client, request.memory, text_size, kPartListMax, document));
   auto claims = read_part_list(document.text);
   if (!claims.ok()) co_return refuse(s3::kMalformedXml);
   // Joining can take long.

@@ -172,7 +172,7 @@ Task<Reply> UploadForm::store(S3Request& request) {
   if (!checksum) co_return refuse(s3::kUnverifiableChecksum);
   HashedSource hashed(request.client.env, *this, *checksum);
   ObjectTarget target = target_of(request, std::move(paths), ObjectConditions());
-  ObjectWriter writer(request.client, request.limits.uploads, [&hashed] { return hashed.labels(); });
+  ObjectWriter writer(request.client, request.memory, [&hashed] { return hashed.labels(); });
   writer.use_target(target);
   writer.use_cipher(new_cipher(request));
   auto stored = co_await writer.store(target.path(), hashed, std::move(options));

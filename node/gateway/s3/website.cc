@@ -58,7 +58,7 @@ Task<Reply> send_page(std::string root, unsigned status, S3Request& request) {
   response.add(kContentPolicy, root.empty() ? kOwnHostPolicy : kSharedHostPolicy);
   DownloadOptions options;
   options.plain_http = true;
-  co_return co_await send_file(request.http, request.client, request.limits, std::move(file), std::move(response),
+  co_return co_await send_file(request.http, request.client, request.memory, std::move(file), std::move(response),
                                options);
 }
 

@@ -9,8 +9,8 @@
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/http_connection.h"
 #include "node/gateway/http/reply.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/http/shared_names.h"
-#include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/http/xml.h"
 #include "node/gateway/objects/bucket_directories.h"
 #include "node/gateway/objects/download.h"
@@ -135,11 +135,11 @@ node::AttributeChange attribute_change(const std::vector<PropertyChange>& change
 }
 
 // PROPFIND.
-Task<Reply> find_properties(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, std::string path) {
+Task<Reply> find_properties(HttpConnection& http, VersionedTree& tree, SharedLimit& memory, std::string path) {
   node::ClientParts& client = tree.client();
   ObjectBody body(http);
   BodyText document;
-  CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, limits, kPropertiesBodyMax, kPropertiesBodyMax, document));
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, memory, kPropertiesBodyMax, kPropertiesBodyMax, document));
   auto wanted = read_property_names(document.text);
   if (!wanted.ok()) co_return bad_properties(wanted.error());
   // Sending the response can take long.
@@ -176,11 +176,10 @@ Task<Reply> find_properties(HttpConnection& http, VersionedTree& tree, TransferL
 }
 
 // PROPPATCH.
-Task<Reply> change_properties(HttpConnection& http, node::ClientParts& client, TransferLimits& limits,
-                              std::string path) {
+Task<Reply> change_properties(HttpConnection& http, node::ClientParts& client, SharedLimit& memory, std::string path) {
   ObjectBody body(http);
   BodyText document;
-  CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, limits, kPropertiesBodyMax, kPropertiesBodyMax, document));
+  CO_RETURN_IF_REFUSED(co_await read_body_text(body, client, memory, kPropertiesBodyMax, kPropertiesBodyMax, document));
   const auto changes = read_property_changes(document.text);
   if (!changes.ok()) co_return bad_properties(changes.error());
   // All of them take effect, or none.
@@ -406,12 +405,12 @@ Task<Reply> move_or_copy(const HttpRequest& request, VersionedTree& tree, DavGua
 
 bool is_webdav(const std::string& method) { return std::ranges::find(kDavMethods, method) != kDavMethods.end(); }
 
-Task<Reply> answer_webdav(HttpConnection& http, VersionedTree& tree, TransferLimits& limits, DavGuard& guard,
+Task<Reply> answer_webdav(HttpConnection& http, VersionedTree& tree, SharedLimit& memory, DavGuard& guard,
                           std::string path) {
   node::ClientParts& client = tree.client();
   const std::string& method = http.request().method;
   if (method == "OPTIONS") co_return list_methods();
-  if (method == "PROPFIND") co_return co_await find_properties(http, tree, limits, std::move(path));
+  if (method == "PROPFIND") co_return co_await find_properties(http, tree, memory, std::move(path));
   if (method == "LOCK") co_return co_await lock_resource(http, client, guard, std::move(path));
   if (method == "UNLOCK") co_return co_await unlock_resource(http, client, guard, std::move(path));
   if (method == "COPY" || method == "MOVE") {
@@ -423,7 +422,7 @@ Task<Reply> answer_webdav(HttpConnection& http, VersionedTree& tree, TransferLim
   const DavChange change = method == "MKCOL" ? DavChange::name : DavChange::content;
   CO_RETURN_IF_REFUSED(co_await guard.check(path, change));
   if (method == "MKCOL") co_return co_await make_collection(http, tree, std::move(path));
-  co_return co_await change_properties(http, client, limits, std::move(path));
+  co_return co_await change_properties(http, client, memory, std::move(path));
 }
 
 }  // namespace vnetfs::gateway

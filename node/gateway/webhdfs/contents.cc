@@ -21,8 +21,7 @@ constexpr Duration kStreamPauseMax = std::chrono::hours(1), kStreamMemoryTimeout
 node::StoreOptions prepare_stream(Call& call, ObjectWriter& writer, const ObjectBody& body) {
   call.http.allow_pauses(kStreamPauseMax);
   writer.wait_for_memory(kStreamMemoryTimeout);
-  // A job has many slow streams, so each gets the smallest window.
-  node::StoreOptions options = object_options(call.client, body.size().value_or(0));
+  node::StoreOptions options = object_options(call.client, body.size());
   options.attributes.modified = 0;  // the time of the commit
   return options;
 }
@@ -63,8 +62,8 @@ Task<Status> join_files(Call& call, const std::vector<node::SourceRange>& ranges
   // Like that of an upload in parts, the ETag is no MD5.
   const ContentLabels labels{.etag =
                                  mark_of_join(ranges, size) + call.client.env.random().id().hex().substr(0, 16) + "-1"};
-  ObjectWriter writer(call.client, call.limits.uploads, [&labels] { return labels; });
-  node::StoreOptions options = object_options(call.client, 0);
+  ObjectWriter writer(call.client, call.memory, [&labels] { return labels; });
+  node::StoreOptions options = object_options(call.client, std::nullopt);
   options.change.only_if.version = ranges.front().version;
   CO_RETURN_IF_ERROR(co_await writer.join(call.path, ranges, std::move(options)));
   co_return Status();
@@ -89,7 +88,7 @@ Answer open(Call& call) {
                                 .part_as_whole = true};
   HttpResponse response;
   response.add("Content-Type", "application/octet-stream");
-  Reply reply = co_await send_file(call.http, call.client, call.limits, std::move(file), std::move(response), options);
+  Reply reply = co_await send_file(call.http, call.client, call.memory, std::move(file), std::move(response), options);
   if (reply.error) co_return Error(Code::busy, reply.message);
   co_return reply;
 }
@@ -99,7 +98,7 @@ Answer create(Call& call) {
   CO_RETURN_IF_ERROR(co_await prepare_creation(call, overwrite));
   if (!call.parameters.data) co_return call.redirect();
   ObjectBody body(call.http);
-  ObjectWriter writer(call.client, call.limits.uploads, [&body] { return body.labels(); });
+  ObjectWriter writer(call.client, call.memory, [&body] { return body.labels(); });
   node::StoreOptions options = prepare_stream(call, writer, body);
   options.attributes.mode = call.parameters.permission.value_or(0644);
   options.change.only_if.absent = !overwrite;
@@ -113,7 +112,7 @@ Answer append(Call& call) {
   CO_RETURN_IF_ERROR(co_await stat_regular(call, call.path));
   if (!call.parameters.data) co_return call.redirect();
   ObjectBody body(call.http);
-  ObjectWriter writer(call.client, call.limits.uploads, nullptr);
+  ObjectWriter writer(call.client, call.memory, nullptr);
   node::StoreOptions options = prepare_stream(call, writer, body);
   const auto written = co_await writer.write(call.path, node::Storer::kAtEnd, body, std::move(options));
   if (body.refused()) co_return Error(Code::invalid_argument, body.refused()->message);

@@ -67,7 +67,7 @@ Answer get_file_checksum(Call& call) {
   CO_ASSIGN_OR_RETURN(const node::OpenedFile file, co_await client.files.open(call.path, client.timeout));
   CO_RETURN_IF_ERROR(check_regular(file.inode));
   if (call.parameters.noredirect && !call.parameters.data) co_return call.redirect();
-  CO_ASSIGN_OR_RETURN(const KeyPermit permit, co_await call.limits.downloads.acquire(client, 1));
+  CO_ASSIGN_OR_RETURN(const KeyPermit permit, co_await call.memory.acquire(client, kStepBytes));
   HttpResponse response;
   response.add("Content-Type", "application/json");
   CO_RETURN_IF_ERROR(co_await call.http.begin_response(std::move(response), std::nullopt));

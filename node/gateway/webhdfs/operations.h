@@ -5,7 +5,7 @@
 
 #include "node/gateway/http/authentication.h"
 #include "node/gateway/http/reply.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/objects/versioned_tree.h"
 #include "node/gateway/s3/bucket_cache.h"
 #include "node/gateway/webhdfs/parameters.h"
@@ -24,7 +24,7 @@ struct Call {
   const node::Rights& rights;
   node::ClientParts& client;
   VersionedTree& tree;
-  TransferLimits& limits;
+  SharedLimit& memory;
   BucketCache& buckets;
   RetryCacheEntry& retries;
   const std::string path;

@@ -214,7 +214,7 @@ Task<Result<Reply>> Service::answer(HttpConnection& http, std::string path, Retr
   CO_ASSIGN_OR_RETURN(const auto client, co_await admit_request(keys_, http, caller));
   const LoopCharge charge(client->parts.env.loop(), net::loop_client_of(caller.key.rights.get(), caller.id));
   VersionedTree tree(client->parts, std::bind_front(&BucketCache::versioning, &buckets_));
-  Call call{http, caller, *rights, client->parts, tree, limits_, buckets_, retries, path, parameters};
+  Call call{http, caller, *rights, client->parts, tree, memory_, buckets_, retries, path, parameters};
   if (request.method != "GET") CO_RETURN_IF_ERROR(call.require(node::Permission::create, path));
   auto reply = co_await route->run(call);
   // For a reader, there is nothing below a file.

@@ -3,7 +3,7 @@
 
 #include "node/gateway/http/authentication.h"
 #include "node/gateway/http/reply.h"
-#include "node/gateway/http/transfer_limits.h"
+#include "node/gateway/http/shared_limit.h"
 #include "node/gateway/s3/bucket_cache.h"
 #include "node/gateway/webhdfs/retry_cache.h"
 
@@ -15,8 +15,8 @@ bool is_request(const HttpRequest& request);
 class Service {
  public:
   // The arguments must outlive it.
-  Service(KeyClients& keys, TransferLimits& limits, BucketCache& buckets)
-      : keys_(keys), limits_(limits), buckets_(buckets) {}
+  Service(KeyClients& keys, SharedLimit& memory, BucketCache& buckets)
+      : keys_(keys), memory_(memory), buckets_(buckets) {}
   Task<void> serve(HttpConnection& http);
   void keep_retry_cache(CommitRecords commit) { commit_ = std::move(commit); }
 
@@ -26,7 +26,7 @@ class Service {
   Task<Result<Authenticated>> authenticate(HttpConnection& http, std::string delegation);
 
   KeyClients& keys_;
-  TransferLimits& limits_;
+  SharedLimit& memory_;
   BucketCache& buckets_;
   CommitRecords commit_;
 };

@@ -1,10 +1,7 @@
 #include "node/gateway/http/http_server.h"
 
 #include <array>
-#include <deque>
 
-#include "node/client/remote/client_parts.h"
-#include "node/gateway/http/transfer_limits.h"
 #include "node/gateway/objects/object_body.h"
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
@@ -20,6 +17,7 @@ constexpr std::uint64_t kLargeResponse = 64 * kMiB;
 // Answers "/large" with many bytes, "/open" with a body of unknown length, and the others with the body of the request.
 Task<void> answer_request(HttpConnection& http) {
   const std::string path = http.request().path;
+  if (const std::string key(http.request().header("key")); !key.empty()) http.set_authenticated(key, false);
   if (path == "/large") {
     const std::string part(4 * kMiB, 'x');
     Status sent = co_await http.begin_response(HttpResponse(), kLargeResponse);
@@ -91,31 +89,14 @@ Task<void> make_crowd(Env& env, Address server, Visit* last) {
   co_await make_visit(env, server, last);
 }
 
-// Access keys take as many places as they get, one key after another. The last one is an administrator's.
-Task<void> take_all_places(Env& env, std::vector<std::size_t>* taken) {
-  SharedLimit places(env.loop(), 8);
-  std::deque<node::ClientParts> clients;
-  std::vector<KeyPermit> permits;
-  node::SessionOptions options;
-  options.addresses.push_back(*Address::parse("10.0.0.99:7400"));  // never contacted
-  for (std::size_t& count : *taken) {
-    node::ClientParts& client = clients.emplace_back(env, options, seconds(1));
-    client.administrator = &count == &taken->back();
-    const Instant begun = env.now();
-    auto permit = co_await places.acquire(client, 1);
-    for (; permit.ok(); ++count) {
-      permits.push_back(std::move(*permit));
-      permit = co_await places.acquire(client, 1);
-    }
-    EXPECT(permit.is(Code::busy));
-    EXPECT(env.now() - begun >= seconds(10));
-    EXPECT(env.now() - begun < seconds(11));
+Task<void> make_visits(Env& env, Address server, std::vector<Visit>* visits) {
+  TaskGroup visitors(env.loop());
+  for (Visit& visit : *visits) {
+    visitors.spawn(make_visit(env, server, &visit));
+    const Status slept = co_await sleep_for(env, milliseconds(1));
+    if (!slept.ok()) break;
   }
-  // A request that waits gets a place that is released.
-  env.clock().call_at(env.now() + seconds(1), UniqueFunction<void()>([&permits] { permits.back().release(); }));
-  auto waited = co_await places.acquire(clients.back(), 1);
-  taken->push_back(waited.ok());
-  for (node::ClientParts& client : clients) co_await client.session.stop();
+  co_await visitors.join();
 }
 
 // A server on the first machine, and clients on others. The visits must outlive it.
@@ -168,12 +149,18 @@ TEST_CASE("silent connections make room for new ones") {
   for (const Visit& visit : visits) EXPECT(visit.received.ends_with("!"));
 }
 
-TEST_CASE("each access key leaves places to others, and all of them to administrators; the rest is refused soon") {
-  std::vector<std::size_t> taken(6);
-  sim::World world(1);
-  world.add_machine().start(sim::program(take_all_places, &taken));
-  world.run_for(seconds(100));
-  EXPECT(taken == std::vector<std::size_t>({4, 2, 1, 1, 0, 1, 1}));
+TEST_CASE("one address and one key may use all connections, and give one up for another client") {
+  std::vector<Visit> greedy(1024, Visit("PUT /echo HTTP/1.1\r\nKey: a\r\nContent-Length: 1\r\n\r\n"));
+  Visit other("PUT /echo HTTP/1.1\r\nContent-Length: 1\r\n\r\n!");
+  ServedWorld served;
+  sim::Machine& proxy = served.world.add_machine();
+  proxy.start(sim::program(make_visits, served.world.machine(1).address(kHttpPort), &greedy));
+  served.world.run_for(seconds(5));
+  EXPECT_EQ(std::ranges::count(greedy, true, &Visit::closed), 0);
+  served.start(make_visit, other);
+  served.world.run_for(seconds(5));
+  EXPECT(other.received.ends_with("!"));
+  EXPECT_EQ(std::ranges::count(greedy, true, &Visit::closed), 1);
 }
 
 TEST_CASE("a client that does not understand chunks gets a body that ends with the connection") {
