@@ -68,8 +68,14 @@ http::HttpRequest HttpActor::request_for(std::string method, std::string target)
 
 Task<Result<std::string>> HttpActor::exchange(std::string request) {
   CO_ASSIGN_OR_RETURN(const std::unique_ptr<Connection> stream, co_await env_.network().connect(gateway_));
-  const std::vector<ByteView> pieces(1, as_bytes(request));
-  CO_RETURN_IF_ERROR(co_await stream->write(pieces));
+  const bool slow = slow_rate > 0 && env_.random().below(2) == 0;
+  const Duration per_byte = slow ? Duration(seconds(1)) / slow_rate : Duration(0);
+  const std::size_t step = slow ? 64 * kKiB : request.size();
+  for (std::size_t at = 0; at < request.size(); at += step) {
+    const std::vector<ByteView> pieces(1, as_bytes(std::string_view(request).substr(at, step)));
+    CO_RETURN_IF_ERROR(co_await stream->write(pieces));
+    if (slow) CO_RETURN_IF_ERROR(co_await sleep_for(env_, per_byte * std::ssize(pieces[0])));
+  }
   std::string response;
   ByteVector buffer(8 * kKiB);
   while (true) {
@@ -77,6 +83,7 @@ Task<Result<std::string>> HttpActor::exchange(std::string request) {
     if (count.is(Code::end_of_stream)) co_return response;
     if (!count.ok()) co_return count.error();
     response += as_text(ByteView(buffer).first(*count));
+    if (slow) CO_RETURN_IF_ERROR(co_await sleep_for(env_, per_byte * static_cast<std::int64_t>(*count)));
   }
 }
 

@@ -23,6 +23,7 @@ class SimulatedGateway {
   // `keys` and `admin` must outlive it, and take the place of the node for look-ups.
   SimulatedGateway(Env& env, node::SessionOptions options, const KeyRecords& keys, FullClient& admin);
   Result<Address> listen(const std::string& host);
+  gateway::SharedLimit& memory() { return service_.memory(); }
   Task<void> stop();
 
  private:
@@ -45,6 +46,8 @@ class HttpActor : public Actor {
   Task<Status> store(std::string path, std::string content) override;
   Task<Status> remove(std::string path) override;
   std::string last_version() const override { return last_version_; }
+  // Every other request sends and receives at about this many bytes per second; 0: none.
+  std::int64_t slow_rate = 0;
 
  protected:
   struct Response {

@@ -17,6 +17,8 @@ class S3Client final : public features::S3Actor {
     CO_ASSIGN_OR_RETURN(Response response, co_await send(std::move(request), std::move(body)));
     co_return std::move(response.body);
   }
+
+  gateway::SharedLimit* gateway_memory = nullptr;
 };
 
 // `work` runs on the machine of the gateway; its error is a violation of safety.
@@ -27,6 +29,7 @@ inline Task<void> serve_bucket(Env& env, std::string host, ClusterPlan plan, nod
   FullClient library(env, plan, key);
   features::SimulatedGateway gateway(env, session_options(plan, key), records, library);
   S3Client s3(env, gateway.listen(host).value(), key);
+  s3.gateway_memory = &gateway.memory();
   const node::Attributes attributes;
   Status status = co_await library.session.connect(features::kActorTimeout);
   if (status.ok())
@@ -38,7 +41,7 @@ inline Task<void> serve_bucket(Env& env, std::string host, ClusterPlan plan, nod
   *ended = std::move(status);
 }
 
-inline void run_in_bucket(Run& run, const BucketWork& work) {
+inline void run_in_bucket(Run& run, const BucketWork& work, const std::function<void()>& meanwhile = nullptr) {
   World& world = run.world();
   const ClusterPlan plan;
   const node::AccessKeyText key = start_cluster(world, plan);
@@ -53,6 +56,7 @@ inline void run_in_bucket(Run& run, const BucketWork& work) {
   KilledAtEnd killed(world);
   Machine& machine = world.add_machine();
   machine.start(program(serve_bucket, machine.host(), plan, key, records, work, &ended));
+  if (meanwhile) meanwhile();
   world.run_until([&ended] { return ended.has_value(); });
   if (ended && !ended->ok()) world.violation(FailureKind::safety, ended->error().to_string());
   run.expect(ended.has_value(), FailureKind::liveness, "the client does not finish");
