@@ -19,12 +19,13 @@
   X(284, IdentifyFile, IdentifyFileRequest, IdentifyFileResponse, 64 * kKiB, 0, 0, frame, true, client, normal)
 
 #define VORTEX_CHUNK_MESSAGES(X) \
-  X(32, PutChunk,   PutChunkRequest,   PutChunkResponse,   1 * kKiB,  kPayloadMax, 0,           frame, true, client, bulk) \
+  X(32, PutChunk,   PutChunkRequest,   PutChunkResponse,   4 * kKiB,  kPayloadMax, 0,           frame, true, client, bulk) \
   X(33, TouchChunk, TouchChunkRequest, TouchChunkResponse, 1 * kKiB,  0,           0,           frame, true, client, normal) \
   X(34, SyncChunks, SyncChunksRequest, SyncChunksResponse, 64 * kKiB, 0,           0,           frame, true, client, normal) \
   X(35, EncodeChunk, EncodeChunkRequest, EncodedChunk, 8 * kKiB, kPayloadMax, 0, frame, true, client, bulk) \
   X(36, EraseChunk, EraseChunkRequest, Empty, 1 * kKiB,  0,           0,           frame, true, member, normal) \
   X(37, FindShards, FindShardsRequest, FoundShards, 64 * kKiB, 0, 0, frame, true, member, normal) \
+  X(38, PutRelayedChunk, PutChunkRequest, PutChunkResponse, 1 * kKiB, kPayloadMax, 0, frame, true, member, bulk) \
   X(192, CopyChunk,     CopyChunkRequest,     CopyResult,     8 * kKiB,      0, 0, frame, true, member, normal) \
   X(193, VerifyChunk,   VerifyChunkRequest,   VerifyChunkResponse,   64 * kKiB,     0, 0, frame, true, member, normal)
 

@@ -124,8 +124,12 @@ def stat_across(cluster):
 
 def library(trial):
     cluster = Cluster("a", [NEAR] * 3)
-    trial.measure("store", NEAR, lambda: cluster.vortex("store", "file", "/file", host=FAR), stat_across(cluster))
-    trial.measure("fetch", FAR, lambda: cluster.vortex("fetch", "/file", "copy", host=FAR), stat_across(cluster))
+    cluster.vortex("mkdir", "/own")
+    with open("limited.key", "w") as key:
+        key.write(cluster.json("key", "create", "rw:/own")["key"])
+    cluster.key = "limited.key"
+    trial.measure("store", NEAR, lambda: cluster.vortex("store", "file", "/own/f", host=FAR), stat_across(cluster))
+    trial.measure("fetch", FAR, lambda: cluster.vortex("fetch", "/own/f", "copy", host=FAR), stat_across(cluster))
     expect_copy()
 
 

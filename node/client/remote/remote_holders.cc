@@ -69,6 +69,22 @@ Task<Result<Receipt>> RemoteHolders::put(NodeId node, ChunkId chunk, std::uint16
   co_return reply.response.receipt;
 }
 
+Task<Result<std::vector<Receipt>>> RemoteHolders::put_and_relay(NodeId node, net::PutChunkRequest request,
+                                                                Buffer stored, Duration timeout) {
+  net::CallOptions options(timeout, std::move(stored));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::PutChunk>(node, std::move(request), std::move(options)));
+  reply.response.relayed.push_back(reply.response.receipt);
+  co_return std::move(reply.response.relayed);
+}
+
+Task<Result<Receipt>> RemoteHolders::put_relayed(NodeId node, net::PutChunkRequest request, Buffer stored,
+                                                 Duration timeout) {
+  if (!takes_data(node)) co_return Error(Code::invalid_argument, "the node cannot take copies");
+  net::CallOptions options(timeout, std::move(stored));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<net::PutRelayedChunk>(node, std::move(request), std::move(options)));
+  co_return reply.response.receipt;
+}
+
 Task<Result<Receipt>> RemoteHolders::touch(NodeId node, ChunkId chunk, Duration timeout) {
   return touch_shard(node, chunk, chunker::CodePolicy(), timeout);
 }

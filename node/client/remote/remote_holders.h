@@ -49,6 +49,8 @@ class RemoteHolders final : public ChunkHolders {
   Instant last_progress(const NodeId& node) override { return peers_.last_progress(node); }
   Task<Status> await_bandwidth(std::size_t bytes) override;
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
+  Task<Result<std::vector<Receipt>>> put_and_relay(NodeId node, net::PutChunkRequest request, Buffer stored,
+                                                   Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
   Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout) override;
   Task<Result<net::EncodedChunk>> encode(NodeId node, net::EncodeChunkRequest request, Buffer stored,
@@ -64,7 +66,8 @@ class RemoteHolders final : public ChunkHolders {
   Task<Result<HeldBytes>> get_part(NodeId node, ByteVector layout, std::uint64_t offset, std::uint64_t length,
                                    Duration timeout) override;
   Task<Result<HeldBytes>> get_to_copy(NodeId node, ChunkId chunk, Duration timeout) override;
-  // Only members may do this.
+  // Only members may do these.
+  Task<Result<Receipt>> put_relayed(NodeId node, net::PutChunkRequest request, Buffer stored, Duration timeout);
   Task<Status> erase(NodeId node, ChunkId chunk, CopyNumber up_to, Duration timeout);
 
  private:

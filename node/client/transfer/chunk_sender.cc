@@ -19,7 +19,7 @@ constexpr std::size_t kSyncReceipts = 256;
 constexpr Duration kAskOwnersAgain = milliseconds(200);
 // Longer than nodes let a tenant wait for its garbage to be erased.
 constexpr Duration kTenantSpaceAwaited = seconds(90);
-// On a link that carries less in a second, a further copy costs more than the round trips that avoid it.
+// On a link that carries less in a second, a further copy costs more than a second hop.
 constexpr std::size_t kRelayedBelow = 16 * kMiB;
 
 // Errors after which the same node may accept the chunk a moment later.
@@ -100,7 +100,7 @@ Task<Result<Receipt>> ChunkSender::send_one(NodeId node, const PendingChunk& pen
   const std::size_t size = pending.stored.size();
   if (size >= options_.probe_from) {
     auto touched = co_await holders_.touch(node, pending.chunk, options_.put_timeout);
-    if (touched.ok()) ++(pending.relayed ? stats_.copies_sent : stats_.copies_found);
+    if (touched.ok()) ++stats_.copies_found;
     if (touched.ok() || !touched.is(Code::not_found)) co_return touched;
   }
   auto put = co_await holders_.put(node, pending.chunk, pending.form, pending.stored, options_.put_timeout);
@@ -169,26 +169,30 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
 Task<Status> ChunkSender::relay(PendingChunk& pending) {
   const net::LinkMeter* link = holders_.link();
   const bool slow = link && link->window(net::Direction::send, seconds(1), 0, kRelayedBelow) < kRelayedBelow;
-  if (!slow || pending.stored.size() < options_.probe_from) co_return Status();
+  if (!slow || !holders_.own.id.is_zero() || pending.stored.size() < options_.probe_from) co_return Status();
   auto owners = holders_.targets(options_.storage_class, pending.chunk, options_.copies);
   owners.resize(std::min(owners.size(), options_.copies));
   std::erase_if(owners, std::bind_front(&ChunkHolders::dead, &holders_));
   if (owners.size() < 2) co_return Status();
   const MovingDeadline late_at =
-      std::bind_front(&ChunkHolders::late_at, &holders_, owners.front(), env_.now(), options_.slow_after);
+      std::bind_front(&ChunkHolders::late_at, &holders_, owners.front(), env_.now(), 2 * options_.slow_after);
   const Status staged = co_await with_moving_deadline(env_, late_at, stage_through(pending, std::move(owners)));
   co_return staged.is(Code::cancelled) ? staged : Status();
 }
 
 Task<Status> ChunkSender::stage_through(PendingChunk& pending, std::vector<NodeId> owners) {
-  const NodeId first = owners.front();
-  CO_ASSIGN_OR_RETURN(const Receipt receipt, co_await send_one(first, pending));
-  if (receipt.node != first || receipt.chunk != pending.chunk) co_return Code::bad_message;
-  pending.staged.push_back(receipt);
-  if (receipt.checked) co_return Status();  // it existed, so the others probably have it
-  net::EncodeChunkRequest forward{.chunk = pending.chunk, .targets = {owners.begin() + 1, owners.end()}};
-  CO_RETURN_IF_ERROR(co_await holders_.encode(first, std::move(forward), Buffer(), options_.put_timeout));
-  pending.relayed = true;
+  // If one owner has the chunk, the others probably have it, too.
+  const auto found = co_await holders_.touch(owners.front(), pending.chunk, options_.put_timeout);
+  if (found.ok()) co_return Status();
+  if (!found.is(Code::not_found)) co_return found.error();
+  net::PutChunkRequest request{
+      .id = pending.chunk, .form = pending.form, .relay_to = {owners.begin() + 1, owners.end()}};
+  CO_ASSIGN_OR_RETURN(const auto receipts, co_await holders_.put_and_relay(owners.front(), std::move(request),
+                                                                           pending.stored, options_.put_timeout));
+  for (const Receipt& receipt : receipts)
+    if (receipt.chunk == pending.chunk && std::erase(owners, receipt.node) > 0) pending.staged.push_back(receipt);
+  stats_.copies_sent += pending.staged.size();
+  stats_.bytes_sent += pending.stored.size();
   co_return Status();
 }
 

@@ -47,7 +47,6 @@ struct PendingChunk {
   std::vector<Receipt> durable;
   bool coded = false;               // the receipts are those of shards
   bool staged_in_one_zone = false;  // no other zone took a copy
-  bool relayed = false;             // one owner has passed it on to the others
 
   std::size_t copies() const { return staged.size() + durable.size(); }
 };
@@ -75,7 +74,7 @@ class ChunkSender {
 
  private:
   struct Race;
-  // Sends the chunk to one owner, which passes it on to the others. There, stage_copies() finds it.
+  // Sends the chunk to one owner, which passes it on to the others.
   Task<Status> stage_through(PendingChunk& pending, std::vector<NodeId> owners);
   // Does that if the link is slow. Fails only when cancelled.
   Task<Status> relay(PendingChunk& pending);

@@ -31,6 +31,10 @@ Task<Result<HeldBytes>> ChunkHolders::get_part(NodeId, ByteVector, std::uint64_t
   co_return Code::unsupported;
 }
 
+Task<Result<std::vector<Receipt>>> ChunkHolders::put_and_relay(NodeId, net::PutChunkRequest, Buffer, Duration) {
+  co_return Code::unsupported;
+}
+
 Task<Result<Receipt>> ChunkHolders::touch_shard(NodeId, ChunkId, chunker::CodePolicy, Duration) {
   co_return Code::unsupported;
 }

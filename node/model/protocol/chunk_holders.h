@@ -74,6 +74,9 @@ class ChunkHolders {
   virtual Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored,
                                     Duration timeout) = 0;
   virtual Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) = 0;
+  // For clients: the receipts of this node, and of any part of `request.relay_to`.
+  virtual Task<Result<std::vector<Receipt>>> put_and_relay(NodeId node, net::PutChunkRequest request, Buffer stored,
+                                                           Duration timeout);
   // For members: touches whichever shard of this code the node has.
   virtual Task<Result<Receipt>> touch_shard(NodeId node, ChunkId chunk, chunker::CodePolicy code, Duration timeout);
   // Has the node stage all shards of a chunk. If `stored` is empty, it encodes its own copy.

@@ -13,13 +13,16 @@ namespace vnetfs::net {
 struct PutChunkRequest {
   ChunkId id;
   std::uint16_t form = 0;
-  VORTEX_FIELDS(id, form)
+  // The node may pass the chunk on to these with PutRelayedChunk, which they treat like the put of a limited key.
+  std::vector<NodeId> relay_to;
+  VORTEX_FIELDS(id, form, kExtensions, relay_to)
 };
 
 struct PutChunkResponse {
   node::Receipt receipt;
-  bool existed = false;  // the chunk was stored already; the new copy has a new number anyway
-  VORTEX_FIELDS(receipt, existed)
+  bool existed = false;                // the chunk was stored already; the new copy has a new number anyway
+  std::vector<node::Receipt> relayed;  // of those that have taken it
+  VORTEX_FIELDS(receipt, existed, kExtensions, relayed)
 };
 
 // Returns a receipt with a new copy number for a chunk that is stored already, without sending it. `not_found` if it is

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/join_or_cancel.h"
 #include "chunker/unpack.h"
 #include "net/request_renewal.h"
 #include "node/model/access/key_use.h"
@@ -21,6 +22,25 @@ constexpr Duration kAskOwnMax = milliseconds(500);
 // as checked when the copy is durable, since a checked one tells clients that the chunk existed.
 constexpr std::uint16_t kFormVerified = 0x8000;
 
+// Without progress. The client then sends that copy itself.
+constexpr Duration kRelayTimeout = seconds(2);
+
+Task<void> relay_copy(ChunkService& service, NodeId node, net::PutChunkRequest request, Buffer stored,
+                      std::vector<Receipt>& receipts) {
+  request.relay_to.clear();
+  const auto receipt = co_await service.relay(node, std::move(request), std::move(stored), kRelayTimeout);
+  if (receipt.ok()) receipts.push_back(*receipt);
+}
+
+Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::RequestContext context,
+                                                net::PutChunkRequest request) {
+  if (service.drains && service.drains()) co_return Error(Code::busy, "this node is being drained");
+  net::PutChunkResponse response;
+  CO_ASSIGN_OR_RETURN(response.receipt,
+                      co_await service.put_checked(request.id, std::move(context.payload), request.form));
+  co_return response;
+}
+
 Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestContext context,
                                         net::PutChunkRequest request) {
   CopyThrottle::ClientRequest timed(&service.throttle(), RequestKind::put_chunk, context);
@@ -30,6 +50,11 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   if (is_shard(request.form) && context.peer->role != net::Role::member)
     co_return Error(Code::permission_denied, "permission denied: only members store shards");
   timed.received(context.payload.size());
+  if (request.relay_to.size() >= kReplicasMax) co_return Error(Code::invalid_argument, "too many copies");
+  // Each holder enforces the limits of a tenant, so it must receive the copy from that tenant.
+  const bool relays = !request.relay_to.empty() && service.relay && context.peer->role == net::Role::client &&
+                      context.peer->tenant().empty();
+  const Buffer stored = relays ? context.payload : Buffer();
   net::PutChunkResponse response;
   Receipt& receipt = response.receipt;
   if (reads_everything(*context.peer)) {
@@ -41,6 +66,11 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
                         co_await service.tenant_space->reserve_copy(tenant, request.id, context.payload.size()));
     CO_ASSIGN_OR_RETURN(receipt, co_await service.put_checked(request.id, std::move(context.payload), request.form));
   }
+  if (!relays) co_return response;
+  TaskGroup relaying(service.env().loop());
+  for (const NodeId& node : request.relay_to)
+    relaying.spawn(relay_copy(service, node, request, stored, response.relayed));
+  co_await join_or_cancel(relaying);
   co_return response;
 }
 
@@ -381,6 +411,7 @@ Task<Result<std::vector<Receipt>>> ChunkService::sync(std::vector<Receipt> stage
 
 void ChunkService::serve(net::Dispatcher& dispatcher) {
   dispatcher.on<net::PutChunk>(node::put, std::ref(*this));
+  dispatcher.on<net::PutRelayedChunk>(node::put_relayed, std::ref(*this));
   dispatcher.on<net::TouchChunk>(node::touch, std::ref(*this));
   dispatcher.on<net::SyncChunks>(node::sync, std::ref(*this));
   dispatcher.on<net::ReadChunk>(&ChunkService::read, this);

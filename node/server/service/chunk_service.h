@@ -6,6 +6,7 @@
 #include "base/env.h"
 #include "net/dispatcher.h"
 #include "node/model/access/chunk_tokens.h"
+#include "node/model/protocol/chunk_messages.h"
 #include "node/model/protocol/chunk_read_messages.h"
 #include "node/model/protocol/kill_points.h"
 #include "node/model/schema/receipt.h"
@@ -62,6 +63,8 @@ class ChunkService {
   Task<Result<Chunk>> get_tiered(ChunkId chunk, std::uint64_t offset, std::uint64_t length);
   std::function<Task<Result<Chunk>>(ChunkId, std::uint64_t offset, std::uint64_t length)> read_tier;
   std::function<Instant()> tier_progress;  // when a transfer with a tier last advanced
+  // Sends PutRelayedChunk.
+  std::function<Task<Result<Receipt>>(NodeId, net::PutChunkRequest, Buffer, Duration timeout)> relay;
   // While it returns an error, all new copies and shards are refused with that.
   std::function<Status()> takes_chunks = [] { return Status(); };
 
@@ -77,7 +80,7 @@ class ChunkService {
   ChunkStore& store() const { return store_; }
   Env& env() { return env_; }
 
-  // PutChunk, TouchChunk, SyncChunks, EraseChunk and ReadChunk.
+  // PutChunk, PutRelayedChunk, TouchChunk, SyncChunks, EraseChunk and ReadChunk.
   void serve(net::Dispatcher& dispatcher);
 
  private:

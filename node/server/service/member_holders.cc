@@ -7,6 +7,7 @@ namespace vnetfs::node {
 MemberHolders::MemberHolders(NodeId self, ChunkStore& store, ChunkService& service, RemoteHolders& others)
     : self_(self), store_(store), service_(service), others_(others), encoder_(store, service, *this) {
   own.id = self;
+  service.relay = std::bind_front(&RemoteHolders::put_relayed, &others);
   own.encode = [this](net::EncodeChunkRequest request, Buffer stored, Duration timeout) {
     return with_timeout(service_.env(), timeout, encoder_.encode(std::move(request), std::move(stored), true));
   };
