@@ -115,7 +115,7 @@ Task<void> Server::run_channel(AuthenticatedConnection authenticated, std::optio
   }
   if (!party.guest) context_.member_hosts.add(host);
   context_.load.add(party, &Load::Usage::connections, 1);
-  auto listed = channels_.insert(channels_.end(), &channel);
+  auto listed = channels_.emplace(channel.peer().credential, &channel);
   co_await channel.run();
   channels_.erase(listed);
   context_.load.remove(party, &Load::Usage::connections, 1);
@@ -132,29 +132,30 @@ void Server::close_channels(const NodeId& id, const Error& reason) {
 
 std::set<std::string> Server::keys() const {
   std::set<std::string> keys;
-  for (const Channel* channel : channels_)
-    if (channel->peer().role == Role::client && channel->open()) keys.insert(channel->peer().credential);
+  for (const auto& [credential, channel] : channels_)
+    if (channel->peer().role == Role::client && channel->open()) keys.insert(credential);
   return keys;
 }
 
 std::optional<PeerInfo> Server::client_with(const std::string& access_key) const {
-  for (const Channel* channel : channels_) {
+  for (auto [each, end] = channels_.equal_range(access_key); each != end; ++each) {
+    const Channel* channel = each->second;
     const PeerInfo& peer = channel->peer();
-    if (peer.role == Role::client && peer.credential == access_key && !peer.unconfirmed && channel->open()) return peer;
+    if (peer.role == Role::client && !peer.unconfirmed && channel->open()) return peer;
   }
   return std::nullopt;
 }
 
 std::set<std::string> Server::unconfirmed_keys() const {
   std::set<std::string> keys;
-  for (const Channel* channel : channels_)
-    if (channel->peer().unconfirmed && channel->open()) keys.insert(channel->peer().credential);
+  for (const auto& [credential, channel] : channels_)
+    if (channel->peer().unconfirmed && channel->open()) keys.insert(credential);
   return keys;
 }
 
 void Server::confirm_key(const std::string& access_key, std::shared_ptr<const AccessRights> rights) {
-  for (Channel* channel : channels_)
-    if (channel->peer().role == Role::client && channel->peer().credential == access_key) channel->confirm(rights);
+  for (auto [each, end] = channels_.equal_range(access_key); each != end; ++each)
+    if (each->second->peer().role == Role::client) each->second->confirm(rights);
 }
 
 void Server::close_key(const std::string& access_key, const Error& reason) {
@@ -163,7 +164,7 @@ void Server::close_key(const std::string& access_key, const Error& reason) {
 }
 
 void Server::revoke(Revocation revocation) {
-  for (Channel* channel : channels_)
+  for (const auto& [credential, channel] : channels_)
     if (revocation.matches(channel->peer())) channel->close(revocation.reason);
   if (handshakes_.empty()) return;
   if (revocations_.size() < kRevocationsMax) return revocations_.push_back(std::move(revocation));

@@ -3,6 +3,7 @@
 
 #include <deque>
 #include <list>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -78,9 +79,9 @@ class Server {
   std::unique_ptr<Listener> listener_;
   bool stopping_ = false;
   HandshakeLimiter limiter_;
-  std::list<Handshake> handshakes_;     // oldest first
-  std::list<Channel*> channels_;        // each lives in the frame of its serve()
-  std::deque<Revocation> revocations_;  // since the oldest handshake in progress began
+  std::list<Handshake> handshakes_;                // oldest first
+  std::multimap<std::string, Channel*> channels_;  // by credential; each lives in the frame of its serve()
+  std::deque<Revocation> revocations_;             // since the oldest handshake in progress began
   std::uint64_t revocation_count_ = 0;
   TaskGroup tasks_;
 };
