@@ -151,10 +151,14 @@ Instant Channel::expire_requests(Instant now) {
 }
 
 Instant Channel::check_peer(Instant now) {
-  PeerTimeouts::Activity activity{.write_by = writer_.deadline(last_progress()),
+  auto crowded = [this](std::size_t Load::Usage::*bytes) {
+    return party_.guest && context_.load.all().*bytes > kGuestBytesMax / 4 * 3 && party_.used.*bytes > 2 * kPayloadMax;
+  };
+  PeerTimeouts::Activity activity{.write_by = writer_.deadline(last_progress(), crowded(&Load::Usage::answer_bytes)),
                                   .reads = !unread_.must_stop_reading(),
                                   .frame_size = parser_.under_way(),
-                                  .frame = parser_.ended() + 1};
+                                  .frame = parser_.ended() + 1,
+                                  .crowded = crowded(&Load::Usage::bytes)};
   if (requests_.admitted_bytes() > 0) activity.frame_begun = requests_.admitted_at();
   const PeerTimeouts::Verdict verdict = timeouts_.check(activity, now, timer_.delay());
   if (verdict.failure) {

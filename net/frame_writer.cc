@@ -80,9 +80,10 @@ Task<Status> FrameWriter::run() {
 }
 
 // The peer may invent its reports, so the size limits the time as well.
-std::optional<Instant> FrameWriter::deadline(Instant progress) const {
+std::optional<Instant> FrameWriter::deadline(Instant progress, bool crowded) const {
   if (!writing_) return std::nullopt;
-  const Instant latest = write_begun_ + seconds(std::max(batch_.bytes(), kWriteBatch) / kSlowestBytesPerSecond);
+  const Instant latest = write_begun_ + seconds(std::max(batch_.bytes(), kWriteBatch) /
+                                                (crowded ? kCrowdedBytesPerSecond : kSlowestBytesPerSecond));
   return std::clamp(progress, write_begun_, latest) + kWriteTimeout;
 }
 

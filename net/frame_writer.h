@@ -55,7 +55,7 @@ class FrameWriter {
   void write_now();
 
   // The deadline of the write in progress, if there is one. `progress`: when the connection last made any.
-  std::optional<Instant> deadline(Instant progress) const;
+  std::optional<Instant> deadline(Instant progress, bool crowded) const;
 
  private:
   Status send(Priority priority, FrameHeader header, Encodable body, std::size_t body_max, Buffer payload = Buffer(),

@@ -83,7 +83,9 @@ static_assert(kDeadlineRecheck < kSuspectPingTimeout && kSuspectPingTimeout < kP
 inline constexpr Duration kWriteTimeout = seconds(30);
 // Below this rate, a connection only occupies memory. It lets 100 connections share 1 Mbit/s.
 inline constexpr std::size_t kSlowestBytesPerSecond = 1 * kKiB;
-// An incomplete frame must reach that rate within each such period.
+// The minimum for guests while they use most of their memory.
+inline constexpr std::size_t kCrowdedBytesPerSecond = 64 * kKiB;
+// An incomplete frame must reach the lower rate within each such period.
 inline constexpr Duration kReadTimeout = kWriteTimeout;
 // How long a closing connection may take to send what is queued.
 inline constexpr Duration kLinger = milliseconds(500);

@@ -20,6 +20,7 @@ constexpr Duration kDistantRoundTrip = milliseconds(30);
 constexpr double kDistantRate = 128.0 * kKiB, kUnlimitedRate = std::numeric_limits<double>::infinity();
 constexpr std::size_t kStallBytes = 2 * kMiB;
 constexpr Duration kStallAllowanceMax = seconds(15);
+constexpr int kIdleStallRoundTrips = 20;
 // More than a client has in flight. A call that waits longer than these take has a slow peer.
 constexpr std::size_t kBacklogBytesMax = 128 * kMiB;
 
@@ -34,7 +35,7 @@ void LinkMeter::add(Direction direction, TransferSample sample) {
   Estimate& estimate = estimates_[static_cast<std::size_t>(direction)];
   const Instant now = env_.now();
   // The samples of several connections overlap.
-  if (measured(direction)) {
+  if (measured(direction) || (estimate.samples > 0 && now < estimate.last + kOpenPeriodValid)) {
     sample.time = std::min<Duration>(sample.time, now - estimate.last);
   } else {
     estimate = Estimate();
@@ -55,7 +56,7 @@ void LinkMeter::add_round_trip(Duration time) { round_trip_ = std::min(time, rou
 std::optional<double> LinkMeter::measured(Direction direction) const {
   const Estimate& estimate = of(direction);
   const Duration age = env_.now() - estimate.last;
-  if (estimate.periods == 0 && estimate.samples > 0 && age < kOpenPeriodValid) return rate_in(estimate.period);
+  if (estimate.periods == 0 && estimate.samples > 1 && age < kOpenPeriodValid) return rate_in(estimate.period);
   if (estimate.periods == 0 || age >= kPeriodsValid) return std::nullopt;
   auto rates = estimate.rates;
   const std::size_t count = std::min(estimate.periods, rates.size()), quartile = count * 3 / 4;
@@ -77,7 +78,11 @@ std::size_t LinkMeter::window(Direction direction, Duration time, std::size_t mi
   return std::min(max, std::max(min, static_cast<std::size_t>(bytes)));
 }
 
-Duration LinkMeter::stall_allowance() const { return std::min(time_for(kStallBytes), kStallAllowanceMax); }
+Duration LinkMeter::stall_allowance() const {
+  const Duration full = std::min(time_for(kStallBytes), kStallAllowanceMax);
+  const bool busy = env_.now() < std::max(of(Direction::receive).last, of(Direction::send).last) + full;
+  return busy ? full : std::min(full, kIdleStallRoundTrips * round_trip_.value_or(Duration(0)));
+}
 
 Instant LinkMeter::explains_wait_until(Instant begun, Instant progress) const {
   return std::min(std::max(begun, progress) + stall_allowance(), begun + time_for(kBacklogBytesMax));

@@ -63,6 +63,8 @@ Instant PeerTimeouts::frame_deadline(const Activity& activity, Instant now) {
     frame_seen_ = activity.frame;
     frame_at_ = activity.frame_begun.value_or(now);
   }
+  const Instant latest = frame_at_ + seconds(activity.frame_size / kCrowdedBytesPerSecond);
+  if (activity.crowded && period_at_ > latest) return latest + kReadTimeout;
   return std::max(frame_at_, period_at_) + kReadTimeout;
 }
 

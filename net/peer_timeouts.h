@@ -19,6 +19,7 @@ class PeerTimeouts {
     std::size_t frame_size = 0;          // of the incomplete frame; 0: none
     std::uint64_t frame = 0;             // its number, counted from 1
     std::optional<Instant> frame_begun;  // if known; otherwise it counts from the check that finds it
+    bool crowded = false;                // others need the memory of the frame
   };
   struct Verdict {
     Instant next = Instant::max();  // time of the next check

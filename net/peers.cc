@@ -115,6 +115,8 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
     Status result = waiting.take();
     if (result.ok()) context_.link.add_round_trip(env_.now() - begun);
     bool lost = result.is(Code::unreachable) || (exchange.method.idempotent && result.is(Code::closed));
+    // A call that has outlived its deadline was making progress.
+    if (lost && follows_progress(exchange.method) && env_.now() > deadline) deadline = env_.now() + timeout;
     if (last_try || !lost || env_.now() >= deadline) co_return result;
   }
 }

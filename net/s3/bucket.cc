@@ -45,8 +45,12 @@ Task<Result<Response>> Bucket::transfer(const Request& request, std::size_t byte
   Result<Response> response = co_await client_.send(request);
   const auto took_ms = static_cast<std::size_t>((env_.now() - begun) / milliseconds(1)) + 1;
   const std::size_t carried = window_.used() * static_cast<std::size_t>(kBucketWindowTime / milliseconds(1)) / took_ms;
-  // During an outage, requests must not wait for each other's timeouts.
-  if (!response.is(Code::cancelled)) window_.set_limit(response.ok() ? std::max(carried, 2 * bytes) : kBucketWindowMax);
+  if (response.ok()) {
+    window_.set_limit(std::max(carried, 2 * bytes));
+  } else if (code_info(response.error().code()).retry_may_help && env_.now() > client_.last_progress() + seconds(2)) {
+    // During an outage, requests must not wait for each other's timeouts.
+    window_.set_limit(kBucketWindowMax);
+  }
   co_return response;
 }
 

@@ -118,8 +118,8 @@ class Trial:
         )
 
 
-def stat_across(cluster):
-    return lambda: cluster.vortex("stat", "/", host=FAR if cluster.hosts[0] == NEAR else NEAR)
+def ask_across(cluster):
+    return lambda: cluster.vortex("nodes", host=FAR if cluster.hosts[0] == NEAR else NEAR)
 
 
 def library(trial):
@@ -128,8 +128,8 @@ def library(trial):
     with open("limited.key", "w") as key:
         key.write(cluster.json("key", "create", "rw:/own")["key"])
     cluster.key = "limited.key"
-    trial.measure("store", NEAR, lambda: cluster.vortex("store", "file", "/own/f", host=FAR), stat_across(cluster))
-    trial.measure("fetch", FAR, lambda: cluster.vortex("fetch", "/own/f", "copy", host=FAR), stat_across(cluster))
+    trial.measure("store", NEAR, lambda: cluster.vortex("store", "file", "/own/f", host=FAR), ask_across(cluster))
+    trial.measure("fetch", FAR, lambda: cluster.vortex("fetch", "/own/f", "copy", host=FAR), ask_across(cluster))
     expect_copy()
 
 
@@ -139,8 +139,8 @@ def tree(trial):
     names = [str(number) for number in range(trial.size // SMALL_FILE_SIZE)]
     for name in names:
         write_random(f"tree/{name}", SMALL_FILE_SIZE)
-    trial.measure("store -r", NEAR, lambda: cluster.vortex("store", "-r", "tree", "/t", host=FAR), stat_across(cluster))
-    trial.measure("fetch -r", FAR, lambda: cluster.vortex("fetch", "-r", "/t", "copy", host=FAR), stat_across(cluster))
+    trial.measure("store -r", NEAR, lambda: cluster.vortex("store", "-r", "tree", "/t", host=FAR), ask_across(cluster))
+    trial.measure("fetch -r", FAR, lambda: cluster.vortex("fetch", "-r", "/t", "copy", host=FAR), ask_across(cluster))
     assert filecmp.cmpfiles("tree", "copy", names, shallow=False)[0] == names, "the content differs"
 
 
@@ -164,7 +164,7 @@ def mirror(trial):
     def copy():
         wait_until(lambda: target.vortex("stat", "/data/file", check=False).returncode == 0, 0.5)
 
-    trial.measure("mirror", FAR, copy, stat_across(target), in_background=True)
+    trial.measure("mirror", FAR, copy, ask_across(target), in_background=True)
     target.expect_file("/data/file")
 
 
@@ -176,17 +176,17 @@ def tier(trial):
     # Each object is read back afterwards, which takes the other direction.
     def upload():
         cluster.vortex("policy", "apply", "/data")
-        wait_until(lambda: store.json("du", "/bucket")["bytes"] >= trial.size, 0.5)
+        wait_until(lambda: store.json("du", "/bucket")["totals"][0]["bytes"] >= trial.size, 0.5)
 
-    trial.measure("to a tier", FAR, upload, stat_across(store), in_background=True)
+    trial.measure("to a tier", FAR, upload, ask_across(store), in_background=True)
     cluster.vortex("policy", "apply", "/data", "--wait")
-    trial.measure("from a tier", NEAR, lambda: cluster.vortex("fetch", "/data/file", "copy"), stat_across(store))
+    trial.measure("from a tier", NEAR, lambda: cluster.vortex("fetch", "/data/file", "copy"), ask_across(store))
     expect_copy()
 
 
 def backup(trial):
     cluster, store = Cluster("a", [NEAR]).with_file(), Cluster("b", [FAR]).with_file().as_s3_store()
-    small = stat_across(store)
+    small = ask_across(store)
     trial.measure("backup", FAR, lambda: cluster.vortex("backup", "create", "/data", "s3://bucket/b"), small)
     trial.measure("restore", NEAR, lambda: cluster.vortex("restore", "s3://bucket/b", "/restored"), small)
     cluster.expect_file("/restored/file")
@@ -207,7 +207,7 @@ def repair(trial):
         return sum(int(line.split()[-1]) for line in metrics if line.startswith("vortex_background_copied_bytes"))
 
     def stays_alive():
-        stat_across(cluster)()
+        ask_across(cluster)()
         assert all(node["health"] != "dead" for node in cluster.json("nodes")["nodes"]), "a node was declared dead"
 
     trial.measure("repair", NEAR, lambda: wait_until(lambda: copied() >= trial.size, 0.5), stays_alive, in_background=True)

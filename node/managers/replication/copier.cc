@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/decrease.h"
 #include "base/mac.h"
 #include "base/pool.h"
 #include "chunker/form.h"
@@ -231,13 +230,13 @@ Task<Result<HeldBytes>> Copier::rebuild(const net::CopyChunkRequest& request, ne
 }
 
 Task<Result<HeldBytes>> Copier::obtain(const net::CopyChunkRequest& request, net::CopyResult& copied) {
-  ++obtaining_;
+  obtaining_.push_back(&copied);
   auto held = co_await fetch(request, copied);
   const bool lacking = !held.ok() && !held.is(Code::cancelled) && !held.is(Code::busy);
   if (lacking && request.stripe) held = co_await rebuild(request, copied);
   if (lacking && !held.ok() && !held.is(Code::cancelled) && request.object && request.shard == 0 && read_object)
     held = co_await recall(request, copied);
-  decrease(obtaining_);
+  std::erase(obtaining_, &copied);
   co_return held;
 }
 
@@ -262,9 +261,11 @@ Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, P
   co_return co_await durable(std::move(*staged));
 }
 
-Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request) {
+Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request, const net::CopyResult** entered) {
   if (!names_valid_shards(request)) co_return Error(Code::invalid_argument, "the shards do not fit their layout");
   CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(request.size, request.urgent));
+  net::CopyResult copied;
+  if (entered) *entered = &copied;
   const Id value = value_id(request.chunk, request.shard);
   const auto before = co_await store_.stat(value);
   if (!before.ok() && !before.is(Code::not_found) && !before.is(Code::damaged)) co_return before.error();
@@ -273,7 +274,6 @@ Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request) {
   // Do not fetch data that probably cannot be stored.
   if (!before.ok() && full_ && env_.now() - *full_ < kFullFor)
     co_return Error(Code::no_space, "the node had no space recently");
-  net::CopyResult copied;
   HeldBytes held;
   // An existing copy can be verified by itself, a shard only by comparison.
   if (request.shard != 0) {
@@ -307,8 +307,14 @@ Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Finger
 }
 
 Task<Result<net::CopyResult>> Copier::serve_copy(net::RequestContext context, net::CopyChunkRequest request) {
-  const net::RequestRenewal renewal(env_, context, [this] { return obtaining_ > 0 ? env_.now() : Instant(); });
-  co_return co_await copy(std::move(request));
+  // It waits for the link while it obtains its bytes, or for the window of those that do. These have timeouts.
+  const net::CopyResult* entered = nullptr;
+  const net::RequestRenewal renewal(env_, context, [this, &entered, &window = lane(request.urgent).memory] {
+    const bool waits =
+        entered ? std::ranges::count(obtaining_, entered) > 0 : window.waiting() > 0 && !obtaining_.empty();
+    return waits ? env_.now() : Instant();
+  });
+  co_return co_await copy(std::move(request), &entered);
 }
 
 void Copier::serve(net::Dispatcher& dispatcher) {

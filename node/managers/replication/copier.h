@@ -23,8 +23,8 @@ class Copier {
   void serve(net::Dispatcher& dispatcher);
 
   // Fails with `too_few_nodes` when no source has an intact copy, with `damaged` when the shards do not yield the
-  // chunk, and with `busy` or `no_space`.
-  Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request);
+  // chunk, and with `busy` or `no_space`. `entered` is set to the result in the making when it has left the queue.
+  Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request, const net::CopyResult** entered = nullptr);
   // Implements RepairPort::prove() for the copy on this node.
   Task<Result<bool>> prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known);
 
@@ -80,7 +80,7 @@ class Copier {
   // Held by the only normal copy that waits for clients and for the rate, so that endangered chunks and reads by other
   // nodes do not queue behind all normal copies.
   Semaphore admission_;
-  std::size_t obtaining_ = 0;  // copies that wait for other nodes or a tier, with timeouts that follow progress
+  std::vector<const net::CopyResult*> obtaining_;  // the copies that wait for other nodes or a tier
   TokenBucket rate_;
   std::optional<Instant> full_;       // when a copy last failed for lack of space
   std::optional<Instant> held_back_;  // when the rate last delayed a copy

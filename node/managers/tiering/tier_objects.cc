@@ -138,9 +138,11 @@ Task<Result<Chunk>> TierObjects::read(ChunkId chunk, std::uint64_t offset, std::
   const TierObject object = *record->object;
   if (offset > object.stored_size) co_return Error(Code::invalid_argument, "the range begins behind the chunk");
   length = std::min(length, object.stored_size - offset);
-  const std::function<Instant()> progress = [this, &object] {
+  // The progress may be that of other reads.
+  const Instant latest = env_.now() + seconds(object.stored_size / net::kSlowestBytesPerSecond);
+  const std::function<Instant()> progress = [this, &object, latest] {
     const auto store = registry_.stores().find(object.tier);
-    return store == registry_.stores().end() ? Instant() : store->second->last_progress();
+    return store == registry_.stores().end() ? Instant() : std::min(latest, store->second->last_progress());
   };
   auto bytes = co_await with_stall_timeout(env_, kReadTimeout, progress, read_range(chunk, object, offset, length));
   const ValueForm form = object.compressed ? kFormCompressed : ValueForm(0);

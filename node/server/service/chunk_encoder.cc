@@ -82,9 +82,10 @@ Task<Result<net::EncodedChunk>> ChunkEncoder::handle(net::RequestContext context
   bool permitted = reads_everything(*context.peer);
   if (request.existing) permitted = co_await service_.may_find(context, request.chunk);
   if (!permitted) co_return Error(Code::permission_denied, "this access key must store new chunks as copies");
-  const net::RequestRenewal renewal(env_, context, [this, targets = request.targets] {
+  const net::RequestRenewal renewal(env_, context, [this, targets = request.targets, begun = env_.now()] {
     Instant last;
-    for (const NodeId& node : targets) last = std::max(last, holders_.last_progress(node));
+    for (const NodeId& node : targets)
+      last = std::max(last, std::min(holders_.last_progress(node), holders_.late_at(node, begun, Duration(0))));
     return last;
   });
   if (!request.code.coded() && !request.existing && context.payload.empty())

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/deadline.h"
 #include "base/join_or_cancel.h"
 #include "chunker/unpack.h"
 #include "net/request_renewal.h"
@@ -22,13 +23,14 @@ constexpr Duration kAskOwnMax = milliseconds(500);
 // as checked when the copy is durable, since a checked one tells clients that the chunk existed.
 constexpr std::uint16_t kFormVerified = 0x8000;
 
-// Without progress. The client then sends that copy itself.
+// Half of what the client waits for this node. It then sends that copy itself.
 constexpr Duration kRelayTimeout = seconds(2);
 
 Task<void> relay_copy(ChunkService& service, NodeId node, net::PutChunkRequest request, Buffer stored,
                       std::vector<Receipt>& receipts) {
   request.relay_to.clear();
-  const auto receipt = co_await service.relay(node, std::move(request), std::move(stored), kRelayTimeout);
+  const auto receipt = co_await with_timeout(service.env(), kRelayTimeout,
+                                             service.relay(node, std::move(request), std::move(stored), kRelayTimeout));
   if (receipt.ok()) receipts.push_back(*receipt);
 }
 
