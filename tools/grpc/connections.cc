@@ -14,7 +14,6 @@ namespace vnetfs::rpc {
 
 namespace {
 
-// These limits equal those of the HTTP server.
 constexpr std::size_t kConnectionsMax = 1024, kPeerConnectionsMax = 256;
 constexpr unsigned kStalledClientTimeoutMs = 60'000;
 // Far above the limits of calls, so that only a flood gets no answer.
