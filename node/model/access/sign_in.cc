@@ -59,7 +59,7 @@ Result<std::optional<net::AccessKey>> AccessChanges::sign_in(const ProviderUser&
   if (std::exchange(link.begun_ns, person.begun_ns) >= person.begun_ns)
     return Error(Code::unauthenticated, "this sign-in, or a later one, has been completed already; sign in again");
   if (user.groups.empty()) {
-    records_.keys.erase(link.key);
+    if (records_.keys.contains(link.key)) RETURN_IF_ERROR(revoke_key(link.key));
     return std::optional<net::AccessKey>();
   }
   if (!records_.keys.contains(link.key)) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/deadline.h"
+#include "base/log.h"
 #include "base/loop_scheduler.h"
 #include "base/pool.h"
 
@@ -34,8 +35,9 @@ Task<Result<std::string>> PasswordVerifier::verify(std::string user, std::string
     return derived.ok() && unwrap(wrapped, *derived).ok();
   };
   const bool right = co_await env_.pool().run(std::move(compare));
-  if (!right) co_return wrong;
-  co_return id;
+  if (right) co_return id;
+  env_.log().warn("access", "a change of a password was refused: the old one is wrong", Field("user", user));
+  co_return wrong;
 }
 
 }  // namespace vnetfs::node
