@@ -40,12 +40,12 @@ Status check_tier(const Tree& tree, const Caller& caller, const std::string& sto
 Status check_tiers(const Tree& tree, const NamespacePlan& plan) {
   for (const PlannedChange& change : plan.changes()) {
     const Caller& caller = change.at.target->caller;
-    const bool stores =
-        change.action == Action::create || change.action == Action::replace || change.action == Action::write;
-    if (!caller.belongs_to_tenant() || !change.after || (!stores && change.action != Action::attributes)) continue;
+    const bool is_new = change.action == Action::create || change.action == Action::replace;
+    const bool is_changed = change.action == Action::write || change.action == Action::attributes;
+    if (!caller.belongs_to_tenant() || (!is_new && !is_changed)) continue;
     if (change.of_directory()) {
       RETURN_IF_ERROR(check_transitions(tree, caller, change));
-    } else if (const std::string name = own_class_of(*change.after); stores || name != own_class_of(*change.before)) {
+    } else if (const std::string name = own_class_of(*change.after); is_new || name != own_class_of(*change.before)) {
       RETURN_IF_ERROR(check_tier(tree, caller, name));
     }
   }
