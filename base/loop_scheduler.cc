@@ -17,8 +17,12 @@ constexpr Duration kTimeSliceMin = std::chrono::microseconds(200), kTimeSliceMax
 // A step cannot be interrupted, and a request of another client needs the loop many times. So a party that overruns its
 // slice pauses for a multiple of that time, though the loop may then be idle.
 constexpr Duration kOverrunFree = std::chrono::microseconds(500);
+// So does a request that computes for longer than this, in however many turns.
+constexpr Duration kComputationFree = milliseconds(1);
 // The multiple grows with the recent steps of others: an occasional request does not justify an idle loop.
 constexpr double kPausePerOverrunMax = 15, kStepsPerMultiple = 16;
+// Uncharged work is noted once for a request or a commit, which takes about so many steps.
+constexpr std::uint64_t kUnchargedWeight = 8;
 // Occasional overruns are forgiven.
 constexpr Duration kPauseForgiven = milliseconds(100), kPartyPauseMax = seconds(1);
 // A party competes for this long after a step.
@@ -31,6 +35,7 @@ constexpr std::size_t kLoopPartiesMax = 16'384;
 struct LoopWork {
   std::shared_ptr<LoopScheduler::Party> party;  // null after the end of its LoopCharge
   std::string user;
+  Duration computed{0};  // since it has waited for anything but a turn
 };
 
 struct LoopScheduler::State {
@@ -41,10 +46,10 @@ struct LoopScheduler::State {
   int backlogged = 0;            // parties with steps that wait
   const void* latest = nullptr;  // the party of the latest step; null for administrators
   Instant latest_at = Instant::min(), other_at = Instant::min();  // that step, and the latest of any other party
-  std::uint64_t steps = 0;
+  std::uint64_t steps = 0, uncharged_steps = 0;
 
   void note_activity(const void* party) {
-    ++steps;
+    ++(party ? steps : uncharged_steps);
     if (std::exchange(latest, party) != party) other_at = latest_at;
     latest_at = clock.now();
   }
@@ -55,20 +60,27 @@ struct LoopScheduler::State {
 
 class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
  public:
-  explicit Party(State& state) : state_(state), counted_steps_(state.steps), counted_at_(state.clock.now()) {}
+  explicit Party(State& state)
+      : state_(state),
+        counted_steps_(state.steps),
+        counted_uncharged_(state.uncharged_steps),
+        counted_at_(state.clock.now()) {}
 
   Loop& loop() const { return state_.loop; }
   bool must_wait() const { return scheduled_ || used_ >= slice_; }
 
-  void charge(Duration step) {
+  void charge(Duration step, Duration computed) {
     state_.note_activity(this);
     ++counted_steps_;
+    // The party may have caused uncharged work itself.
+    counted_uncharged_ = std::min(counted_uncharged_ + 1, state_.uncharged_steps);
     const Duration before = overrun();
     used_ += step;
     const Instant now = state_.latest_at;
-    if (overrun() == before) return;
+    const Duration excess = std::max(overrun() - before, std::min(step, computed - kComputationFree));
+    if (excess == Duration(0)) return;
     const double multiple = std::min(recent_steps_of_others(now) / kStepsPerMultiple, kPausePerOverrunMax);
-    const auto pause = std::chrono::duration_cast<Duration>((overrun() - before) * multiple);
+    const auto pause = std::chrono::duration_cast<Duration>(excess * multiple);
     paused_until_ = std::min(std::max(paused_until_, now - kPauseForgiven) + pause, now + kPartyPauseMax);
   }
 
@@ -90,7 +102,9 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   // A moving sum over about kCompetesFor.
   double recent_steps_of_others(Instant now) {
     const double periods = to_seconds(now - std::exchange(counted_at_, now)) / to_seconds(kCompetesFor);
-    const auto steps = static_cast<double>(state_.steps - std::exchange(counted_steps_, state_.steps));
+    const auto steps = static_cast<double>(
+        state_.steps - std::exchange(counted_steps_, state_.steps) +
+        kUnchargedWeight * (state_.uncharged_steps - std::exchange(counted_uncharged_, state_.uncharged_steps)));
     return of_others_ = of_others_ * std::exp(-periods) + steps / std::max(periods, 1.0);
   }
 
@@ -136,6 +150,7 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
 
   State& state_;
   std::uint64_t counted_steps_;  // its own, and those that `of_others_` includes
+  std::uint64_t counted_uncharged_;
   Instant counted_at_;
   double of_others_ = 0;
   Duration slice_ = kTimeSliceMin, used_{0};
@@ -156,8 +171,14 @@ std::shared_ptr<LoopWork> LoopScheduler::switch_to(Loop& loop, std::shared_ptr<L
   if (work && !work->party) work.reset();
   if (work == loop.work_) return work;
   StepTimer& timer = *loop.scheduler_->state_->timer;
-  if (loop.work_) loop.work_->party->charge(timer.stop());
-  if (work) timer.start();
+  if (loop.work_) {
+    const Duration step = timer.stop();
+    loop.work_->party->charge(step, loop.work_->computed += step);
+  }
+  if (work) {
+    work->computed = Duration(0);
+    timer.start();
+  }
   return std::exchange(loop.work_, std::move(work));
 }
 
@@ -191,8 +212,10 @@ LoopCharge::~LoopCharge() {
 
 Task<Status> next_turn(Loop& loop) {
   std::shared_ptr<LoopWork> work = LoopScheduler::switch_to(loop, nullptr);
+  const Duration computed = work ? work->computed : Duration(0);
   if (work && LoopScheduler::must_wait(*work)) co_await LoopScheduler::wait_for_turn(*work);
-  LoopScheduler::switch_to(loop, std::move(work));
+  LoopScheduler::switch_to(loop, work);
+  if (work) work->computed = computed;
   const auto state = co_await asio::this_coro::cancellation_state;
   co_return state.cancelled() == asio::cancellation_type::none ? Status() : Status(Code::cancelled);
 }

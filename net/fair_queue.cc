@@ -24,8 +24,9 @@ class SpareCapacity {
     if (++samples_ < std::max(kRoundSamples, window)) return;
     const double mean = to_seconds(total_ + Duration(1)) / static_cast<double>(samples_);
     if (probing_) {
-      unloaded_ = mean;
-      probe_at_ = now + std::max<Duration>(kProbeEvery, kProbeRatio * total_ / static_cast<int>(window));
+      // The first probe waits behind what was admitted without competition, so another one follows it.
+      if (std::exchange(unloaded_, mean) > 0)
+        probe_at_ = now + std::max<Duration>(kProbeEvery, kProbeRatio * total_ / static_cast<int>(window));
     } else {
       const double growth_max = wanted_more_ && window < FairQueue::kWindowMax ? kSlowdownMax : 1;
       factor_ = std::max(1.0, factor_ * std::clamp(kSlowdownMax * unloaded_ / mean, 0.5, growth_max));
@@ -57,7 +58,8 @@ class FairQueue::Party {
  public:
   explicit Party(Env& env) : env_(env), line_(env.loop(), 1), first_(env), active_at_(env.now()) {}
 
-  bool active() const { return env_.now() - active_at_ < kActiveFor; }
+  // A flood that delays the requests of a party must not make it look idle.
+  bool active() const { return env_.now() - active_at_ < (running_.empty() ? kActiveFor : 10 * kActiveFor); }
   double demand() const { return demand_; }
   // kWindowMax: there is no competition.
   void set_share(double share) {

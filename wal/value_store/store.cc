@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "base/log.h"
+#include "base/loop_scheduler.h"
 #include "base/pending_result.h"
 #include "base/yield.h"
 #include "wal/value_store/core.h"
@@ -146,6 +147,8 @@ Task<Result<PutResult>> ValueStore::put(Id id, Buffer bytes, std::uint16_t form,
   CO_RETURN_IF_ERROR(core_->usable());
   if (bytes.size() > kValueBytesMax) co_return Error(Code::too_large, "a value must not exceed 8 MiB");
   Operation operation(*this);
+  // The syncs of other clients wait for this write.
+  const LoopCharge shared(core_->env.loop());
   std::optional<Permit> permit = core_->writing.try_acquire(bytes.size() + kRecordHeaderBytes);
   if (!permit) {
     if (core_->writing.waiting() >= kWaitingPutsMax) co_return Error(Code::busy).with_retry_after(kBusyRetryMs);

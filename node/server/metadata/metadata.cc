@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/loop_scheduler.h"
 #include "base/random.h"
 #include "dht/groups/group_recovery.h"
 #include "dht/groups/log_scrub.h"
@@ -322,7 +323,11 @@ dht::DecisionDuty Metadata::duty() const {
 
 void Metadata::wake_jobs_of(JobScheduler& jobs) {
   jobs_ = &jobs;
-  machines_.on_change(std::bind_front(&JobScheduler::records_changed, &jobs));
+  machines_.on_change([this](dht::PartitionNumber partition, dht::SectionSet sections) {
+    // The clients of other nodes need this loop for their commits, so these compete for it.
+    const LoopCharge commit(env_.loop(), LoopClient());
+    jobs_->records_changed(partition, sections);
+  });
 }
 
 void Metadata::leadership(dht::groups::GroupId group, bool, dht::raft::Term) { changed(group); }

@@ -1,6 +1,7 @@
 #include "node/server/tiers/tier_store.h"
 
 #include "base/deadline.h"
+#include "base/loop_scheduler.h"
 #include "base/metrics.h"
 #include "base/progress_timer.h"
 #include "chunker/unpack.h"
@@ -97,6 +98,7 @@ Task<Status> TierStore::put(ChunkId chunk, TierObject object, Buffer stored) {
 Task<Result<Buffer>> TierStore::read(ChunkId chunk, TierObject object, std::size_t offset, std::size_t length) {
   const ObjectFormat::Range wanted{offset, length}, range = ObjectFormat::sealed_range(object, wanted);
   const std::string name = format_.name(chunk, object);
+  const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await enter("get", range.length));
   const std::function<Instant()> progress = std::bind_front(&TierStore::last_progress, this);
   auto bytes =
