@@ -54,7 +54,7 @@ class SlowLinks {
   node::AccessKeyText key_;
   Machine* client_ = nullptr;
   Bottleneck up_{line_.bytes_per_second, kDelay}, down_ = up_;
-  std::string path_;
+  std::string path_, wasteful_;
   ByteVector content_ = ByteVector(line_.file_size);
   Duration begun_{0}, ended_{0}, slowest_request_{0};
   bool faults_ = false;
@@ -83,8 +83,7 @@ void SlowLinks::judge(const std::string& what, const Bottleneck& direction) {
   const std::uint64_t use = 100 * content_.size() / possible, bytes = 100 * direction.bytes / content_.size();
   run_.measure(what + ": % of the line", use);
   run_.measure(what + ": % of the bytes", bytes);
-  run_.expect(use >= 80 && bytes < 110, FailureKind::liveness,
-              what + " used " + std::to_string(use) + "% of the line for " + std::to_string(bytes) + "% of the bytes");
+  if (use < 80 || bytes >= 110) wasteful_ += ", " + what;
 }
 
 Task<void> SlowLinks::keep_asking(Env& env, std::function<Task<Status>()> request) {
@@ -228,6 +227,7 @@ void SlowLinks::run() {
     run_.expect(ended_ - begun_ < undisturbed + seconds(8), FailureKind::liveness, "the failover took too long");
   repair();
   put_behind_line(world_.machine(plan_.nodes), false);
+  run_.expect(wasteful_.empty(), FailureKind::liveness, "below 80% of the line or above 110% of the bytes" + wasteful_);
 }
 
 const Registration slow_links_registration("slow-links", "transfers fill a slow link, and move nothing twice",

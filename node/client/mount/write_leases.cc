@@ -186,7 +186,9 @@ void FileLeases::end_lease(MountedInode& inode) {
 void FileLeases::end_idle_leases() {
   std::vector<Id> idle;
   for (const auto& [id, inode] : leased_) {
-    const FileLease& lease = inode->file->lease;
+    FileLease& lease = inode->file->lease;
+    // A program that waits for the link is not idle.
+    if (!inode->file->sending.empty() && !inode->file->write_back.failing()) lease.used = env_.now();
     if (lease.state == FileLease::State::held && env_.now() >= lease.used + kLeaseIdle) idle.push_back(id);
   }
   for (const Id& id : idle) lease_recalled(id);
