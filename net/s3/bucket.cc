@@ -8,9 +8,9 @@ namespace vnetfs::s3_client {
 
 namespace {
 // Dozens of connections on a slow link lose packets, and starve each other and small requests. So the window holds what
-// is transferred in this time, but at least two objects. Callers limit the memory.
+// is transferred in this time, but at least one object. Callers limit the memory.
 constexpr Duration kBucketWindowTime = seconds(8);
-constexpr std::size_t kBucketWindowFirst = 9 * kMiB, kBucketWindowMax = 1024 * kMiB, kWindowedBytesMin = 128 * kKiB;
+constexpr std::size_t kBucketWindowFirst = 5 * kMiB, kBucketWindowMax = 1024 * kMiB, kWindowedBytesMin = 128 * kKiB;
 }  // namespace
 
 Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options)
@@ -46,7 +46,7 @@ Task<Result<Response>> Bucket::transfer(const Request& request, std::size_t byte
   const auto took_ms = static_cast<std::size_t>((env_.now() - begun) / milliseconds(1)) + 1;
   const std::size_t carried = window_.used() * static_cast<std::size_t>(kBucketWindowTime / milliseconds(1)) / took_ms;
   if (response.ok()) {
-    window_.set_limit(std::max(carried, 2 * bytes));
+    window_.set_limit(std::max(carried, bytes));
   } else if (code_info(response.error().code()).retry_may_help && env_.now() > client_.last_progress() + seconds(2)) {
     // During an outage, requests must not wait for each other's timeouts.
     window_.set_limit(kBucketWindowMax);

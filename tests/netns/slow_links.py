@@ -93,7 +93,7 @@ class Trial:
 
     def measure(self, name, receiver, transfer, small_request, in_background=False):
         """The time of a transfer `in_background` begins when the line gets busy, since managers start at intervals."""
-        end, slowest = self.line.ends[receiver], 0
+        end, slowest, errors = self.line.ends[receiver], 0, []
 
         def timed():
             transfer()
@@ -105,15 +105,19 @@ class Trial:
                 begun, before = time.monotonic(), end.received
             while not concurrent.futures.wait([running], 5).done:
                 asked = time.monotonic()
-                small_request()
+                try:
+                    small_request()
+                except (RuntimeError, AssertionError) as error:
+                    errors.append(str(error))
                 slowest = max(slowest, time.monotonic() - asked)
         ended, after = running.result()
         use, received = self.size / self.line.rate / (ended - begun), (after - before) / self.size
-        passed = use >= USE_MIN and received <= BYTES_MAX
+        passed = use >= USE_MIN and received <= BYTES_MAX and not errors
         self.passed &= passed
         print(
             f"{self.mbit:2} Mbit/s  {name:12} {use:4.0%} of the line, {received:.2f} times the bytes, "
             f"small requests within {slowest:.1f} s{'' if passed else '  FAILED'}",
+            *([f"({len(errors)} small requests failed: {errors[0]})"] if errors else []),
             flush=True,
         )
 

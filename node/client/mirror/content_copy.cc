@@ -56,6 +56,7 @@ class ManifestCopy {
   const std::uint64_t bytes_max_;
   std::uint64_t missing_ = 0;
   Semaphore adding_;
+  Semaphore sending_{link_.env.loop(), kMirrorWindow};
   ChunkReader reader_;
   chunker::ManifestBuilder builder_;
   Patches patches_;
@@ -71,6 +72,9 @@ Task<Status> ManifestCopy::send_once(const chunker::StoredChunk& chunk, std::vec
   auto staged = co_await holders.touch(owners.front(), chunk.id, timeout);
   if (staged.is(Code::not_found)) {
     CO_RETURN_IF_ERROR(co_await link_.will_send(chunk.stored.size()));
+    sending_.set_limit(holders.window(net::Direction::send, kMirrorWindow));
+    CO_ASSIGN_OR_RETURN(const Permit permit, co_await sending_.acquire(chunk.stored.size()));
+    sending_.set_limit(holders.window(net::Direction::send, kMirrorWindow));
     staged = co_await holders.put(owners.front(), chunk.id, form_of(chunk.header), chunk.stored, timeout);
   }
   CO_RETURN_IF_ERROR(staged);

@@ -42,7 +42,7 @@ ReadAhead::SegmentPtr ReadAhead::begin_segment(std::uint64_t offset, std::uint64
   auto segment = std::make_shared<Segment>(env_.loop());
   auto after = segments_.upper_bound(offset);
   const std::uint64_t length =
-      std::bit_floor(link_.window(net::Direction::receive, kSegmentTime, kFirstWindow, window_));
+      std::bit_floor(link_.window(net::Direction::receive, kSegmentTime, 2 * kFirstWindow, window_));
   end = std::max(end, std::min(offset + length, (offset / kSegmentMax + 1) * kSegmentMax));
   if (after != segments_.end()) end = std::min(end, after->first);
   segment->offset = offset;

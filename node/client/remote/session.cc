@@ -11,6 +11,8 @@ namespace vnetfs::node {
 namespace {
 // Nodes that respond at all do so within this time.
 constexpr Duration kFirstTimeout = seconds(3);
+// Of the handshake and the request. On a full link, each may lose a packet.
+constexpr int kFirstRoundTrips = 4;
 // Pause before all addresses are tried again.
 constexpr Duration kConnectAgain = milliseconds(200);
 // A search asks the next node when the previous one has not responded for this long.
@@ -76,10 +78,12 @@ Task<Status> Session::connect(Duration timeout) {
     nodes.emplace_back(options_.addresses[(first + i) % options_.addresses.size()]);
   const Instant deadline = env_.now() + timeout;
   Status found;
-  while (true) {
+  for (bool was_slow = false;;) {
     found = co_await search(nodes, deadline - env_.now());
     // A node that does not answer may be busy; one that refuses connections is not running.
-    const bool may_answer = found.is(Code::timed_out) || found.is(Code::busy);
+    was_slow = was_slow || found.is(Code::timed_out);
+    const bool may_answer =
+        found.is(Code::timed_out) || found.is(Code::busy) || (was_slow && found.is(Code::unreachable));
     if (!may_answer || env_.now() + kConnectAgain >= deadline) break;
     CO_RETURN_IF_ERROR(co_await sleep_for(env_, kConnectAgain));
   }
@@ -113,7 +117,8 @@ Task<Status> Session::search(std::vector<net::Target> nodes, Duration timeout) {
   std::size_t next = 0;
   bool cancelled = false;
   while (!search.members && !search.refused && !cancelled && (search.running > 0 || next < nodes.size())) {
-    const Duration attempt_timeout = std::min(kFirstTimeout, deadline - env_.now());
+    const Duration for_losses = kFirstRoundTrips * peers_.link_meter().stall_allowance();
+    const Duration attempt_timeout = std::min(kFirstTimeout + for_losses, deadline - env_.now());
     if (attempt_timeout <= Duration(0) && search.running == 0) break;
     TimerId timer = kNoTimer;
     if (next < nodes.size() && attempt_timeout > Duration(0)) {

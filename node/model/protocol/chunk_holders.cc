@@ -5,7 +5,8 @@ namespace vnetfs::node {
 namespace {
 // Enough to keep the link busy during the round trips between two chunks.
 constexpr Duration kTransferWindowTime = seconds(8);
-constexpr std::size_t kTransferWindowMin = 2 * kChunkSizeDefault + kMiB;
+// One chunk at a time: on the slowest links, several connections overflow the queue, and small requests lose packets.
+constexpr std::size_t kTransferWindowMin = 1 * kMiB;
 }  // namespace
 
 std::size_t ChunkHolders::window(net::Direction direction, std::size_t max) {
