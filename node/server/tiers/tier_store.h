@@ -1,6 +1,7 @@
 // Writes and reads chunks in the store of one tier, and knows whether that works.
 #pragma once
 
+#include "base/limits.h"
 #include "base/semaphore.h"
 #include "node/server/tiers/backend.h"
 #include "node/server/tiers/object_format.h"
