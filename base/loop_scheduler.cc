@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <deque>
 #include <list>
 #include <map>
 #include <utility>
@@ -27,6 +28,8 @@ constexpr std::uint64_t kUnchargedWeight = 8;
 constexpr Duration kPauseForgiven = milliseconds(100), kPartyPauseMax = seconds(1);
 // A party competes for this long after a step.
 constexpr Duration kCompetesFor = milliseconds(100);
+// With a slice for each of a thousand parties in the run queue, handshakes and pings would time out behind them.
+constexpr int kSlicesPostedMax = 8;
 // A party that is evicted loses only its debt.
 constexpr std::size_t kLoopPartiesMax = 16'384;
 
@@ -47,6 +50,21 @@ struct LoopScheduler::State {
   const void* latest = nullptr;  // the party of the latest step; null for administrators
   Instant latest_at = Instant::min(), other_at = Instant::min();  // that step, and the latest of any other party
   std::uint64_t steps = 0, uncharged_steps = 0;
+
+  int slices_posted = 0;
+  std::deque<UniqueFunction<void()>> slices_due;  // beyond those
+
+  void post_slice(UniqueFunction<void()> slice) {
+    if (slices_posted == kSlicesPostedMax) return slices_due.push_back(std::move(slice));
+    ++slices_posted;
+    asio::post(loop.context(), [this, slice = std::move(slice)]() mutable {
+      slice();
+      --slices_posted;
+      if (slices_due.empty()) return;
+      post_slice(std::move(slices_due.front()));
+      slices_due.pop_front();
+    });
+  }
 
   void note_activity(const void* party) {
     ++(party ? steps : uncharged_steps);
@@ -112,9 +130,9 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Instant now = state_.clock.now();
     auto serve = [self = shared_from_this(), due = std::max(now, paused_until_)] { self->run_slice(due); };
     if (paused_until_ > now) {
-      state_.clock.call_at(paused_until_, std::move(serve));
+      state_.clock.call_at(paused_until_, [&state = state_, serve] { state.post_slice(serve); });
     } else {
-      asio::post(loop().context(), std::move(serve));
+      state_.post_slice(std::move(serve));
     }
   }
 
