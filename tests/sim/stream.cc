@@ -52,8 +52,11 @@ std::size_t Stream::room(Side side) const {
 void Stream::send(Side side, ByteView bytes) {
   const NetworkOptions& options = fabric_.options();
   end(side).window_used += bytes.size();
+  // With one segment in its window, a connection would leave the line idle until that is acknowledged.
+  const std::size_t segment_max =
+      std::min(kSegmentMax, end(side).out->has_bottleneck() ? options.window / 8 : SIZE_MAX);
   while (!bytes.empty()) {
-    std::size_t size = std::min(bytes.size(), kSegmentMax);
+    std::size_t size = std::min(bytes.size(), segment_max);
     if (options.resets > 0 && fabric_.dice().chance(options.resets)) {
       push(side, Segment::Kind::data, bytes.first(fabric_.dice().below(size)));
       push(side, Segment::Kind::reset, ByteView());
