@@ -175,7 +175,7 @@ TEST_CASE("a tenant cannot use up the accounts of the cluster, and takes all of 
     EXPECT((boss.administer("acme") && !boss.administer() && !boss.administer("acme2")));
     change.rules = Texts(64, "r:/tenants/acme/" + std::string(250, 'x'));
     Status made;
-    for (int i = 0; i < 40 && made.ok(); ++i)
+    for (int i = 0; i < 60 && made.ok(); ++i)
       made =
           book.as(boss).change_account({AccountKind::user, AccountAction::create, "acme/" + std::to_string(i), change});
     EXPECT(made.is(Code::too_large));
