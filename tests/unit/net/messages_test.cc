@@ -107,9 +107,11 @@ void expect_round_trip() {
   ByteView required = bytes;
   while (!required.empty() && required.back() == 0) required = required.first(required.size() - 1);
   for (std::size_t size = 0; size < required.size(); ++size) {
-    // So may the last extensions as a whole, which begin with their length, and the empty ones of the field before.
-    Decoder rest(ByteView(bytes).subspan(bytes[size] == 0 ? size + 1 : size));
-    const bool before_extensions = rest.finish_extensible().ok();
+    // So may the last extensions as a whole, which begin with their length, and those of the field before.
+    auto are_extensions = [&bytes](std::size_t at) {
+      return at <= bytes.size() && Decoder(ByteView(bytes).subspan(at)).finish_extensible().ok();
+    };
+    const bool before_extensions = are_extensions(size) || are_extensions(size + 1 + bytes[size]);
     if (!before_extensions) EXPECT(!Decodable(*message).decode(required.first(size)).ok());
   }
   bytes.push_back(1);
