@@ -66,6 +66,17 @@ struct LoopScheduler::State {
     });
   }
 
+  Instant step_begun{};
+  void begin_step() {
+    step_begun = clock.now();
+    timer->start();
+  }
+  // The timer needs system calls for a long step. Without a competitor, its exact cost has no consequence.
+  Duration end_step(const void* party) {
+    const Duration passed = clock.now() - step_begun;
+    return passed > kTimeSliceMin && !has_competitor(party, step_begun) ? passed : timer->stop();
+  }
+
   void note_activity(const void* party) {
     ++(party ? steps : uncharged_steps);
     if (std::exchange(latest, party) != party) other_at = latest_at;
@@ -188,14 +199,14 @@ LoopScheduler::~LoopScheduler() { state_->loop.scheduler_ = replaced_; }
 std::shared_ptr<LoopWork> LoopScheduler::switch_to(Loop& loop, std::shared_ptr<LoopWork> work) {
   if (work && !work->party) work.reset();
   if (work == loop.work_) return work;
-  StepTimer& timer = *loop.scheduler_->state_->timer;
+  State& state = *loop.scheduler_->state_;
   if (loop.work_) {
-    const Duration step = timer.stop();
+    const Duration step = state.end_step(loop.work_->party.get());
     loop.work_->party->charge(step, loop.work_->computed += step);
   }
   if (work) {
     work->computed = Duration(0);
-    timer.start();
+    state.begin_step();
   }
   return std::exchange(loop.work_, std::move(work));
 }

@@ -24,24 +24,26 @@ std::size_t pool_threads(const RealOptions& options) {
 }
 
 // The time in which the thread was preempted must not count. Asking for its processor time takes a system call, so
-// short steps are measured by the clock alone.
+// short steps are measured by the clock alone, as is the first long one in a while.
 class ThreadStepTimer final : public StepTimer {
  public:
   explicit ThreadStepTimer(const Clock& clock) : clock_(clock) {}
 
   void start() override {
     started_ = clock_.now();
-    if (started_ - kShortStep < sampled_at_) return;
+    if (started_ >= sample_until_ || started_ - kShortStep < sampled_at_) return;
     sample_ = thread_time();
     started_ = sampled_at_ = clock_.now();
   }
   Duration stop() override {
     const Duration passed = clock_.now() - started_;
-    return passed < kShortStep ? passed : std::min(passed, thread_time() - sample_);
+    if (passed < kShortStep) return passed;
+    const bool sampled = started_ < std::exchange(sample_until_, started_ + passed + kSampledFor);
+    return sampled ? std::min(passed, thread_time() - sample_) : passed;
   }
 
  private:
-  static constexpr Duration kShortStep = std::chrono::microseconds(250);
+  static constexpr Duration kShortStep = std::chrono::microseconds(250), kSampledFor = milliseconds(200);
 
   static Duration thread_time() {
     timespec time{};
@@ -50,7 +52,7 @@ class ThreadStepTimer final : public StepTimer {
   }
 
   const Clock& clock_;
-  Instant started_, sampled_at_ = Instant::min();
+  Instant started_, sampled_at_ = Instant::min(), sample_until_ = Instant::min();
   Duration sample_{0};
 };
 
