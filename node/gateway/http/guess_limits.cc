@@ -3,13 +3,20 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/pool.h"
 #include "net/member_hosts.h"
 
 namespace vnetfs::gateway {
 
 namespace {
 
-// The pause after a turn that has failed is a multiple of its time.
+// An address has a queue for the names with no recent wrong password, one for those with one, and so on up to this.
+constexpr unsigned kLastPasswordQueue = 3;
+constexpr Duration kRefusalsRemembered = std::chrono::hours(1);
+// Several times as long as a hash.
+constexpr Duration kRefusalStep = seconds(1);
+constexpr Duration kUnknownKeyDelay = milliseconds(250);
+// The last queue pauses after a wrong password for a multiple of the time of its hash.
 constexpr int kGuessPauseFactor = 4;
 constexpr Duration kGuessPauseMin = milliseconds(20), kGuessPauseMax = milliseconds(500);
 // Guesses must not displace the other events of the node.
@@ -18,9 +25,9 @@ constexpr Duration kGuessEventsWithin = std::chrono::hours(1);
 
 }  // namespace
 
-struct GuessLimits::Address {
-  explicit Address(Loop& loop) : turns(loop, 1) {}
-  Failures failures;  // including the turns that have not ended
+struct GuessLimits::Queue {
+  explicit Queue(Loop& loop) : turns(loop, 1) {}
+  Failures failures;  // including the lookups that have not ended
   Semaphore turns;
   Instant paused_until = Instant::min();
 };
@@ -30,15 +37,33 @@ void GuessLimits::Failures::add(Instant now) {
   ++count;
 }
 
+GuessLimits::Guesses* GuessLimits::find(const std::string& name, const std::string& peer) {
+  const std::string key = net::host_key(peer) + " " + name;
+  Guesses* found = existing_.find(key);
+  return found != nullptr ? found : invented_.find(key);
+}
+
+// The name of a key may be that of no user.
+GuessLimits::Guesses& GuessLimits::entry(const std::string& name, const std::string& peer, Account account) {
+  const std::string key = net::host_key(peer) + " " + name;
+  return account == Account::exists || existing_.contains(key) ? existing_[key] : invented_[key];
+}
+
+std::shared_ptr<GuessLimits::Queue> GuessLimits::queue_of(const std::string& peer, const std::string& kind) {
+  std::shared_ptr<Queue>& queue = queues_[net::host_key(peer) + " " + kind];
+  if (!queue) queue = std::make_shared<Queue>(env_.loop());
+  return queue;
+}
+
 Status GuessLimits::check(const std::string& name, const std::string& peer) {
-  const Failures* failures = secrets_.find(net::host_key(peer) + " " + name);
-  if (failures == nullptr || !failures->too_many(env_.now())) return Status();
+  const Guesses* guesses = find(name, peer);
+  if (guesses == nullptr || !guesses->failures.too_many(env_.now())) return Status();
   return Error(Code::busy, "too many wrong secrets for this name came from this address; try again in a minute");
 }
 
 void GuessLimits::note_wrong_secret(const std::string& name, const std::string& peer, const std::optional<Id>& secret,
                                     Account account) {
-  Failures& failures = secrets_[net::host_key(peer) + " " + name];
+  Failures& failures = entry(name, peer, account).failures;
   if (failures.too_many(env_.now()) || (secret && is_noted(name, peer, *secret))) return;
   failures.add(env_.now());
   if (secret) failures.secrets.push_back(secret->prefix());
@@ -54,34 +79,67 @@ void GuessLimits::report(const std::string& name, const std::string& peer) {
 }
 
 bool GuessLimits::is_noted(const std::string& name, const std::string& peer, const Id& secret) {
-  const Failures* failures = secrets_.find(net::host_key(peer) + " " + name);
-  return failures != nullptr && env_.now() - failures->since < kFailuresWithin &&
-         std::ranges::count(failures->secrets, secret.prefix()) > 0;
+  const Guesses* guesses = find(name, peer);
+  return guesses != nullptr && env_.now() - guesses->failures.since < kFailuresWithin &&
+         std::ranges::count(guesses->failures.secrets, secret.prefix()) > 0;
 }
 
-Task<Result<GuessLimits::Turn>> GuessLimits::begin_turn(Work work, std::string peer) {
-  std::shared_ptr<Address>& known =
-      addresses_[net::host_key(peer) + (work == Work::key_lookup ? " keys" : " passwords")];
-  if (!known) known = std::make_shared<Address>(env_.loop());
-  Turn turn{.address = known};
-  Address& address = *turn.address;
-  if (address.failures.too_many(env_.now())) {
-    CO_ASSIGN_OR_RETURN(turn.alone, co_await address.turns.acquire(1));
-    if (env_.now() < address.paused_until)
-      CO_RETURN_IF_ERROR(co_await sleep_for(env_, address.paused_until - env_.now()));
+// The hash for an invented name only makes its refusal take the usual time. Beside other checks it would delay them, so
+// all refusals take whole steps of time instead.
+Task<Result<bool>> GuessLimits::check_password(std::string name, std::string peer, Id secret, Account account,
+                                               std::function<bool()> compare) {
+  const Instant begun = env_.now();
+  const bool alone = checking_.used() == 0, dispensable = !alone && account == Account::invented;
+  const std::optional<Permit> counted = checking_.try_acquire(1);
+  CO_ASSIGN_OR_RETURN(const bool right, co_await compare_in_turn(name, peer, secret, std::move(compare), dispensable));
+  if (right) co_return true;
+  note_wrong_secret(name, peer, secret, account);
+  Guesses& guesses = entry(name, peer, account);
+  guesses.refusals = std::min(guesses.refusals + 1, kLastPasswordQueue);
+  guesses.refused = env_.now();
+  if (!alone) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRefusalStep - (env_.now() - begun) % kRefusalStep));
+  co_return false;
+}
+
+Task<Result<bool>> GuessLimits::compare_in_turn(std::string name, std::string peer, Id secret,
+                                                std::function<bool()> compare, bool dispensable) {
+  Guesses* guesses = find(name, peer);
+  if (guesses != nullptr && env_.now() - guesses->refused >= kRefusalsRemembered) guesses->refusals = 0;
+  const unsigned refusals = guesses != nullptr ? guesses->refusals : 0;
+  const std::shared_ptr<Queue> queue = queue_of(peer, std::to_string(refusals));
+  CO_ASSIGN_OR_RETURN(const Permit turn, co_await queue->turns.acquire(1));
+  if (env_.now() < queue->paused_until) CO_RETURN_IF_ERROR(co_await sleep_for(env_, queue->paused_until - env_.now()));
+  // These wait for no hash of another queue, which would hold up their own.
+  if (dispensable && refusals < kLastPasswordQueue) co_return false;
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await hashing_.acquire(1));
+  if (!is_noted(name, peer, secret)) CO_RETURN_IF_ERROR(check(name, peer));
+  const Instant begun = env_.now();
+  const bool right = co_await env_.pool().run(std::move(compare));
+  if (right || refusals < kLastPasswordQueue) co_return right;
+  queue->failures.add(env_.now());
+  const Duration pause = std::clamp<Duration>(kGuessPauseFactor * (env_.now() - begun), kGuessPauseMin, kGuessPauseMax);
+  if (queue->failures.too_many(env_.now())) queue->paused_until = env_.now() + pause;
+  co_return false;
+}
+
+Task<Result<GuessLimits::Turn>> GuessLimits::begin_lookup(std::string peer) {
+  Turn turn{.queue = queue_of(peer, "keys")};
+  if (turn.queue->failures.too_many(env_.now())) {
+    CO_ASSIGN_OR_RETURN(turn.alone, co_await turn.queue->turns.acquire(1));
   }
   turn.begun = env_.now();
-  address.failures.add(turn.begun);
+  turn.queue->failures.add(turn.begun);
   co_return std::move(turn);
 }
 
-void GuessLimits::end_turn(Turn turn, bool failed) {
-  Failures& failures = turn.address->failures;
-  if (!failed && failures.count > 0 && failures.since <= turn.begun) --failures.count;
-  if (!failed || !turn.alone) return;
-  const Duration pause =
-      std::clamp<Duration>(kGuessPauseFactor * (env_.now() - turn.begun), kGuessPauseMin, kGuessPauseMax);
-  turn.address->paused_until = env_.now() + pause;
+void GuessLimits::end_lookup(Turn turn, bool unknown) {
+  Failures& failures = turn.queue->failures;
+  if (!unknown && failures.count > 0 && failures.since <= turn.begun) --failures.count;
+}
+
+Task<Status> GuessLimits::delay_refusal(std::string peer) {
+  if (!queue_of(peer, "keys")->failures.too_many(env_.now())) co_return Status();
+  co_return co_await sleep_for(env_, kUnknownKeyDelay);
 }
 
 }  // namespace vnetfs::gateway

@@ -1,5 +1,5 @@
 // Limits for clients that send wrong credentials. Honest clients may share their address, as behind a proxy. So only
-// the credential that is guessed is ever refused, and only there; other work for that address is slowed down.
+// the credential that is guessed is ever refused, and only there; and refusals are delayed, not checks.
 #pragma once
 
 #include <functional>
@@ -16,7 +16,7 @@
 namespace vnetfs::gateway {
 
 class GuessLimits {
-  struct Address;
+  struct Queue;
 
  public:
   static constexpr unsigned kFailuresMax = 32;
@@ -35,16 +35,21 @@ class GuessLimits {
                          Account account = Account::exists);
   bool is_noted(const std::string& name, const std::string& peer, const Id& secret);
 
-  // What a client can cause without credentials. Each kind has turns of its own.
-  enum class Work { key_lookup, password_check };
+  // Runs `compare`, a slow hash, in the pool, and returns its result. Names with fewer wrong passwords from `peer` do
+  // not wait for those with more. A refusal takes the same time for both kinds of account. Fails like check().
+  Task<Result<bool>> check_password(std::string name, std::string peer, Id secret, Account account,
+                                    std::function<bool()> compare);
+
   struct Turn {
-    std::shared_ptr<Address> address;
+    std::shared_ptr<Queue> queue;
     std::optional<Permit> alone;
     Instant begun;
   };
-  // After too many failures, an address gets one turn at a time, and a pause follows each that fails.
-  Task<Result<Turn>> begin_turn(Work work, std::string peer);
-  void end_turn(Turn turn, bool failed);
+  // After too many unknown keys, an address has one lookup at a time.
+  Task<Result<Turn>> begin_lookup(std::string peer);
+  void end_lookup(Turn turn, bool unknown);
+  // Await it before an unknown key is refused.
+  Task<Status> delay_refusal(std::string peer);
 
  private:
   struct Failures {
@@ -55,14 +60,27 @@ class GuessLimits {
     void add(Instant now);
   };
 
+  struct Guesses {
+    Failures failures;
+    unsigned refusals = 0;  // by check_password(), without a long break
+    Instant refused;
+  };
+
+  Guesses* find(const std::string& name, const std::string& peer);
+  Guesses& entry(const std::string& name, const std::string& peer, Account account);
+  std::shared_ptr<Queue> queue_of(const std::string& peer, const std::string& kind);
+  Task<Result<bool>> compare_in_turn(std::string name, std::string peer, Id secret, std::function<bool()> compare,
+                                     bool dispensable);
   void report(const std::string& name, const std::string& peer);
 
-  // Names that do not exist are added only after a turn, so one address cannot displace its own entries in time.
-  static constexpr std::size_t kSecretsMax = 65'536, kAddressesMax = 1024;
+  static constexpr std::size_t kNamesMax = 65'536, kQueuesMax = 4096;
   Env& env_;
-  std::map<std::string, Instant> reported_;                                   // the names of recent events
-  LruCache<std::string, Failures> secrets_{kSecretsMax};                      // by address and name
-  LruCache<std::string, std::shared_ptr<Address>> addresses_{kAddressesMax};  // by address and work
+  std::map<std::string, Instant> reported_;  // the names of recent events
+  // By address and name. They are separate, so that invented names cannot displace the others.
+  LruCache<std::string, Guesses> existing_{kNamesMax}, invented_{kNamesMax};
+  LruCache<std::string, std::shared_ptr<Queue>> queues_{kQueuesMax};  // by address and kind
+  Semaphore hashing_{env_.loop(), 1};                                 // each hash takes 32 MiB
+  Semaphore checking_{env_.loop(), SIZE_MAX};                         // counts the calls of check_password()
 };
 
 }  // namespace vnetfs::gateway

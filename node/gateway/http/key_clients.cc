@@ -1,7 +1,6 @@
 #include "node/gateway/http/key_clients.h"
 
 #include "base/hash.h"
-#include "base/pool.h"
 #include "node/model/access/access_changes.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/bucket_policies.h"
@@ -50,7 +49,6 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       known_(kKnownMax),
       salt_(env.random().id()),
       verified_(kKnownMax),
-      verifying_(env.loop(), 1),
       disconnecting_(env.loop()) {}
 
 Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& peer, Status outcome) {
@@ -64,17 +62,23 @@ Status KeyClients::limit_attempts(const net::AccessKey& key, const std::string& 
 
 Task<Result<net::AccessKey>> KeyClients::log_in_user(std::string name, std::string password, std::string peer,
                                                      Id hash) {
+  if (!guesses_.is_noted(name, peer, hash)) CO_RETURN_IF_ERROR(guesses_.check(name, peer));
   const auto key = co_await look_up(node::sign_in_name(name));
   if (!key.ok() && !key.is(Code::not_found)) co_return key;
-  CO_ASSIGN_OR_RETURN(const Permit permit, co_await verifying_.acquire(1));
-  if (!guesses_.is_noted(name, peer, hash)) CO_RETURN_IF_ERROR(guesses_.check(name, peer));
+  const Instant found = env_.now();
   const WrappedKey wrapped = key.ok() ? key->password.value_or(kNoPassword) : kNoPassword;
-  auto check = [wrapped, password] { return is_password_of(wrapped, password); };
-  const bool right = co_await env_.pool().run(std::move(check));
-  if (right) co_return key;
-  guesses_.note_wrong_secret(name, peer, hash,
-                             key.ok() ? GuessLimits::Account::exists : GuessLimits::Account::invented);
-  co_return wrong_login();
+  const auto account = key.ok() ? GuessLimits::Account::exists : GuessLimits::Account::invented;
+  std::function<bool()> compare = [wrapped, password] { return is_password_of(wrapped, password); };
+  CO_ASSIGN_OR_RETURN(const bool right,
+                      co_await guesses_.check_password(name, peer, hash, account, std::move(compare)));
+  if (!right) co_return wrong_login();
+  const std::string id = node::AccessKeyText::id_of(key->secret);
+  verified_[name] = Verified{hash, id};
+  known_[id] = Known{.key = *key, .found = found};
+  // The password may have been replaced during a long wait.
+  auto present = co_await find_at_once(id, peer);
+  if (present.is(Code::not_found)) co_return wrong_login();
+  co_return present;
 }
 
 // Known secrets are accepted at once, so a client need not wait for the refusal of a guess. Each comparison therefore
@@ -89,11 +93,11 @@ Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string pa
   if (verified != nullptr && verified->password != hash) {
     guesses_.note_wrong_secret(name, peer, hash);
   } else if (verified != nullptr) {
-    auto known = co_await find(verified->key_id, peer);
+    auto known = co_await find_at_once(verified->key_id, peer);
     if (!known.is(Code::not_found)) co_return known;
     verified_.erase(name);
   }
-  auto key = co_await find(name, peer);
+  auto key = co_await find_at_once(name, peer);
   if (!key.ok() && !key.is(Code::not_found)) co_return key;
   if (key.ok() && (derived == DerivedSecrets::accept || !key->login.password.empty())) {
     const bool right = equal_constant_time(as_bytes(password), as_bytes(node::s3_secret_of(*key)));
@@ -107,27 +111,19 @@ Task<Result<net::AccessKey>> KeyClients::log_in(std::string name, std::string pa
   const std::string attempt = peer + ":" + name;
   while (guessed_.contains(attempt)) CO_RETURN_IF_ERROR(co_await guess_ended_.notified());
   guessed_.insert(attempt);
-  auto user = co_await log_in_in_turn(name, password, peer, hash);
+  auto user = co_await log_in_user(name, password, peer, hash);
   guessed_.erase(attempt);
   guess_ended_.notify_all();
   co_return user;
 }
 
-Task<Result<net::AccessKey>> KeyClients::log_in_in_turn(std::string name, std::string password, std::string peer,
-                                                        Id hash) {
-  if (!guesses_.is_noted(name, peer, hash)) CO_RETURN_IF_ERROR(guesses_.check(name, peer));
-  CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn, co_await guesses_.begin_turn(GuessLimits::Work::password_check, peer));
-  auto user = co_await log_in_user(name, password, peer, hash);
-  if (user.ok()) {
-    const std::string id = node::AccessKeyText::id_of(user->secret);
-    verified_[name] = Verified{hash, id};
-    known_[id] = Known{.key = *user, .found = env_.now()};
-  }
-  guesses_.end_turn(std::move(turn), !user.ok());
-  co_return user;
+Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
+  auto key = co_await find_at_once(std::move(id), peer);
+  if (key.is(Code::not_found)) CO_RETURN_IF_ERROR(co_await guesses_.delay_refusal(std::move(peer)));
+  co_return key;
 }
 
-Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) {
+Task<Result<net::AccessKey>> KeyClients::find_at_once(std::string id, std::string peer) {
   // Such names contain that of a user, and would tell any client whether it exists.
   if (id.find(':') != std::string::npos) co_return Code::not_found;
   // Many connections may begin with the same key. That is one guess.
@@ -136,13 +132,12 @@ Task<Result<net::AccessKey>> KeyClients::find(std::string id, std::string peer) 
   if (known && env_.now() - known->found < kKnownFor) co_return known->key;
   if (known) co_return co_await look_up(std::move(id));
   // Clients at other addresses must not wait for this turn.
-  CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn,
-                      co_await guesses_.begin_turn(GuessLimits::Work::key_lookup, std::move(peer)));
+  CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn, co_await guesses_.begin_lookup(std::move(peer)));
   guessed_.insert(id);
   auto key = co_await look_up(id);
   guessed_.erase(id);
   guess_ended_.notify_all();
-  guesses_.end_turn(std::move(turn), key.is(Code::not_found));
+  guesses_.end_lookup(std::move(turn), key.is(Code::not_found));
   co_return key;
 }
 

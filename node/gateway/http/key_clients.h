@@ -47,7 +47,7 @@ class KeyClients {
   // one, since nodes limit their connections.
   Task<void> disconnect_unused(std::size_t gateways = 1);
 
-  // Keys are remembered for a short time. Others take longer if clients at `peer` name many unknown ones.
+  // Keys are remembered for a short time. A refusal takes longer if clients at `peer` name many unknown ones.
   Task<Result<net::AccessKey>> find(std::string id, std::string peer);
   // The present state of a key, for a caller that has proven to know it.
   Task<Result<net::AccessKey>> look_up(std::string id);
@@ -74,7 +74,7 @@ class KeyClients {
     Id password;  // a salted hash
     std::string key_id;
   };
-  Task<Result<net::AccessKey>> log_in_in_turn(std::string name, std::string password, std::string peer, Id hash);
+  Task<Result<net::AccessKey>> find_at_once(std::string id, std::string peer);
   Task<Result<net::AccessKey>> log_in_user(std::string name, std::string password, std::string peer, Id hash);
   Task<Result<std::shared_ptr<KeyClient>>> connect(std::string id, net::Secret secret, std::string tenant);
   Task<Result<std::shared_ptr<KeyClient>>> connect_in_turn(std::string id, net::Secret secret, std::string tenant);
@@ -93,8 +93,7 @@ class KeyClients {
   LruCache<std::string, Known> known_;
   GuessLimits guesses_{env_};
   const Id salt_;
-  LruCache<std::string, Verified> verified_;  // by user, since checking a password is slow on purpose
-  Semaphore verifying_;
+  LruCache<std::string, Verified> verified_;                   // by user, since checking a password is slow on purpose
   std::map<std::string, std::shared_ptr<KeyClient>> clients_;  // by the id of the key
   net::FairQueue turns_{env_};
   TaskGroup disconnecting_;

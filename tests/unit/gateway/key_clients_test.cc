@@ -39,7 +39,7 @@ Task<Result<int>> guess_keys(Env& env, Lookups* lookups) {
   EXPECT((co_await keys.find("elsewhere", "b")).ok());
   EXPECT(env.now() - begun < milliseconds(10));
   EXPECT((co_await keys.find("new", "a")).ok());
-  EXPECT(env.now() - begun < milliseconds(300));
+  EXPECT(env.now() - begun < milliseconds(10));
   co_await guessers.stop();
   co_await keys.stop();
   co_return caused;
@@ -76,7 +76,52 @@ Task<void> begin_many_connections(Env& env, Lookups* lookups) {
   co_await keys.stop();
 }
 
+Task<void> guess_password(Env& env, GuessLimits& limits, std::string name, GuessLimits::Account account, int* hashes) {
+  const std::function<bool()> wrong = [hashes] { return ++*hashes < 0; };
+  const Instant begun = env.now();
+  const auto right = co_await limits.check_password(name, "a", env.random().id(), account, wrong);
+  EXPECT(!right.value());
+  // The first one is alone.
+  if (name != "0") EXPECT(env.now() - begun >= seconds(1));
+}
+
+// Returns the number of hashes for which a user waits behind the last of some rounds of guesses for 100 names.
+Task<Result<int>> sign_in_behind_guesses(Env& env, GuessLimits::Account account, int rounds) {
+  GuessLimits limits(env);
+  TaskGroup guessers(env.loop());
+  int hashes = 0;
+  for (int round = 0; round < rounds; ++round) {
+    co_await guessers.join();
+    hashes = 0;
+    for (int i = 0; i < 100; ++i) guessers.spawn(guess_password(env, limits, std::to_string(i), account, &hashes));
+  }
+  CO_RETURN_IF_ERROR(co_await sleep_for(env, Duration(1)));
+  const std::function<bool()> right = [] { return true; };
+  const Id secret;
+  EXPECT((co_await limits.check_password("ada", "a", secret, GuessLimits::Account::exists, right)).value());
+  const int awaited = hashes;
+  co_await guessers.join();
+  co_return awaited;
+}
+
 }  // namespace
+
+TEST_CASE("a user waits neither for invented names nor for those that were guessed before") {
+  using enum GuessLimits::Account;
+  for (const auto& [account, rounds] : {std::pair(invented, 1), {invented, 5}, {exists, 2}, {exists, 5}}) {
+    sim::World world(1);
+    EXPECT_LT(world.run(world.add_machine(), sign_in_behind_guesses, account, rounds).value(), 10);
+  }
+}
+
+TEST_CASE("invented names do not end the lockout of a user") {
+  sim::World world(1);
+  GuessLimits limits(world.add_machine().env());
+  for (unsigned i = 0; i < GuessLimits::kFailuresMax; ++i) limits.note_wrong_secret("ada", "a", std::nullopt);
+  for (int i = 0; i < 70'000; ++i)
+    limits.note_wrong_secret(std::to_string(i), "a", std::nullopt, GuessLimits::Account::invented);
+  EXPECT(limits.check("ada", "a").is(Code::busy));
+}
 
 TEST_CASE("many connections that begin with one key share its lookup") {
   sim::World world(1);
