@@ -57,13 +57,15 @@ struct KeyReport {
 };
 struct ListKeysRequest {
   std::optional<std::string> only;  // the id or the name of a key
-  VORTEX_FIELDS(only)
+  std::string from;                 // the first id
+  VORTEX_FIELDS(only, kExtensions, from)
 };
 struct ListKeysResponse {
   std::vector<KeyReport> keys;
   std::string s3_secret;  // of that key, for itself and for the administrators of the cluster
   std::string s3_id;      // its name if it has one, or else its id
-  VORTEX_FIELDS(keys, s3_secret, kExtensions, s3_id)
+  std::string next;       // empty at the end
+  VORTEX_FIELDS(keys, s3_secret, kExtensions, s3_id, next)
 };
 struct RevokeKeyRequest {
   std::string id;

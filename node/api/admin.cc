@@ -5,6 +5,7 @@
 #include "node/api/core.h"
 #include "node/api/operations.h"
 #include "node/client/health/assessment.h"
+#include "node/client/remote/list_keys.h"
 
 namespace vortex {
 namespace {
@@ -72,9 +73,9 @@ Result<NewKey> new_key_of(const net::CreateKeyResponse& made) {
   return NewKey{.id = made.id, .key = made.key, .s3_secret = node::s3_secret_of(parsed->secret)};
 }
 
-std::vector<KeyInfo> keys_of(const net::ListKeysResponse& listed) {
+std::vector<KeyInfo> keys_of(const std::vector<net::KeyReport>& listed) {
   std::vector<KeyInfo> keys;
-  for (const net::KeyReport& key : listed.keys) {
+  for (const net::KeyReport& key : listed) {
     keys.push_back({key.id, key.label, key.user, key.rules, time_of(key.created_ns)});
     if (key.expires_ns != 0) keys.back().expires = time_of(key.expires_ns);
   }
@@ -115,7 +116,8 @@ Result<NewKey> Admin::create_key(KeyOptions options) {
 }
 
 Result<std::vector<KeyInfo>> Admin::list_keys() {
-  return core_->run<std::vector<KeyInfo>>(request_to<net::ListKeys>({}), keys_of);
+  auto list = [](ClientParts& parts) { return node::list_access_keys(parts.session, parts.timeout); };
+  return core_->run<std::vector<KeyInfo>>(list, keys_of);
 }
 
 Status Admin::revoke_key(std::string id) { return core_->run<void>(request_to<net::RevokeKey>({std::move(id)})); }

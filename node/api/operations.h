@@ -25,6 +25,6 @@ Task<vnetfs::Result<std::uint64_t>> empty_trash(node::ClientParts& parts, std::s
 
 ClusterStatus cluster_status_of(const node::ClusterSummary& summary);
 Result<NewKey> new_key_of(const net::CreateKeyResponse& made);
-std::vector<KeyInfo> keys_of(const net::ListKeysResponse& listed);
+std::vector<KeyInfo> keys_of(const std::vector<net::KeyReport>& listed);
 
 }  // namespace vortex

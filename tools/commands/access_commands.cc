@@ -4,6 +4,7 @@
 #include "base/units.h"
 #include "net/messages/access.h"
 #include "node/client/health/node_names.h"
+#include "node/client/remote/list_keys.h"
 #include "node/model/access/access_key.h"
 #include "node/model/schema/file_description.h"
 #include "tools/cli/local_server.h"
@@ -167,11 +168,10 @@ Task<Status> key_show(Remote& at, const cli::Invocation& invocation, cli::Output
 }
 
 Task<Status> key_list(Remote& at, const cli::Invocation& invocation, cli::Output& out) {
-  const net::ListKeysRequest request;
-  CO_ASSIGN_OR_RETURN(net::ListKeysResponse all, co_await at.session.ask<net::ListKeys>(request, at.timeout));
+  CO_ASSIGN_OR_RETURN(const auto all, co_await node::list_access_keys(at.session, at.timeout));
   json keys = json::array();
   TextTable table{"ID", "LABEL", "USER", "EXPIRES", "RULES"};
-  for (const net::KeyReport& key : all.keys) {
+  for (const net::KeyReport& key : all) {
     if (key.user != invocation.text("--user").value_or(key.user)) continue;
     keys.push_back(key_json(key));
     table.row({key.id, label_text(key.label), label_text(key.user), expiry_text(key), key_rules_text(key)});

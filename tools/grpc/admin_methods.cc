@@ -1,6 +1,7 @@
 // Quotas, the status of the cluster, its nodes, and access keys.
 #include "net/messages/admin.h"
 #include "node/api/operations.h"
+#include "node/client/remote/list_keys.h"
 #include "node/client/remote/remote_quotas.h"
 #include "tools/grpc/methods.h"
 
@@ -123,9 +124,8 @@ Task<Status> create_key(Context& context, const pb::CreateKeyRequest& request, p
 }
 
 Task<Status> list_keys(Context& context, const pb::Empty&, pb::Keys& response) {
-  const net::ListKeys::Request all{};
-  CO_ASSIGN_OR_RETURN(const auto listed, co_await context.client.session.ask<net::ListKeys>(all, context.timeout));
-  for (const net::KeyReport& key : listed.keys) {
+  CO_ASSIGN_OR_RETURN(const auto listed, co_await node::list_access_keys(context.client.session, context.timeout));
+  for (const net::KeyReport& key : listed) {
     pb::KeyInfo& out = *response.add_keys();
     out.set_id(key.id);
     out.set_label(to_utf8(key.label));

@@ -76,12 +76,19 @@ Task<Result<net::ListKeysResponse>> AccessService::answer(Rights caller, net::Li
   CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await registry_.read_shared(deadline - env_.now()));
   const AccessRecords& records = current->records;
   net::ListKeysResponse response;
-  for (const auto& [id, key] : records.keys) {
+  std::size_t bytes = 0;
+  for (auto each = records.keys.lower_bound(request.from); each != records.keys.end(); ++each) {
+    const auto& [id, key] = *each;
     // The key behind a password is no secret that could be handed out.
     if (key.password || !AccessChanges::manages(caller, key.user)) continue;
     if (request.only && request.only != id && (key.login.name.empty() || request.only != key.login.name)) continue;
+    if (bytes >= kAccountBytesAtOnce) {
+      response.next = id;
+      break;
+    }
     response.keys.push_back(
         {id, key.label, to_strings(key.rules), key.created_ns, key.user, key.expires_ns, key.parent});
+    bytes += encode(response.keys.back()).size();
     if (!request.only || key.login.name == lifecycle_key_name(key.user)) continue;
     if (AccessChanges::reads_secret(caller, key)) response.s3_secret = s3_secret_of(records.resolve(key, 0));
     response.s3_id = key.login.name.empty() ? id : key.login.name;
