@@ -14,6 +14,7 @@
 #include "node/server/admin/machine_tokens.h"
 #include "node/server/admin/provider_users.h"
 #include "node/server/service/handlers.h"
+#include "node/server/tenants/offered_tiers.h"
 #include "wal/device/binding.h"
 
 namespace vnetfs::node {
@@ -286,6 +287,7 @@ void Node::Parts::serve_accounts() {
   accounts = std::make_unique<AccessService>(env, *membership, metadata->records(), *registry,
                                              std::bind_front(check_no_leftovers, std::ref(files->tree())));
   accounts->serve(dispatcher);
+  files->tree().offers_tier = std::bind_front(is_tier_offered, std::ref(registry->access()));
   tenants = std::make_unique<TenantScheduler>(env, dispatcher, *membership, files->tree(), open_space_guard());
   accounts->monitor().report_to(status->problems_of("policies"));
 }

@@ -14,6 +14,7 @@
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/other_name_check.h"
 #include "node/server/namespace/protection_rules.h"
+#include "node/server/namespace/tier_rules.h"
 #include "node/server/namespace/trash_changes.h"
 #include "node/server/namespace/version_keeper.h"
 #include "node/server/references/stored_record.h"
@@ -397,7 +398,8 @@ Task<Status> plan_upload(TreeTransaction& tx, NamespacePlan& plan, const NewCont
   CO_ASSIGN_OR_RETURN(auto upload, co_await read_open_upload(tx.records(), *content.upload, tx.left()));
   upload.value.state = UploadState::committed;
   upload.value.inode = inode.id;
-  upload.value.storage_class = own_class_of(inode);
+  CO_ASSIGN_OR_RETURN(upload.value.storage_class,
+                      co_await permitted_class_of(tx.tree(), inode, plan.tenant(inode.tenant), tx.left()));
   upload.value.manifest = content.added ? content.added : content.manifest;
   plan.require_version(upload_key(*content.upload), upload.version);
   plan.write(upload_key(*content.upload), encode_record(upload.value));

@@ -37,6 +37,17 @@ Status check_tier(const Tree& tree, const Caller& caller, const std::string& sto
   return is_tier && !caller.rights->allow_tier(storage_class) ? tier_not_offered(caller, storage_class) : Status();
 }
 
+Task<Result<std::string>> permitted_class_of(const Tree& tree, const Inode& file, TenantTag tenant, Duration timeout) {
+  const std::string name = own_class_of(file);
+  if (name.empty() || !tenant || !tree.offers_tier) co_return name;
+  const bool is_tier = tree.contents.has_tier && tree.contents.has_tier(name);
+  bool permitted = tree.contents.has_disks && tree.contents.has_disks(name);
+  if (is_tier) {
+    CO_ASSIGN_OR_RETURN(permitted, co_await tree.offers_tier(tenant, name, timeout));
+  }
+  co_return permitted ? name : std::string();
+}
+
 Status check_tiers(const Tree& tree, const NamespacePlan& plan) {
   for (const PlannedChange& change : plan.changes()) {
     const Caller& caller = change.at.target->caller;

@@ -133,6 +133,8 @@ class Tree {
   } contents;
   // Awaited before a directory gets a quota: has clients store the files that they have closed. May be empty.
   std::function<Task<bool>(Instant deadline)> store_buffered;
+  // Whether a tenant may use the tier with this name. May be empty.
+  std::function<Task<Result<bool>>(TenantTag, std::string tier, Duration timeout)> offers_tier;
   TenantSpace* tenant_space = &TenantSpace::unlimited();
 
   DirectoryParts& parts() { return parts_; }

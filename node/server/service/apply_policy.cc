@@ -1,7 +1,6 @@
 // Gives the chunks of a file the policy of its directory. The references change in place, so writers are not disturbed.
 #include <algorithm>
 
-#include "node/model/schema/content_attributes.h"
 #include "node/server/namespace/tier_rules.h"
 #include "node/server/service/file_service.h"
 
@@ -49,12 +48,14 @@ PolicyProgress as_told_to(const Caller& caller, const PolicyProgress& progress) 
 
 }  // namespace
 
-FilePolicy FileService::policy_of_file(const Inode& file, FilePolicy policy) const {
+Task<Status> FileService::adapt_to_file(FilePolicy& policy, const Inode& file, TenantTag tenant,
+                                        Duration timeout) const {
   const bool locked = file.lock && (file.lock->legal_hold || file.lock->retention.mode != RetentionMode::none);
   if (locked && options_.replicas && options_.replicas() > 1)
     policy.replicas = std::max<std::uint8_t>(policy.replicas, 2);
-  if (const std::string own = own_class_of(file); chunks_.has_class(own)) policy.classes = ClassPolicy::always(own);
-  return policy;
+  CO_ASSIGN_OR_RETURN(const std::string own, co_await permitted_class_of(names_.tree(), file, tenant, timeout));
+  if (chunks_.has_class(own)) policy.classes = ClassPolicy::always(own);
+  co_return Status();
 }
 
 Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::string path, Duration timeout,
@@ -80,8 +81,10 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
     if (now.uploads == file.uploads || (complete && walks > 1)) co_return as_told_to(caller, progress);
     file = std::move(now);
     progress = PolicyProgress();
-    Protection wanted = policy_of_file(file, policy).protection();
-    if (!check_tier(tree, caller, own_class_of(file)).ok()) wanted.classes = policy.classes;
+    const TenantTag tenant = caller.belongs_to_tenant() ? caller.tenant() : file.tenant;
+    FilePolicy own = policy;
+    CO_RETURN_IF_ERROR(co_await adapt_to_file(own, file, tenant, timeout));
+    Protection wanted = own.protection();
     if (!storage_class.empty()) wanted.classes = ClassPolicy::always(storage_class);
     ManifestWalk walk(env_, nodes_, [&](ChunkId chunk) {
       return apply_to_chunk(chunks_, options_, chunk, file, wanted, progress, timeout);

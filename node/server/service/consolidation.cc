@@ -62,7 +62,7 @@ Task<Status> FileService::Consolidation::consolidate(const OpenedUpload& upload)
     done = file.ok() ? Status() : Status(file.error());
     const std::uint64_t version = file.ok() ? file->inode.version : 0;
     OpenedUpload own = upload;
-    if (done.ok()) own.policy = service_.policy_of_file(file->inode, upload.policy);
+    if (done.ok()) done = co_await service_.adapt_to_file(own.policy, file->inode, file->inode.tenant, kStepTimeout);
     if (done.ok()) done = co_await refer(*file->inode.manifest, own);
     const bool referred = done.ok();
     if (done.ok()) done = co_await commit_under(std::move(*file), upload.upload);

@@ -152,8 +152,8 @@ class FileService {
   Task<void> work();
   Task<Status> complete(FollowUp work);
   // No policy leaves a locked file with a single copy, which one failed disk would destroy. A file may name its own
-  // class.
-  FilePolicy policy_of_file(const Inode& file, FilePolicy policy) const;
+  // class, if `tenant` may use that.
+  Task<Status> adapt_to_file(FilePolicy& policy, const Inode& file, TenantTag tenant, Duration timeout) const;
   Task<Status> refer_to_copied(ChunkId chunk, const OpenedUpload& upload, Instant& renewed, Duration timeout);
 
   Env& env_;

@@ -20,7 +20,7 @@ Task<Status> FileService::VersionCopy::work() {
   const Id id = service_.env_.random().id();
   CO_ASSIGN_OR_RETURN(OpenedUpload upload,
                       co_await service_.open_own_upload(directory_, name_, id, inode_.tenant, kStepTimeout));
-  upload.policy = service_.policy_of_file(inode_, upload.policy);
+  CO_RETURN_IF_ERROR(co_await service_.adapt_to_file(upload.policy, inode_, inode_.tenant, kStepTimeout));
   CopySource source;
   source.inode = inode_;
   const auto referred = co_await service_.upload_copied(upload, source, kStepTimeout);
