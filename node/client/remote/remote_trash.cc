@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <tuple>
 
 #include "base/bounded_tasks.h"
@@ -19,7 +20,26 @@ bool is_trashed_directory(const net::TrashItem& item) {
 // The attributes for a directory of which the trash has no record. It may have kept others from reading its files.
 Attributes private_directory() { return Attributes{.mode = 0700}; }
 
+std::string directory_above(const std::string& path) {
+  return path.substr(0, std::max<std::size_t>(path.rfind('/'), 1));
+}
+
 }  // namespace
+
+struct RemoteTrash::Progress {
+  // The user who owns all that was restored below the directory; 0 if there is no such user.
+  std::uint32_t sole_owner(const std::string& directory) const {
+    const std::string prefix = directory + "/";
+    std::set<std::uint32_t> users;
+    for (auto each = owners.lower_bound({prefix, 0}); each != owners.end() && each->first.starts_with(prefix); ++each)
+      users.insert(each->second);
+    return users.size() == 1 ? *users.begin() : 0;
+  }
+
+  RestoredTree tree;
+  std::map<std::string, Id, std::greater<>> created;       // directories, the lower ones first
+  std::set<std::pair<std::string, std::uint32_t>> owners;  // of restored items, behind their directory with a slash
+};
 
 Task<Result<std::vector<net::TrashItem>>> RemoteTrash::list(std::string path, TrashFilter filter) {
   std::vector<net::TrashItem> items;
@@ -45,7 +65,46 @@ Task<Result<Inode>> RemoteTrash::restore_item(TrashKey item, std::string to) {
   return files_.apply_for_inode(std::move(to), op::Restore{std::move(item)}, names_.change(timeout_));
 }
 
-Task<Status> RemoteTrash::restore_parents(Path path) {
+Task<Result<Inode>> RemoteTrash::restore_noting_owner(TrashKey item, std::string to, Progress& progress) {
+  auto restored = co_await restore_item(std::move(item), to);
+  if (restored.ok()) progress.owners.emplace(directory_above(to) + "/", restored->attributes.uid);
+  co_return restored;
+}
+
+// Creates the missing ones above it, too. `exists` if something else has the name.
+Task<Status> RemoteTrash::create_directory(std::string path, Progress& progress) {
+  auto made = co_await names_.make_directory(path, false, private_directory(), timeout_);
+  if (made.is(Code::not_found) && path != "/") {
+    CO_RETURN_IF_ERROR(co_await create_directory(directory_above(path), progress));
+    made = co_await names_.make_directory(path, false, private_directory(), timeout_);
+  }
+  if (made.ok()) progress.created[path] = made->id;
+  if (made.is(Code::exists)) made = co_await names_.make_directory(path, true, private_directory(), timeout_);
+  co_return made.ok() ? Status() : Status(made.error());
+}
+
+// With files of several users, any of them would gain access to those of the others.
+Task<Status> RemoteTrash::assign_owners(const Progress& progress) {
+  for (const auto& directory : progress.created) {
+    AttributeChange owner;
+    owner.uid = progress.sole_owner(directory.first);
+    if (owner.uid == 0u) continue;
+    auto there = co_await names_.stat(directory.first, false, timeout_);
+    // Another client may put a directory in its place, which must not be given away.
+    if (there.ok() && there->id == directory.second && there->attributes.uid != owner.uid) {
+      Change change = names_.change(timeout_);
+      change.only_if.version = there->version;
+      FileOperation operation = op::SetAttributes{std::move(owner), false};
+      there = co_await files_.apply_for_inode(directory.first, std::move(operation), std::move(change));
+    }
+    const bool changed =
+        there.is(Code::not_found) || there.is(Code::not_directory) || there.is(Code::precondition_failed);
+    if (!there.ok() && !changed && !there.is(Code::permission_denied)) co_return there.error();
+  }
+  co_return Status();
+}
+
+Task<Status> RemoteTrash::restore_parents(Path path, Progress& progress) {
   Path above;
   for (std::size_t i = 0; i + 1 < path.names.size(); ++i) {
     above.names.push_back(path.names[i]);
@@ -58,21 +117,23 @@ Task<Status> RemoteTrash::restore_parents(Path path) {
     exact.below = false;
     CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> items, co_await list(text, exact));
     auto latest = std::ranges::find_if(items, is_trashed_directory);
-    Result<Inode> made = Code::expired;
-    if (latest != items.end()) made = co_await restore_item(latest->key, text);
-    if (made.is(Code::expired)) made = co_await names_.make_directory(text, true, private_directory(), timeout_);
+    Result<Inode> restored = Code::expired;
+    if (latest != items.end()) restored = co_await restore_noting_owner(latest->key, text, progress);
+    Status made = restored.ok() ? Status() : Status(restored.error());
+    if (made.is(Code::expired)) made = co_await create_directory(text, progress);
     if (!made.ok() && !made.is(Code::exists)) co_return made.error();
   }
   co_return Status();
 }
 
-Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, RestoredTree& tree) {
-  auto restored = co_await restore_item(item.key, to);
+Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, Progress& progress) {
+  RestoredTree& tree = progress.tree;
+  auto restored = co_await restore_noting_owner(item.key, to, progress);
   if (restored.is(Code::not_found)) {
     // Its directory was renamed since, or has left the trash.
-    const std::string parent = to.substr(0, std::max<std::size_t>(to.rfind('/'), 1));
-    restored = co_await names_.make_directory(parent, true, private_directory(), timeout_);
-    if (restored.ok()) restored = co_await restore_item(item.key, to);
+    const Status made = co_await create_directory(directory_above(to), progress);
+    if (made.ok()) restored = co_await restore_noting_owner(item.key, to, progress);
+    if (!made.ok()) restored = made.error();
   }
   if (restored.is(Code::exists) && is_trashed_directory(item)) {
     auto there = co_await names_.stat(to, false, timeout_);
@@ -91,7 +152,7 @@ Task<Status> RemoteTrash::restore_below(net::TrashItem item, std::string to, Res
   co_return Status();
 }
 
-Task<Status> RemoteTrash::restore_level(std::vector<net::TrashItem> items, Path from, Path to, RestoredTree& tree) {
+Task<Status> RemoteTrash::restore_level(std::vector<net::TrashItem> items, Path from, Path to, Progress& progress) {
   BoundedTasks tasks(env_.loop(), kRestoredAtOnce);
   for (net::TrashItem& item : items) {
     auto path = Path::parse(item.path);
@@ -100,7 +161,7 @@ Task<Status> RemoteTrash::restore_level(std::vector<net::TrashItem> items, Path 
     Path target = to;
     const auto rest = path->names.begin() + static_cast<std::ptrdiff_t>(from.names.size());
     target.names.insert(target.names.end(), rest, path->names.end());
-    co_await tasks.start(restore_below(std::move(item), target.to_string(), tree));
+    co_await tasks.start(restore_below(std::move(item), target.to_string(), progress));
   }
   co_return co_await tasks.join();
 }
@@ -111,17 +172,19 @@ Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter fi
   CO_ASSIGN_OR_RETURN(std::vector<net::TrashItem> items, co_await list(std::move(path), filter));
   const auto earlier = std::ranges::unique(items, {}, &net::TrashItem::path);
   items.erase(earlier.begin(), earlier.end());
-  RestoredTree tree{.found = items.size()};
-  if (items.empty()) co_return tree;
-  if (to.empty()) CO_RETURN_IF_ERROR(co_await restore_parents(target));
+  Progress progress{.tree = {.found = items.size()}};
+  if (items.empty()) co_return progress.tree;
+  if (to.empty()) CO_RETURN_IF_ERROR(co_await restore_parents(target, progress));
   // Directories come before what is in them.
   std::map<std::ptrdiff_t, std::vector<net::TrashItem>> levels;
   for (net::TrashItem& item : items) {
     const std::ptrdiff_t depth = std::ranges::count(item.path, '/');
     levels[depth].push_back(std::move(item));
   }
-  for (auto& level : levels) CO_RETURN_IF_ERROR(co_await restore_level(std::move(level.second), from, target, tree));
-  co_return tree;
+  for (auto& level : levels)
+    CO_RETURN_IF_ERROR(co_await restore_level(std::move(level.second), from, target, progress));
+  CO_RETURN_IF_ERROR(co_await assign_owners(progress));
+  co_return progress.tree;
 }
 
 Task<Result<std::uint64_t>> RemoteTrash::empty(std::string path) {

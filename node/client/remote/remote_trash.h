@@ -54,9 +54,13 @@ class RemoteTrash {
   Task<Result<net::TrashTotals>> totals();
 
  private:
-  Task<Status> restore_parents(Path path);
-  Task<Status> restore_below(net::TrashItem item, std::string to, RestoredTree& tree);
-  Task<Status> restore_level(std::vector<net::TrashItem> items, Path from, Path to, RestoredTree& tree);
+  struct Progress;
+  Task<Result<Inode>> restore_noting_owner(TrashKey item, std::string to, Progress& progress);
+  Task<Status> create_directory(std::string path, Progress& progress);
+  Task<Status> assign_owners(const Progress& progress);
+  Task<Status> restore_parents(Path path, Progress& progress);
+  Task<Status> restore_below(net::TrashItem item, std::string to, Progress& progress);
+  Task<Status> restore_level(std::vector<net::TrashItem> items, Path from, Path to, Progress& progress);
 
   Env& env_;
   RemoteMetadataClient& files_;
