@@ -87,8 +87,8 @@ Task<Status> Node::Parts::open() {
   tree.trash.kept = options.trash;
   tree.trash.departed_kept = std::clamp<Duration>(options.reclaim_grace, kDepartedKept / 6, kDepartedKept);
   tree.quotas = open_quotas();
-  write_leases =
-      std::make_unique<WriteLeaseService>(env, metadata->records(), *membership, [this] { return has_space(); });
+  write_leases = std::make_unique<WriteLeaseService>(
+      env, metadata->records(), *membership, [this] { return has_space(); }, options.limit_scale);
   tree.leases = &write_leases->guard();
   auto durable_at = [this](const Id& partition_key) { return metadata->durable_at(partition_key); };
   files = std::make_unique<FilesStack>(env, dispatcher, *membership, metadata->records(), *chunks, std::move(tree),
@@ -220,11 +220,12 @@ void Node::Parts::open_recovery() {
 }
 
 void Node::Parts::serve_sessions() {
-  sessions = std::make_unique<SessionService>(files->service(), metadata->records());
+  sessions = std::make_unique<SessionService>(files->service(), metadata->records(),
+                                              options.limit_scale * KeyLimit::kDefaultMax);
   sessions->serve(dispatcher);
-  mount_reports = std::make_unique<MountReports>(env);
+  mount_reports = std::make_unique<MountReports>(env, options.limit_scale);
   mount_reports->serve(dispatcher, files->service());
-  client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases());
+  client_leases = std::make_unique<ClientLeases>(files->service(), metadata->leases(), options.limit_scale);
   client_leases->serve(dispatcher);
   write_leases->serve(dispatcher, files->service());
   files->snapshots().store_buffered = [this](Instant until) { return write_leases->recall_directories(until, false); };

@@ -93,6 +93,8 @@ struct NodeOptions {
 
   // Not a user setting: derived from the process's limit on open files.
   net::ConnectionLimits connections;
+  // Not a user setting: derived from the memory. It multiplies the limits for mounts, their locks and open files.
+  std::size_t limit_scale = 1;
 
   NodeOptions();
   bool keeps_root_key() const { return first_of_machine && (local_admin || !peers.list.empty()); }

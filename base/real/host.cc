@@ -1,6 +1,7 @@
 #include "base/real/host.h"
 
 #include <sched.h>
+#include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -51,6 +52,9 @@ std::size_t usable_memory() {
     std::ifstream limit(group + "/memory.max");
     if (std::size_t bytes = 0; limit >> bytes) memory = std::min(memory, bytes);
   }
+  // Linux leaves it to the process to respect this one.
+  if (rlimit resident{}; ::getrlimit(RLIMIT_RSS, &resident) == 0)
+    memory = std::min<std::size_t>(memory, resident.rlim_cur);
   return memory;
 }
 

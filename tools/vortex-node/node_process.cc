@@ -51,16 +51,19 @@ constexpr Duration kSpareTokenCheckEvery = seconds(2);
 // Each metadata replica has several tables. A quarter of any further descriptors keeps more of them open.
 constexpr std::size_t kMoreMetadataFilesMax = 16'384;
 
-net::ConnectionLimits raise_descriptor_limit(Log& log, std::size_t& metadata_files_max) {
+// The basic limits for clients suit a node with this much memory. Far above them, its one thread is the limit.
+constexpr std::size_t kBasicNodeMemory = 2 * kGiB, kLimitScaleMax = 8;
+
+net::ConnectionLimits raise_descriptor_limit(Log& log, std::size_t scale, std::size_t& metadata_files_max) {
   net::ConnectionLimits limits;
   std::size_t wanted = limits.total() + kOpenFiles;
-  std::size_t descriptors = raise_descriptors_max(kDescriptorsUseful);
+  std::size_t descriptors = raise_descriptors_max(scale * kDescriptorsUseful);
   metadata_files_max = std::min(metadata_files_max, descriptors / 4);
   if (descriptors >= wanted) {
     const std::size_t more_files = std::min((descriptors - wanted) / 4, kMoreMetadataFilesMax);
     metadata_files_max += more_files;
     wanted += more_files;
-    const std::size_t more = std::min((descriptors - wanted) / 2, kClientConnectionsMax - limits.guests);
+    const std::size_t more = std::min((descriptors - wanted) / 2, scale * kClientConnectionsMax - limits.guests);
     limits.guests += more;
     limits.accepted += more;
     log.debug("node", "the limit of open files is sufficient", Field("descriptors", descriptors),
@@ -353,7 +356,10 @@ int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* s
   real.log_level = settings.log_level;
   if (supervision) real.pool_threads = (usable_cores() + supervision->nodes - 1) / supervision->nodes;
   Runner runner(real);
-  settings.node.connections = raise_descriptor_limit(runner.env().log(), settings.node.metadata_files_max);
+  const std::size_t memory = usable_memory() / (supervision ? supervision->nodes : 1);
+  settings.node.limit_scale = std::clamp<std::size_t>(memory / kBasicNodeMemory, 1, kLimitScaleMax);
+  settings.node.connections =
+      raise_descriptor_limit(runner.env().log(), settings.node.limit_scale, settings.node.metadata_files_max);
   int status = runner.run_without_signals(run_node(runner.env(), settings, real, logs, supervision, out, err));
   runner.env().log().flush_suppressed();
   return status;

@@ -45,10 +45,11 @@ Task<Result<bool>> prepare_lease(Tree& tree, Id id, Duration timeout) {
 
 }  // namespace
 
-ClientLeases::ClientLeases(FileService& files, dht::ReadLeases& leases)
+ClientLeases::ClientLeases(FileService& files, dht::ReadLeases& leases, std::size_t limit_scale)
     : env_(files.env()),
       files_(files),
       leases_(leases),
+      clients_max_(limit_scale * kClientsMax),
       clients_gauge_(env_.metrics().gauge("vortex_leases_clients", "Clients that keep directories through this node")) {
   leases_.on_recall([this](std::vector<Id> directories) { return recall(std::move(directories)); });
 }
@@ -86,7 +87,7 @@ Result<std::uint64_t> ClientLeases::add(const Caller& caller) {
   forget_silent();
   std::size_t of_key = 0;
   for (const auto& [name, client] : clients_) of_key += client->key == caller.key;
-  if (!fits(kClientsMax, clients_.size(), of_key))
+  if (!fits(clients_max_, clients_.size(), of_key))
     return Error(Code::busy, "too many clients keep directories through this node");
   std::uint64_t number = 0;
   while (number == 0 || clients_.contains(number)) number = env_.random().id().prefix();  // not to be guessed

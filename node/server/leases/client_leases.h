@@ -20,7 +20,7 @@ namespace vnetfs::node {
 class ClientLeases {
  public:
   // The arguments must outlive it. Observes the recalls of `leases`.
-  ClientLeases(FileService& files, dht::ReadLeases& leases);
+  ClientLeases(FileService& files, dht::ReadLeases& leases, std::size_t limit_scale);
 
   void serve(net::Dispatcher& dispatcher);
   // Recalls everything. When a client has confirmed that, it continues with another node.
@@ -88,6 +88,7 @@ class ClientLeases {
   Env& env_;
   FileService& files_;
   dht::ReadLeases& leases_;
+  const std::size_t clients_max_;
   std::map<std::uint64_t, ClientPtr> clients_;
   std::map<std::string, Delays> delays_;  // by access key
   bool stopping_ = false;

@@ -20,11 +20,12 @@ Error too_many_leases(const char* which) {
 }  // namespace
 
 WriteLeaseService::WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership,
-                                     std::function<bool()> has_space)
+                                     std::function<bool()> has_space, std::size_t limit_scale)
     : env_(env),
       records_(records),
       membership_(membership),
       has_space_(std::move(has_space)),
+      clients_max_(limit_scale * kLeaseClientsMax),
       sessions_(env, records),
       granted_(env.metrics().counter("vortex_write_leases_granted_total",
                                      "Write leases on directories that this node has granted")),
@@ -54,7 +55,7 @@ Result<WriteLeaseService::ClientPtr> WriteLeaseService::find_or_add(const Id& se
     std::size_t of_key = 0;
     for (const auto& [id, other] : clients_) of_key += other->key == key;
     // An access key may use as much as it leaves to the others, as in net/load.h.
-    if (clients_.size() + of_key >= kLeaseClientsMax) return too_many_leases("are held through this node");
+    if (clients_.size() + of_key >= clients_max_) return too_many_leases("are held through this node");
     client = clients_[session] = std::make_shared<LeaseClient>(env_.loop());
     client->key = key;
   }

@@ -20,7 +20,8 @@ namespace vnetfs::node {
 class WriteLeaseService {
  public:
   // The arguments must outlive it. `has_space`: false when new files may be refused soon.
-  WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership, std::function<bool()> has_space);
+  WriteLeaseService(Env& env, dht::Records& records, dht::Membership& membership, std::function<bool()> has_space,
+                    std::size_t limit_scale);
   // `files` must outlive the handlers, and its tree must use guard().
   void serve(net::Dispatcher& dispatcher, FileService& files);
   Task<void> stop() { return recalls_.stop(); }
@@ -70,6 +71,7 @@ class WriteLeaseService {
   dht::Records& records_;
   dht::Membership& membership_;
   const std::function<bool()> has_space_;
+  const std::size_t clients_max_;
   SessionRegistry sessions_;
   FileService* files_ = nullptr;
   std::map<Id, ClientPtr> clients_;  // by session id

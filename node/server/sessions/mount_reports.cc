@@ -31,8 +31,9 @@ Task<Result<net::ListMountReportsResponse>> list_reports(MountReports& reports, 
 
 }  // namespace
 
-MountReports::MountReports(Env& env)
+MountReports::MountReports(Env& env, std::size_t limit_scale)
     : env_(env),
+      mounts_max_(limit_scale * kMountsMax),
       operations_(env.metrics().counter("vortex_mount_operations_total", "Requests of kernels to mounts")),
       bytes_read_(env.metrics().counter("vortex_mount_read_bytes_total", "Bytes that kernels have read from mounts")),
       bytes_written_(env.metrics().counter("vortex_mount_written_bytes_total", "Bytes written to mounts")),
@@ -50,10 +51,10 @@ void MountReports::serve(net::Dispatcher& dispatcher, FileService& files) {
 
 Status MountReports::add(const std::string& access_key, const Id& session, net::MountActivity activity) {
   if (std::max(activity.host.size(), activity.mount_point.size()) > SessionRecord::kTextMax) return Code::too_large;
-  if (reports_.size() >= kMountsMax / 2 && !reports_.contains(session)) {
+  if (reports_.size() >= mounts_max_ / 2 && !reports_.contains(session)) {
     auto same_key = [&access_key](const auto& report) { return report.second.access_key == access_key; };
     const auto own = static_cast<std::size_t>(std::ranges::count_if(reports_, same_key));
-    if (reports_.size() + own >= kMountsMax) return Error(Code::busy, "too many mounts report to this node");
+    if (reports_.size() + own >= mounts_max_) return Error(Code::busy, "too many mounts report to this node");
   }
   operations_.add(activity.recent.operations);
   bytes_read_.add(activity.recent.bytes_read);

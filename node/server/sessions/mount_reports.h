@@ -20,7 +20,7 @@ class MountReports {
   // An access key may have as many as it leaves to the others.
   static constexpr std::size_t kMountsMax = 4096;
 
-  explicit MountReports(Env& env);
+  MountReports(Env& env, std::size_t limit_scale);
   Task<void> stop() { return tasks_.stop(); }
   // Messages 260 and 261. `files` must outlive it.
   void serve(net::Dispatcher& dispatcher, FileService& files);
@@ -39,6 +39,7 @@ class MountReports {
   Task<void> expire();
 
   Env& env_;
+  const std::size_t mounts_max_;
   Counter &operations_, &bytes_read_, &bytes_written_, &errors_, &losses_;
   Gauge &mounts_, &buffered_;
   std::map<Id, Reported> reports_;  // by session id

@@ -105,12 +105,13 @@ Task<Status> copy_ranges(Env& env, FakeKernel& one, FakeKernel& two) {
 }
 
 Task<Status> fill_mount_reports(Env& env) {
-  MountReports reports(env);
+  constexpr std::size_t kScale = 3;
+  MountReports reports(env, kScale);
   net::MountActivity activity;
   activity.recent.bytes_written = 1;
   std::size_t greedy = 0;
   while (reports.add("greedy", env.random().id(), activity).ok()) ++greedy;
-  EXPECT_EQ(greedy, MountReports::kMountsMax / 2);
+  EXPECT_EQ(greedy, kScale * MountReports::kMountsMax / 2);
   EXPECT(reports.add("other", env.random().id(), activity).ok());
   EXPECT_EQ(env.metrics().total("vortex_mount_written_bytes_total"), greedy + 1);
   EXPECT_EQ(reports.list("other", std::nullopt).reports.size(), 1);
