@@ -126,6 +126,13 @@ std::string_view Call::header(const char* name) const {
   return {found->second.data(), found->second.size()};
 }
 
+std::vector<std::string> Call::headers(const char* name) const {
+  std::vector<std::string> values;
+  for (auto [each, end] = context_.client_metadata().equal_range(name); each != end; ++each)
+    values.emplace_back(each->second.data(), each->second.size());
+  return values;
+}
+
 void Call::allow_large_messages() { message_bytes_max_ = kMessageBytesMax; }
 
 Task<Status> Call::limit_wait(Task<Status> transfer) {

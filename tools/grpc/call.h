@@ -43,6 +43,8 @@ class Call {
   const std::string& method() const { return context_.method(); }
   // Empty if it is missing.
   std::string_view header(const char* name) const;
+  // All values, in the order in which they were sent.
+  std::vector<std::string> headers(const char* name) const;
   // The name of its connection.
   std::string peer() const { return context_.peer(); }
   void cancel() { context_.TryCancel(); }

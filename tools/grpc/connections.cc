@@ -9,15 +9,16 @@
 
 #include "base/real/readable.h"
 #include "base/real/tcp.h"
+#include "net/member_hosts.h"
+#include "tools/grpc/call.h"
 
 namespace vnetfs::rpc {
 
 namespace {
 
-constexpr std::size_t kConnectionsMax = 1024, kPeerConnectionsMax = 256;
 constexpr unsigned kStalledClientTimeoutMs = 60'000;
 // Far above the limits of calls, so that only a flood gets no answer.
-constexpr std::size_t kStreamsMax = 8192;
+constexpr std::size_t kStreamsPerCall = 8;
 constexpr Duration kAcceptPause = milliseconds(100), kResetsCountFor = milliseconds(250);
 constexpr Duration kLoadCertificateEvery = seconds(5), kLastResponsesTimeout = seconds(1);
 
@@ -30,11 +31,13 @@ int select_http2(SSL*, const unsigned char** out, unsigned char* size, const uns
 
 }  // namespace
 
-Connections::Connections(Env& env, const ServerOptions& options)
+Connections::Connections(Env& env, const ServerOptions& options, const ServerLimits& limits)
     : env_(env),
       options_(options),
-      anonymous_streams_(kStreamsMax, "streams"),
-      authenticated_streams_(kStreamsMax, "streams"),
+      proxies_(gateway::TrustedProxies::parse(options.trusted_proxies).value()),
+      connections_max_(limits.connections),
+      anonymous_streams_(kStreamsPerCall * limits.calls, "streams"),
+      authenticated_streams_(kStreamsPerCall * limits.calls, "streams"),
       relaying_(env.loop()) {}
 
 Status Connections::load_certificate() {
@@ -56,40 +59,42 @@ Task<void> Connections::accept(int listener, std::function<void(int)> serve) {
     }
     ::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &kStalledClientTimeoutMs, sizeof(kStalledClientTimeoutMs));
     auto client = adopt_socket(env_.loop(), socket);
-    if (client.ok() && make_space_for((*client)->peer().host)) relaying_.spawn(relay(std::move(*client), serve));
+    if (client.ok() && make_space()) relaying_.spawn(relay(std::move(*client), serve));
   }
 }
 
 Task<void> Connections::relay(std::unique_ptr<Connection> client, std::function<void(int)> serve) {
   if (certificate_) client = std::make_unique<http::HttpsStream>(env_.loop(), *certificate_, std::move(client));
   const auto own = std::make_shared<Relay>(env_, std::move(client), anonymous_streams_);
-  by_host_.emplace(own->host(), own);
+  const std::pair entry(net::host_key(own->host()), ++accepted_);
+  by_host_.emplace(entry, own);
+  std::string peer;
   Relay::Serve name_and_serve = [&](int socket, const std::string& name) {
+    peer = name;
     by_peer_[name] = own;
     serve(socket);
   };
   co_await own->run(std::move(name_and_serve));
-  auto is_own = [&own](const auto& each) { return each.second.lock() == own; };
-  std::erase_if(by_host_, is_own);
-  std::erase_if(by_peer_, is_own);
+  by_host_.erase(entry);
+  // A later connection may have got the same name.
+  if (const auto named = by_peer_.find(peer); named != by_peer_.end() && named->second.lock() == own)
+    by_peer_.erase(named);
   // Closing a connection resets its streams.
   if (own->has_streams()) (void)co_await sleep_for(env_, kResetsCountFor);
 }
 
-// Closes the connection that has been without an authenticated call for the longest time.
-bool Connections::make_space_for(const std::string& host) {
-  auto [first, last] = by_host_.equal_range(host);
-  if (std::cmp_less(std::distance(first, last), kPeerConnectionsMax)) {
-    if (by_host_.size() < kConnectionsMax) return true;
-    first = by_host_.begin();
-    last = by_host_.end();
-  }
-  const auto oldest = std::ranges::min_element(first, last, {}, [](const auto& each) {
-    const long owners = each.second.use_count();
-    return std::pair(owners, each.second.lock()->used());
-  });
-  if (oldest->second.use_count() > 1) return false;
-  by_host_.extract(oldest).mapped().lock()->close();
+// Closes connections without an authenticated call: the longest unused ones of the address that has the most.
+bool Connections::make_space() {
+  if (by_host_.size() < connections_max_) return true;
+  std::map<std::string_view, std::vector<decltype(by_host_)::iterator>> unused;
+  for (auto each = by_host_.begin(); each != by_host_.end(); ++each)
+    if (each->second.use_count() == 1) unused[each->first.first].push_back(each);
+  if (unused.empty()) return false;
+  auto& most = std::ranges::max_element(unused, {}, [](const auto& host) { return host.second.size(); })->second;
+  std::ranges::sort(most, {}, [](const auto& each) { return each->second.lock()->used(); });
+  // Several, so that not every connection of a flood causes this search.
+  most.resize(1 + most.size() / 16);
+  for (const auto& each : most) by_host_.extract(each).mapped().lock()->close();
   return true;
 }
 
@@ -114,10 +119,13 @@ Task<void> Connections::stop() {
   env_.clock().cancel(timer);
 }
 
-Result<std::string> Connections::host_of(const std::string& peer) const {
-  const auto found = by_peer_.find(peer);
+Result<gateway::RequestOrigin> Connections::origin_of(const Call& call) const {
+  const auto found = by_peer_.find(call.peer());
   if (found == by_peer_.end()) return Code::closed;
-  return found->second.lock()->host();
+  http::HttpRequest request;
+  for (const char* name : {"x-forwarded-for", "x-forwarded-proto"})
+    for (std::string& value : call.headers(name)) request.headers.push_back({name, std::move(value)});
+  return proxies_.origin_of(request, {.address = found->second.lock()->host(), .uses_tls = certificate_ != nullptr});
 }
 
 std::shared_ptr<void> Connections::protect(const std::string& peer, const std::string& party) {

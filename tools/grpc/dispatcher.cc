@@ -1,13 +1,13 @@
 #include "tools/grpc/dispatcher.h"
 
 #include "base/hash.h"
+#include "net/member_hosts.h"
 #include "node/model/access/key_use.h"
 
 namespace vnetfs::rpc {
 
 namespace {
 
-constexpr std::size_t kCallsMax = 1024, kAnonymousCallsMax = 256;
 constexpr Duration kCheckKeyEvery = seconds(10);
 constexpr std::size_t kOperationIdMin = 16, kOperationIdMax = 128;
 
@@ -32,15 +32,16 @@ Task<Status> ping(const ParentNode* parent, Context& context) {
 
 }  // namespace
 
-Dispatcher::Dispatcher(Env& env, ParentNode& parent, gateway::KeyClients& keys, Connections& connections)
+Dispatcher::Dispatcher(Env& env, ParentNode& parent, gateway::KeyClients& keys, Connections& connections,
+                       const ServerLimits& limits)
     : parent_(parent),
       keys_(keys),
       connections_(connections),
       public_methods_(standard_methods([&parent] { return parent.ready(); })),
-      memory_(env.loop()),
-      anonymous_(kAnonymousCallsMax, "calls without a key are in progress"),
-      authenticating_(kCallsMax, "calls wait for the check of their key"),
-      authenticated_(kCallsMax, "calls are in progress") {
+      memory_(env.loop(), limits.memory),
+      anonymous_(limits.calls / 4, "calls without a key are in progress"),
+      authenticating_(limits.calls, "calls wait for the check of their key"),
+      authenticated_(limits.calls, "calls are in progress") {
   const Methods own = {{"Files/Ping", std::bind_front(ping, &parent)}};
   for (const Methods& group : {own, name_methods(), content_methods(), admin_methods()})
     for (const auto& [name, handler] : group) methods_["/vortex.v1." + name] = handler;
@@ -57,9 +58,10 @@ Task<void> Dispatcher::serve(std::unique_ptr<Call> call) {
 }
 
 Task<Status> Dispatcher::handle(Call& call) {
-  CO_ASSIGN_OR_RETURN(const std::string host, connections_.host_of(call.peer()));
+  CO_ASSIGN_OR_RETURN(const gateway::RequestOrigin origin, connections_.origin_of(call));
+  const std::string& host = origin.address;
   if (const auto open = public_methods_.find(call.method()); open != public_methods_.end()) {
-    CO_ASSIGN_OR_RETURN(const auto slot, anonymous_.admit(host));
+    CO_ASSIGN_OR_RETURN(const auto slot, anonymous_.admit(net::host_key(host)));
     co_return co_await open->second(call);
   }
   const auto method = methods_.find(call.method());
@@ -69,7 +71,7 @@ Task<Status> Dispatcher::handle(Call& call) {
   const std::string party = net::share_of(key.rights.get(), id);
   CO_ASSIGN_OR_RETURN(const auto slot, authenticated_.admit(party, key.rights->administrator()));
   const auto connection = connections_.protect(call.peer(), party);
-  const node::KeyUse use = connections_.use_tls() ? node::KeyUse::ordinary : node::KeyUse::without_tls;
+  const node::KeyUse use = origin.uses_tls ? node::KeyUse::ordinary : node::KeyUse::without_tls;
   CO_ASSIGN_OR_RETURN(const auto client, co_await keys_.client(node::credential_for(id, use), key.secret, tenant));
   CO_ASSIGN_OR_RETURN(const auto operation, operation_of(call, key));
   Context context{call, host, client->parts, memory_, {call.env(), client->parts.files, operation}};
@@ -98,7 +100,7 @@ Task<Result<net::AccessKey>> Dispatcher::authenticate(Call& call, std::string ho
     co_return Error(Code::unauthenticated, "send an access key in the metadata, as 'authorization: Bearer KEY'");
   const auto given = node::AccessKeyText::parse(header.substr(kBearer.size()));
   if (!given.ok()) co_return Error(Code::unauthenticated, std::string(given.error().message()));
-  CO_ASSIGN_OR_RETURN(const auto slot, authenticating_.admit(host));
+  CO_ASSIGN_OR_RETURN(const auto slot, authenticating_.admit(net::host_key(host)));
   auto key = co_await keys_.find(given->id(), host);
   if (key.is(Code::not_found) || (key.ok() && !(key->secret == given->secret)))
     co_return Error(Code::unauthenticated, "the access key is unknown to this cluster, was revoked or has expired");

@@ -12,7 +12,8 @@ namespace vnetfs::rpc {
 
 class Dispatcher {
  public:
-  Dispatcher(Env& env, ParentNode& parent, gateway::KeyClients& keys, Connections& connections);
+  Dispatcher(Env& env, ParentNode& parent, gateway::KeyClients& keys, Connections& connections,
+             const ServerLimits& limits);
   Task<void> serve(std::unique_ptr<Call> call);
 
  private:

@@ -22,7 +22,8 @@ struct ServerOptions {
   bool plain = false;            // the transport of the cluster
   std::string certificate, key;  // PEM files; empty: without TLS
   std::uint64_t servers = 1;     // on this machine
-  VORTEX_FIELDS(node, cluster, plain, certificate, key, servers)
+  std::string trusted_proxies;   // valid
+  VORTEX_FIELDS(node, cluster, plain, certificate, key, servers, trusted_proxies)
 };
 
 // Counts the gRPC calls that have ended since the previous Question was sent to the node.

@@ -37,15 +37,16 @@ Task<int> run(Env& env, std::string node_version) {
   const auto options = co_await link.receive<ServerOptions>();
   const auto cluster = check_options(options, node_version);
   if (!cluster.ok()) co_return refuse_to_start(link, cluster.error());
-  Connections connections(env, *options);
+  const ServerLimits limits(options->servers);
+  Connections connections(env, *options, limits);
   if (const Status loaded = connections.load_certificate(); !loaded.ok())
     co_return refuse_to_start(link, loaded.error());
   link.send(std::string());
 
   ParentNode parent(env, link);
   gateway::KeyClients keys(env, std::bind_front(&ParentNode::find_key, &parent), *cluster);
-  Dispatcher dispatcher(env, parent, keys, connections);
-  Server server(env, dispatcher);
+  Dispatcher dispatcher(env, parent, keys, connections, limits);
+  Server server(env, dispatcher, limits);
   TaskGroup background(env.loop()), accepting(env.loop());
   background.spawn(parent.receive_answers());
   background.spawn(parent.report_and_probe());

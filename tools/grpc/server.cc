@@ -9,7 +9,7 @@ namespace {
 
 // The memory for what clients have sent and no handler has read. Beyond it, the library ends the calls of any client,
 // so it is more than a message and a window for each call that is admitted.
-constexpr std::size_t kTransportMemory = 3 * kGiB;
+constexpr std::size_t kTransportMemoryPerCall = 3 * kMiB;
 constexpr auto kStopTimeout = std::chrono::seconds(5);
 constexpr int kCallsAcceptedAtOnce = 16;
 
@@ -33,11 +33,12 @@ constexpr std::pair<const char*, int> kTransportSettings[] = {
 
 }  // namespace
 
-Server::Server(Env& env, Dispatcher& dispatcher) : env_(env), dispatcher_(dispatcher), calls_(env.loop()) {
+Server::Server(Env& env, Dispatcher& dispatcher, const ServerLimits& limits)
+    : env_(env), dispatcher_(dispatcher), calls_(env.loop()) {
   grpc::ServerBuilder builder;
   for (const auto& [name, value] : kTransportSettings) builder.AddChannelArgument(name, value);
   builder.SetMaxReceiveMessageSize(kMessageBytesMax);
-  builder.SetResourceQuota(grpc::ResourceQuota().Resize(kTransportMemory));
+  builder.SetResourceQuota(grpc::ResourceQuota().Resize(limits.calls * kTransportMemoryPerCall));
   builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_GZIP, false);
   builder.SetCompressionAlgorithmSupportStatus(GRPC_COMPRESS_DEFLATE, false);
   builder.RegisterAsyncGenericService(&service_);

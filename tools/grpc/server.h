@@ -12,7 +12,7 @@ namespace vnetfs::rpc {
 
 class Server {
  public:
-  Server(Env& env, Dispatcher& dispatcher);
+  Server(Env& env, Dispatcher& dispatcher, const ServerLimits& limits);
   // Takes ownership of the socket.
   void add_connection(int socket);
   // Calls in progress are finished if that does not take long.

@@ -62,7 +62,8 @@ GrpcProcess::GrpcProcess(Env& env, node::Node& node, const NodeSettings& setting
               .plain = settings.node.transport == net::Transport::plain,
               .certificate = settings.http_certificate,
               .key = settings.http_key,
-              .servers = nodes};
+              .servers = nodes,
+              .trusted_proxies = settings.http_trusted_proxies};
 }
 
 Task<Status> GrpcProcess::start() {
