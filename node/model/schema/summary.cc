@@ -116,9 +116,7 @@ const dht::Summarizer kSummarizer{covers, summarize};
 TreeUsage usage_in(ByteView value) {
   const dht::Sums sums = dht::sums_in(value);
   const std::uint64_t high = sums.of[high_bytes] > UINT32_MAX ? UINT64_MAX : sums.of[high_bytes] << kHalfBits;
-  // Negative after attributes were removed that an earlier version had not counted.
-  const std::uint64_t low = sums.of[low_bytes] > INT64_MAX ? 0 : sums.of[low_bytes];
-  return TreeUsage{low, sums.of[names]} + TreeUsage{high, 0};
+  return TreeUsage{sums.of[low_bytes], sums.of[names]} + TreeUsage{high, 0};
 }
 
 dht::Key footprint_key(std::uint64_t tenant) { return key_of(Id(), RecordKind::footprint, encode(tenant)); }
