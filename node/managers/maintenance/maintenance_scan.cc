@@ -16,6 +16,12 @@ constexpr Duration kAgesEvery = seconds(1), kAwakeFor = seconds(1);
 // Partitions that the garbage collector processes concurrently, so that one with much garbage does not delay the
 // others.
 constexpr std::size_t kCollectedAtOnce = 4;
+constexpr Duration kPeriodWhileAwaited = seconds(1);
+
+Duration present_period(const MaintenanceScanOptions& options) {
+  const bool awaited = options.free_space && options.free_space->is_awaited();
+  return awaited ? std::min(options.period, kPeriodWhileAwaited) : options.period;
+}
 }  // namespace
 
 MaintenanceScanner::MaintenanceScanner(Env& env, const LedRecords& records, Placement& placement,
@@ -82,11 +88,12 @@ bool MaintenanceScanner::current(const Watched& watched) const {
 
 std::vector<dht::PartitionNumber> MaintenanceScanner::due(bool urgent) const {
   const Instant now = env_.now();
+  const Duration period = present_period(options_);
   std::vector<std::pair<Instant, dht::PartitionNumber>> found;
   for (const auto& [partition, watched] : watched_) {
     const Instant scanned_at = watched.scanned_at.value_or(now - options_.period);
     bool pressing = watched.prioritize || !current(watched);
-    Duration apart = pressing ? kTick : options_.period;
+    Duration apart = pressing ? kTick : period;
     if ((urgent && !pressing) || (watched.scanned_at && now - scanned_at < apart)) continue;
     // Urgent partitions first; within each kind, those that have waited longest.
     found.emplace_back(pressing ? scanned_at - options_.period : scanned_at, partition);
@@ -140,7 +147,8 @@ Instant MaintenanceScanner::next_check() {
   const Instant now = env_.now();
   if (std::exchange(placement_changes_, placement_.changes()) != placement_.changes())
     awake_until_ = std::max(now, all_idle_until_) + kAwakeFor;
-  return now < awake_until_ ? now : std::min<Instant>(looked_at_ + options_.period, records_.next_check(looked_at_));
+  if (now < awake_until_) return now;
+  return std::min<Instant>(looked_at_ + present_period(options_), records_.next_check(looked_at_));
 }
 
 Status MaintenanceScanner::first_error(Status Watched::*result) const {

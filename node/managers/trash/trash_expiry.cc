@@ -17,13 +17,24 @@ constexpr std::size_t kPurgedPiece = 256, kPiecesAtOnce = 8;
 constexpr Duration kPurgeTimeout = seconds(10);
 // A VersionHistory forgets greater ages.
 constexpr Duration kAgeKnown = std::chrono::hours(24 * 7);
+// An unlisted record stays for this time if its tenant waits for space. Mounts pin an open file within 2 s.
+constexpr Duration kDepartedKeptInShortage = seconds(5);
 
-// Values that are not in memory are missing from `records`, and named by `keys`.
-Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vector<dht::Key> keys) {
+bool is_space_awaited(const FreeSpace& space, ByteView trashed) {
+  const Result<TrashRecord> record = decode_record<TrashRecord>(trashed);
+  return record.ok() && space.is_awaited_by(record->tenant);
+}
+
+// Values that are not in memory are missing from `records`, and named by `keys`. `if_awaited` may be null.
+Task<Status> purge_piece(Tree& tree, std::vector<dht::Record> records, std::vector<dht::Key> keys,
+                         const FreeSpace* if_awaited) {
   for (dht::Key& key : keys) {
     CO_ASSIGN_OR_RETURN(auto record, co_await tree.records().get(std::move(key), kPurgeTimeout));
     if (record) records.push_back(std::move(*record));
   }
+  if (if_awaited)
+    std::erase_if(records, [&](const dht::Record& each) { return !is_space_awaited(*if_awaited, each.value); });
+  if (records.empty()) co_return Status();
   CO_RETURN_IF_ERROR(co_await tree.purge(ChangeTarget::of_member(kRootDirectory), std::move(records), kPurgeTimeout));
   co_return Status();
 }
@@ -98,14 +109,18 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
   Bin& bin = bins_[partition];
   const dht::Partition* state = records_.state(partition);
   if (state == nullptr) co_return Code::not_leader;
-  auto may_be_due = [&](const auto& each) { return is_due(each.second.second, each.second.first, bin); };
+  const dht::Version early = disks_.is_awaited() ? bin.history.unchanged_for(kDepartedKeptInShortage, env_.now()) : 0;
+  auto may_be_due = [&](const auto& each) {
+    const auto& [version, label] = each.second;
+    return is_due(label, version, bin) || (label.kept_s == tree_.trash().departed_s() && version <= early);
+  };
   if (state->changed(section_of(RecordKind::trash)) <= bin.walked && std::ranges::none_of(bin.oldest, may_be_due))
     co_return false;
   const dht::Version applied = state->applied();
   decltype(bin.oldest) oldest;
   const dht::RecordRange range = all_of_kind(tree_.partition_keys().bins()[partition], RecordKind::trash);
   std::uint64_t items = 0, bytes = 0;
-  std::vector<dht::Key> due;
+  std::vector<dht::Key> due, awaited;
   VisitRecord visit = [&](const dht::PackedRecord& record) {
     const dht::KeyView key = record.key();
     const std::optional<TrashLabel> label = trash_label_in(key.name);
@@ -115,7 +130,12 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
     auto& [version, earliest] = oldest.try_emplace(label->kept_s, record.version(), *label).first->second;
     version = std::min(version, record.version());
     earliest.removed = std::min(earliest.removed, label->removed);
-    if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin)) due.push_back(key.copy());
+    if (due.size() < kDueAtOnce && is_due(*label, record.version(), bin)) {
+      due.push_back(key.copy());
+    } else if (record.version() <= early && awaited.size() < kDueAtOnce && !is_listed_in_trash(key.name) &&
+               (record.in_file() || is_space_awaited(disks_, record.value()))) {
+      awaited.push_back(key.copy());
+    }
     return true;
   };
   const Instant begun = env_.now();
@@ -126,11 +146,13 @@ Task<Result<bool>> TrashExpiry::expire(dht::PartitionNumber partition) {
   bin.walked = applied;
   bin.oldest = std::move(oldest);
   const bool more = due.size() == kDueAtOnce;
-  if (!due.empty()) CO_RETURN_IF_ERROR(co_await purge(partition, std::move(due)));
+  if (!due.empty()) CO_RETURN_IF_ERROR(co_await purge(partition, std::move(due), false));
+  if (!awaited.empty()) CO_RETURN_IF_ERROR(co_await purge(partition, std::move(awaited), true));
   co_return more;
 }
 
-Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht::Key> due) {
+Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht::Key> due, bool if_awaited) {
+  const FreeSpace* filter = if_awaited ? &disks_ : nullptr;
   BoundedTasks tasks(env_.loop(), kPiecesAtOnce);
   for (std::size_t at = 0; at < due.size();) {
     const dht::Partition* state = records_.state(partition);
@@ -144,7 +166,7 @@ Task<Status> TrashExpiry::purge(dht::PartitionNumber partition, std::vector<dht:
       if (packed == nullptr || packed->in_file()) continue;
       records.push_back({std::move(due[at]), packed->version(), to_vector(packed->value())});
     }
-    co_await tasks.start(purge_piece(tree_, std::move(records), std::move(elsewhere)));
+    co_await tasks.start(purge_piece(tree_, std::move(records), std::move(elsewhere), filter));
   }
   co_return co_await tasks.join();
 }

@@ -47,7 +47,8 @@ class TrashExpiry {
   Task<JobRun> run_once();
   // Returns whether more is due than it has purged.
   Task<Result<bool>> expire(dht::PartitionNumber partition);
-  Task<Status> purge(dht::PartitionNumber partition, std::vector<dht::Key> due);
+  // With `if_awaited`, only the records of tenants that wait for space.
+  Task<Status> purge(dht::PartitionNumber partition, std::vector<dht::Key> due, bool if_awaited);
   bool is_due(const TrashLabel& label, dht::Version version, const Bin& bin) const;
 
   Env& env_;

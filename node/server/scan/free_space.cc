@@ -13,6 +13,11 @@ void FreeSpace::shorten_for(std::uint64_t tenant, Duration grace) {
   tenants_[{tenant, grace}] = now + grace + kShortenedFor;
 }
 
+bool FreeSpace::is_awaited_by(TenantTag tenant) const {
+  const auto found = tenant ? tenants_.find({*tenant, Duration(0)}) : tenants_.end();
+  return found != tenants_.end() && clock_.now() < found->second;
+}
+
 Duration FreeSpace::grace_of(const ChunkRecord& chunk, Duration full) const {
   Duration shortest = grace(chunk.all_holders(), full);
   if (!chunk.tenant) return shortest;

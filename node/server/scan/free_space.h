@@ -49,6 +49,9 @@ class FreeSpace {
   }
   // The deleted chunks of the tenant with this tag have at most this grace period, for the next scans.
   void shorten_for(std::uint64_t tenant, Duration grace);
+  // Whether writes of this tenant, or of any, wait for garbage to be erased.
+  bool is_awaited_by(TenantTag tenant) const;
+  bool is_awaited() const { return shortest_grace(kShortestGrace) == Duration(0); }
   // By its holders and its tenant.
   Duration grace_of(const ChunkRecord& chunk, Duration full) const;
   Duration shortest_grace(Duration full) const;
