@@ -246,8 +246,9 @@ Quotas* Node::Parts::open_quotas() {
 
 SpaceGuard& Node::Parts::open_space_guard() {
   auto abandoned = std::bind_front(&Inventory::abandoned, &managers->inventory());
-  const UnrecordedChunks::Node self{env,      membership->id(), *chunks, files->chunk_records(), options.reclaim_grace,
-                                    abandoned};
+  auto earlier = std::bind_front(&Inventory::abandon_earlier_copies, &managers->inventory());
+  const UnrecordedChunks::Node self{env,       membership->id(), *chunks, files->chunk_records(), options.reclaim_grace,
+                                    abandoned, earlier};
   footprints =
       std::make_unique<FootprintCounter>(dispatcher, *membership, metadata->host(), managers->free_space(), self);
   auto report = [this](std::string text) { managers->events().add("tenant", std::move(text)); };

@@ -127,6 +127,11 @@ void Inventory::abandoned(const ChunkId& chunk) {
   changed(chunk);
 }
 
+void Inventory::abandon_earlier_copies() {
+  if (std::exchange(abandons_earlier_, true)) return;
+  if (std::ranges::any_of(orphans_, [](const auto& each) { return each.second.earlier; })) schedule();
+}
+
 void Inventory::schedule() {
   scheduled_ = env_.now() + options_.first;
   reschedule();
@@ -286,10 +291,13 @@ Task<std::optional<net::CopyId>> Inventory::orphan_past_grace(ChunkId chunk) {
   if (orphans_.size() >= kOrphansMax && !orphans_.contains(chunk)) co_return std::nullopt;
   OrphanedCopy& stray = orphans_[chunk];
   // The grace period begins again if the chunk has been stored again.
-  if (stray.copy != info->number) stray = {.copy = info->number, .since = env_.now()};
+  if (stray.copy != info->number) stray = {.copy = info->number, .since = env_.now(), .earlier = !confirmed_};
   stray.pass = stats_.passes;
-  if (env_.now() - stray.since < orphan_grace()) co_return std::nullopt;
-  co_return copy_id_of(chunk, *info);
+  const bool hurries = stray.earlier && abandons_earlier_ && orphan_grace() > kOrphanGraceMin;
+  const Instant due = stray.since + (hurries ? kOrphanGraceMin : orphan_grace());
+  if (env_.now() >= due) co_return copy_id_of(chunk, *info);
+  if (hurries) scheduled_ = std::min<Instant>(scheduled_, due + options_.first);
+  co_return std::nullopt;
 }
 
 Task<void> Inventory::report_changed() {

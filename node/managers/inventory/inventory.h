@@ -82,6 +82,8 @@ class Inventory {
   }
   // The store of this copy has ended long ago: if it has no record, reports it soon, without a grace period.
   void abandoned(const ChunkId& chunk);
+  // Gives the orphans that were found at the node's start the shortest grace period.
+  void abandon_earlier_copies();
   // The copy or shard with this value id was lost or quarantined, or is intact again: reports it soon.
   void changed(const ChunkId& chunk);
   // The records may have lost copies of this node: has an inventory begin as soon as after a start.
@@ -104,6 +106,7 @@ class Inventory {
     CopyNumber copy;
     Instant since;
     std::uint64_t pass = 0;
+    bool earlier = false;  // it may have been stored before the start
   };
   Task<JobRun> run_once();
   Instant next_pass() const;
@@ -135,6 +138,7 @@ class Inventory {
   std::uint64_t listed_ = 0;  // by the last inventory, if it was complete and found nothing missing
   bool degraded_ = false;     // this inventory has met a chunk that lacks copies or shards
   bool confirmed_ = false;
+  bool abandons_earlier_ = false;
   bool requested_ = false;  // the next inventory is to begin at once
   Instant scheduled_ = Instant::max();
   Instant begun_, ended_;  // the times of the last inventory

@@ -75,6 +75,8 @@ Task<Result<net::CountFootprintResponse>> FootprintCounter::answer(net::CountFoo
   response.unrecorded =
       share_of_copy(chunks->bytes(UnrecordedChunks::Kind::copy)) + chunks->bytes(UnrecordedChunks::Kind::stripe);
   review_unrecorded(request.tenant, waits);
+  // Nothing tells which tenant has sent them.
+  node_.report_earlier_orphans();
   const dht::Key key = footprint_key(request.tenant);
   dht::RecordRange range = all_of_kind(key.partition_key, RecordKind::footprint);
   range.from = dht::RecordRange::between(key).from;

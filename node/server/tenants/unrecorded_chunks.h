@@ -18,6 +18,7 @@ class UnrecordedChunks {
     ChunkRecords& records;
     Duration orphans_kept;
     std::function<void(const ChunkId&)> report_orphan;  // has the copy erased, unless a file needs it
+    std::function<void()> report_earlier_orphans;       // the same for those from before the start of the node
   };
   enum class Kind { copy, stripe };
 
