@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/hash.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/patches.h"
 #include "node/model/schema/trash.h"
@@ -55,6 +56,8 @@ Footprint fixed_footprint(ByteView value) {
 }
 
 }  // namespace
+
+TenantTag tenant_tag(std::string_view tenant) { return tenant.empty() ? TenantTag() : xxh3(as_bytes(tenant)); }
 
 std::uint64_t quota_bytes_of(const Inode& file) {
   return file.size + (std::max(attribute_bytes(file.attributes), kAttributeBytesFree) - kAttributeBytesFree);

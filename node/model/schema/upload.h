@@ -38,8 +38,10 @@ struct Upload {
   bool scattered = false;
   std::string storage_class;  // that the file names itself; it replaces the classes of `wanted`
   TenantTag tenant;
+  bool by_other = false;  // it is in the tree of that tenant, but its client does not belong to it
+  TenantTag limited_tenant() const { return by_other ? TenantTag() : tenant; }
   VORTEX_FIELDS(state, opened, renewed, wanted, required, stored_by, inode, manifest, scattered, storage_class,
-                kExtensions, tenant)
+                kExtensions, tenant, by_other)
 };
 
 // Written in the batch that replaces or removes content: the references of these uploads to the chunks of `manifest`

@@ -115,7 +115,7 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
     reservation = std::move(*reserved);
   }
   Result<TenantSpace::Reservation> space = TenantSpace::Reservation();
-  if (const TenantTag tenant = plan.tenant())
+  if (const TenantTag tenant = plan.callers_tenant())
     space = co_await tree_.tenant_space->reserve(tenant, footprint_growth(plan, batch));
   if (space.is(Code::cancelled)) co_return space.error();
   if (!space.ok()) co_return co_await refuse_if_current(records_, std::move(batch), space.error(), left());

@@ -17,8 +17,8 @@ bool holds_file(const dht::Key& key) { return name_in(key, RecordKind::entry) ||
 }  // namespace
 
 TenantTag NamespacePlan::tenant(TenantTag previous) const {
-  const TenantTag own = targets_.front()->caller.tenant();
-  return own ? own : previous;
+  if (const TenantTag own = callers_tenant()) return own;
+  return previous ? previous : tenant_tag_at(targets_.front()->path);
 }
 
 void NamespacePlan::write(dht::Key key, ByteVector value) {

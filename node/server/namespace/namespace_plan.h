@@ -75,8 +75,9 @@ class NamespacePlan : public BatchPlan {
   Fate fate_of(const Id& file) const;
   std::vector<UploadKey> version_uploads;  // that it commits for copies of files
 
-  // The tenant that is charged for a record which the plan writes: that of its caller, or else the previous one.
-  TenantTag tenant(TenantTag previous = std::nullopt) const;
+  // The tenant that is charged for a file: that of the caller, or else the previous one, or else that of the path.
+  TenantTag tenant(TenantTag previous) const;
+  TenantTag callers_tenant() const { return targets_.front()->caller.tenant(); }
 
   // These two change records other than entries, inodes and directory headers.
   void write(dht::Key key, ByteVector value);

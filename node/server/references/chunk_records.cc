@@ -88,7 +88,8 @@ Task<Result<bool>> ChunkRecords::used_by(ChunkId chunk, Id stored_by, Duration t
 }
 
 Task<Result<UploadKey>> ChunkRecords::open_upload(Id partition_key, Upload upload_record, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const auto space, co_await tenant_space->reserve(upload_record.tenant, kRecordFootprint));
+  CO_ASSIGN_OR_RETURN(const auto space,
+                      co_await tenant_space->reserve(upload_record.limited_tenant(), kRecordFootprint));
   UploadKey name{.partition_key = partition_key, .id = env_.random().id()};
   CO_RETURN_IF_ERROR(co_await open_upload_as(name, std::move(upload_record), timeout));
   co_return name;
@@ -100,6 +101,7 @@ Task<Status> ChunkRecords::open_upload_as(UploadKey name, Upload upload_record, 
   upload.required = upload_record.required;
   upload.stored_by = upload_record.stored_by;
   upload.tenant = upload_record.tenant;
+  upload.by_other = upload_record.by_other;
   upload.opened = upload.renewed = wall_now();
   BatchPlan plan;
   plan.adds_data();

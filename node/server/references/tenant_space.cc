@@ -1,17 +1,16 @@
 #include "node/server/references/tenant_space.h"
 
-#include "node/model/schema/keys.h"
+#include "node/model/access/tenant_names.h"
 
 namespace vnetfs::node {
 
-TenantTag tenant_tag(const KeyIdentity& client) {
-  if (client.tenant.empty()) return std::nullopt;
-  return static_cast<std::uint64_t>(client.tenant_created_ns) ^ (std::uint64_t(hash_of(client.tenant)) << 32);
-}
+TenantTag tenant_tag(const KeyIdentity& client) { return tenant_tag(client.tenant); }
 
-TenantTag tenant_tag(const net::AccessRights* rights) {
-  if (rights == nullptr || rights->tenant().empty()) return std::nullopt;
-  return tenant_tag(static_cast<const Rights*>(rights)->identity());
+TenantTag tenant_tag(const net::AccessRights* rights) { return rights ? tenant_tag(rights->tenant()) : TenantTag(); }
+
+TenantTag tenant_tag_at(const Path& path) {
+  const bool in_tree = path.names.size() > 1 && path.names[0] == kTenantsDirectory.substr(1);
+  return in_tree ? tenant_tag(path.names[1]) : TenantTag();
 }
 
 TenantSpace& TenantSpace::unlimited() {

@@ -7,6 +7,7 @@
 #include "base/result.h"
 #include "base/task.h"
 #include "node/model/access/rights.h"
+#include "node/model/schema/path.h"
 #include "node/model/schema/tenant_tag.h"
 
 namespace vnetfs::node {
@@ -14,6 +15,8 @@ namespace vnetfs::node {
 TenantTag tenant_tag(const KeyIdentity& client);
 // `rights` may be null.
 TenantTag tenant_tag(const net::AccessRights* rights);
+// That of the tenant in whose tree the path would be.
+TenantTag tenant_tag_at(const Path& path);
 
 // This class limits nothing.
 class TenantSpace {

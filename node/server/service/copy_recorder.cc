@@ -141,7 +141,7 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
   }
   CO_ASSIGN_OR_RETURN(Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
   const std::uint64_t growth = upload_record.tenant ? growth_by_recording(copies, options_) : 0;
-  const auto space = co_await chunks_.tenant_space->reserve(upload_record.tenant, growth);
+  const auto space = co_await chunks_.tenant_space->reserve(upload_record.limited_tenant(), growth);
   // What a member has stored would stay uncounted without a record.
   if (!space.ok() && (space.is(Code::cancelled) || !copies.front().by_member)) co_return space.error();
   CopyRequirement rule{upload_record.required};
@@ -164,7 +164,7 @@ Task<Status> CopyRecorder::record_copies(UploadKey upload, std::vector<StoredCop
 Task<Status> CopyRecorder::refer(UploadKey upload, std::vector<ChunkId> chunks, Duration timeout) {
   CO_ASSIGN_OR_RETURN(const Upload upload_record, co_await chunks_.open_upload_record(upload, timeout));
   // Work that a member has begun by itself is not refused.
-  const TenantTag limited = upload_record.stored_by.is_zero() ? TenantTag() : upload_record.tenant;
+  const TenantTag limited = upload_record.stored_by.is_zero() ? TenantTag() : upload_record.limited_tenant();
   CO_ASSIGN_OR_RETURN(const auto space,
                       co_await chunks_.tenant_space->reserve(limited, chunks.size() * kRecordFootprint));
   BoundedTasks tasks(env_.loop(), kChunksAtOnce);

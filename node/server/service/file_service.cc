@@ -184,7 +184,8 @@ Task<Result<OpenedUpload>> FileService::open_upload(Caller caller, std::string p
   opened.required = options_.required_for(opened.policy.replicas_min);
   Upload upload_record{
       .wanted = opened.policy.protection(), .required = opened.required, .stored_by = stored_by(caller)};
-  upload_record.tenant = opened.tenant = caller.tenant();
+  upload_record.by_other = !caller.belongs_to_tenant();
+  upload_record.tenant = opened.tenant = upload_record.by_other ? tenant_tag_at(at.path) : caller.tenant();
   Id partition_key = names_.tree().upload_partition_key(at.directory.id, at.name);
   CO_ASSIGN_OR_RETURN(opened.upload, co_await chunks_.open_upload(partition_key, upload_record, timeout));
   kill_point(env_, kill_points::kUploadOpened);
