@@ -6,6 +6,7 @@
 #include "base/endian.h"
 #include "dht/partition/limits.h"
 #include "node/model/ledger/outbox.h"
+#include "node/model/schema/footprint.h"
 
 namespace vnetfs::node {
 
@@ -77,7 +78,7 @@ LedgerRound::Portion LedgerRound::next_portion() {
         count == kPortionRecords || bytes >= kPortionBytes || portion.of_tenants.size() + 1 == kPortionLedgers;
     if (full || (next.creates_tenant && count > 0)) break;
     if (next.creates_tenant) portion.new_tenant = next.tenant;
-    portion.taken[next.key.partition_key].names.push_back(std::move(next.key.name));
+    portion.taken[next.key.partition_key].names.push_back(next.key.name);
     for (const std::string& entry : next.entries) bytes += portion.entries.emplace_back(entry).size();
     if (!next.tenant.empty()) portion.of_tenants[next.tenant].push_back(std::move(next));
   }
@@ -93,19 +94,24 @@ Task<Status> LedgerRound::append(Portion portion) {
   const std::size_t head_write = plan.write(LedgerHead::key(""), encode_record(head_.value));
   for (const auto& [tenant, events] : portion.of_tenants) {
     StoredRecord<LedgerHead> head;
+    const dht::Key footprint_at = key_of(ledger_home(), RecordKind::ledger_footprint, as_bytes(tenant));
+    StoredRecord<Footprint> footprint;
     if (tenant != portion.new_tenant) {
+      CO_ASSIGN_OR_RETURN(footprint, co_await read_stored<Footprint>(records_, footprint_at, kLedgerStepTimeout));
       CO_ASSIGN_OR_RETURN(head,
                           co_await read_stored<LedgerHead>(records_, LedgerHead::key(tenant), kLedgerStepTimeout));
     }
     if (!head.exists()) head.value = LedgerHead::create(env_.random());
     std::vector<std::string> entries;
     for (const Pending& each : events) {
+      footprint.value.bytes += footprint_of(each.key.name, ByteView()).bytes;
       if (each.reason == EventReason::audit) head.value.takes_precautions = true;
       if (each.reason != EventReason::precaution || head.value.takes_precautions)
         entries.insert(entries.end(), each.entries.begin(), each.entries.end());
     }
     head.value.append(entries, plan);
     plan.write(LedgerHead::key(tenant), encode_record(head.value));
+    plan.write(footprint_at, encode_record(Footprint{tenant_tag(tenant), footprint.value.bytes}));
   }
   for (const auto& [outbox, events] : portion.taken) plan.write(AppendedEvents::key(outbox), encode_record(events));
   CO_ASSIGN_OR_RETURN(const dht::Commit commit, co_await records_.commit(plan.take(), kLedgerStepTimeout));

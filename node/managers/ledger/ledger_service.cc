@@ -59,6 +59,7 @@ Task<Status> attest_file(Namespace* names, Caller caller, net::AttestFileRequest
   LedgerEvent event = event_by(caller.rights.get(), "attest", at.path.to_string());
   event.with("inode", file.id.short_hex()).with("size", file.size).with("etag", to_hex(file.etag));
   event.content = content_digest(file.size, request.sha256.bytes);
+  CO_ASSIGN_OR_RETURN(const auto space, co_await tree.tenant_space->reserve(caller.tenant(), ledger_footprint(event)));
   dht::Batch batch{.adds_data = true};
   add_events(tree.env(), batch, tree.partition_keys().bin_near(at.directory.id), {std::move(event)});
   CO_RETURN_IF_ERROR(co_await tree.records().commit(std::move(batch), timeout));

@@ -129,6 +129,9 @@ Task<Status> Notifier::answer(Caller caller, net::BucketNotifications request, D
   std::set<std::string> webhooks;
   for (const net::NotificationRule& rule : request.rules)
     if (webhooks.insert(webhook_in(rule.target)).second) event.with("webhook", webhook_in(rule.target));
+  TenantSpace& space = *names_.tree().tenant_space;
+  CO_ASSIGN_OR_RETURN(const auto reserved,
+                      co_await space.reserve(caller.tenant(), ledger_footprint(event), SpaceUse::history));
   RecordedAct act(env_, parts_.records, std::move(event));
   const ChangeTable change = [&](NotificationTable& table) {
     return table.set_rules(request, directory.id, env_.random());

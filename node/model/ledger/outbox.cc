@@ -7,6 +7,7 @@
 #include "dht/partition/key_space.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/file_description.h"
+#include "node/model/schema/footprint.h"
 
 namespace vnetfs::node {
 
@@ -53,24 +54,34 @@ std::vector<std::string> PendingEvents::entries() const {
   return all;
 }
 
+// The entry is in two ledgers. Tenants have no say in snapshots.
+std::uint64_t ledger_footprint(const LedgerEvent& event) {
+  if (event.tenant.empty() || event.action.starts_with("snapshot")) return 0;
+  return kRecordFootprint + 2 * event.to_entry().size();
+}
+
 void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<LedgerEvent> events) {
   const FileTime now = std::max<FileTime>(0, env.clock().wall_now().time_since_epoch().count());
   const std::string time = precise_time_text(now);
-  std::array<std::uint8_t, 16> name;
+  std::array<std::uint8_t, kPendingEventsIdBytes> name;
   store_be64(name.data(), static_cast<std::uint64_t>(now));
   std::uint64_t number = env.random().next() / 2;
   for (auto next = events.begin(); next != events.end();) {
     PendingEvents pending{.tenant = next->tenant, .reason = next->reason};
+    Footprint footprint{tenant_tag(pending.tenant)};
     for (std::size_t bytes = 0;
          next != events.end() && next->tenant == pending.tenant && next->reason == pending.reason; ++next) {
       next->time = time;
       bytes += next->entry_size_max();
       if (bytes > kLedgerEntryMax && !pending.events.empty()) break;
+      footprint.bytes += ledger_footprint(*next);
       pending.events.push_back(std::move(*next));
     }
     extract_prefix(pending);
     store_be64(name.data() + sizeof(now), number++);
-    batch.writes.push_back({key_of(outbox, RecordKind::pending_events, name), encode_record(pending)});
+    dht::Key key = key_of(outbox, RecordKind::pending_events, name);
+    if (footprint.bytes > 0) std::ranges::copy(encode_record(footprint), std::back_inserter(key.name));
+    batch.writes.push_back({std::move(key), encode_record(pending)});
   }
 }
 

@@ -22,6 +22,8 @@ struct PendingEvents {
   VORTEX_FIELDS(tenant, prefix, events, kExtensions, reason)
 };
 
+// What the event adds to the footprint of its tenant.
+std::uint64_t ledger_footprint(const LedgerEvent& event);
 // Appends the writes of the events to the batch, and sets their time.
 void add_events(Env& env, dht::Batch& batch, const Id& outbox, std::vector<LedgerEvent> events);
 // The text that replaces the path of a directory that was removed, or is too deep.

@@ -20,7 +20,8 @@ inline Id attempt_id(Id session, std::uint64_t number) {
 // Removed by the garbage collector, like the records of operations.
 struct CancelledAttempt {
   static constexpr std::uint8_t kFormat = 1;
-  VORTEX_FIELDS()
+  TenantTag tenant;
+  VORTEX_FIELDS(kExtensions, tenant)
 };
 inline dht::Key cancelled_attempt_key(const Id& file, const Id& attempt) {
   return key_of(file, RecordKind::operation, attempt.bytes);

@@ -19,7 +19,8 @@ struct Departure {
   Id directory;        // with the new name
   std::string name;    // empty if the file was removed
   ByteVector trashed;  // then the name of its TrashRecord, in the bin of this partition
-  VORTEX_FIELDS(directory, name, trashed)
+  TenantTag tenant;
+  VORTEX_FIELDS(directory, name, trashed, kExtensions, tenant)
 };
 
 // `partition_key`: that of the former entry.

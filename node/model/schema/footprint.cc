@@ -3,8 +3,12 @@
 #include <algorithm>
 
 #include "base/hash.h"
+#include "node/model/schema/attempt.h"
 #include "node/model/schema/chunk_record.h"
+#include "node/model/schema/departure.h"
+#include "node/model/schema/last_batch.h"
 #include "node/model/schema/patches.h"
+#include "node/model/schema/session.h"
 #include "node/model/schema/trash.h"
 #include "node/model/schema/xattrs.h"
 
@@ -50,9 +54,24 @@ Footprint chunk_footprint(ByteView value) {
 }
 
 template <class Record>
-Footprint fixed_footprint(ByteView value) {
+Footprint fixed_footprint(ByteView value, std::uint64_t bytes = kRecordFootprint) {
   const Result<Record> record = decode_record<Record>(value);
-  return record.ok() ? Footprint{record->tenant, kRecordFootprint} : Footprint();
+  return record.ok() ? Footprint{record->tenant, bytes} : Footprint();
+}
+
+Footprint operation_footprint(ByteView key_name, ByteView value) {
+  const std::uint64_t bytes = Id::kSize + key_name.size() + value.size();
+  static_assert(sizeof(OperationId) < Id::kSize);
+  if (key_name.size() == 1 + sizeof(OperationId)) return fixed_footprint<OperationRecord>(value, bytes);
+  if (is_last_batch(key_name)) return fixed_footprint<LastBatch>(value, bytes);
+  // These two have names of the same form.
+  if (value.size() < Id::kSize) return fixed_footprint<CancelledAttempt>(value, bytes);
+  return fixed_footprint<Departure>(value, bytes);
+}
+
+Footprint stored_footprint(ByteView encoded) {
+  const Result<Footprint> stored = decode_record<Footprint>(encoded);
+  return stored.ok() ? *stored : Footprint();
 }
 
 }  // namespace
@@ -84,6 +103,13 @@ Footprint footprint_of(ByteView key_name, ByteView value) {
   if (name_in(key_name, RecordKind::chunk)) return chunk_footprint(value);
   if (name_in(key_name, RecordKind::reference)) return fixed_footprint<Reference>(value);
   if (name_in(key_name, RecordKind::upload)) return fixed_footprint<Upload>(value);
+  if (name_in(key_name, RecordKind::open_file)) return fixed_footprint<OpenFileRecord>(value, Id::kSize + value.size());
+  // Each lock can have a LockHold.
+  if (name_in(key_name, RecordKind::locks)) return fixed_footprint<FileLocks>(value, Id::kSize + 2 * value.size());
+  if (name_in(key_name, RecordKind::operation)) return operation_footprint(key_name, value);
+  if (name_in(key_name, RecordKind::ledger_footprint)) return stored_footprint(value);
+  if (const auto name = name_in(key_name, RecordKind::pending_events); name && name->size() > kPendingEventsIdBytes)
+    return stored_footprint(name->subspan(kPendingEventsIdBytes));
   return {};
 }
 

@@ -12,9 +12,14 @@ inline constexpr std::uint64_t kNameFootprint = 512, kRecordFootprint = 256;
 // What a quota counts: the size, and the extended attributes beyond their first KiB.
 std::uint64_t quota_bytes_of(const Inode& file);
 
+// The ledger stores its own: behind so many bytes of the name of pending events, and later as a record.
+inline constexpr std::size_t kPendingEventsIdBytes = 16;
+
 struct Footprint {
+  static constexpr std::uint8_t kFormat = 1;
   TenantTag tenant;
   std::uint64_t bytes = 0;
+  VORTEX_FIELDS(tenant, bytes)
 };
 
 // With a content that is kept in the metadata, but without chunks.

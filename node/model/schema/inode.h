@@ -206,7 +206,8 @@ struct OperationRecord {
   std::uint64_t size = 0;
   chunker::Etag etag{};
   std::optional<VersionLabel> label;  // also of a version that it deleted
-  VORTEX_FIELDS(at, id, version, size, etag, kExtensions, label)
+  TenantTag tenant;
+  VORTEX_FIELDS(at, id, version, size, etag, kExtensions, label, tenant)
 };
 
 // The root's id is the same in every cluster.

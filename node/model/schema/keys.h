@@ -46,13 +46,14 @@ enum class RecordKind : std::uint8_t {
   chunk = 0xb0,      // the partition key is the chunk id
   reference = 0xb1,  // + upload id; the partition key is the chunk id
   // See docs/formats/ledger.md. No client may read these:
-  pending_events = 0xc0,     // + time and number; the partition key is an outbox
+  pending_events = 0xc0,     // + time, number and any Footprint; the partition key is an outbox
   backlog_full = 0xc1,       // the partition key is a bin, as for the next one
   auditing = 0xc2,           // some directory of the cluster has or had audit=on
   ledger_head = 0xd0,        // + tenant
   ledger_segment = 0xd1,     // + ledger id and last index
   appended_events = 0xd2,    // + outbox
   recorded_recovery = 0xd3,  // + epoch, rollback; the partition key is a bin
+  ledger_footprint = 0xd5,   // + tenant
   // See docs/formats/change-feed.md. No client may read these either. The partition key is a bin:
   change_rules = 0xc3,
   cursor_key = 0xc4,

@@ -12,7 +12,8 @@ struct LastBatch {
   static constexpr std::uint8_t kFormat = 1;
   OperationId operation{};
   std::uint32_t lost = 0;  // changes of names that it has left out
-  VORTEX_FIELDS(operation, lost)
+  TenantTag tenant;
+  VORTEX_FIELDS(operation, lost, kExtensions, tenant)
 };
 inline constexpr Duration kLastBatchKept = std::chrono::hours(7 * 24);
 

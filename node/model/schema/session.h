@@ -48,7 +48,8 @@ struct OpenFileRecord {
   static constexpr std::uint8_t kFormat = 1;
   static constexpr std::size_t kSessionsMax = 4096;
   std::vector<Id> sessions;
-  VORTEX_FIELDS(sessions)
+  TenantTag tenant;
+  VORTEX_FIELDS(sessions, kExtensions, tenant)
 };
 
 // Locks of fcntl() apply to a range; those of flock() to the whole file. They do not affect each other.
@@ -82,7 +83,8 @@ struct FileLocks {
   static constexpr std::size_t kLocksMax = 1024;  // of each list
   std::vector<AdvisoryLock> held;
   std::vector<WaitingLock> waiting;  // to find deadlocks
-  VORTEX_FIELDS(held, waiting)
+  TenantTag tenant;
+  VORTEX_FIELDS(held, waiting, kExtensions, tenant)
 };
 
 // Exists from an owner's first lock on the file until the last one is released, so that changes can depend on it. Each

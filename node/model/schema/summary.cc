@@ -83,10 +83,15 @@ bool covers(ByteView name) {
     case RecordKind::trash:
     case RecordKind::upload:
     case RecordKind::reference:
+    case RecordKind::operation:
+    case RecordKind::pending_events:
+    case RecordKind::ledger_footprint:
       return true;
     case RecordKind::header:
     case RecordKind::fork:
     case RecordKind::write_lease:
+    case RecordKind::open_file:
+    case RecordKind::locks:
     case RecordKind::chunk:
       return name.size() == 1;
     default:

@@ -101,6 +101,15 @@ Status check_limits(const dht::TokenLimits& limits) {
   return Status();
 }
 
+// Such a change needs no space. It cannot be repeated without one that does.
+bool withdraws_access(const AccessRecords& before, const AccessRecords& after) {
+  auto count = [](const AccessRecords& all) {
+    const auto enabled = std::ranges::count_if(all.users, [](const auto& user) { return !user.second.disabled; });
+    return all.keys.size() + all.users.size() + all.groups.size() + all.buckets.size() + std::size_t(enabled);
+  };
+  return count(after) < count(before);
+}
+
 }  // namespace
 
 AccessRegistry::AccessRegistry(Env& env, dht::Records& records)
@@ -223,7 +232,15 @@ Task<Result<bool>> AccessRegistry::commit_edit(const Rights* author, Edit edit, 
       co_return Error(Code::precondition_failed,
                       "no other key can administer the cluster; create one first: vortex key create rwa:/");
     dht::Batch batch = after.changes_since(before);
-    if (author) add_events(env_, batch, outbox_beside(keys_partition_key()), access_events(*author, before, after));
+    std::vector<LedgerEvent> events;
+    if (author) events = access_events(*author, before, after);
+    std::shared_ptr<const void> space;
+    if (author && !author->tenant().empty() && reserve_space && !withdraws_access(before, after)) {
+      std::uint64_t bytes = 0;
+      for (const LedgerEvent& event : events) bytes += ledger_footprint(event);
+      CO_ASSIGN_OR_RETURN(space, co_await reserve_space(author->identity(), bytes));
+    }
+    if (author) add_events(env_, batch, outbox_beside(keys_partition_key()), std::move(events));
     if (batch.writes.size() >= dht::kBatchItemsMax)
       co_return Error(Code::too_large, "it has too many users; remove some of them first");
     CO_ASSIGN_OR_RETURN(dht::Commit commit, co_await records_.commit(std::move(batch), deadline - env_.now()));

@@ -112,6 +112,9 @@ class AccessRegistry {
 
   std::int64_t wall_now() const;
 
+  // If set, admits the events of a tenant's change to its space. The result is kept until the commit has ended.
+  std::function<Task<Result<std::shared_ptr<const void>>>(const KeyIdentity&, std::uint64_t bytes)> reserve_space;
+
  private:
   // Like change(). All writes of access records take this way, which advances the counters. Without an `author`, the
   // ledger gets no event.

@@ -242,7 +242,8 @@ Task<Result<LeasedDirectory::Outcome>> LeasedDirectory::try_add(const Addition& 
     added.entries[i] = plan_entry(plan, loaded, entry, addition.salt, lock);
     plan.adds_data();
   }
-  plan.write(last_batch_key(id_, lease_.hold), encode_record(LastBatch{*addition.change.operation, added.lost}));
+  plan.write(last_batch_key(id_, lease_.hold),
+             encode_record(LastBatch{*addition.change.operation, added.lost, plan.callers_tenant()}));
   if (addition.modified != 0) plan.set_modified(addition.directory, addition.modified);
   CO_ASSIGN_OR_RETURN(const CommitOutcome commit, co_await tx_.commit(plan, addition.change));
   added.limited = commit.under_quota;

@@ -27,7 +27,7 @@ Task<Status> plan_removal(TreeTransaction& tx, NamespacePlan& plan, Action actio
                           const Slot& slot, const Precondition& only_if, const Tree::Trash& trash);
 // Requires that the sessions that have the file open do not change, and adds one. Returns whether there are any.
 Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, bool own_record,
-                             const std::optional<Id>& session, bool read_only = false);
+                             const std::optional<Id>& session, bool read_only = false, TenantTag tenant = std::nullopt);
 Task<Status> plan_content_move(TreeTransaction& tx, NamespacePlan& plan, const Inode& inode, Id from, Id to);
 
 // Adds that the upload is committed for this file, on condition that it is open.

@@ -115,8 +115,10 @@ Task<Result<dht::Commit>> TreeTransaction::commit_batch(NamespacePlan& plan, Com
     reservation = std::move(*reserved);
   }
   Result<TenantSpace::Reservation> space = TenantSpace::Reservation();
-  if (const TenantTag tenant = plan.callers_tenant())
-    space = co_await tree_.tenant_space->reserve(tenant, footprint_growth(plan, batch));
+  if (const TenantTag tenant = plan.callers_tenant()) {
+    const FootprintGrowth growth = footprint_growth(plan, batch);
+    space = co_await tree_.tenant_space->reserve(tenant, growth.bytes, growth.use);
+  }
   if (space.is(Code::cancelled)) co_return space.error();
   if (!space.ok()) co_return co_await refuse_if_current(records_, std::move(batch), space.error(), left());
   co_return co_await records_.commit(std::move(batch), left());

@@ -110,7 +110,7 @@ Task<Result<std::string>> Namespace::pin_open(Caller caller, std::string path, I
   change.timeout = timeout;
   change.only_if.inode = at.file ? at.file : file;
   change.attempt = attempt;
-  PinOptions how{.read_only = !caller.may(Permission::write, at.path), .follows = !at.file};
+  PinOptions how{.read_only = !caller.may(Permission::write, at.path), .follows = !at.file, .tenant = caller.tenant()};
   const Permission right = how.read_only ? Permission::read : Permission::write;
   if (!caller.has_same_rights_everywhere())
     how.may_follow = std::bind_front(&DirectoryPaths::in_reach, &paths_, caller, right, timeout);

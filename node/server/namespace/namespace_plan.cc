@@ -267,11 +267,12 @@ void NamespacePlan::operation(const EntryLocation& location, const Change& chang
             OperationRecord{now, result.id, result.version, result.size, result.etag, result.attributes.label});
 }
 
-void NamespacePlan::operation(const EntryLocation& location, const Change& change, const OperationRecord& record) {
+void NamespacePlan::operation(const EntryLocation& location, const Change& change, OperationRecord record) {
   if (!change.operation) return;
   dht::Key key = key_of(location.partition_key, RecordKind::operation, *change.operation);
   operation_ = require_absent(key);
   operation_part_ = location.part;
+  record.tenant = callers_tenant();
   write(std::move(key), encode_record(record));
 }
 
@@ -291,6 +292,7 @@ void NamespacePlan::steps(const EntryLocation& location, const std::vector<Chang
   for (const ChangeStep& step : all) {
     add_target(*step.target);
     OperationRecord record{.at = now, .id = result.id, .version = ++version, .size = step.size, .etag = step.etag};
+    record.tenant = step.target->caller.tenant();
     dht::Key key = key_of(location.partition_key, RecordKind::operation, step.operation);
     steps_.push_back(require_absent(key));
     write(std::move(key), encode_record(record));

@@ -134,7 +134,7 @@ class NamespacePlan : public BatchPlan {
   bool has_snapshots(std::size_t failed) const { return snapshots_ == failed; }
 
  private:
-  void operation(const EntryLocation& location, const Change& change, const OperationRecord& record);
+  void operation(const EntryLocation& location, const Change& change, OperationRecord record);
   PlannedChange& describe(Action action, ChangedName at, std::optional<Inode> before, std::optional<Inode> after);
   void write_entry(const EntryLocation& location, Entry entry);
   void erase_entry(const Slot& slot);

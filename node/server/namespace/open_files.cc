@@ -108,7 +108,7 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
   NamespacePlan plan(at);
   const Result<bool> linked = co_await plan_own_record(tx, plan, std::move(*file), change.only_if);
   if (!linked.ok()) co_return retry_if_stale(linked.error());
-  CO_RETURN_IF_ERROR(co_await plan_open(tx, plan, id, *linked, session, how.read_only));
+  CO_RETURN_IF_ERROR(co_await plan_open(tx, plan, id, *linked, session, how.read_only, how.tenant));
   const std::optional<std::size_t> if_cancelled = require_not_cancelled(plan, id, change.attempt);
   auto outcome = co_await tx.commit(plan, change);
   // The directory in which it was found is gone, but the file need not be.
@@ -122,7 +122,7 @@ Task<Attempt> try_pin_open(TreeTransaction& tx, const ChangeTarget& at, const Ch
 }  // namespace
 
 Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, bool own_record,
-                             const std::optional<Id>& session, bool read_only) {
+                             const std::optional<Id>& session, bool read_only, TenantTag tenant) {
   const dht::Key key = key_of(file, RecordKind::open_file);
   StoredRecord<OpenFileRecord> stored;
   // Files without an inode record of their own are not pinned for any session.
@@ -140,6 +140,7 @@ Task<Result<bool>> plan_open(TreeTransaction& tx, NamespacePlan& plan, Id file, 
     if (!listed && open.sessions.size() + of_key >= sessions_max)
       co_return Error(Code::busy, "too many clients have the file open");
     if (!listed) open.sessions.push_back(*session);
+    open.tenant = tenant ? tenant : plan.tenant(open.tenant);
     plan.write(key, encode_record(open));
   }
   co_return !open.sessions.empty();

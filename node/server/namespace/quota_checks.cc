@@ -106,24 +106,26 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
   return all;
 }
 
-// A tenant at its limit can still rename, restore, remove and empty the trash. Only a long path makes the record in
-// the trash so much larger than the entry that it needs room.
-std::uint64_t footprint_growth(const NamespacePlan& plan, const dht::Batch& batch) {
-  if (plan.changes().empty() && !batch.adds_data) return 0;
-  std::uint64_t written = 0, freed = 0;
+FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& batch) {
+  // Emptying the trash needs no room.
+  if (plan.changes().empty() && !batch.adds_data) return {};
+  std::uint64_t written = 0, freed = 0, history = 0;
+  std::uint64_t for_trash = 0;  // a mount sends removals together with other changes
   for (const PlannedChange& change : plan.changes()) {
     const Action action = change.action;
-    if ((action == Action::keep || action == Action::promote) && is_deletion(plan)) return 0;
     if (change.before && action != Action::lease) freed += footprint_of(*change.before).bytes;
     if (action == Action::restore) freed += footprint_of(change.file()).bytes + kNameFootprint;
-    if (action == Action::remove) freed += 2 * kNameFootprint;
+    if (action == Action::remove) for_trash += 2 * kNameFootprint;
   }
   for (const dht::Write& write : batch.writes) {
+    const bool is_history = name_in(write.key, RecordKind::operation) || name_in(write.key, RecordKind::pending_events);
     if (write.value && !name_in(write.key, RecordKind::upload))
-      written += footprint_of(write.key.name, *write.value).bytes;
+      (is_history ? history : written) += footprint_of(write.key.name, *write.value).bytes;
     if (!write.value && name_in(write.key, RecordKind::link)) freed += kNameFootprint;
   }
-  return written - std::min(written, freed);
+  const std::uint64_t added = written - std::min(written, freed);
+  if (is_deletion(plan)) return {added + history, SpaceUse::removal};
+  return {added + history, added > for_trash ? SpaceUse::records : SpaceUse::history};
 }
 
 Task<Status> check_quota_stays(Tree& tree, const Caller& caller, const Resolved& at, Duration timeout) {

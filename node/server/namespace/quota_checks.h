@@ -9,7 +9,11 @@ namespace vnetfs::node {
 // What the plan adds to each directory.
 std::vector<Growth> growth_of(const NamespacePlan& plan);
 // What the plan, which has become this batch, adds to the footprint of a tenant.
-std::uint64_t footprint_growth(const NamespacePlan& plan, const dht::Batch& batch);
+struct FootprintGrowth {
+  std::uint64_t bytes = 0;
+  SpaceUse use = SpaceUse::records;
+};
+FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& batch);
 
 // `permission_denied` when the name is that of a directory with a quota, and the caller may not write to the directory
 // above. It could otherwise replace the directory by one without a quota.

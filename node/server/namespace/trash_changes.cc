@@ -50,7 +50,8 @@ Task<Attempt> try_restore(TreeTransaction& tx, const ChangeTarget& at, const Cha
 
 }  // namespace
 
-void TrashChanges::depart(const Id& partition_key, std::string_view name, const Id& file, const Departure& departure) {
+void TrashChanges::depart(const Id& partition_key, std::string_view name, const Id& file, Departure departure) {
+  departure.tenant = plan_.callers_tenant();
   if (tree_.trash().departed_s() > 0) plan_.write(departure_key(partition_key, name, file), encode_record(departure));
 }
 

@@ -41,7 +41,7 @@ class TrashChanges {
   bool keep_unlisted(TrashRecord record, const Id& file);
   // `file`: zero for a directory.
   void write(TrashRecord record, TrashLabel label, const Id& file);
-  void depart(const Id& partition_key, std::string_view name, const Id& file, const Departure& departure);
+  void depart(const Id& partition_key, std::string_view name, const Id& file, Departure departure);
   Result<Inode> restore_directory(const TrashRecord& record, const EntryLocation& to, const ChangeTarget& at,
                                   const Inheritance& inherited);
 

@@ -52,6 +52,7 @@ struct PinOptions {
   bool follows = false;
   // If set, it is not followed to a name for which this returns false, nor to one that is not known.
   std::function<Task<Result<bool>>(Id directory, std::string name)> may_follow;
+  TenantTag tenant;  // of the client
 };
 
 // A fifo, socket or device file.

@@ -18,7 +18,9 @@ TenantSpace& TenantSpace::unlimited() {
   return stateless;
 }
 
-Task<Result<TenantSpace::Reservation>> TenantSpace::reserve(TenantTag, std::uint64_t) { co_return Reservation(); }
+Task<Result<TenantSpace::Reservation>> TenantSpace::reserve(TenantTag, std::uint64_t, SpaceUse) {
+  co_return Reservation();
+}
 
 Task<Result<TenantSpace::Reservation>> TenantSpace::reserve_copy(TenantTag, ChunkId, std::uint64_t) {
   co_return Reservation();

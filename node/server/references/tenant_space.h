@@ -18,6 +18,14 @@ TenantTag tenant_tag(const net::AccessRights* rights);
 // That of the tenant in whose tree the path would be.
 TenantTag tenant_tag_at(const Path& path);
 
+// What a tenant needs space for. As its space fills up, these are refused in this order.
+enum class SpaceUse {
+  chunk,
+  records,
+  history,  // of a change that stores nothing new: the record of its operation, and its events
+  removal,  // the same, and the record in the trash
+};
+
 // This class limits nothing.
 class TenantSpace {
  public:
@@ -28,7 +36,7 @@ class TenantSpace {
   virtual ~TenantSpace() = default;
 
   // These fail with Reason::tenant_overuse: `busy` while garbage may still make room, and else `no_space`.
-  virtual Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes);
+  virtual Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use = SpaceUse::records);
   // For a copy of a chunk on this node.
   virtual Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
 };

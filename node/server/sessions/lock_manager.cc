@@ -6,6 +6,7 @@
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/footprint.h"
 
 namespace vnetfs::node {
 
@@ -38,12 +39,12 @@ std::vector<LockCount> changed_counts(const FileLocks& before, const FileLocks& 
 
 }  // namespace
 
-LockManager::LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, LeaseGuard* leases,
-                         std::size_t of_key_max)
-    : env_(env),
+LockManager::LockManager(Tree& tree, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max)
+    : env_(tree.env()),
+      tree_(tree),
       records_(records),
       sessions_(sessions),
-      leases_(leases),
+      leases_(tree.options().leases),
       limit_("locks", of_key_max, std::bind_front(&LockManager::read_count, this)) {}
 
 Task<Result<std::size_t>> LockManager::read_count(Id file, Id session, Duration timeout) {
@@ -66,6 +67,9 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
       co_return Error(Code::too_large, "this access key has too many shared locks on the file");
     CO_RETURN_IF_ERROR(co_await limit_.raise(file, now.session, now.count, deadline - env_.now()));
   }
+  auto size = [](const FileLocks& locks) { return locks.held.size() + locks.waiting.size(); };
+  const std::uint64_t growth = (size(after) - std::min(size(after), size(before.value))) * kRecordFootprint;
+  CO_ASSIGN_OR_RETURN(const auto space, co_await tree_.tenant_space->reserve(after.tenant, growth, SpaceUse::history));
   dht::Key key = key_of(file, RecordKind::locks);
   BatchPlan plan;
   plan.require_version(key, before.version);
@@ -118,7 +122,7 @@ Task<Result<std::optional<AdvisoryLock>>> LockManager::blocker_now(Id file, File
 }
 
 Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait,
-                                           Duration timeout, std::optional<Id> attempt) {
+                                           Duration timeout, std::optional<Id> attempt, TenantTag tenant) {
   const Instant deadline = env_.now() + timeout, until = env_.now() + wait;
   Duration pause = kLockPollMin;
   bool registered = false;   // by this call
@@ -126,6 +130,7 @@ Task<Result<LockAnswer>> LockManager::lock(Id file, AdvisoryLock wanted, std::ui
   while (true) {
     CO_ASSIGN_OR_RETURN(Known known, co_await read(file, deadline));
     FileLocks locks = known.value;
+    if (tenant) locks.tenant = tenant;
     const bool listed = ticket != 0 && waits(locks, wanted.session, ticket);
     LockAnswer answer;
     if (registered && !listed) {
@@ -189,7 +194,7 @@ Task<Result<bool>> LockManager::is_alive(Id file, Id session, std::map<Id, dht::
 // Programs conclude from a shared lock that another process uses the file and keeps it in order. SQLite, for example,
 // then trusts the index of its log, whose last changes a dead machine has not stored.
 Task<Result<LockAnswer>> LockManager::try_lock(Id file, AdvisoryLock wanted, bool only_test, Duration wait,
-                                               Duration timeout, std::optional<Id> attempt) {
+                                               Duration timeout, std::optional<Id> attempt, TenantTag tenant) {
   const Instant deadline = env_.now() + timeout, until = env_.now() + wait;
   std::map<Id, dht::Version> first;
   for (Duration pause = kLockPollMin;; pause = std::min(2 * pause, kLockPollMax)) {
@@ -197,7 +202,7 @@ Task<Result<LockAnswer>> LockManager::try_lock(Id file, AdvisoryLock wanted, boo
     if (only_test) {
       CO_ASSIGN_OR_RETURN(answer, co_await test(file, wanted, deadline - env_.now()));
     } else {
-      CO_ASSIGN_OR_RETURN(answer, co_await lock(file, wanted, 0, Duration(0), deadline - env_.now(), attempt));
+      CO_ASSIGN_OR_RETURN(answer, co_await lock(file, wanted, 0, Duration(0), deadline - env_.now(), attempt, tenant));
     }
     const std::optional<AdvisoryLock>& held = answer.blocked_by;
     if (wait == Duration(0) || !held || held->session == wanted.session) co_return answer;
@@ -233,9 +238,10 @@ Task<Status> LockManager::withdraw(Id file, Id session, std::uint64_t ticket, Du
 }
 
 Task<Result<LockAnswer>> LockManager::grant_lease(Id file, WriteLease lease, Duration timeout,
-                                                  std::optional<Id> attempt) {
+                                                  std::optional<Id> attempt, TenantTag tenant) {
   LockAnswer answer;
   Edit edit = [&](FileLocks& locks) {
+    if (tenant) locks.tenant = tenant;
     const AdvisoryLock* before = find_lease(locks, lease);
     answer.hold = before != nullptr ? before->hold : env_.random().id();
     const bool changed = before == nullptr && node::grant_lease(locks, lease, answer.hold);

@@ -9,6 +9,7 @@
 #include "base/lru_cache.h"
 #include "node/model/protocol/lock_answer.h"
 #include "node/server/namespace/lease_guard.h"
+#include "node/server/namespace/tree.h"
 #include "node/server/references/stored_record.h"
 #include "node/server/sessions/key_limit.h"
 #include "node/server/sessions/session_registry.h"
@@ -18,28 +19,29 @@ namespace vnetfs::node {
 class LockManager {
  public:
   // The arguments must outlive it. `of_key_max`: locks and waiting requests of one access key through this member.
-  // `leases` may be null.
-  LockManager(Env& env, dht::Records& records, SessionRegistry& sessions, LeaseGuard* leases, std::size_t of_key_max);
+  LockManager(Tree& tree, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max);
 
-  // A change fails if its client has cancelled the `attempt` (node/model/schema/attempt.h).
+  // A change fails if its client has cancelled the `attempt` (node/model/schema/attempt.h). The locks of a file take
+  // the space of the last `tenant` that has asked for one.
   //
   // Without a ticket, returns at once if the lock is blocked. With one, waits for up to `wait`; call it again with the
   // same ticket to wait longer, or withdraw().
   Task<Result<LockAnswer>> lock(Id file, AdvisoryLock wanted, std::uint64_t ticket, Duration wait, Duration timeout,
-                                std::optional<Id> attempt = std::nullopt);
+                                std::optional<Id> attempt = std::nullopt, TenantTag tenant = std::nullopt);
   // Returns only whether the lock would be blocked.
   Task<Result<LockAnswer>> test(Id file, AdvisoryLock wanted, Duration timeout);
   // Like lock() without a ticket, or like test(). A shared lock of another session counts only once that session has
   // been renewed after the call began; `undecided` if it was neither renewed nor has ended within `wait`, or
   // if a lease was not returned.
   Task<Result<LockAnswer>> try_lock(Id file, AdvisoryLock wanted, bool only_test, Duration wait, Duration timeout,
-                                    std::optional<Id> attempt = std::nullopt);
+                                    std::optional<Id> attempt = std::nullopt, TenantTag tenant = std::nullopt);
   // Releases the range for its owner.
   Task<Status> unlock(Id file, AdvisoryLock range, Duration timeout, std::optional<Id> attempt = std::nullopt);
   Task<Status> withdraw(Id file, Id session, std::uint64_t ticket, Duration timeout,
                         std::optional<Id> attempt = std::nullopt);
   // See LeaseLocksRequest.
-  Task<Result<LockAnswer>> grant_lease(Id file, WriteLease lease, Duration timeout, std::optional<Id> attempt);
+  Task<Result<LockAnswer>> grant_lease(Id file, WriteLease lease, Duration timeout, std::optional<Id> attempt,
+                                       TenantTag tenant = std::nullopt);
   Task<Status> return_lease(Id file, WriteLease lease, std::vector<AdvisoryLock> granted, Duration timeout,
                             std::optional<Id> attempt);
   // Removes all locks of sessions that have ended.
@@ -65,9 +67,10 @@ class LockManager {
   void wake_waiting(const Id& file, const FileLocks& before, const FileLocks& after);
 
   Env& env_;
+  Tree& tree_;
   dht::Records& records_;
   SessionRegistry& sessions_;
-  LeaseGuard* const leases_;
+  LeaseGuard* const leases_;  // may be null
   KeyLimit limit_;
   std::multimap<Id, WaitPoint*> waiting_;  // by file, in order of arrival; each lives in the frame of its wait
   static constexpr std::size_t kAliveMax = 16 * 1024;

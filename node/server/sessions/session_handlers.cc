@@ -116,7 +116,8 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller
   Namespace& names = service.files().names();
   CO_RETURN_IF_ERROR(co_await service.registry().require(lease.session, timeout));
   CO_ASSIGN_OR_RETURN(const Id file, co_await names.file_id(caller, request.handle, Permission::write, timeout));
-  CO_ASSIGN_OR_RETURN(const LockAnswer answer, co_await service.locks().grant_lease(file, lease, timeout, attempt));
+  CO_ASSIGN_OR_RETURN(const LockAnswer answer,
+                      co_await service.locks().grant_lease(file, lease, timeout, attempt, caller.tenant()));
   response.outcome = answer.outcome;
   if (answer.granted()) response.handle = names.handle_under_lock(caller, request.handle, answer.hold);
   co_return response;
@@ -124,7 +125,7 @@ Task<Result<net::LockFileResponse>> serve(SessionService& service, Caller caller
 
 Task<Status> serve(SessionService& service, Caller caller, net::CancelAttemptRequest request, Duration timeout) {
   const Id attempt = attempt_id(session_id(caller.key, request.session), request.attempt);
-  co_return co_await service.cancel_attempt(request.file, attempt, timeout);
+  co_return co_await service.cancel_attempt(request.file, attempt, timeout, caller.tenant());
 }
 
 }  // namespace

@@ -43,19 +43,25 @@ Task<Result<std::size_t>> times_cancelled(dht::Records& records, Id file, Id att
   CO_ASSIGN_OR_RETURN(auto record, co_await records.get(cancelled_attempt_key(file, attempt), timeout));
   co_return std::size_t(record.has_value());
 }
+// A mount needs these records to read and remove files, so they are refused last.
+Task<Result<TenantSpace::Reservation>> reserve_record(FileService& files, TenantTag tenant) {
+  return files.names().tree().tenant_space->reserve(tenant, kRecordFootprint, SpaceUse::removal);
+}
+
 }  // namespace
 
 SessionService::SessionService(FileService& files, dht::Records& records, std::size_t of_key_max)
     : files_(files),
       records_(records),
       registry_(files.env(), records),
-      locks_(files.env(), records, registry_, files.names().tree().options().leases, of_key_max),
+      locks_(files.names().tree(), records, registry_, of_key_max),
       open_files_("open files", of_key_max, std::bind_front(times_open, std::ref(records))),
       cancelled_("cancelled requests", of_key_max, std::bind_front(times_cancelled, std::ref(records))) {}
 
 Task<Result<std::string>> SessionService::pin_open(Caller caller, Id session, std::string path, Id file,
                                                    Duration timeout, std::optional<Id> attempt) {
   CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
+  CO_ASSIGN_OR_RETURN(const auto space, co_await reserve_record(files_, caller.tenant()));
   auto handle = co_await files_.names().pin_open(std::move(caller), std::move(path), session, timeout, attempt, file);
   if (handle.ok()) open_files_.set(file, session, 1);
   co_return handle;
@@ -77,25 +83,28 @@ Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest request
   CO_ASSIGN_OR_RETURN(Id file, co_await files_.names().file_id(caller, request.handle, right, timeout));
   LockAnswer answer;
   if (request.test || request.ticket == 0) {
-    CO_ASSIGN_OR_RETURN(answer,
-                        co_await locks_.try_lock(file, wanted, request.test, request.wait, timeout, request.attempt));
+    CO_ASSIGN_OR_RETURN(answer, co_await locks_.try_lock(file, wanted, request.test, request.wait, timeout,
+                                                         request.attempt, caller.tenant()));
   } else {
-    CO_ASSIGN_OR_RETURN(answer,
-                        co_await locks_.lock(file, wanted, request.ticket, request.wait, timeout, request.attempt));
+    CO_ASSIGN_OR_RETURN(answer, co_await locks_.lock(file, wanted, request.ticket, request.wait, timeout,
+                                                     request.attempt, caller.tenant()));
   }
   if (answer.granted() && !request.test)
     answer.handle = files_.names().handle_under_lock(caller, request.handle, answer.hold);
   co_return answer;
 }
 
-Task<Status> SessionService::cancel_attempt(Id file, Id attempt, Duration timeout) {
+Task<Status> SessionService::cancel_attempt(Id file, Id attempt, Duration timeout, TenantTag tenant) {
   const Status counted = co_await cancelled_.raise(file, attempt, 1, timeout);
   // The client has to repeat it: without this, it cannot release its locks.
   if (counted.is(Code::too_large))
     co_return Error(Code::busy, "too many requests of this access key were lost recently; try again");
   if (!counted.ok()) co_return counted;
+  const auto space = co_await reserve_record(files_, tenant);
+  if (space.is(Code::no_space)) co_return Error(Code::busy, std::string(space.error().message()));
+  if (!space.ok()) co_return space.error();
   BatchPlan plan;
-  plan.write(cancelled_attempt_key(file, attempt), encode_record(CancelledAttempt()));
+  plan.write(cancelled_attempt_key(file, attempt), encode_record(CancelledAttempt{tenant}));
   CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));
   cancelled_.set(file, attempt, 1);
   co_return Status();

@@ -34,7 +34,7 @@ class SessionService {
   // Shared locks require read permission, exclusive ones write permission.
   Task<Result<LockAnswer>> lock(Caller caller, LockRequest request, Duration timeout);
   // Afterwards, the changes above fail if they belong to this attempt. `busy` if its access key has cancelled too many.
-  Task<Status> cancel_attempt(Id file, Id attempt, Duration timeout);
+  Task<Status> cancel_attempt(Id file, Id attempt, Duration timeout, TenantTag tenant = std::nullopt);
 
   // For the garbage collector: releases what belongs to sessions that have ended.
   Task<Status> clean_up(SessionProperty property);

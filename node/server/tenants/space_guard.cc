@@ -12,15 +12,16 @@ namespace vnetfs::node {
 
 namespace {
 
-// The limit is twice the quota, since a file exists beside the one that it replaces, and this much.
-constexpr std::uint64_t kFootprintAllowance = 16 * kMiB;
-// Records may exceed the limit by one in so many parts, so that a store whose chunks have fitted can be committed.
-constexpr std::uint64_t kRecordsMarginOneIn = 20;
+// The allowance has room for a file beside the one that it replaces, or else is a part of the quota; and a fixed part.
+constexpr std::uint64_t kReplacedFileMax = 1 * kGiB, kAllowanceOneIn = 10, kAllowanceFixed = 16 * kMiB;
+// By SpaceUse, in twentieths of the allowance. A store whose chunks have fitted can be committed. Nodes may exceed each
+// limit by one twentieth, which must leave room for renames and removals.
+constexpr std::uint64_t kSpaceMargins[] = {0, 1, 3, 5};
 // Abandoned shards are not erased early, so they may take only one in so many parts of the limit.
 constexpr std::uint64_t kStripesOneIn = 8;
 constexpr std::size_t kUnrecordedChunksMax = 65'536;
 constexpr Duration kTenantQuotaTimeout = seconds(1), kRecountAfter = milliseconds(200), kAdmittedWithin = seconds(3);
-// A replaced file is kept for 30 s, for mounts that have it open. Some scans follow until its chunks are erased.
+// After a failure, the garbage collector takes over within 30 s. Some scans follow until the chunks are erased.
 constexpr Duration kGarbageAwaited = seconds(60), kShortageEndsAfter = seconds(20);
 // Until then, chunks may count both as recorded and as unrecorded.
 constexpr Duration kReviewAwaited = seconds(1);
@@ -48,16 +49,27 @@ struct Shortage {
 
 }  // namespace
 
+std::uint64_t footprint_allowance(std::uint64_t quota) {
+  return std::max(std::min(quota, kReplacedFileMax), quota / kAllowanceOneIn) + kAllowanceFixed;
+}
+
 struct SpaceGuard::Account {
   Account(Loop& loop, const KeyIdentity& client) : name(client.tenant), tag(*tenant_tag(client)), counted(loop) {}
   bool is_limited() const { return quota < kUnlimited / 4; }
-  std::uint64_t limit() const { return 2 * quota + kFootprintAllowance; }
+  std::uint64_t allowance() const { return footprint_allowance(quota); }
+  std::uint64_t limit() const { return quota + allowance(); }
+  // A tenant whose quota was lowered is far beyond the limit, and must be able to clean up.
+  std::uint64_t limit_for(SpaceUse use) const {
+    const std::uint64_t base = use >= SpaceUse::history ? std::max(limit(), least.value_or(0)) : limit();
+    return base + allowance() / QuotaAccount::kUncountedOneIn * kSpaceMargins[static_cast<int>(use)];
+  }
 
   const std::string name;
   const std::uint64_t tag;
   std::uint64_t quota = kUnlimited;
   Instant quota_read = Instant::min(), reported_until = Instant::min();
   CountedFootprint footprint;
+  std::optional<std::uint64_t> least;  // of the counts under this quota
   QuotaAccount state;
   Shortage shortage;
   bool counting = false;
@@ -102,14 +114,14 @@ Task<void> SpaceGuard::count(AccountPtr account) {
   bool known = true;  // earlier figures replace those that cannot be read
   if (account->quota_read + kSettingsKnownFor / 2 <= env_.now() && !counts_.cancelled()) {
     const auto quota = co_await quota_of_tenant(tree_, account->name);
-    if (quota.ok()) account->quota = *quota;
+    if (quota.ok() && std::exchange(account->quota, *quota) != *quota) account->least.reset();
     known = quota.ok() || account->quota_read != Instant::min();
     if (known) account->quota_read = env_.now();
   }
   if (account->is_limited() && !counts_.cancelled()) {
     const bool waits = env_.now() < account->shortage.until;
     net::CountFootprintRequest request{account->tag};
-    if (state.usage().bytes > account->limit() / 4 * 3) request.need = net::SpaceNeed::soon;
+    if (state.usage().bytes > account->limit() - account->allowance() / 2) request.need = net::SpaceNeed::soon;
     if (waits) request.need = net::SpaceNeed::now;
     state.begin_count();
     co_await counter_.count(request, account->footprint);
@@ -118,6 +130,7 @@ Task<void> SpaceGuard::count(AccountPtr account) {
     // Other nodes may admit the writes for which garbage makes room. Waiting is useful as long as that goes on.
     const std::uint64_t before = state.usage().bytes, after = account->footprint.bytes();
     if (waits && (after > before || after + account->shortage.bytes <= before)) account->shortage.since = env_.now();
+    if (known) account->least = std::min(account->least.value_or(after), after);
     if (known) state.end_count({.usage = {account->footprint.bytes(), 0}, .work = work}, env_.now());
   }
   if (!known && !counts_.cancelled()) (void)(co_await sleep_for(env_, kRecountAfter)).ok();
@@ -152,7 +165,7 @@ Error SpaceGuard::refusal(Account& account, std::uint64_t bytes) {
   if (shortage.until <= now) shortage = {.since = now, .bytes = bytes};
   shortage.until = now + kShortageEndsAfter;
   const std::string why = "the tenant " + account.name + " occupies the " + format_size(account.limit()) +
-                          " that its quota allows for files, metadata, trash and unfinished stores; " +
+                          " that its quota allows for files, metadata, ledger, trash and unfinished stores; " +
                           "empty its trash, wait, or raise its quota";
   if (account.reported_until <= now && now >= shortage.since + kReviewAwaited) {
     account.reported_until = now + kRefusalReportedEvery;
@@ -164,27 +177,29 @@ Error SpaceGuard::refusal(Account& account, std::uint64_t bytes) {
 }
 
 Task<Result<std::shared_ptr<SpaceGuard::Admitted>>> SpaceGuard::admit(AccountPtr account, std::uint64_t bytes,
-                                                                      Use use) {
+                                                                      SpaceUse use) {
   const Instant deadline = env_.now() + kAdmittedWithin;
   const QuotaAccount& state = account->state;
-  QuotaAccount::Request request{.added = {bytes, 0}, .nodes = counter_.members(), .arrived = state.counts_begun()};
+  QuotaAccount::Request request{.added = {bytes, 0}, .arrived = state.counts_begun()};
   while (account->is_limited()) {
-    request.limit.bytes = account->limit() + (use == Use::records ? account->limit() / kRecordsMarginOneIn : 0);
+    request.limit.bytes = account->limit_for(use);
+    // The shares that nodes admit between two counts are parts of the allowance, not of the whole limit.
+    request.nodes = counter_.members() * request.limit.bytes / account->allowance() + 1;
     if (state.count_is_due(request, env_.now())) ask_for_count(account);
     const QuotaAccount::Verdict verdict = state.judge(request, env_.now());
     if (verdict == QuotaAccount::Verdict::allow) break;
     if (verdict == QuotaAccount::Verdict::refuse) co_return refusal(*account, bytes);
     CO_RETURN_IF_ERROR(co_await await_count(account, deadline));
   }
-  if (bytes >= account->shortage.bytes) account->shortage = Shortage();
+  if (use <= SpaceUse::records && bytes >= account->shortage.bytes) account->shortage = Shortage();
   co_return std::make_shared<Admitted>(account, bytes);
 }
 
-Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve(TenantTag tenant, std::uint64_t bytes) {
+Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use) {
   if (!tenant || bytes == 0) co_return Reservation();
   CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
   if (!account) co_return Reservation();
-  CO_ASSIGN_OR_RETURN(Reservation admitted, co_await admit(account, bytes, Use::records));
+  CO_ASSIGN_OR_RETURN(Reservation admitted, co_await admit(account, bytes, use));
   co_return admitted;
 }
 
@@ -200,7 +215,7 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_copy(TenantTag tenant
   auto admitted = std::make_shared<Admitted>(account, 0);
   if (!unrecorded->has_copy(chunk)) {
     const std::uint64_t share = counter_.share_of_copy(UnrecordedChunks::charge_for(bytes));
-    CO_ASSIGN_OR_RETURN(admitted, co_await admit(account, share, Use::chunk));
+    CO_ASSIGN_OR_RETURN(admitted, co_await admit(account, share, SpaceUse::chunk));
   }
   admitted->at_end = [unrecorded, chunk, bytes] { unrecorded->add(UnrecordedChunks::Kind::copy, chunk, bytes); };
   co_return Reservation(std::move(admitted));
@@ -211,7 +226,7 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_stripe(TenantTag tena
   const Error as_copies(Code::permission_denied, "near its limit, a tenant must store new chunks as copies");
   CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
   if (!account) co_return Reservation();
-  const auto admitted = co_await admit(account, bytes, Use::chunk);
+  const auto admitted = co_await admit(account, bytes, SpaceUse::chunk);
   if (admitted.is(Code::cancelled)) co_return admitted.error();
   const std::shared_ptr<UnrecordedChunks> unrecorded = counter_.unrecorded(*tenant);
   const std::uint64_t bytes_max = account->limit() / (kStripesOneIn * counter_.members());

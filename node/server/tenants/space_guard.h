@@ -10,6 +10,9 @@
 
 namespace vnetfs::node {
 
+// How much a tenant may store beyond its quota.
+std::uint64_t footprint_allowance(std::uint64_t quota);
+
 class SpaceGuard final : public TenantSpace {
  public:
   // The arguments must outlive it. `report` gets the text of an event.
@@ -19,7 +22,7 @@ class SpaceGuard final : public TenantSpace {
   // Call it before each request of a tenant: only this tells which tree belongs to a tag.
   void introduce(const KeyIdentity& client);
 
-  Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes) override;
+  Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use) override;
   Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) override;
   // For shards that this node distributes. `permission_denied` if the chunk must be stored as copies.
   Task<Result<Reservation>> reserve_stripe(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
@@ -28,11 +31,10 @@ class SpaceGuard final : public TenantSpace {
   struct Account;
   struct Admitted;
   using AccountPtr = std::shared_ptr<Account>;
-  enum class Use { chunk, records };
 
   // Null if the tenant has no limit.
   Task<Result<AccountPtr>> limited_account(TenantTag tenant);
-  Task<Result<std::shared_ptr<Admitted>>> admit(AccountPtr account, std::uint64_t bytes, Use use);
+  Task<Result<std::shared_ptr<Admitted>>> admit(AccountPtr account, std::uint64_t bytes, SpaceUse use);
   Error refusal(Account& account, std::uint64_t bytes);
   void ask_for_count(const AccountPtr& account);
   Task<Status> await_count(AccountPtr account, Instant deadline);

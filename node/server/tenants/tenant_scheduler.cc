@@ -93,6 +93,7 @@ Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::Method
   const Traffic traffic = traffic_of(method);
   const std::shared_ptr<const KeyIdentity> of = tenant_identity(client);
   const std::shared_ptr<Tenant> tenant = of ? find(of->tenant) : nullptr;
+  if (tenant) space_.introduce(*of);
   if (traffic < Traffic::chunk) {
     Permit place;
     if (tenant && traffic == Traffic::renewal) {
@@ -106,7 +107,6 @@ Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::Method
     co_await std::move(handler);
     co_return Status();
   }
-  if (tenant) space_.introduce(*of);
   if (tenant && traffic == Traffic::request) {
     CO_RETURN_IF_ERROR(co_await take(*of, tenant->requests, 1, of->requests_per_s, kThrottledMax));
     CO_RETURN_IF_ERROR(co_await take(*of, tenant->messages, bytes, of->bytes_per_s, kThrottledMax));

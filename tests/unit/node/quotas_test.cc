@@ -11,6 +11,7 @@
 #include "node/server/namespace/change_rules.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/namespace/settings_index.h"
+#include "node/server/tenants/space_guard.h"
 #include "tests/unit/node/tree_rig.h"
 
 using namespace vnetfs;
@@ -181,6 +182,12 @@ TEST_CASE("extended attributes count for a quota beyond their first KiB") {
   for (const char* path : {"/free/b", "/free/d"}) EXPECT(rig.rename(path, "/q/b").is(Code::no_space));
   EXPECT(set("/q/a", 0).ok());
   EXPECT(rig.rename("/free/d", "/q/d").ok());
+}
+
+TEST_CASE("the allowance of a tenant is a tenth of a large quota, and has room to replace a file") {
+  EXPECT_EQ(footprint_allowance(100 * kMiB), 116 * kMiB);
+  EXPECT_EQ(footprint_allowance(5 * kGiB), 1 * kGiB + 16 * kMiB);
+  EXPECT_EQ(footprint_allowance(1000 * kGiB), 100 * kGiB + 16 * kMiB);
 }
 
 TEST_CASE("a chunk counts for its tenant until it is erased, or only snapshots need it") {

@@ -6,6 +6,7 @@
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/chunk_record.h"
 #include "node/model/schema/departure.h"
+#include "node/model/schema/footprint.h"
 #include "node/model/schema/keys.h"
 #include "node/model/schema/session.h"
 #include "node/model/schema/snapshot.h"
@@ -128,6 +129,7 @@ TEST_CASE("all file system records have their specified bytes") {
   expect_golden<LockHold>("LockHold");
   expect_golden<CancelledAttempt>("CancelledAttempt");
   expect_golden<Departure>("Departure");
+  expect_golden<Footprint>("Footprint");
   expect_golden<WriteLease>("WriteLease");
   expect_golden<SnapshotRecord>("SnapshotRecord");
   expect_golden<IndexedUpload>("IndexedUpload");

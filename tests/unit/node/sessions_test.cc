@@ -1,6 +1,7 @@
 // Client sessions and the locks that belong to them.
 #include "base/join_or_cancel.h"
 #include "node/model/protocol/session_messages.h"
+#include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/server/sessions/session_watch.h"
 #include "tests/unit/node/session_rig.h"
@@ -471,6 +472,47 @@ TEST_CASE("the garbage collector releases the locks of clients that are gone") {
   REQUIRE(rig.unlink("/f").ok());
   rig.look(Duration(0), true);
   rig.expect_empty();
+}
+
+TEST_CASE("locks, open files and the records of requests take the space of a tenant") {
+  struct Space : TenantSpace {
+    Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse) override {
+      if (full && tenant && bytes > 0) co_return Code::no_space;
+      co_return Reservation();
+    }
+    bool full = true;
+  } space;
+  SessionRig rig;
+  rig.tree.tenant_space = &space;
+  KeyIdentity identity;
+  identity.tenant = "acme";
+  Caller client;
+  client.rights = std::make_shared<Rights>(rights_of("rw:/")->rules(), "", Id(), identity);
+  const Id file = rig.put("/f", "text")->id, session = rig.open_session(1), attempt = attempt_id(session, 2);
+  const std::string handle = rig.look_up("/f");
+  auto expect_charged = [&](const dht::Key& key, auto succeeds) {
+    space.full = true;
+    EXPECT(!succeeds());
+    space.full = false;
+    REQUIRE(succeeds());
+    const auto record = rig.run([&](Env&) { return rig.records.get(key, seconds(1)); });
+    REQUIRE(record->has_value());
+    EXPECT(kSummarizer.covers(key.name));
+    const Footprint charged = footprint_of(key.name, (*record)->value);
+    EXPECT(charged.tenant == client.tenant());
+    EXPECT_GE(charged.bytes, (*record)->value.size());
+  };
+  auto of_task = [&rig](auto make) { return [&rig, make] { return rig.run(make).ok(); }; };
+  expect_charged(key_of(file, RecordKind::locks), [&] { return rig.lock(handle, session, true, client).ok(); });
+  expect_charged(key_of(file, RecordKind::open_file),
+                 of_task([&](Env&) { return rig.sessions.pin_open(client, session, handle, file, seconds(1)); }));
+  expect_charged(cancelled_attempt_key(file, attempt), of_task([&](Env&) {
+                   return rig.sessions.cancel_attempt(file, attempt, seconds(1), client.tenant());
+                 }));
+  Change change;
+  change.operation = OperationId{7};
+  expect_charged(key_of(kRootDirectory, RecordKind::operation, *change.operation),
+                 of_task([&](Env&) { return rig.names.rename(client, "/f", "/g", RenameOptions(), change); }));
 }
 
 }  // namespace vnetfs::node
