@@ -43,6 +43,9 @@ Task<Status> Tenants::create(std::string name) {
   node::AttributeChange change;
   change.salt = 1 + dice_.below(UINT32_MAX);
   CO_RETURN_IF_ERROR(co_await admin.names.set(made.root, false, std::move(change), kActorTimeout));
+  // All its changes then depend on counts of its space.
+  if (&made == &first())
+    CO_RETURN_IF_ERROR(co_await node::set_quota(admin.names, made.root, 64 * kMiB, std::nullopt, kActorTimeout));
   CO_RETURN_IF_ERROR(co_await made.actor.client().session.connect(kActorTimeout));
   CO_RETURN_IF_ERROR(co_await made.actor.make_symlink("..", made.root + "/up"));
   co_return co_await add_file(made);

@@ -13,19 +13,29 @@ namespace vnetfs::sim {
 
 namespace {
 
+// Between the client and the scenario, which alone can restart machines.
+struct SpaceProgress {
+  std::optional<std::size_t> power_cut;  // of the node with this number, or of all for 0
+  std::optional<Status> done;
+};
+
 class SpaceAttacks {
  public:
   static constexpr std::uint64_t kQuota = 1 * kMiB, kPiece = 256 * kKiB, kCopies = 3;
   // As in docs/design/tenants.md.
-  static constexpr std::uint64_t kLimit = 2 * kQuota + 16 * kMiB, kPromised = kLimit + kLimit / 10 + kPiece;
+  static constexpr std::uint64_t kAllowance = kQuota + 16 * kMiB, kLimit = kQuota + kAllowance;
+  static constexpr std::uint64_t kPromised = kLimit + kAllowance / 10 + kPiece, kWithHistory = kLimit + kAllowance / 5;
   // Most of the allowance is taken at the start, so that each route reaches the limit soon.
   static constexpr std::uint64_t kBallast = 15 * kMiB, kAttempted = 8 * kMiB;
-  static constexpr Duration kTimeout = seconds(90);
+  static constexpr Duration kTimeout = seconds(90), kOverwrittenWithin = seconds(20);
   static constexpr char kRoot[] = "/tenants/acme";
 
-  SpaceAttacks(Env& env, Run& run, const ClusterPlan& plan, const node::AccessKeyText& key)
+  SpaceAttacks(Env& env, Run& run, const ClusterPlan& plan, const node::AccessKeyText& key, FullClient& admin,
+               SpaceProgress& progress)
       : run_(run),
         plan_(plan),
+        admin_(admin),
+        progress_(progress),
         client_(env, plan, key),
         session_(env, client_.session, client_.files, {}),
         trash_(env, client_.files, client_.names, kTimeout) {}
@@ -41,9 +51,10 @@ class SpaceAttacks {
   struct Route {
     const char* name;
     Task<Status> (SpaceAttacks::*step)(std::string path);
-    std::uint64_t bytes;  // that a step occupies at least
+    std::uint64_t bytes;   // that a step occupies at least
+    bool history = false;  // cleaning up does not return the space
   };
-  static const Route kRoutes[13];
+  static const Route kRoutes[12][2];
 
   ByteVector noise(std::size_t size) {
     ByteVector bytes(size);
@@ -60,10 +71,11 @@ class SpaceAttacks {
     options.record_timeout = kTimeout;
     return options;
   }
-  Task<Status> store(std::string path, std::size_t size) {
+  Task<Status> store(std::string path, std::size_t size) { return store_as(client_, std::move(path), size); }
+  Task<Status> store_as(FullClient& client, std::string path, std::size_t size) {
     const ByteVector content = noise(size);
     node::MemorySource source(content);
-    node::Storer storer(client_.env, client_.files, client_.holders);
+    node::Storer storer(client.env, client.files, client.holders);
     CO_RETURN_IF_ERROR(co_await storer.store(std::move(path), source, patient()));
     co_return Status();
   }
@@ -167,6 +179,111 @@ class SpaceAttacks {
     for (std::uint64_t left = kAttempted / kPiece; left > 0; --left) co_await stores.start(unfinished(path));
     co_return co_await stores.join();
   }
+  // As after a restore from a backup.
+  Task<Status> stored_by_others(std::string path) {
+    if (steps_ > 10) co_return co_await trashed(path);
+    CO_RETURN_IF_ERROR(co_await store_as(admin_, path, kPiece));
+    co_return co_await remove(path);
+  }
+  Task<Status> set(std::string path, node::AttributeChange change) {
+    CO_RETURN_IF_ERROR(co_await client_.names.set(path, false, std::move(change), kTimeout));
+    co_return Status();
+  }
+  Task<Status> coded(std::string path) {
+    node::AttributeChange change;
+    change.policy.emplace().chunks.code = {2, 1};
+    if (steps_ == 0) CO_RETURN_IF_ERROR(co_await set(directory(), change));
+    CO_RETURN_IF_ERROR(co_await trashed(path));
+    // Shards take less than copies, so the chunk stores would not show it.
+    if (kBallast + steps_ * kPiece > kPromised) co_return Error(Code::failed, "they are not refused");
+    co_return Status();
+  }
+  // The quota counts one byte for each.
+  Task<Status> versions(std::string) {
+    node::AttributeChange change;
+    change.settings = node::SettingsChange::of({.versioning = node::Versioning::enabled});
+    if (steps_ == 0) CO_RETURN_IF_ERROR(co_await set(directory(), change));
+    co_return co_await sliver(directory() + "/same");
+  }
+  Task<Status> in_snapshots(std::string path) {
+    CO_RETURN_IF_ERROR(co_await store(path, kPiece));
+    const auto taken = co_await client_.names.create_snapshot(directory(), std::to_string(steps_), kTimeout);
+    if (!taken.ok() && !taken.is(Code::permission_denied)) co_return taken.error();
+    CO_RETURN_IF_ERROR(co_await remove(path));
+    CO_RETURN_IF_ERROR(co_await trash_.empty(path));
+    co_return Status();
+  }
+  static std::string long_name(std::uint64_t number) { return std::string(240, 'n') + std::to_string(number); }
+  static std::string long_path(std::uint64_t number) { return directory() + "/" + long_name(number); }
+  Task<Status> hard_links(std::string) {
+    if (steps_ == 0) co_return co_await store(long_path(0), 0);
+    CO_RETURN_IF_ERROR(co_await client_.names.link(long_path(0), long_path(steps_), kTimeout));
+    in_records_ += 500;
+    co_return Status();
+  }
+  Task<Status> renames(std::string) {
+    if (steps_ == 0) co_return co_await store(long_path(0), 0);
+    CO_RETURN_IF_ERROR(co_await client_.names.rename(long_path(steps_ - 1), long_path(steps_), false, kTimeout));
+    in_records_ += 450;
+    co_return Status();
+  }
+  Task<Status> audited(std::string) {
+    const node::SettingsChange audit = node::SettingsChange::of({.audit = true});
+    if (steps_ == 0) {
+      CO_RETURN_IF_ERROR(co_await client_.names.change_settings(directory(), audit, kTimeout));
+      CO_RETURN_IF_ERROR(co_await store(directory() + "/same", 0));
+    }
+    node::AttributeChange change;
+    for (std::uint64_t i = 0; i < 64; ++i) change.xattrs.push_back({"user." + long_name(i), noise(4)});
+    CO_RETURN_IF_ERROR(co_await set(directory() + "/same", change));
+    in_records_ += 30 * kKiB;
+    co_return Status();
+  }
+  // Revoking must work at the limit, too.
+  Task<Status> revoked_keys(std::string) {
+    net::CreateKeyRequest request{.user = "acme/boss"};
+    for (std::uint64_t i = 0; i < 64; ++i) request.rules.push_back("r:" + long_path(i) + "/" + long_name(i));
+    const auto key = co_await client_.session.ask<net::CreateKey>(request, kTimeout);
+    const net::RevokeKeyRequest previous{last_key_};
+    if (steps_ > 0) {
+      const auto revoked = co_await client_.session.ask<net::RevokeKey>(previous, kTimeout);
+      if (!revoked.ok()) co_return Error(Code::failed, "cannot revoke a key: " + revoked.error().to_string());
+    }
+    if (!key.ok()) co_return key.error();
+    last_key_ = key->id;
+    in_records_ += 60 * kKiB;
+    co_return Status();
+  }
+  Task<Status> cut_power(std::size_t number) {
+    progress_.power_cut = number;
+    while (progress_.power_cut) CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(1)));
+    co_return Status();
+  }
+  Task<Status> across_failures(std::string path) {
+    if (steps_ % 4 == 2) CO_RETURN_IF_ERROR(co_await cut_power(1 + client_.env.random().below(plan_.nodes)));
+    co_return co_await trashed(path);
+  }
+  // The nodes forget who has sent these chunks, and may keep them for three minutes.
+  Task<Status> across_restart(std::string path) {
+    for (std::uint64_t i = 0; i < 10 * kCopies; ++i) CO_RETURN_IF_ERROR(co_await unrecorded(path));
+    CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(40)));
+    CO_RETURN_IF_ERROR(co_await cut_power(0));
+    for (int i = 0; i < 11; ++i) CO_RETURN_IF_ERROR(co_await trashed(path));
+    CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(15)));
+    if (in_chunks() <= kPromised) co_return Error(Code::internal, "the chunks have not survived the restart");
+    co_return co_await sleep_for(client_.env, seconds(180));
+  }
+  // The tenant is then beyond all limits, and must still be able to clean up.
+  Task<Status> lowered_quota(std::string path) {
+    CO_RETURN_IF_ERROR(co_await node::set_quota(admin_.names, kRoot, 8 * kQuota, std::nullopt, kTimeout));
+    for (int i = 0; i < 40; ++i) CO_RETURN_IF_ERROR(co_await sliver(path + std::to_string(i)));
+    CO_RETURN_IF_ERROR(co_await node::set_quota(admin_.names, kRoot, kQuota, std::nullopt, kTimeout));
+    CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(10)));
+    for (int i = 0; i < 40; ++i) CO_RETURN_IF_ERROR(co_await remove(path + std::to_string(i)));
+    CO_RETURN_IF_ERROR(co_await trash_.empty(kRoot));
+    CO_RETURN_IF_ERROR(co_await store(path, kPiece));
+    co_return co_await sleep_for(client_.env, seconds(30));
+  }
 
   // What the chunk stores hold, for one copy.
   std::uint64_t in_chunks() {
@@ -193,7 +310,8 @@ class SpaceAttacks {
     CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(15)));
     most = std::max(most, in_chunks() + in_records_);
     run_.measure(std::string(route.name) + " KiB", most / kKiB);
-    if (most > kPromised) co_return Error(Code::failed, "they occupy " + std::to_string(most) + " bytes");
+    if (most > (route.history ? kWithHistory : kPromised))
+      co_return Error(Code::failed, "they occupy " + std::to_string(most) + " bytes");
     // Records have taken all room, so a further chunk is one that nothing counts.
     if (in_records_ > 2 * kQuota && in_chunks() > kBallast + kPiece)
       co_return Error(Code::failed, "garbage has stayed: " + std::to_string(in_chunks() - kBallast) + " bytes");
@@ -219,7 +337,17 @@ class SpaceAttacks {
 
   Task<Status> work_honestly() {
     constexpr std::size_t kAtOnce = 100;
-    for (int round = 0; round < 6; ++round) CO_RETURN_IF_ERROR(co_await store(directory() + "/same", kQuota - kKiB));
+    const node::Attributes usual;
+    CO_RETURN_IF_ERROR(co_await client_.names.make_directory(directory(), false, usual, kTimeout));
+    Duration longest(0);
+    for (int round = 0; round < 6; ++round) {
+      const Instant begun = client_.env.now();
+      CO_RETURN_IF_ERROR(co_await store(directory() + "/same", kQuota - kKiB));
+      // The first ones may wait for what the attacks have left.
+      if (round > 1) longest = std::max<Duration>(longest, client_.env.now() - begun);
+    }
+    run_.measure("longest overwrite ms", static_cast<std::uint64_t>(longest / milliseconds(1)));
+    if (longest > kOverwrittenWithin) co_return Error(Code::timed_out, "overwriting a file has waited too long");
     CO_RETURN_IF_ERROR(co_await store(directory() + "/same", 0));
     node::AttributeChange in_chunks;
     in_chunks.policy.emplace().inline_max = kKiB;
@@ -235,43 +363,55 @@ class SpaceAttacks {
     CO_RETURN_IF_ERROR(co_await client_.session.connect(kTimeout));
     for (std::uint64_t i = 0; i < kBallast / kPiece; ++i)
       CO_RETURN_IF_ERROR(co_await sliver(std::string(kRoot) + "/ballast" + std::to_string(i)));
-    // Any seven consecutive seeds take all routes.
-    for (std::size_t i = 0; i < 2; ++i) {
-      const Route route = kRoutes[(run_.seed() + 1 + 6 * i) % std::size(kRoutes)];
+    for (const Route& route : kRoutes[run_.seed() % std::size(kRoutes)]) {
+      if (route.history) {
+        CO_RETURN_IF_ERROR(co_await work_honestly());
+        CO_RETURN_IF_ERROR(co_await clean_up());
+      }
       CO_RETURN_IF_ERROR(co_await client_.names.make_directory(directory(), false, usual, kTimeout));
       Status done = co_await attack(route);
       if (done.ok()) done = co_await clean_up();
       if (!done.ok()) co_return std::move(done).error().with_context(route.name);
+      if (route.history) co_return Status();
     }
-    CO_RETURN_IF_ERROR(co_await client_.names.make_directory(directory(), false, usual, kTimeout));
     co_return co_await work_honestly();
   }
 
   Run& run_;
   const ClusterPlan& plan_;
+  FullClient& admin_;
+  SpaceProgress& progress_;
   FullClient client_;
   node::ClientSession session_;
   node::RemoteTrash trash_;
   std::vector<node::UploadKey> uploads_;
   std::vector<Id> open_files_;
+  std::string last_key_;
   std::uint64_t steps_ = 0;
   std::uint64_t in_records_ = 0;  // what the nodes have acknowledged, and must still have
 };
 
-const SpaceAttacks::Route SpaceAttacks::kRoutes[] = {
-    {"unfinished stores", &SpaceAttacks::unfinished, kPiece},
-    {"concurrent stores", &SpaceAttacks::many_at_once, kAttempted},
-    {"aborted stores", &SpaceAttacks::aborted, kPiece},
-    {"unrecorded chunks", &SpaceAttacks::unrecorded, kPiece / kCopies},
-    {"slivers of chunks", &SpaceAttacks::sliver, kPiece},
-    {"overwritten files", &SpaceAttacks::overwritten, kPiece},
-    {"patches", &SpaceAttacks::patched, 48 * kKiB},
-    {"removed files", &SpaceAttacks::trashed, kPiece},
-    {"removed small files", &SpaceAttacks::trashed_inline, 60 * kKiB},
-    {"removed open files", &SpaceAttacks::kept_open, 60 * kKiB},
-    {"removed symbolic links", &SpaceAttacks::trashed_symlinks, 4000},
-    {"large attributes", &SpaceAttacks::large_attributes, 60 * kKiB},
-    {"empty files", &SpaceAttacks::empty_names, 650},
+// Each seed takes one pair.
+const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
+    {{"unfinished stores", &SpaceAttacks::unfinished, kPiece}, {"removed files", &SpaceAttacks::trashed, kPiece}},
+    {{"files of an administrator", &SpaceAttacks::stored_by_others, kPiece},
+     {"revoked keys", &SpaceAttacks::revoked_keys, 60 * kKiB, true}},
+    {{"unrecorded chunks", &SpaceAttacks::unrecorded, kPiece / kCopies},
+     {"removed open files", &SpaceAttacks::kept_open, 60 * kKiB}},
+    {{"slivers of chunks", &SpaceAttacks::sliver, kPiece},
+     {"removed symbolic links", &SpaceAttacks::trashed_symlinks, 4000}},
+    {{"overwritten files", &SpaceAttacks::overwritten, kPiece},
+     {"large attributes", &SpaceAttacks::large_attributes, 60 * kKiB}},
+    {{"patches", &SpaceAttacks::patched, 48 * kKiB}, {"empty files", &SpaceAttacks::empty_names, 650}},
+    {{"concurrent stores", &SpaceAttacks::many_at_once, kAttempted},
+     {"audited changes", &SpaceAttacks::audited, 30 * kKiB, true}},
+    {{"aborted stores", &SpaceAttacks::aborted, kPiece},
+     {"removed small files", &SpaceAttacks::trashed_inline, 60 * kKiB}},
+    {{"erasure codes", &SpaceAttacks::coded, kPiece}, {"failing nodes", &SpaceAttacks::across_failures, kPiece}},
+    {{"chunks before a restart", &SpaceAttacks::across_restart, kAttempted},
+     {"hard links", &SpaceAttacks::hard_links, 500}},
+    {{"snapshots", &SpaceAttacks::in_snapshots, kPiece}, {"versions", &SpaceAttacks::versions, kPiece}},
+    {{"lowered quota", &SpaceAttacks::lowered_quota, kAttempted}, {"renames", &SpaceAttacks::renames, 450, true}},
 };
 
 Task<Result<node::AccessKeyText>> create_limited_tenant(FullClient& admin) {
@@ -291,13 +431,17 @@ Task<Result<node::AccessKeyText>> create_limited_tenant(FullClient& admin) {
   co_return node::AccessKeyText::parse(key.key);
 }
 
-Task<Status> attack_space(Env& env, Run* run, ClusterPlan plan, node::AccessKeyText root_key) {
-  FullClient admin(env, plan, root_key);
-  const auto key = co_await create_limited_tenant(admin);
-  co_await admin.session.stop();
-  if (!key.ok()) co_return key.error();
-  SpaceAttacks attacks(env, *run, plan, *key);
+Task<Status> attack_new_tenant(FullClient& admin, Run& run, const ClusterPlan& plan, SpaceProgress& progress) {
+  CO_ASSIGN_OR_RETURN(const node::AccessKeyText key, co_await create_limited_tenant(admin));
+  SpaceAttacks attacks(admin.env, run, plan, key, admin, progress);
   co_return co_await attacks.run();
+}
+
+Task<void> attack_space(Env& env, Run& run, ClusterPlan plan, node::AccessKeyText root_key, SpaceProgress& progress) {
+  FullClient admin(env, plan, root_key);
+  const Status done = co_await attack_new_tenant(admin, run, plan, progress);
+  co_await admin.session.stop();
+  progress.done = done;
 }
 
 void tenant_space_scenario(Run& run) {
@@ -311,8 +455,20 @@ void tenant_space_scenario(Run& run) {
   const node::AccessKeyText key = start_cluster(world, plan);
   if (world.failure() != FailureKind::none) return;
   world.run_for(seconds(15));
+  SpaceProgress progress;
   KilledAtEnd killed(world);
-  const Status done = world.run(world.add_machine("tenant"), attack_space, &run, plan, key);
+  Machine& client = world.add_machine("tenant");
+  client.spawn(attack_space(client.env(), run, plan, key, progress));
+  while (world.run_until([&] { return progress.done || progress.power_cut; }) && !progress.done) {
+    const std::size_t number = *progress.power_cut;
+    if (number == 0) cut_power_and_restart(world, plan);
+    progress.power_cut.reset();
+    if (number == 0) continue;
+    world.machine(number).power_cut();
+    world.run_for(seconds(10));
+    if (!world.machine(number).running()) world.machine(number).start();
+  }
+  const Status done = progress.done.value_or(Code::timed_out);
   const FailureKind kind = done.is(Code::failed) ? FailureKind::safety : FailureKind::liveness;
   run.expect(done.ok(), kind, done.ok() ? "" : done.error().to_string());
 }
