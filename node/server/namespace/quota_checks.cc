@@ -82,6 +82,21 @@ struct UsageBalance {
   }
 };
 
+bool is_history(const dht::Key& key) {
+  return name_in(key, RecordKind::operation) || name_in(key, RecordKind::pending_events);
+}
+
+// A tenant can always empty its whole trash. The event for a part of it has a path, and may take more than it frees.
+std::uint64_t growth_by_cleanup(const NamespacePlan& plan, const dht::Batch& batch) {
+  std::uint64_t history = 0, freed = 0;
+  for (const dht::Write& write : batch.writes) {
+    if (write.value && is_history(write.key)) history += footprint_of(write.key.name, *write.value).bytes;
+    if (!write.value && name_in(write.key, RecordKind::trash)) freed += kNameFootprint + 2 * write.key.name.size();
+  }
+  const bool whole_trash = freed > 0 && plan.targets().front()->path.names.size() <= 2;
+  return whole_trash ? 0 : history - std::min(history, freed);
+}
+
 }  // namespace
 
 std::vector<Growth> growth_of(const NamespacePlan& plan) {
@@ -107,8 +122,7 @@ std::vector<Growth> growth_of(const NamespacePlan& plan) {
 }
 
 FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& batch) {
-  // Emptying the trash needs no room.
-  if (plan.changes().empty() && !batch.adds_data) return {};
+  if (plan.changes().empty() && !batch.adds_data) return {growth_by_cleanup(plan, batch), SpaceUse::removal};
   std::uint64_t written = 0, freed = 0, history = 0;
   std::uint64_t for_trash = 0;  // a mount sends removals together with other changes
   for (const PlannedChange& change : plan.changes()) {
@@ -118,9 +132,8 @@ FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& ba
     if (action == Action::remove) for_trash += 2 * kNameFootprint;
   }
   for (const dht::Write& write : batch.writes) {
-    const bool is_history = name_in(write.key, RecordKind::operation) || name_in(write.key, RecordKind::pending_events);
     if (write.value && !name_in(write.key, RecordKind::upload))
-      (is_history ? history : written) += footprint_of(write.key.name, *write.value).bytes;
+      (is_history(write.key) ? history : written) += footprint_of(write.key.name, *write.value).bytes;
     if (!write.value && name_in(write.key, RecordKind::link)) freed += kNameFootprint;
   }
   const std::uint64_t added = written - std::min(written, freed);
