@@ -3,6 +3,7 @@
 #include <openssl/bio.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstring>
 
 #include "base/check.h"
@@ -15,6 +16,8 @@ namespace {
 constexpr std::size_t kHandshakeOutputMax = 64 * kKiB;
 // After this many small reads or writes, the buffer shrinks again.
 constexpr int kSmallOnes = 16;
+// Between messages. A gateway has thousands of connections, of which each carries a large message now and then.
+constexpr std::size_t kKeptBytesMax = 16 * kKiB;
 
 TlsBuffers& buffers_of(BIO* bio) { return *static_cast<TlsBuffers*>(BIO_get_data(bio)); }
 }  // namespace
@@ -92,20 +95,23 @@ bio_st* TlsBuffers::make_bio() {
   return bio;
 }
 
-MutableBytes TlsBuffers::receive_space() {
+MutableBytes TlsBuffers::receive_space(std::size_t wanted) {
+  const std::size_t of_reader = std::bit_ceil(std::clamp(wanted, WireBuffer::kIdle, WireBuffer::kBulk));
+  const bool between_messages = incoming.size() == 0 && !filled_;
+  if (of_reader > receive_size_ || (between_messages && receive_size_ > kKeptBytesMax)) receive_size_ = of_reader;
   if (incoming.size() == 0 && incoming.capacity() != receive_size_) incoming.resize(receive_size_);
   // The rest of an incomplete record must fit.
   std::size_t held = incoming.size();
-  std::size_t wanted = held == 0 ? receive_size_ : std::max(receive_size_, kTlsRecordMax);
-  incoming.make_space(wanted - std::min(wanted - 1, held));
+  std::size_t needed = held == 0 ? receive_size_ : std::max(receive_size_, kTlsRecordMax);
+  incoming.make_space(needed - std::min(needed - 1, held));
   return incoming.space();
 }
 
 void TlsBuffers::received(std::size_t size) {
-  bool filled = size == incoming.free_space();
+  filled_ = size == incoming.free_space();
   incoming.filled(size);
   small_reads_ = size < WireBuffer::kIdle ? small_reads_ + 1 : 0;
-  if (filled) receive_size_ = std::min(WireBuffer::kBulk, 4 * std::max(receive_size_, WireBuffer::kIdle));
+  if (filled_) receive_size_ = std::min(WireBuffer::kBulk, 4 * std::max(receive_size_, WireBuffer::kIdle));
   if (small_reads_ >= kSmallOnes) receive_size_ = WireBuffer::kIdle;
 }
 
@@ -121,6 +127,10 @@ void TlsBuffers::prepare_send(std::size_t plain) {
   ++small_writes_;
   bool too_large = outgoing.capacity() > WireBuffer::kIdle && small_writes_ >= kSmallOnes;
   if (outgoing.capacity() < WireBuffer::kIdle || too_large) outgoing.resize(WireBuffer::kIdle);
+}
+
+void TlsBuffers::end_send() {
+  if (outgoing.capacity() > kKeptBytesMax) outgoing.resize(WireBuffer::kIdle);
 }
 
 }  // namespace vnetfs::net

@@ -50,11 +50,15 @@ class TlsBuffers {
   WireBuffer incoming, outgoing;
 
   // The space for the next read: enough for a complete record, and more if reads fill it. Call received() afterwards.
-  MutableBytes receive_space();
+  // `wanted`: what the reader has room for. A read may wait for hours, so it has a large buffer only if the reader has
+  // one.
+  MutableBytes receive_space(std::size_t wanted = 0);
   void received(std::size_t size);
   // Call it before encrypting `plain` bytes, while nothing is outgoing: makes room for the records that are sent at
   // once.
   void prepare_send(std::size_t plain);
+  // Call it when all has been sent: frees a large buffer.
+  void end_send();
 
  private:
   static int read(bio_st* bio, char* into, int size);
@@ -63,6 +67,7 @@ class TlsBuffers {
 
   std::size_t receive_size_ = WireBuffer::kIdle;
   int small_reads_ = 0, small_writes_ = 0;
+  bool filled_ = false;  // by the last read
 };
 
 }  // namespace vnetfs::net

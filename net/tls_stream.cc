@@ -96,9 +96,9 @@ void TlsStream::establish() {
 }
 
 // Reads more encrypted bytes from the connection.
-Task<Status> TlsStream::fetch() {
+Task<Status> TlsStream::fetch(std::size_t wanted) {
   if (receive_limit_ == 0) co_return Error(Code::too_large, "TLS: too much data before authentication");
-  auto size = co_await inner_->read_some(buffers_.receive_space());
+  auto size = co_await inner_->read_some(buffers_.receive_space(wanted));
   if (size.is(Code::end_of_stream)) co_return Error(Code::closed, "TLS: connection closed without close_notify");
   if (!size.ok()) co_return std::move(size).error();
   buffers_.received(*size);
@@ -175,7 +175,7 @@ Task<Result<std::size_t>> TlsStream::read_some(MutableBytes into) {
     if (size > 0) co_return size;
     if (failure_) co_return *failure_;
     if (read_end_) co_return *read_end_;
-    CO_RETURN_IF_ERROR(co_await fetch());
+    CO_RETURN_IF_ERROR(co_await fetch(into.size()));
   }
 }
 
@@ -261,6 +261,7 @@ Task<Status> TlsStream::write_all(Source source) {
     encrypt(source);
     CO_RETURN_IF_ERROR(co_await flush());
   } while (source.left() > 0);
+  buffers_.end_send();
   co_return Status();
 }
 

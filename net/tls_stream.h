@@ -65,7 +65,7 @@ class TlsStream final : public Connection {
   class Source;
 
   void establish();
-  Task<Status> fetch();
+  Task<Status> fetch(std::size_t wanted = 0);
   std::size_t decrypt(MutableBytes into);
   Result<std::size_t> open_record(ByteView record, MutableBytes into);
   Status handle_notice(TlsContent content, ByteView bytes);
