@@ -28,6 +28,8 @@ constexpr Duration kPingAfter = seconds(1);
 constexpr Duration kSilentAfter = milliseconds(1500);
 // The node is given up after this time even if others consider it alive: then only the connection to it is broken.
 constexpr Duration kCutOffAfter = milliseconds(2500);
+// It gets this multiple of the time that another node takes to respond on top.
+constexpr int kOwnDelayFactor = 8;
 constexpr Duration kWatchInterval = milliseconds(250);
 // Requests in flight from which on helpers are used, too.
 constexpr std::size_t kHelpersFromRequests = 32;
@@ -174,13 +176,17 @@ Task<void> Session::watch() {
     std::stable_partition(nodes.begin(), nodes.end(), [&silent](const net::Target& node) {
       return std::ranges::none_of(silent, [&](const auto& peer) { return peer.target.address == node.address; });
     });
+    const Instant asked = env_.now();
     Status searched = co_await search(std::move(nodes), kFirstTimeout);
     if (searched.is(Code::cancelled)) co_return;
     if (!searched.ok()) continue;
-    for (const net::Peers::SilentPeer& peer : silent) {
+    // If this process is overloaded, all responses are late, and that of a silent node may have been read meanwhile.
+    const Duration own_delay = kOwnDelayFactor * (env_.now() - asked);
+    for (const net::Peers::SilentPeer& peer : peers_.silent_peers(kPingAfter)) {
+      if (peer.silent < kSilentAfter) continue;
       const net::Member* known = member(peer.target.id);
       const bool reported = known && !is_sound(*known);
-      if (!reported && peer.silent < kCutOffAfter + peer.sending) continue;
+      if (!reported && peer.silent < kCutOffAfter + peer.sending + own_delay) continue;
       failed(peer.target, Error(Code::timed_out));
       peers_.give_up(peer.target);
     }
