@@ -7,7 +7,9 @@
 #include <map>
 #include <utility>
 
+#include "base/hash.h"
 #include "base/lru_cache.h"
+#include "base/processor_shares.h"
 
 namespace vnetfs {
 
@@ -32,21 +34,45 @@ constexpr Duration kCompetesFor = milliseconds(100);
 constexpr int kSlicesPostedMax = 8;
 // A party that is evicted loses only its debt.
 constexpr std::size_t kLoopPartiesMax = 16'384;
+// Each of the first waits of a request may be for a commit. Beyond them, it says so, and is assumed to do the same at
+// the other nodes of a group.
+constexpr std::uint64_t kCommitsAssumed = 8, kCommitsPerOwn = 3;
+// What a request costs beyond this is expensive. Up to it, sharing by the number of requests is fair enough.
+constexpr Duration kOrdinaryCost = milliseconds(1);
+// What a request waits for is mostly work of other threads and nodes, which do not know whom to charge.
+constexpr Duration kCostOfWait = std::chrono::microseconds(30);
+// ProcessorShares has a lock, so it is told of so much at once.
+constexpr ProcessorShares::Use kReportedAtOnce{.time = milliseconds(1), .waits = 8};
+// Old commits must not excuse later ones of others.
+constexpr std::uint64_t kUnreportedCommitsMax = 256;
+// A step for an ordinary request of another process is an overrun beyond this time, and for an expensive one entirely.
+constexpr Duration kRemoteStepFree = std::chrono::microseconds(150);
+constexpr LoopPayer kExpensivePayer = 0x8000;
+
+LoopPayer party_hash(LoopPayer payer) { return payer & (kExpensivePayer - 1); }
+LoopPayer party_hash(const std::string& party) {
+  return static_cast<LoopPayer>(1 + xxh3(as_bytes(party)) % (kExpensivePayer - 1));
+}
 
 }  // namespace
 
 struct LoopWork {
   std::shared_ptr<LoopScheduler::Party> party;  // null after the end of its LoopCharge
   std::string user;
-  Duration computed{0};  // since it has waited for anything but a turn
+  Duration computed{0};    // since it has waited for anything but a turn
+  bool continues = false;  // the present step follows another one without such a wait
+  std::uint64_t waits = 0;
+  Duration ordinary_left = kOrdinaryCost;
 };
 
 struct LoopScheduler::State {
   Loop& loop;
   Clock& clock;
   const std::unique_ptr<StepTimer> timer;
+  ProcessorShares* const processors;
   LruCache<std::string, std::shared_ptr<Party>> parties{kLoopPartiesMax};
-  int backlogged = 0;            // parties with steps that wait
+  LruCache<LoopPayer, std::shared_ptr<Party>> by_hash{kLoopPartiesMax};  // also those that only other processes serve
+  int backlogged = 0;                                                    // parties with steps that wait
   const void* latest = nullptr;  // the party of the latest step; null for administrators
   Instant latest_at = Instant::min(), other_at = Instant::min();  // that step, and the latest of any other party
   std::uint64_t steps = 0, uncharged_steps = 0;
@@ -71,16 +97,13 @@ struct LoopScheduler::State {
     step_begun = clock.now();
     timer->start();
   }
-  // The timer needs system calls for a long step. Without a competitor, its exact cost has no consequence.
-  Duration end_step(const void* party) {
-    const Duration passed = clock.now() - step_begun;
-    return passed > kTimeSliceMin && !has_competitor(party, step_begun) ? passed : timer->stop();
-  }
 
   void note_activity(const void* party) {
-    ++(party ? steps : uncharged_steps);
+    if (!party) ++uncharged_steps;
     if (std::exchange(latest, party) != party) other_at = latest_at;
     latest_at = clock.now();
+    if (processors && !party && uncharged_steps % kReportedAtOnce.waits == 0)
+      processors->count_uncharged(kReportedAtOnce.waits, latest_at);
   }
   bool has_competitor(const void* party, Instant at) const {
     return (party == latest ? other_at : latest_at) > at - kCompetesFor;
@@ -89,28 +112,65 @@ struct LoopScheduler::State {
 
 class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
  public:
-  explicit Party(State& state)
+  Party(State& state, std::string name)
       : state_(state),
+        name_(std::move(name)),
+        hash_(party_hash(name_)),
         counted_steps_(state.steps),
         counted_uncharged_(state.uncharged_steps),
         counted_at_(state.clock.now()) {}
 
   Loop& loop() const { return state_.loop; }
+  LoopPayer hash() const { return hash_; }
   bool must_wait() const { return scheduled_ || used_ >= slice_; }
 
-  void charge(Duration step, Duration computed) {
+  // The timer needs system calls for a long step. Without a competitor, its exact cost has no consequence.
+  Duration time_of_step() const {
+    const Instant begun = state_.step_begun;
+    const Duration passed = state_.clock.now() - begun;
+    const bool competes = state_.has_competitor(this, begun) || yields_until_ > begun - kCompetesFor / 2;
+    return passed > kTimeSliceMin && !competes ? passed : state_.timer->stop();
+  }
+
+  void note_own_commits(std::uint64_t commits) {
+    counted_uncharged_ = std::min(counted_uncharged_ + commits, state_.uncharged_steps);
+    unreported_.commits = std::min(unreported_.commits + commits, kUnreportedCommitsMax);
+  }
+
+  void end_step(LoopWork& work) {
+    const Duration step = time_of_step(), computed = work.computed += step;
     state_.note_activity(this);
-    ++counted_steps_;
-    // The party may have caused uncharged work itself.
-    counted_uncharged_ = std::min(counted_uncharged_ + 1, state_.uncharged_steps);
+    const bool waited = !std::exchange(work.continues, false);
+    if (waited) {
+      ++state_.steps;
+      ++counted_steps_;
+      ++unreported_.waits;
+      if (++work.waits <= kCommitsAssumed) note_own_commits(1);
+    }
     const Duration before = overrun();
     used_ += step;
     const Instant now = state_.latest_at;
-    const Duration excess = std::max(overrun() - before, std::min(step, computed - kComputationFree));
-    if (excess == Duration(0)) return;
-    const double multiple = std::min(recent_steps_of_others(now) / kStepsPerMultiple, kPausePerOverrunMax);
-    const auto pause = std::chrono::duration_cast<Duration>(excess * multiple);
-    paused_until_ = std::min(std::max(paused_until_, now - kPauseForgiven) + pause, now + kPartyPauseMax);
+    if (state_.processors) charge_processors(work, waited ? step + kCostOfWait : step, now);
+    pause_for_excess(std::max(overrun() - before, std::min(step, computed - kComputationFree)), now);
+  }
+
+  Duration end_remote_step(bool expensive, RemoteStep::Effect effect) {
+    const Duration step = time_of_step();
+    state_.note_activity(this);
+    ++state_.steps;
+    ++counted_steps_;
+    const Instant now = state_.latest_at;
+    if (effect == RemoteStep::Effect::commits) {
+      note_own_commits(kCommitsPerOwn);
+      return Duration(0);
+    }
+    if (!expensive) note_own_commits(1);
+    pause_for_excess(expensive ? step : step - kRemoteStepFree, now);
+    return std::max(paused_until_, now) - now;
+  }
+
+  void pause(Duration time) {
+    yields_until_ = std::max(yields_until_, state_.clock.now() + std::min(time, kPartyPauseMax));
   }
 
   void enqueue(const std::string& user, WaitPoint& step) {
@@ -128,6 +188,22 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
 
   Duration overrun() const { return std::max(used_ - slice_ - kOverrunFree, Duration(0)); }
 
+  void pause_for_excess(Duration excess, Instant now) {
+    if (excess <= Duration(0)) return;
+    const double multiple = std::min(recent_steps_of_others(now) / kStepsPerMultiple, kPausePerOverrunMax);
+    const auto pause = std::chrono::duration_cast<Duration>(excess * multiple);
+    paused_until_ = std::min(std::max(paused_until_, now - kPauseForgiven) + pause, now + kPartyPauseMax);
+  }
+
+  void charge_processors(LoopWork& work, Duration cost, Instant now) {
+    const Duration ordinary = std::min(cost, work.ordinary_left);
+    work.ordinary_left -= ordinary;
+    unreported_.expensive += cost - ordinary;
+    unreported_.time += cost;
+    if (unreported_.time < kReportedAtOnce.time && unreported_.waits < kReportedAtOnce.waits) return;
+    yields_until_ = std::max(yields_until_, state_.processors->charge(name_, std::exchange(unreported_, {}), now));
+  }
+
   // A moving sum over about kCompetesFor.
   double recent_steps_of_others(Instant now) {
     const double periods = to_seconds(now - std::exchange(counted_at_, now)) / to_seconds(kCompetesFor);
@@ -138,10 +214,10 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   }
 
   void schedule() {
-    const Instant now = state_.clock.now();
-    auto serve = [self = shared_from_this(), due = std::max(now, paused_until_)] { self->run_slice(due); };
-    if (paused_until_ > now) {
-      state_.clock.call_at(paused_until_, [&state = state_, serve] { state.post_slice(serve); });
+    const Instant now = state_.clock.now(), due = std::max({now, paused_until_, yields_until_});
+    auto serve = [self = shared_from_this(), due] { self->run_slice(due); };
+    if (due > now) {
+      state_.clock.call_at(due, [&state = state_, serve] { state.post_slice(serve); });
     } else {
       state_.post_slice(std::move(serve));
     }
@@ -178,12 +254,16 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   }
 
   State& state_;
+  const std::string name_;
+  const LoopPayer hash_;
+  ProcessorShares::Use unreported_;
   std::uint64_t counted_steps_;  // its own, and those that `of_others_` includes
   std::uint64_t counted_uncharged_;
   Instant counted_at_;
   double of_others_ = 0;
   Duration slice_ = kTimeSliceMin, used_{0};
-  Instant paused_until_ = Instant::min();
+  Instant paused_until_ = Instant::min();           // for others on this loop
+  Instant yields_until_ = Instant::min();           // for others on other loops
   bool scheduled_ = false;                          // run_slice() is due or running
   Lines lines_;                                     // the steps that wait, by user
   std::multimap<Duration, Lines::iterator> order_;  // each line, by the virtual time of its next step
@@ -191,8 +271,8 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   std::size_t waiting_ = 0;  // steps in all lines
 };
 
-LoopScheduler::LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer)
-    : state_(new State{loop, clock, std::move(timer)}), replaced_(std::exchange(loop.scheduler_, this)) {}
+LoopScheduler::LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer, ProcessorShares* processors)
+    : state_(new State{loop, clock, std::move(timer), processors}), replaced_(std::exchange(loop.scheduler_, this)) {}
 
 LoopScheduler::~LoopScheduler() { state_->loop.scheduler_ = replaced_; }
 
@@ -200,15 +280,36 @@ std::shared_ptr<LoopWork> LoopScheduler::switch_to(Loop& loop, std::shared_ptr<L
   if (work && !work->party) work.reset();
   if (work == loop.work_) return work;
   State& state = *loop.scheduler_->state_;
-  if (loop.work_) {
-    const Duration step = state.end_step(loop.work_->party.get());
-    loop.work_->party->charge(step, loop.work_->computed += step);
-  }
+  if (loop.work_) loop.work_->party->end_step(*loop.work_);
   if (work) {
     work->computed = Duration(0);
     state.begin_step();
   }
   return std::exchange(loop.work_, std::move(work));
+}
+
+void LoopScheduler::note_own_commit(Loop& loop) {
+  if (loop.work_ && loop.work_->waits >= kCommitsAssumed) loop.work_->party->note_own_commits(kCommitsPerOwn);
+}
+
+void LoopScheduler::note_transfer(Loop& loop) {
+  if (loop.work_) loop.work_->ordinary_left = Duration::max();
+}
+
+LoopScheduler::State* LoopScheduler::state_of(Loop& loop) {
+  return loop.scheduler_ ? loop.scheduler_->state_.get() : nullptr;
+}
+
+LoopPayer LoopScheduler::payer(Loop& loop) {
+  if (!loop.work_ || !loop.scheduler_->state_->processors) return 0;
+  // Of parties with the same hash, the one that calls most is to get the pauses.
+  state_of(loop)->by_hash[loop.work_->party->hash()] = loop.work_->party;
+  return loop.work_->party->hash() | (loop.work_->ordinary_left > Duration(0) ? 0 : kExpensivePayer);
+}
+
+void LoopScheduler::pause(Loop& loop, LoopPayer payer, Duration time) {
+  const auto* party = loop.scheduler_ ? loop.scheduler_->state_->by_hash.find(party_hash(payer)) : nullptr;
+  if (party) (*party)->pause(time);
 }
 
 bool LoopScheduler::must_wait(const LoopWork& work) { return work.party && work.party->must_wait(); }
@@ -229,7 +330,10 @@ LoopCharge::LoopCharge(Loop& loop, const LoopClient& client) : LoopCharge(loop) 
     return;
   }
   std::shared_ptr<LoopScheduler::Party>& party = state.parties[client.party];
-  if (!party) party = std::make_shared<LoopScheduler::Party>(state);
+  if (!party) {
+    party = std::make_shared<LoopScheduler::Party>(state, client.party);
+    state.by_hash[party->hash()] = party;
+  }
   own_ = std::make_shared<LoopWork>(LoopWork{party, client.user});
   LoopScheduler::switch_to(loop, own_);
 }
@@ -239,12 +343,28 @@ LoopCharge::~LoopCharge() {
   if (own_) own_->party.reset();
 }
 
+RemoteStep::RemoteStep(Loop& loop, LoopPayer payer) : payer_(payer) {
+  LoopScheduler::State* state = payer != 0 ? LoopScheduler::state_of(loop) : nullptr;
+  if (!state) return;
+  std::shared_ptr<LoopScheduler::Party>& party = state->by_hash[party_hash(payer)];
+  if (!party) party = std::make_shared<LoopScheduler::Party>(*state, std::string());
+  party_ = party;
+  state->begin_step();
+}
+
+Duration RemoteStep::end(Effect effect) {
+  return party_ ? party_->end_remote_step((payer_ & kExpensivePayer) != 0, effect) : Duration(0);
+}
+
 Task<Status> next_turn(Loop& loop) {
   std::shared_ptr<LoopWork> work = LoopScheduler::switch_to(loop, nullptr);
   const Duration computed = work ? work->computed : Duration(0);
   if (work && LoopScheduler::must_wait(*work)) co_await LoopScheduler::wait_for_turn(*work);
   LoopScheduler::switch_to(loop, work);
-  if (work) work->computed = computed;
+  if (work) {
+    work->computed = computed;
+    work->continues = true;
+  }
   const auto state = co_await asio::this_coro::cancellation_state;
   co_return state.cancelled() == asio::cancellation_type::none ? Status() : Status(Code::cancelled);
 }

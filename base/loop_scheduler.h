@@ -2,6 +2,7 @@
 // A step is what a coroutine does between two waits. Work that is charged to no client never waits here.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -10,11 +11,16 @@
 
 namespace vnetfs {
 
+class ProcessorShares;
+
 // Parties get equal shares of a loop, and the users of a party equal shares of that.
 struct LoopClient {
   std::string party;  // empty: an administrator, who competes with the others but never waits
   std::string user;
 };
+
+// Tells another process for whom it works: a hash of the party, and whether its request is expensive. 0: no client.
+using LoopPayer = std::uint16_t;
 
 // Measures the processor time of one step at a time.
 class StepTimer {
@@ -27,7 +33,8 @@ class StepTimer {
 // Schedules the loop while it exists. It must outlive the tasks that are charged, and the arguments must outlive it.
 class LoopScheduler {
  public:
-  LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer);
+  // Without `processors`, it takes no account of other loops.
+  LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer> timer, ProcessorShares* processors = nullptr);
   ~LoopScheduler();
   LoopScheduler(const LoopScheduler&) = delete;
   LoopScheduler& operator=(const LoopScheduler&) = delete;
@@ -35,14 +42,26 @@ class LoopScheduler {
   // Ends the present step, and charges what follows to `work`, which may be null. Returns the previous work.
   static std::shared_ptr<LoopWork> switch_to(Loop& loop, std::shared_ptr<LoopWork> work);
   static bool must_wait(const LoopWork& work);
+  // The present step asks for a commit, which its client is thus not to take for that of a competitor.
+  static void note_own_commit(Loop& loop);
+  // The present request moves the content of a file. Its time follows the bytes, so it does not count as expensive.
+  static void note_transfer(Loop& loop);
+  // For the calls that the present step makes.
+  static LoopPayer payer(Loop& loop);
+  // As the RemoteStep of such a call has asked for.
+  static void pause(Loop& loop, LoopPayer payer, Duration time);
   // Requires that nothing is being charged. Ignores cancellation: many cancelled steps must not run at once either.
   static Task<void> wait_for_turn(const LoopWork& work);
 
  private:
   friend class LoopCharge;
+  friend class RemoteStep;
   friend struct LoopWork;
   struct State;
   class Party;
+
+  // Null if the loop has no scheduler.
+  static State* state_of(Loop& loop);
 
   const std::unique_ptr<State> state_;
   LoopScheduler* const replaced_;
@@ -62,6 +81,21 @@ class LoopCharge {
  private:
   Loop& loop_;
   std::shared_ptr<LoopWork> own_, outer_;
+};
+
+// Measures a step for a client of another process. It cannot wait here, where it would fill the window of a connection
+// that all clients share. So the party pauses at its origin instead.
+class RemoteStep {
+ public:
+  enum class Effect { reads, commits };
+  // Requires that nothing is being charged.
+  RemoteStep(Loop& loop, LoopPayer payer);
+  // Returns for how long the party should pause.
+  Duration end(Effect effect);
+
+ private:
+  std::shared_ptr<LoopScheduler::Party> party_;  // null: no client pays
+  const LoopPayer payer_;
 };
 
 // Ends a step, and waits if its client has used its share. Fails only with `cancelled`.

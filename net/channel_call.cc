@@ -1,6 +1,7 @@
 // Channel: outgoing calls.
 #include <algorithm>
 
+#include "base/loop_scheduler.h"
 #include "net/channel.h"
 
 namespace vnetfs::net {
@@ -32,7 +33,8 @@ Status Channel::start(PendingCall& call, const MethodInfo& method, Encodable req
   }
   if (!window_.fits(payload.size(), method.priority))
     return Error(Code::busy, "too many calls to this peer").with_retry_after(kBusyRetryMs);
-  auto bytes = writer_.add_request(method, calls_.next_id(), request, timeout, std::move(payload));
+  auto bytes = writer_.add_request(method, calls_.next_id(), request, timeout, std::move(payload),
+                                   LoopScheduler::payer(env_.loop()));
   if (!bytes.ok()) window_.notify();
   RETURN_IF_ERROR(bytes);
   attach(call, method, timeout, *bytes);

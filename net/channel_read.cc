@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "base/log.h"
+#include "base/loop_scheduler.h"
 #include "base/yield.h"
 #include "net/channel.h"
 #include "net/messages/admin.h"
@@ -33,6 +34,16 @@ constexpr std::array kDiagnosticMethods = {Echo::kInfo.number,
 Task<void> respond_if_refused(Channel& channel, const MethodInfo& method, std::uint64_t id, Task<Status> scheduled) {
   const Status ran = co_await std::move(scheduled);
   if (!ran.ok() && channel.finish(id)) channel.answer(method, id, ran.error());
+}
+
+constexpr int kPayerBits = 16;
+
+std::uint64_t id_of_pause(LoopPayer payer, Duration time) {
+  return static_cast<std::uint64_t>(time / std::chrono::microseconds(1)) << kPayerBits | payer;
+}
+
+void obey_pause(Loop& loop, std::uint64_t id) {
+  LoopScheduler::pause(loop, static_cast<LoopPayer>(id), std::chrono::microseconds(id >> kPayerBits));
 }
 }  // namespace
 
@@ -154,6 +165,9 @@ Status Channel::handle(Frame& frame) {
     case Kind::pong:
       handle_pong(frame.header.request_id);
       return Status();
+    case Kind::pause:
+      if (peer_.role == Role::member) obey_pause(env_.loop(), frame.header.request_id);
+      return Status();
     case Kind::goodbye:
       return handle_goodbye(frame);
   }
@@ -184,7 +198,13 @@ Status Channel::handle_request(Frame& frame) {
   if (requests_.running(header.request_id)) return Error(Code::bad_message, "request id in use");
   last_request_ = std::max(last_request_, header.request_id);
   RequestContext context(this, &peer_, deadline, header.request_id, std::move(frame.payload));
-  return handler->serve(*this, std::move(context), frame.body);
+  // The time of a bulk request follows its bytes, which other limits share.
+  const LoopPayer payer = peer_.role == Role::member && method.priority == Priority::normal ? header.payer : 0;
+  RemoteStep step(env_.loop(), payer);
+  Status served = handler->serve(*this, std::move(context), frame.body);
+  const Duration pause = step.end(method.idempotent ? RemoteStep::Effect::reads : RemoteStep::Effect::commits);
+  if (pause > Duration(0) && open()) writer_.send_control(Kind::pause, id_of_pause(payer, pause));
+  return served;
 }
 
 void Channel::refuse(const FrameHeader& header) {

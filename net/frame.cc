@@ -40,7 +40,8 @@ Status check_plain(const FrameHeader& header, std::uint32_t body_max) {
 }
 
 Status check_fields(const FrameHeader& header) {
-  if (header.reserved != 0 || (header.flags & ~kFlagPayloadChecksum) != 0) return malformed("reserved bits are set");
+  if ((header.flags & ~kFlagPayloadChecksum) != 0) return malformed("reserved bits are set");
+  if (header.payer != 0 && header.kind != Kind::request) return malformed("unexpected payer");
   if (!(header.flags & kFlagPayloadChecksum) && header.payload_checksum != 0)
     return malformed("payload checksum without its flag");
   if (header.kind != Kind::request && (header.request_id == 0) != (header.kind == Kind::goodbye))
@@ -56,6 +57,7 @@ Status check_fields(const FrameHeader& header) {
     case Kind::cancel:
     case Kind::ping:
     case Kind::pong:
+    case Kind::pause:
       if (header.method != 0) return malformed("unexpected method");
       if (header.body_length != 0 || header.body_checksum != 0) return malformed("unexpected body");
       return check_plain(header, 0);

@@ -26,8 +26,9 @@ enum class Kind : std::uint8_t {
   ping = 5,     // answered immediately by a pong with the same id
   pong = 6,     //
   goodbye = 7,  // the last frame of its sender, with the reason; body: GoodbyeBody
+  pause = 8,    // between members: a payer uses too much time; id: the payer, and above its 16 bits the microseconds
 };
-inline constexpr std::uint8_t kKindMax = 7;
+inline constexpr std::uint8_t kKindMax = 8;
 
 // The id of a notice: a request that gets neither a response nor an error.
 inline constexpr std::uint64_t kNoticeId = 0;
@@ -40,9 +41,9 @@ struct FrameHeader {
   std::uint32_t magic = kFrameMagic;
   std::uint8_t version = kVersion;
   Kind kind{};
-  std::uint16_t method = 0;  // also in responses and errors; 0 in cancel, ping, pong and goodbye
+  std::uint16_t method = 0;  // also in responses and errors; 0 in all other kinds
   std::uint16_t flags = 0;
-  std::uint16_t reserved = 0;
+  std::uint16_t payer = 0;        // requests only: a LoopPayer
   std::uint32_t deadline_ms = 0;  // requests only: the caller's remaining time, counted from arrival
   std::uint64_t request_id = 0;   // chosen by the caller, increasing on a connection; 0 in goodbye and notices
   std::uint32_t body_length = 0;

@@ -4,10 +4,13 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <fstream>
 #include <thread>
 
 #include "base/loop_scheduler.h"
+#include "base/processor_shares.h"
 #include "base/real/descriptors.h"
+#include "base/real/host.h"
 #include "base/real/log_sink.h"
 #include "base/real/os_random.h"
 #include "base/real/posix_disk.h"
@@ -56,6 +59,21 @@ class ThreadStepTimer final : public StepTimer {
   Duration sample_{0};
 };
 
+// A kernel without these statistics seems to have processors to spare.
+ThreadTimes sample_thread_times() {
+  thread_local ThreadTimes total;
+  std::int64_t running = 0, runnable = 0;
+  if (!(std::ifstream("/proc/thread-self/schedstat") >> running >> runnable)) return {};
+  const ThreadTimes before = std::exchange(total, {Duration(running), Duration(runnable)});
+  return {total.running - before.running, total.runnable - before.runnable};
+}
+
+// Never destroyed: loops may run while the program ends.
+ProcessorShares* processor_shares() {
+  static auto* const shares = new ProcessorShares(usable_cores(), sample_thread_times);
+  return shares;
+}
+
 class RealEnv final : public Env {
  public:
   RealEnv(asio::io_context& context, const RealOptions& options)
@@ -84,7 +102,7 @@ class RealEnv final : public Env {
  private:
   Loop loop_;
   RealClock clock_{loop_};
-  LoopScheduler scheduler_{loop_, clock_, std::make_unique<ThreadStepTimer>(clock_)};
+  LoopScheduler scheduler_{loop_, clock_, std::make_unique<ThreadStepTimer>(clock_), processor_shares()};
   DescriptorLogSink stderr_sink_{STDERR_FILENO, LogFormat::text};
   Log log_;
   Metrics metrics_;

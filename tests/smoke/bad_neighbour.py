@@ -48,10 +48,10 @@ def over_s3(boss, method, path, query, bodies=(b"",), connections=30):
             for node in boss.cluster.json("dev", "status")["nodes"] for _ in range(connections)]
 
 
-def look_ups(boss, path):
+def look_ups(boss, path, at_once=300):
     with open(boss.key_file, encoding="utf-8") as file:
         key = file.read()
-    requests = [sized(path) + b"\1\0\0\0"] * 300
+    requests = [sized(path) + b"\1\0\0\0"] * at_once
     return [functools.partial(NativeClient(boss.cluster.address(node), key).call_all, LOOK_UP_FILE, requests)
             for node in range(1, NODES + 1)]
 
@@ -126,7 +126,12 @@ def parts(boss):
     return over_s3(boss, "GET", "/bucket/key", upload)
 
 
-ATTACKS = {each.__name__: each for each in (policies, patterns, deletions, xml, links, deep, wide, versions, parts)}
+def trifles(boss):
+    """It poses as a modest tenant, to which a busy one might have to yield."""
+    return [lambda send=send: (send(), time.sleep(0.002)) for send in look_ups(boss, BUCKET, 1)]
+
+
+ATTACKS = {each.__name__: each for each in (policies, patterns, deletions, xml, links, deep, wide, versions, parts, trifles)}
 
 
 def repeat(send, ended):

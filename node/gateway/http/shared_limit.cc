@@ -4,6 +4,7 @@
 
 #include "base/deadline.h"
 #include "base/decrease.h"
+#include "base/loop_scheduler.h"
 #include "node/client/remote/client_parts.h"
 
 namespace vnetfs::gateway {
@@ -163,6 +164,7 @@ void SharedLimit::admit_waiting() {
 }
 
 Task<Status> SharedTransferMemory::reserve(std::size_t bytes) {
+  LoopScheduler::note_transfer(client_.env.loop());
   permit_.try_borrow(0, Term::brief);
   while (!permit_ || permit_.units() < overhead_ + bytes) {
     auto acquired = co_await limit_.acquire(client_, overhead_ + bytes - permit_.units());
