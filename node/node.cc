@@ -294,6 +294,7 @@ void Node::Parts::serve_accounts() {
   accounts->serve(dispatcher);
   files->tree().offers_tier = std::bind_front(is_tier_offered, std::ref(registry->access()));
   tenants = std::make_unique<TenantScheduler>(env, dispatcher, *membership, files->tree(), open_space_guard());
+  files->chunk_service().admit_relayed = std::bind_front(&TenantScheduler::admit_relayed, tenants.get());
   accounts->monitor().report_to(status->problems_of("policies"));
 }
 

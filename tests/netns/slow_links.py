@@ -63,6 +63,11 @@ class Cluster:
         self.vortex("store", "file", "/data/file")
         return self
 
+    def use_new_key(self, *words):
+        with open("limited.key", "w") as key:
+            key.write(self.json("key", "create", *words)["key"])
+        self.key = "limited.key"
+
     def as_s3_store(self):
         key = self.json("key", "create", "rwa:/")
         os.environ.update(
@@ -129,12 +134,20 @@ def ask_across(cluster):
 def library(trial):
     cluster = Cluster("a", [NEAR] * 3)
     cluster.vortex("mkdir", "/own")
-    with open("limited.key", "w") as key:
-        key.write(cluster.json("key", "create", "rw:/own")["key"])
-    cluster.key = "limited.key"
+    cluster.use_new_key("rw:/own")
     trial.measure("store", NEAR, lambda: cluster.vortex("store", "file", "/own/f", host=FAR), ask_across(cluster))
     trial.measure("fetch", FAR, lambda: cluster.vortex("fetch", "/own/f", "copy", host=FAR), ask_across(cluster))
     expect_copy()
+
+
+def tenant(trial):
+    cluster = Cluster("a", [NEAR] * 3)
+    cluster.vortex("tenant", "create", "acme", "--quota", "1GiB")
+    cluster.vortex("user", "create", "acme/boss", "--groups", "acme/admins")
+    cluster.use_new_key("--user", "acme/boss")
+    path = "/tenants/acme/f"
+    trial.measure("tenant store", NEAR, lambda: cluster.vortex("store", "file", path, host=FAR), ask_across(cluster))
+    cluster.expect_file(path)
 
 
 def tree(trial):
@@ -217,7 +230,7 @@ def repair(trial):
     trial.measure("repair", NEAR, lambda: wait_until(lambda: copied() >= trial.size, 0.5), stays_alive, in_background=True)
 
 
-CASES = {case.__name__: case for case in (library, tree, mount, mirror, tier, backup, repair)}
+CASES = {case.__name__: case for case in (library, tenant, tree, mount, mirror, tier, backup, repair)}
 
 
 def run_trial(programs, case, mbit):

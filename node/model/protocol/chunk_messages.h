@@ -7,6 +7,14 @@
 
 namespace vnetfs::net {
 
+// The tenant whose limits a relayed copy counts for, as in KeyIdentity.
+struct RelayedTenant {
+  std::string name;
+  std::int64_t created_ns = 0;
+  std::uint64_t bytes_per_s = 0;
+  VORTEX_FIELDS(name, created_ns, bytes_per_s)
+};
+
 // Stores a chunk; the payload is its stored form. The response is a sealed receipt for a
 // copy that becomes durable with SyncChunks. Members also store shards, with the id of the chunk; `exists` if the
 // node has one of this form with other bytes.
@@ -15,7 +23,8 @@ struct PutChunkRequest {
   std::uint16_t form = 0;
   // The node may pass the chunk on to these with PutRelayedChunk, which they treat like the put of a limited key.
   std::vector<NodeId> relay_to;
-  VORTEX_FIELDS(id, form, kExtensions, relay_to)
+  std::optional<RelayedTenant> tenant;  // set by the node that relays; ignored in PutChunk
+  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant)
 };
 
 struct PutChunkResponse {

@@ -34,9 +34,25 @@ Task<void> relay_copy(ChunkService& service, NodeId node, net::PutChunkRequest r
   if (receipt.ok()) receipts.push_back(*receipt);
 }
 
+std::optional<net::RelayedTenant> relayed_tenant(const net::PeerInfo& client) {
+  if (client.tenant().empty()) return std::nullopt;
+  const KeyIdentity& identity = static_cast<const Rights&>(*client.rights).identity();
+  return net::RelayedTenant{identity.tenant, identity.tenant_created_ns, identity.bytes_per_s};
+}
+
 Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::RequestContext context,
                                                 net::PutChunkRequest request) {
   if (service.drains && service.drains()) co_return Error(Code::busy, "this node is being drained");
+  KeyIdentity client;
+  if (request.tenant) {
+    if (!service.admit_relayed) co_return Error(Code::busy, "this node is starting");
+    client.tenant = request.tenant->name;
+    client.tenant_created_ns = request.tenant->created_ns;
+    client.bytes_per_s = request.tenant->bytes_per_s;
+    CO_RETURN_IF_ERROR(co_await service.admit_relayed(client, context.payload.size()));
+  }
+  CO_ASSIGN_OR_RETURN(const auto space, co_await service.tenant_space->reserve_copy(tenant_tag(client), request.id,
+                                                                                    context.payload.size()));
   net::PutChunkResponse response;
   CO_ASSIGN_OR_RETURN(response.receipt,
                       co_await service.put_checked(request.id, std::move(context.payload), request.form));
@@ -53,9 +69,8 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
     co_return Error(Code::permission_denied, "permission denied: only members store shards");
   timed.received(context.payload.size());
   if (request.relay_to.size() >= kReplicasMax) co_return Error(Code::invalid_argument, "too many copies");
-  // Each holder enforces the limits of a tenant, so it must receive the copy from that tenant.
-  const bool relays = !request.relay_to.empty() && service.relay && context.peer->role == net::Role::client &&
-                      context.peer->tenant().empty();
+  const bool relays = !request.relay_to.empty() && service.relay && context.peer->role == net::Role::client;
+  if (relays) request.tenant = relayed_tenant(*context.peer);
   const Buffer stored = relays ? context.payload : Buffer();
   net::PutChunkResponse response;
   Receipt& receipt = response.receipt;

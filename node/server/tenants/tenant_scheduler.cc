@@ -139,6 +139,15 @@ void TenantScheduler::count(const net::PeerInfo& client, std::size_t bytes_in, s
   meter_.add(*of, {.bytes_in = bytes_in, .bytes_out = bytes_out});
 }
 
+Task<Status> TenantScheduler::admit_relayed(const KeyIdentity& client, std::size_t bytes) {
+  if (client.tenant.empty()) co_return Error(Code::invalid_argument, "the tenant has no name");
+  const std::shared_ptr<Tenant> tenant = find(client.tenant);
+  space_.introduce(client);
+  CO_RETURN_IF_ERROR(co_await take(client, tenant->copies, bytes, copies_rate(client), net::kCallTimeoutMax));
+  meter_.add(client, {.bytes_in = bytes});
+  co_return Status();
+}
+
 Task<Status> TenantScheduler::await_bandwidth(net::RequestContext context, net::AwaitBandwidthRequest request) {
   const std::shared_ptr<const KeyIdentity> of = tenant_identity(*context.peer);
   if (!of) co_return Status();

@@ -22,6 +22,8 @@ class TenantScheduler final : public net::RequestScheduler {
   void responded(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes) override;
   // Counts the chunks that the node's own gateway transfers without a connection.
   void count(const net::PeerInfo& client, std::size_t bytes_in, std::size_t bytes_out);
+  // Limits and counts a copy that another node has relayed, as if the tenant had sent it.
+  Task<Status> admit_relayed(const KeyIdentity& client, std::size_t bytes);
 
  private:
   struct Tenant {
