@@ -11,6 +11,7 @@ namespace vnetfs::net {
 namespace {
 // Requests may travel at this rate before the first report of progress arrives.
 constexpr std::size_t kUnmeasuredBytesPerSecond = 64 * kKiB;
+constexpr Duration kDistantPeerRoundTrip = milliseconds(30);
 constexpr std::size_t kSmallRequestMax = 2 * kKiB, kControlBacklogMin = 96 * kKiB, kControlBacklogMax = 4 * kMiB;
 
 // On a slow link, the contents of small files would keep the renewals of sessions and leases waiting.
@@ -113,7 +114,7 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
     if (!sent.ok()) co_return sent;
     if (!waiting.finished()) co_await waiting.wait();
     Status result = waiting.take();
-    if (result.ok()) context_.link.add_round_trip(env_.now() - begun);
+    if (result.ok()) add_round_trip(to, env_.now() - begun);
     bool lost = result.is(Code::unreachable) || (exchange.method.idempotent && result.is(Code::closed));
     // A call that has outlived its deadline was making progress.
     if (lost && follows_progress(exchange.method) && env_.now() > deadline) deadline = env_.now() + timeout;
@@ -217,7 +218,7 @@ Task<Result<AuthenticatedConnection>> Peers::connect_to(Target to, Purpose purpo
   if (!to.id.is_zero()) expected = to.id;
   const Instant begun = env_.now();
   CO_ASSIGN_OR_RETURN(auto connection, co_await env_.network().connect(to.address));
-  context_.link.add_round_trip(env_.now() - begun);
+  add_round_trip(to, env_.now() - begun);
   co_return co_await handshaker_.as_client(std::move(connection), expected, purpose);
 }
 
@@ -260,6 +261,27 @@ void Peers::renew(const NodeId& id, Purpose purpose, const Error& reason) {
   Link& link = found->second->link(purpose);
   link.not_before = env_.now();
   if (link.channel) link.close(reason);
+}
+
+void Peers::add_round_trip(const Target& to, Duration time) {
+  context_.link.add_round_trip(time);
+  if (const auto found = peers_.find(key_of(to)); found != peers_.end())
+    found->second->round_trip = std::min(time, found->second->round_trip.value_or(time));
+}
+
+bool Peers::is_distant(const NodeId& id) const {
+  const auto found = peers_.find(Key(id, Address()));
+  return found != peers_.end() && found->second->round_trip >= kDistantPeerRoundTrip;
+}
+
+bool Peers::all_distant() const {
+  bool measured = false;
+  for (const auto& [key, peer] : peers_) {
+    if (!peer->round_trip) continue;
+    if (*peer->round_trip < kDistantPeerRoundTrip) return false;
+    measured = true;
+  }
+  return measured;
 }
 
 Instant Peers::last_progress(const NodeId& id) {

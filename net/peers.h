@@ -45,6 +45,9 @@ class Peers {
   void renew(const NodeId& id, Purpose purpose, const Error& reason);
 
   const LinkMeter& link_meter() const { return context_.link; }
+  // Whether even the shortest round trip to this node takes as long as between two sites; and that for all nodes.
+  bool is_distant(const NodeId& id) const;
+  bool all_distant() const;
   // See Channel::last_progress(); for the bulk connection.
   Instant last_progress(const NodeId& id);
 
@@ -104,8 +107,9 @@ class Peers {
   struct Peer {
     Peer(Env& env, Target to) : target(std::move(to)), links{Link(env), Link(env)} {}
     Target target;
-    std::array<Link, 2> links;  // indexed by Purpose
-    std::size_t users = 0;      // coroutines that use this peer
+    std::array<Link, 2> links;           // indexed by Purpose
+    std::size_t users = 0;               // coroutines that use this peer
+    std::optional<Duration> round_trip;  // the shortest one
     Link& link(Purpose purpose) { return links[static_cast<std::size_t>(purpose)]; }
   };
   // Nodes are identified by id, or by address if the id is unknown.
@@ -123,6 +127,7 @@ class Peers {
   Task<Result<AuthenticatedConnection>> connect(Peer& peer, Purpose purpose);
   Task<Result<AuthenticatedConnection>> connect_to(Target to, Purpose purpose);
   void failed(Peer& peer, Link& link, Error error, bool stable);
+  void add_round_trip(const Target& to, Duration time);
   Task<void> clean_up();
   void forget_unused(Instant now);
   bool make_space();

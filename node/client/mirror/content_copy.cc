@@ -90,7 +90,10 @@ Task<Status> ManifestCopy::send(chunker::StoredChunk chunk) {
   owners.resize(std::min<std::size_t>(owners.size(), policy.copies()));
   // Count the copies that the upload sends across the link.
   std::size_t copies = policy.chunks.code.coded() && chunk.stored.size() >= kCodedBytesMin ? 1 : owners.size();
-  if (copies > 1 && chunk.stored.size() >= SendOptions().probe_from) {
+  const bool relayed = copies > 1 && chunk.stored.size() >= SendOptions().probe_from;
+  if (relayed && link_.to.holders.single_stream(net::Direction::send)) {
+    copies = 1;  // the upload has it relayed
+  } else if (relayed) {
     const Status sent = co_await send_once(chunk, std::move(owners));
     if (sent.ok()) copies = 0;
   }

@@ -51,6 +51,10 @@ Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Metho
   }
 }
 
+Task<void> RemoteHolders::connect_early(NodeId node) {
+  (void)(co_await peers_.channel(view_.target(node), net::Purpose::bulk, env_.now())).ok();
+}
+
 // After an error, the holders enforce the limit.
 Task<Status> RemoteHolders::await_bandwidth(std::size_t bytes) {
   if (!paced()) co_return Status();

@@ -46,6 +46,8 @@ class RemoteHolders final : public ChunkHolders {
   bool has_zones() override { return view_.ring().zones() > 1; }
   bool paced() override { return view_.pacer() != nullptr; }
   const net::LinkMeter* link() override { return &peers_.link_meter(); }
+  bool distant() override { return peers_.all_distant(); }
+  Task<void> connect_early(NodeId node) override;
   Instant last_progress(const NodeId& node) override { return peers_.last_progress(node); }
   Task<Status> await_bandwidth(std::size_t bytes) override;
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;

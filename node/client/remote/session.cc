@@ -241,7 +241,8 @@ net::Target Session::next() {
 }
 
 net::Target Session::any_member() {
-  if (in_flight_ < kHelpersFromRequests) return gateway_;
+  // Far from the cluster, the link is the limit, and further connections only compete for it.
+  if (in_flight_ < kHelpersFromRequests || peers_.all_distant()) return gateway_;
   std::size_t turn = turn_++ % (helpers_.size() + 1);
   return turn == 0 ? gateway_ : helpers_[turn - 1];
 }

@@ -19,8 +19,6 @@ constexpr std::size_t kSyncReceipts = 256;
 constexpr Duration kAskOwnersAgain = milliseconds(200);
 // Longer than nodes let a tenant wait for its garbage to be erased.
 constexpr Duration kTenantSpaceAwaited = seconds(90);
-// On a link that carries less in a second, a further copy costs more than a second hop.
-constexpr std::size_t kRelayedBelow = 16 * kMiB;
 
 // Errors after which the same node may accept the chunk a moment later.
 bool for_now(const Error& error) {
@@ -167,28 +165,32 @@ Task<Status> ChunkSender::stage(PendingChunk& pending) {
 }
 
 Task<Status> ChunkSender::relay(PendingChunk& pending) {
-  const net::LinkMeter* link = holders_.link();
-  const bool slow = link && link->window(net::Direction::send, seconds(1), 0, kRelayedBelow) < kRelayedBelow;
-  if (!slow || !holders_.own.id.is_zero() || pending.stored.size() < options_.probe_from) co_return Status();
+  if (!holders_.slow(net::Direction::send) || !holders_.own.id.is_zero() || pending.stored.size() < options_.probe_from)
+    co_return Status();
   auto owners = holders_.targets(options_.storage_class, pending.chunk, options_.copies);
   owners.resize(std::min(owners.size(), options_.copies));
   std::erase_if(owners, std::bind_front(&ChunkHolders::dead, &holders_));
   if (owners.size() < 2) co_return Status();
+  const NodeId entry = holders_.entry_for(owners.front());
   const MovingDeadline late_at =
-      std::bind_front(&ChunkHolders::late_at, &holders_, owners.front(), env_.now(), 2 * options_.slow_after);
-  const Status staged = co_await with_moving_deadline(env_, late_at, stage_through(pending, std::move(owners)));
-  co_return staged.is(Code::cancelled) ? staged : Status();
+      std::bind_front(&ChunkHolders::late_at, &holders_, entry, env_.now(), 2 * options_.slow_after);
+  const Status staged = co_await with_moving_deadline(env_, late_at, stage_through(entry, pending, std::move(owners)));
+  if (staged.ok() || staged.is(Code::cancelled)) co_return staged;
+  holders_.entry_failed(entry);
+  co_return Status();
 }
 
-Task<Status> ChunkSender::stage_through(PendingChunk& pending, std::vector<NodeId> owners) {
+Task<Status> ChunkSender::stage_through(NodeId entry, PendingChunk& pending, std::vector<NodeId> owners) {
+  net::PutChunkRequest request{.id = pending.chunk, .form = pending.form, .relay_to = owners};
+  request.relay_only = std::erase(request.relay_to, entry) == 0;
+  co_await holders_.connect_early(entry);
   // If one owner has the chunk, the others probably have it, too.
-  const auto found = co_await holders_.touch(owners.front(), pending.chunk, options_.put_timeout);
+  const NodeId asked = request.relay_only ? owners.front() : entry;
+  const auto found = co_await holders_.touch(asked, pending.chunk, options_.put_timeout);
   if (found.ok()) co_return Status();
   if (!found.is(Code::not_found)) co_return found.error();
-  net::PutChunkRequest request{
-      .id = pending.chunk, .form = pending.form, .relay_to = {owners.begin() + 1, owners.end()}};
-  CO_ASSIGN_OR_RETURN(const auto receipts, co_await holders_.put_and_relay(owners.front(), std::move(request),
-                                                                           pending.stored, options_.put_timeout));
+  CO_ASSIGN_OR_RETURN(const auto receipts,
+                      co_await holders_.put_and_relay(entry, std::move(request), pending.stored, options_.put_timeout));
   for (const Receipt& receipt : receipts)
     if (receipt.chunk == pending.chunk && std::erase(owners, receipt.node) > 0) pending.staged.push_back(receipt);
   stats_.copies_sent += pending.staged.size();

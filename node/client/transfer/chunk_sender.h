@@ -74,8 +74,8 @@ class ChunkSender {
 
  private:
   struct Race;
-  // Sends the chunk to one owner, which passes it on to the others.
-  Task<Status> stage_through(PendingChunk& pending, std::vector<NodeId> owners);
+  // Sends the chunk to one node, which passes it on to the owners.
+  Task<Status> stage_through(NodeId entry, PendingChunk& pending, std::vector<NodeId> owners);
   // Does that if the link is slow. Fails only when cancelled.
   Task<Status> relay(PendingChunk& pending);
   Task<Status> stage_copies(PendingChunk& pending);

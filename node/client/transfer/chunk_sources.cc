@@ -167,6 +167,8 @@ void ChunkSources::choose_sources(Race& race) {
   auto cost = [this](const NodeId& node) { return std::pair(times_.hedge_delay(node), node != holders_.own.id); };
   auto quicker = [&cost](const NodeId& a, const NodeId& b) { return cost(a) < cost(b); };
   std::stable_sort(owners.data(), owners.data() + std::min(owners.size(), options_.copies), quicker);
+  if (holders_.own.id.is_zero())
+    holders_.prefer_stream(std::span(owners).first(std::min(owners.size(), options_.copies)));
   race.sources.assign(owners.begin(), owners.end());
   if (wanted.part_of) return;
   auto alive = [this](const std::optional<NodeId>& node) { return !holders_.dead(*node); };

@@ -35,32 +35,42 @@ Task<Result<std::vector<Receipt>>> StripeSender::stage(ChunkId chunk, Buffer sto
   if (options_.code.coded() && stored.size() >= kCodedBytesMin && env_.now() >= holders_.copies_until)
     request.targets = targets(chunk);
   if (request.targets.empty()) co_return std::vector<Receipt>();
-  const NodeId encoder = request.targets.front();
-  auto encoded = co_await unless_stalled(encoder, find_or_send(std::move(request), std::move(stored)));
+  const NodeId encoder = holders_.entry_for(request.targets.front());
+  auto encoded = co_await unless_stalled(encoder, find_or_send(encoder, std::move(request), std::move(stored)));
   if (encoded.ok()) {
     progress_ = env_.now();
     co_return std::move(encoded->receipts);
   }
   if (encoded.is(Code::cancelled)) co_return Code::cancelled;
   // These errors concern this chunk alone.
-  if (!encoded.is(Code::exists) && !encoded.is(Code::permission_denied)) pause();
+  if (!encoded.is(Code::exists) && !encoded.is(Code::permission_denied)) {
+    pause();
+    holders_.entry_failed(encoder);
+  }
   co_return std::vector<Receipt>();
 }
 
-Task<Result<net::EncodedChunk>> StripeSender::find_or_send(net::EncodeChunkRequest request, Buffer stored) {
-  auto found = co_await ask(request, Buffer());
+Task<Result<net::EncodedChunk>> StripeSender::find_or_send(NodeId encoder, net::EncodeChunkRequest request,
+                                                           Buffer stored) {
+  NodeId asked = request.targets.front();
+  if (holders_.single_stream(net::Direction::send)) {
+    co_await holders_.connect_early(encoder);
+    // There, the question would wait behind other chunks.
+    if (asked == encoder) asked = request.targets[1];
+  }
+  auto found = co_await ask(asked, request, Buffer());
   if (found.ok()) stats_.copies_found += found->receipts.size();
   // A gateway also codes for limited keys, since its clients do not see how a chunk was stored.
   const bool sends = found.is(Code::not_found) || (found.is(Code::permission_denied) && holders_.own.encode);
   if (!sends) co_return found;
-  CO_ASSIGN_OR_RETURN(net::EncodedChunk encoded, co_await ask(std::move(request), stored));
+  CO_ASSIGN_OR_RETURN(net::EncodedChunk encoded, co_await ask(encoder, std::move(request), stored));
   stats_.copies_sent += encoded.receipts.size();
   stats_.bytes_sent += stored.size();
   co_return encoded;
 }
 
 // Without bytes, asks for existing shards.
-Task<Result<net::EncodedChunk>> StripeSender::ask(net::EncodeChunkRequest request, Buffer stored) {
+Task<Result<net::EncodedChunk>> StripeSender::ask(NodeId node, net::EncodeChunkRequest request, Buffer stored) {
   request.existing = stored.empty();
   Backoff backoff(env_, env_.now() + kBusyEncoderAwaited, kBusyEncoderPause, 4 * kBusyEncoderPause);
   while (true) {
@@ -68,7 +78,7 @@ Task<Result<net::EncodedChunk>> StripeSender::ask(net::EncodeChunkRequest reques
     if (holders_.own.encode && !request.existing) {
       encoded = co_await holders_.own.encode(request, stored, options_.put_timeout);
     } else {
-      encoded = co_await holders_.encode(request.targets.front(), request, stored, options_.put_timeout);
+      encoded = co_await holders_.encode(node, request, stored, options_.put_timeout);
     }
     if (!encoded.is(Code::busy) || backoff.expired()) co_return encoded;
     CO_RETURN_IF_ERROR(co_await backoff.pause(encoded.error().retry_after_ms()));

@@ -23,8 +23,8 @@ class StripeSender {
  private:
   // Empty if the owners cannot take a stripe that is as safe as required.
   std::vector<NodeId> targets(const ChunkId& chunk);
-  Task<Result<net::EncodedChunk>> find_or_send(net::EncodeChunkRequest request, Buffer stored);
-  Task<Result<net::EncodedChunk>> ask(net::EncodeChunkRequest request, Buffer stored);
+  Task<Result<net::EncodedChunk>> find_or_send(NodeId encoder, net::EncodeChunkRequest request, Buffer stored);
+  Task<Result<net::EncodedChunk>> ask(NodeId node, net::EncodeChunkRequest request, Buffer stored);
   Task<Result<net::EncodedChunk>> unless_stalled(NodeId encoder, Task<Result<net::EncodedChunk>> work);
 
   Env& env_;

@@ -173,6 +173,7 @@ Task<Result<HeldBytes>> Copier::fetch_from(const net::CopyChunkRequest& request,
 
 Task<Result<HeldBytes>> Copier::fetch(const net::CopyChunkRequest& request, net::CopyResult& copied) {
   std::vector<NodeId> sources = request.sources;
+  holders_.prefer_stream(sources);
   const Instant deadline = env_.now() + kSourceTimeout;
   Error last(Code::too_few_nodes, "no source was named");
   while (!sources.empty() && env_.now() < deadline) {

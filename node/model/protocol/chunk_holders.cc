@@ -1,5 +1,7 @@
 #include "node/model/protocol/chunk_holders.h"
 
+#include <algorithm>
+
 namespace vnetfs::node {
 
 namespace {
@@ -7,10 +9,44 @@ namespace {
 constexpr Duration kTransferWindowTime = seconds(8);
 // One chunk at a time: on the slowest links, several connections overflow the queue, and small requests lose packets.
 constexpr std::size_t kTransferWindowMin = 1 * kMiB;
+// Chunks that are sent share a connection, on which the next one should be waiting.
+constexpr std::size_t kSentStreamWindowMin = 2 * kChunkSizeDefault + kMiB;
+constexpr std::size_t kSlowLinkBytesPerSecond = 16 * kMiB;
 }  // namespace
 
+bool ChunkHolders::slow(net::Direction direction) {
+  return link() && link()->window(direction, seconds(1), 0, kSlowLinkBytesPerSecond) < kSlowLinkBytesPerSecond;
+}
+
+NodeId ChunkHolders::entry_for(const NodeId& first_owner) {
+  if (!single_stream(net::Direction::send)) return first_owner;
+  if (entry_.is_zero() || dead(entry_) || !takes_data(entry_)) entry_ = first_owner;
+  return entry_;
+}
+
+void ChunkHolders::entry_failed(const NodeId& node) {
+  if (entry_ == node) entry_ = NodeId();
+}
+
+void ChunkHolders::prefer_stream(std::span<NodeId> sources) {
+  if (sources.empty() || !single_stream(net::Direction::receive)) return;
+  // A source that has stalled or lacks chunks is replaced by the one that delivers instead.
+  auto rank = [this](const NodeId& node) {
+    const Duration lead = node == source_ ? link()->stall_allowance() : Duration(0);
+    return std::pair(!dead(node), last_progress(node) + lead);
+  };
+  const auto best = std::ranges::max_element(sources, {}, rank);
+  std::rotate(sources.begin(), best, best + 1);
+  source_ = sources.front();
+}
+
+Task<void> ChunkHolders::connect_early(NodeId) { co_return; }
+
 std::size_t ChunkHolders::window(net::Direction direction, std::size_t max) {
-  return link() ? link()->window(direction, kTransferWindowTime, kTransferWindowMin, max) : max;
+  const bool queues = direction == net::Direction::send && single_stream(direction);
+  return link()
+             ? link()->window(direction, kTransferWindowTime, queues ? kSentStreamWindowMin : kTransferWindowMin, max)
+             : max;
 }
 
 Instant ChunkHolders::late_at(const NodeId& node, Instant begun, Duration delay) {

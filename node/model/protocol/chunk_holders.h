@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -63,6 +64,21 @@ class ChunkHolders {
   virtual const net::LinkMeter* link() { return nullptr; }
   // When chunks last moved from or to this node. The timeouts below count from then.
   virtual Instant last_progress(const NodeId&) { return Instant(); }
+  // Whether all nodes are far away.
+  virtual bool distant() { return false; }
+  // Whether a second hop costs less than sending a chunk across the link again.
+  bool slow(net::Direction direction);
+  // On a slow link with a long round trip, TCP takes many seconds to hand the share of one connection to another. So
+  // transfers keep to one connection there.
+  bool single_stream(net::Direction direction) { return distant() && slow(direction); }
+  // The node to which a chunk is sent that it passes on to its owners: the first owner, or that of the single stream.
+  NodeId entry_for(const NodeId& first_owner);
+  // Lets the single stream move to another node.
+  void entry_failed(const NodeId& node);
+  // Puts the node of the single stream first, if it is among these sources.
+  void prefer_stream(std::span<NodeId> sources);
+  // Begins to make the connection for chunks, so that this overlaps with other round trips.
+  virtual Task<void> connect_early(NodeId node);
   // The bytes that a transfer should have in flight, at most `max`.
   std::size_t window(net::Direction direction, std::size_t max);
   // When a request has waited for the node for `delay`. The time that it waits for the link does not count, since
@@ -106,6 +122,9 @@ class ChunkHolders {
   StripeCache stripes;
   OwnNode own;
   Instant copies_until;  // after a failure, uploads do not code their chunks before this time
+
+ private:
+  NodeId entry_, source_;  // of the single streams; zero: none
 };
 
 // Has the holder verify its copy against the chunk id and make it durable.

@@ -24,7 +24,8 @@ struct PutChunkRequest {
   // The node may pass the chunk on to these with PutRelayedChunk, which they treat like the put of a limited key.
   std::vector<NodeId> relay_to;
   std::optional<RelayedTenant> tenant;  // set by the node that relays; ignored in PutChunk
-  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant)
+  bool relay_only = false;              // the node is no owner: it keeps no copy, and its own receipt is empty
+  VORTEX_FIELDS(id, form, kExtensions, relay_to, tenant, relay_only)
 };
 
 struct PutChunkResponse {

@@ -68,13 +68,16 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   if (is_shard(request.form) && context.peer->role != net::Role::member)
     co_return Error(Code::permission_denied, "permission denied: only members store shards");
   timed.received(context.payload.size());
-  if (request.relay_to.size() >= kReplicasMax) co_return Error(Code::invalid_argument, "too many copies");
+  if (request.relay_to.size() + (request.relay_only ? 0 : 1) > kReplicasMax)
+    co_return Error(Code::invalid_argument, "too many copies");
   const bool relays = !request.relay_to.empty() && service.relay && context.peer->role == net::Role::client;
   if (relays) request.tenant = relayed_tenant(*context.peer);
   const Buffer stored = relays ? context.payload : Buffer();
   net::PutChunkResponse response;
   Receipt& receipt = response.receipt;
-  if (reads_everything(*context.peer)) {
+  if (request.relay_only) {
+    if (!relays) co_return Error(Code::invalid_argument, "the chunk cannot be relayed");
+  } else if (reads_everything(*context.peer)) {
     CO_ASSIGN_OR_RETURN(receipt,
                         co_await service.put(request.id, std::move(context.payload), request.form, response.existed));
   } else {

@@ -23,6 +23,7 @@ class MemberHolders final : public ChunkHolders {
   bool takes_data(const NodeId& node) override { return others_.takes_data(node); }
   bool has_zones() override { return others_.has_zones(); }
   const net::LinkMeter* link() override { return others_.link(); }
+  bool distant() override { return others_.distant(); }
   Instant last_progress(const NodeId& node) override { return others_.last_progress(node); }
   Task<Result<Receipt>> put(NodeId node, ChunkId chunk, std::uint16_t form, Buffer stored, Duration timeout) override;
   Task<Result<Receipt>> touch(NodeId node, ChunkId chunk, Duration timeout) override;
