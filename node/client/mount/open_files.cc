@@ -338,13 +338,13 @@ void OpenFiles::buffer(FileUse& use, WritePosition place, ByteView bytes, Permit
   file.fresh.write(place.append ? end : place.offset, bytes);
   if (file.fresh.bytes() > had) file.fresh_reservation.push_back(std::move(reservation));
   write_back_.note_change(use.inode());
-  if (file.fresh.bytes() >= options_.store_from) write_back_.begin_storing(use.inode());
+  write_back_.store_if_many(use.inode());
 }
 
 bool OpenFiles::try_write(FileUse& use, WritePosition place, ByteView bytes) {
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax || !leases_.may_buffer(use.inode()))
     return false;
-  if (write_back_.exceeds_link()) return false;
+  if (write_back_.exceeds_link(use.inode())) return false;
   std::optional<Permit> reservation = write_memory_.try_acquire(bytes.size());
   if (reservation) buffer(use, place, bytes, std::move(*reservation));
   return reservation.has_value();
@@ -354,7 +354,7 @@ Task<Result<Permit>> OpenFiles::reserve(FileUse& use, std::size_t bytes) {
   // An error such as a full cluster is reported early, and not when all buffers are full.
   if (use->write_back.failing() || use->fresh.pieces().size() >= kPiecesMax)
     CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
-  CO_RETURN_IF_ERROR(co_await write_back_.await_link());
+  CO_RETURN_IF_ERROR(co_await write_back_.await_link(use.inode()));
   std::optional<Permit> reservation = write_memory_.try_acquire(bytes);
   if (reservation) co_return std::move(*reservation);
   write_back_.store_changed(env_.now());

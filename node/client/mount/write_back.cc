@@ -1,6 +1,7 @@
 #include "node/client/mount/write_back.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 #include <vector>
 
@@ -26,6 +27,10 @@ constexpr std::size_t kPiecesInSecond = 100;
 constexpr std::size_t kStreamFrom = 4 * kMiB;
 constexpr Duration kBufferedLinkTime = kWriteLeaseRevoked * 3 / 4;
 constexpr std::size_t kBufferedForLinkMin = 1 * kMiB;
+
+std::size_t buffered_max(const net::LinkMeter& link) {
+  return link.window(net::Direction::send, kBufferedLinkTime, kBufferedForLinkMin, SIZE_MAX);
+}
 
 // Changes of these files can never be stored: the file is gone, or the lock under which it was changed was lost.
 bool is_permanent(const Error& error) {
@@ -139,6 +144,7 @@ void WriteBack::note_change(MountedInode& inode) {
   OpenFile& file = *inode.file;
   file.written = env_.clock().wall_now().time_since_epoch().count();
   file.lease.used = env_.now();
+  early_.erase(&inode);
   if (file.attributes) file.attributes->modified.reset();
   mark_dirty(inode);
 }
@@ -172,6 +178,27 @@ void WriteBack::begin_storing(MountedInode& inode) {
   group_.spawn(store_changes(inode));
 }
 
+void WriteBack::store_if_many(MountedInode& inode) {
+  const std::size_t bytes = inode.file->fresh.bytes();
+  // Two batches must fit the buffer, so that they can overlap.
+  const bool fills_half = bytes >= kBufferedForLinkMin && holders_.single_stream(net::Direction::send) &&
+                          bytes >= std::bit_floor(buffered_max(client_.files().link()) / 2);
+  if (bytes < options_.store_from && !fills_half) return;
+  upload_early(inode);
+  begin_storing(inode);
+}
+
+void WriteBack::upload_early(MountedInode& inode) {
+  const OpenFile& file = *inode.file;
+  const bool storing = !file.write_back.idle() && file.write_back.batch() && !file.write_back.batch()->is_retry;
+  if (!storing || file.fresh.bytes() < kCodedBytesMin || early_.contains(&inode) || file.handle.empty()) return;
+  // A hold needs a pause between two batches.
+  if (holds_waiting_ > 0 || !holders_.single_stream(net::Direction::send) || !is_one_range(file.fresh)) return;
+  const WriteBuffer::Pieces& pieces = file.fresh.pieces();
+  early_[&inode] = std::make_unique<EarlyUpload>(env_, group_, client_.files(), holders_, file.handle,
+                                                 pieces.begin()->first, join(pieces.begin(), pieces.end()));
+}
+
 Task<void> WriteBack::store_changes(MountedInode& inode) {
   FileUse use(files_, inode);
   OpenFile& file = *use;
@@ -181,11 +208,13 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
     file.sending_appends = std::exchange(file.fresh_appends, false);
     file.write_back.make_batch(env_.random());
   }
+  std::unique_ptr<EarlyUpload> early;
+  if (auto begun = early_.extract(&inode); begun) early = std::move(begun.mapped());
   Status stored;
   if (!change_entry(inode)) {
     // It gets its lease with the entry.
     stored = co_await entries_.store(inode);
-    if (stored.ok()) stored = co_await send(inode);
+    if (stored.ok()) stored = co_await send(inode, std::move(early));
   }
   if (stored.ok()) {
     file.write_back.succeed();
@@ -213,7 +242,8 @@ Task<void> WriteBack::store_changes(MountedInode& inode) {
   }
   file.write_back.end();
   file.changed.notify_all();
-  if (stored.ok() && file.fresh.bytes() >= options_.store_from) begin_storing(inode);
+  if (!stored.ok()) early_.erase(&inode);
+  if (stored.ok() && (file.fresh.bytes() >= options_.store_from || early_.contains(&inode))) begin_storing(inode);
 }
 
 void WriteBack::end_sending(OpenFile& file) {
@@ -221,7 +251,7 @@ void WriteBack::end_sending(OpenFile& file) {
   file.sending_reservation.clear();
 }
 
-Task<Status> WriteBack::send(MountedInode& inode) {
+Task<Status> WriteBack::send(MountedInode& inode, std::unique_ptr<EarlyUpload> early) {
   OpenFile& file = *inode.file;
   const Instant deadline = env_.now() + client_.timeout();
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
@@ -232,7 +262,7 @@ Task<Status> WriteBack::send(MountedInode& inode) {
     if (file.lease.lost && !untouched && !file.sending_appends) co_return changed_after_lease();
     const bool leased = file.lease.in_inode.has_value();
     Status stored;
-    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !untouched);
+    if (!file.sending.empty()) stored = co_await send_content(inode, tries > 0 && !untouched, std::move(early));
     if (stored.ok() && file.attributes) stored = co_await send_attributes(inode);
     file.lease.ending = false;
     // A request got no answer, and its repetition met a change of another client. The operation id decides it.
@@ -283,7 +313,7 @@ Task<std::optional<Result<Inode>>> WriteBack::send_small(MountedInode& inode, st
   co_return stored;
 }
 
-Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
+Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict, std::unique_ptr<EarlyUpload> early) {
   OpenFile& file = *inode.file;
   // Other clients have extended the file since these bytes were appended: they belong behind the new end.
   if (file.sending_appends && !begin_at(file.sending, file.inode.size)) conflict = true;
@@ -309,20 +339,21 @@ Task<Status> WriteBack::send_content(MountedInode& inode, bool conflict) {
   const bool small = stored.has_value();
   // The time of the last write belongs to the content that has all writes, and none of other clients.
   if (!conflict && file.fresh.empty()) options.written = file.written;
+  if (early && !small && !conflict) {
+    options.change.lease = FileLeases::for_request(file, !file.attributes);
+    stored = co_await early->commit(path, options);
+  }
+  early.reset();
   Storer storer(env_, client_.files(), holders_);
   // A first attempt only: this checks the conditions before it finds out that the change was executed.
-  if (!small && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
+  if (!stored && !conflict && !file.write_back.batch()->is_retry && file.sending.bytes() >= kStreamFrom &&
       is_one_range(file.sending)) {
     WrittenRange bytes(file.sending);
     options.change.lease = FileLeases::for_request(file, !file.attributes);
     stored = co_await storer.write(path, bytes.offset(), bytes, options);
-  } else if (!small) {
-    std::vector<FileEdit> edits;
-    if (conflict && file.sending_appends) {
-      edits.push_back(append_of(file.sending));
-    } else {
-      edits = edits_of(file.sending);
-    }
+  } else if (!stored) {
+    std::vector<FileEdit> edits =
+        conflict && file.sending_appends ? std::vector{append_of(file.sending)} : edits_of(file.sending);
     for (FileEdit& edit : edits) {
       options.change.timeout = client_.timeout() + time_to_write(edit);
       options.change.lease = FileLeases::for_request(file, !file.attributes && &edit == &edits.back());
@@ -403,8 +434,13 @@ Task<Status> WriteBack::send_attributes(MountedInode& inode) {
 
 Task<Status> WriteBack::store(MountedInode& inode) {
   if (!inode.file) co_return Status();
+  co_return co_await store_up_to(inode, inode.file->write_back.changes());
+}
+
+Task<Status> WriteBack::store_up_to(MountedInode& inode, std::uint64_t wanted) {
   FileUse use(files_, inode);
-  const std::uint64_t wanted = use->write_back.changes(), failures = use->write_back.failures();
+  upload_early(inode);
+  const std::uint64_t failures = use->write_back.failures();
   while (use->write_back.stored() < wanted) {
     if (use->write_back.failures() != failures) co_return use->write_back.failure();
     begin_storing(inode);
@@ -417,23 +453,24 @@ Task<Status> WriteBack::store(MountedInode& inode) {
   co_return Status();
 }
 
-bool WriteBack::exceeds_link() const {
-  const std::size_t window =
-      client_.files().link().window(net::Direction::send, kBufferedLinkTime, kBufferedForLinkMin, SIZE_MAX);
+bool WriteBack::exceeds_link(const MountedInode& written) const {
+  if (early_.contains(&written)) return true;
+  const std::size_t window = buffered_max(client_.files().link());
   if (files_.buffered() < window) return false;
   std::size_t bytes = 0;
   for (const MountedInode* inode : changed_) bytes += inode->file->fresh.bytes() + inode->file->sending.bytes();
   return bytes >= window;
 }
 
-Task<Status> WriteBack::await_link() {
-  for (Status stored; stored.ok() && exceeds_link();) {
+Task<Status> WriteBack::await_link(MountedInode& inode) {
+  for (Status stored; stored.ok() && exceeds_link(inode);) {
     store_changed(env_.now());
     const auto sound = std::ranges::find_if(changed_, [](const MountedInode* one) {
       return !one->file->write_back.failing() && one->file->write_back.stored() < one->file->write_back.changes();
     });
     if (sound == changed_.end()) break;
-    stored = co_await store(**sound);
+    MountedInode& awaited = early_.contains(&inode) ? inode : **sound;
+    stored = co_await store_up_to(awaited, awaited.file->write_back.stored() + 1);
     if (stored.is(Code::cancelled)) co_return stored;
   }
   co_return Status();
@@ -472,6 +509,7 @@ void WriteBack::store_changed(Instant before) {
 void WriteBack::discard(MountedInode& inode) {
   OpenFile& file = *inode.file;
   end_sending(file);
+  early_.erase(&inode);
   file.fresh = WriteBuffer();
   file.fresh_reservation.clear();
   file.attributes.reset();
@@ -493,7 +531,11 @@ void WriteBack::give_up(MountedInode& inode, const Error& why) {
 }
 
 Task<Status> WriteBack::hold(MountedInode& inode) {
-  while (!inode.file->write_back.idle()) CO_RETURN_IF_ERROR(co_await inode.file->changed.notified());
+  Status waited;
+  ++holds_waiting_;
+  while (waited.ok() && !inode.file->write_back.idle()) waited = co_await inode.file->changed.notified();
+  --holds_waiting_;
+  CO_RETURN_IF_ERROR(waited);
   inode.file->write_back.pause();
   co_return Status();
 }

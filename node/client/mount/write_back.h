@@ -1,6 +1,9 @@
 // Stores what programs have written: when they call fsync() or close(), and otherwise after `store_after`.
 #pragma once
 
+#include <map>
+
+#include "node/client/mount/early_upload.h"
 #include "node/client/mount/open_files_part.h"
 #include "node/client/transfer/storer.h"
 
@@ -30,17 +33,23 @@ class WriteBack : OpenFilesPart {
   Task<void> store_old_changes();
   // Begins to store the changes of files that have had some since this time.
   void store_changed(Instant before);
-  // Whether more changes are buffered than the link carries while a recall of their leases waits.
-  bool exceeds_link() const;
+  // Begins to store or to upload the changes of a file if they fill a batch.
+  void store_if_many(MountedInode& inode);
+  // Whether a write must wait for the link: the next batch of the file is being uploaded already, or more changes are
+  // buffered than the link carries while a recall of their leases waits.
+  bool exceeds_link(const MountedInode& written) const;
   // Stores changes until that ends, or storing fails. Fails only with `cancelled`.
-  Task<Status> await_link();
+  Task<Status> await_link(MountedInode& inode);
 
  private:
+  // Returns when so many changes are stored.
+  Task<Status> store_up_to(MountedInode& inode, std::uint64_t wanted);
+  void upload_early(MountedInode& inode);
   Task<void> store_changes(MountedInode& inode);
   static void end_sending(OpenFile& file);
   // Forgets the changes.
   void discard(MountedInode& inode);
-  Task<Status> send(MountedInode& inode);
+  Task<Status> send(MountedInode& inode, std::unique_ptr<EarlyUpload> early);
   // Puts the changes that are being stored into the buffered entry, if possible.
   bool change_entry(MountedInode& inode);
   // After a request that was sent at this time has succeeded.
@@ -48,12 +57,15 @@ class WriteBack : OpenFilesPart {
   // They, and no others, have led to this inode.
   static void note_own(MountedInode& inode, Inode now);
   // `conflict`: other clients have changed the file since its state was read.
-  Task<Status> send_content(MountedInode& inode, bool conflict);
+  Task<Status> send_content(MountedInode& inode, bool conflict, std::unique_ptr<EarlyUpload> early);
   Task<std::optional<Result<Inode>>> send_small(MountedInode& inode, std::string path, StoreOptions options);
   Task<Status> send_attributes(MountedInode& inode);
   static void end_attributes(OpenFile& file);
 
   std::list<MountedInode*> changed_;  // with changes that are not stored
+  // Of all bytes that wait behind a batch which is being stored. A further change of the content ends it.
+  std::map<const MountedInode*, std::unique_ptr<EarlyUpload>> early_;
+  std::size_t holds_waiting_ = 0;
   std::uint64_t losses_ = 0;
 };
 
