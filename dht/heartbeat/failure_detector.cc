@@ -220,7 +220,8 @@ void FailureDetector::send(Link& link, net::Channel& channel) {
   beat.sent = env_.now();
   beat.boot_epoch = channel.peer().boot_epoch;
   net::HeartbeatRequest request{.gossip = message_for(link)};
-  Status sent = channel.start<net::Heartbeat>(beat, request, kResponseIntervals * options_.interval);
+  Status sent = channel.start<net::Heartbeat>(
+      beat, request, kResponseIntervals * options_.interval + link.congestion.stall(beat.sent));
   if (!sent.ok()) return link.gossip.rewind();
   beats_.add();
 }
@@ -237,6 +238,7 @@ void FailureDetector::answered(HeartbeatCall& beat, Result<net::Reply<net::Heart
   if (!note_heard(link, beat.boot_epoch, now)) return;
   Duration took = now - beat.sent;
   round_trip_ += (took - round_trip_) / 16;
+  if (peers_.is_distant(link.id)) link.congestion.add_round_trip(took, now);
   if (piggyback_ && !response.newer_terms.empty()) piggyback_->on_newer_terms(link.id, response.newer_terms);
   // If the list is incomplete, the acknowledgement does not extend the leases: a group that was left out would keep its
   // superseded leader. The listed groups step down, and the next acknowledgement lists others.
@@ -263,7 +265,7 @@ Result<net::HeartbeatResponse> FailureDetector::serve(net::RequestContext& conte
   if (context.peer->boot_epoch > liveness_.boot_epoch(id)) link.one_way.reset();
   if (!link.partner && link.one_way.in_doubt() && now >= link.last_beat + options_.interval) beat(link, now);
   if ((link.partner || link.one_way.in_doubt()) && !link.one_way.detected()) {
-    link.one_way.received(now, kResponseIntervals * options_.interval);
+    link.one_way.received(now, kResponseIntervals * options_.interval + link.congestion.stall(now));
     if (link.one_way.detected())
       env_.log().warn("members", "a member sends heartbeats but cannot be reached; check its firewall and address",
                       Field("member", directory_.name(id)));
@@ -295,16 +297,13 @@ bool FailureDetector::note_heard(Link& link, std::uint64_t boot_epoch, Instant n
 
 // Postpones changes for neighbours on the ring while many nodes join: random links spread them, and neighbours receive
 // what they still lack once the directory is quiet. Changes of health and membership state are never postponed.
-bool FailureDetector::postpones_changes(const Link& link) const {
+net::GossipMessage FailureDetector::message_for(Link& link) {
   Instant now = env_.now();
   bool neighbour = link.watched && !link.random && !link.partner;
-  return topology() == Topology::ring && neighbour && now < last_change_ + kQuietFor &&
-         now > last_verdict_ + kVerdictsSpread;
-}
-
-net::GossipMessage FailureDetector::message_for(Link& link) {
+  const bool postpones = topology() == Topology::ring && neighbour && now < last_change_ + kQuietFor &&
+                         now > last_verdict_ + kVerdictsSpread;
   net::GossipMessage message;
-  bool more = link.gossip.add_changes(directory_, options_.self, message, postpones_changes(link));
+  bool more = link.gossip.add_changes(directory_, options_.self, message, postpones);
   // On other links the peer sends the next heartbeat.
   if (more && link.active()) {
     link.next_beat = std::min(link.next_beat, env_.now() + options_.interval / kUrgentShare);

@@ -55,6 +55,8 @@ class FailureDetector final : private DirectoryComparison::Observer {
   const raft::NodeLiveness& liveness() const { return liveness_; }
   // The member is alive for others, but this node does not reach it.
   bool link_is_down(const NodeId& id) const;
+  // Whether the member is far away, and messages have lately waited in the queue of a full link.
+  bool link_is_congested(const NodeId& id) const;
   // Replaces the set of nodes that this node shares groups with. Partners exchange heartbeats in both directions, in
   // every topology.
   void set_partners(std::vector<NodeId> partners);
@@ -99,7 +101,6 @@ class FailureDetector final : private DirectoryComparison::Observer {
   void answered(HeartbeatCall& beat, Result<net::Reply<net::Heartbeat>> result);
   Result<net::HeartbeatResponse> serve(net::RequestContext& context, net::HeartbeatRequest& request);
   net::GossipMessage message_for(Link& link);
-  bool postpones_changes(const Link& link) const;
   void take_message(Link& link, net::GossipMessage& message);
   bool note_heard(Link& link, std::uint64_t boot_epoch, Instant now);
   bool contradicted(const Member& reported);

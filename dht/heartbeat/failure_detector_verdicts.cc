@@ -21,7 +21,12 @@ MonitorTimes FailureDetector::times_of(const Link& link) const {
   const Duration period =
       std::max(usual_period(link), std::min(options_.interval + round_trip_ / 2, 2 * options_.interval));
   const Duration wait = 2 * options_.interval + 4 * std::min(round_trip_, 2 * options_.interval);
-  return {.period = period, .probe = wait, .confirm = wait};
+  return {.period = period, .probe = wait, .confirm = wait, .stall = link.congestion.stall(env_.now())};
+}
+
+bool FailureDetector::link_is_congested(const NodeId& id) const {
+  const auto link = links_.find(id);
+  return link != links_.end() && link->second->congestion.stall(env_.now()) > Duration(0);
 }
 
 bool FailureDetector::link_is_down(const NodeId& id) const {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "dht/heartbeat/congestion.h"
 #include "dht/heartbeat/failure_detector.h"
 #include "dht/heartbeat/gossip_cursor.h"
 #include "dht/heartbeat/one_way_link.h"
@@ -46,6 +47,7 @@ struct FailureDetector::Link {
   bool random = false;   // chosen at random to spread gossip; not watched
   bool connecting = false;
   MemberMonitor monitor;
+  Congestion congestion;  // only of a distant node
   OneWayLink one_way;
   GossipCursor gossip;
   Instant next_beat;

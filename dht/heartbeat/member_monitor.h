@@ -43,6 +43,7 @@ struct MonitorTimes {
   Duration probe = 2 * kHeartbeatInterval;
   // From the gossiped suspicion to the declaration of death; the member can refute it meanwhile.
   Duration confirm = 2 * kHeartbeatInterval;
+  Duration stall{0};  // further silence that a congested link explains
 };
 
 class MemberMonitor {
@@ -98,7 +99,9 @@ class MemberMonitor {
   static constexpr Duration kFlapExpiry = seconds(60);
 
   // The silence after which probing starts.
-  Duration timeout(const MonitorTimes& times) const { return timeout_.timeout(times.period) * (1 + flaps_); }
+  Duration timeout(const MonitorTimes& times) const {
+    return timeout_.timeout(times.period) * (1 + flaps_) + times.stall;
+  }
   Duration silence(Instant now) const { return now - std::max(heard_, since_); }
   void become(State state, Instant now);
   void flapped(Instant now);

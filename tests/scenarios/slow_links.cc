@@ -200,8 +200,7 @@ void SlowLinks::repair() {
   while (node::copied_bytes(last.env().metrics()).value() < content_.size() && world_.now() < limit)
     world_.run_for(milliseconds(100));
   ended_ = world_.now();
-  // At 1 Mbit/s, repair misses these targets (docs/known-issues.md).
-  if (line_.bytes_per_second > 125'000) judge("repair", down_);
+  judge("repair", down_);
   run_.expect(ended_ - begun_ < 2 * seconds(content_.size() / line_.bytes_per_second) && ended_ < limit,
               FailureKind::liveness, "repair used less than half of the line");
 }

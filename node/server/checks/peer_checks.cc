@@ -113,6 +113,8 @@ void PeerChecks::update_duties() {
 Task<void> PeerChecks::check(NodeId id, Peer& peer, Buffer payload) {
   net::Peers& peers = membership_.peers();
   const net::Target target(id, directory_.find(id)->address);
+  // The payloads of checks would take a tenth of a line of 1 Mbit/s, and overflow its queue.
+  if (membership_.failure_detector().link_is_congested(id)) payload = Buffer();
   const net::CallOptions options(kCheckTimeout, std::move(payload));
   const Instant begun = env_.now();
   const bool connected = peers.connected(target);
