@@ -2,23 +2,47 @@
 
 #include <algorithm>
 
+#include "base/semaphore.h"
 #include "net/http/digest.h"
 
 namespace vnetfs::s3_client {
 
 namespace {
-// Dozens of connections on a slow link lose packets, and starve each other and small requests. So the window holds what
-// is transferred in this time, but at least one object. Callers limit the memory.
-constexpr Duration kBucketWindowTime = seconds(8);
-constexpr std::size_t kBucketWindowFirst = 5 * kMiB, kBucketWindowMax = 1024 * kMiB, kWindowedBytesMin = 128 * kKiB;
+constexpr std::size_t kWindowedBytesMin = 128 * kKiB;
 }  // namespace
+
+// Dozens of connections on a slow link lose packets, and starve each other and small requests. So the large transfers
+// of one direction are limited to what the link carries in some seconds. Callers limit the memory.
+class Bucket::Window {
+ public:
+  explicit Window(Loop& loop) : bytes_(loop, kFirst) {}
+
+  Task<Result<Permit>> enter(std::size_t bytes) { return bytes_.acquire(bytes); }
+  // Call it before the permit is released.
+  void note_transfer(std::size_t bytes, Duration took) {
+    const double carried = static_cast<double>(bytes_.used()) * to_seconds(kTime) / to_seconds(took + milliseconds(1));
+    bytes_.set_limit(std::max(static_cast<std::size_t>(carried), kObjectsMin * bytes + bytes / 4));
+  }
+  void open_wide() { bytes_.set_limit(kWidest); }
+
+ private:
+  static constexpr Duration kTime = seconds(4);
+  // Others fill the link while one connection waits for its response.
+  static constexpr std::size_t kObjectsMin = 3;
+  static constexpr std::size_t kFirst = kObjectsMin * kChunkSizeDefault + kMiB, kWidest = 1024 * kMiB;
+
+  Semaphore bytes_;
+};
 
 Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options)
     : env_(env),
       name_(location.bucket),
       prefix_(location.prefix),
       client_(env, std::move(endpoint), location.credentials, std::move(options)),
-      window_(env.loop(), kBucketWindowFirst) {}
+      uploads_(std::make_unique<Window>(env.loop())),
+      downloads_(std::make_unique<Window>(env.loop())) {}
+
+Bucket::~Bucket() = default;
 
 Result<std::unique_ptr<Bucket>> Bucket::open(Env& env, const Location& location, ClientOptions options) {
   ASSIGN_OR_RETURN(http::Url endpoint, parse_endpoint(location.endpoint));
@@ -40,16 +64,15 @@ Request Bucket::for_object(std::string method, const std::string& key) const {
 
 Task<Result<Response>> Bucket::transfer(const Request& request, std::size_t bytes) {
   if (bytes < kWindowedBytesMin) co_return co_await client_.send(request);
-  CO_ASSIGN_OR_RETURN(const Permit permit, co_await window_.acquire(bytes));
+  Window& window = request.length > 0 ? *uploads_ : *downloads_;
+  CO_ASSIGN_OR_RETURN(const Permit permit, co_await window.enter(bytes));
   const Instant begun = env_.now();
   Result<Response> response = co_await client_.send(request);
-  const auto took_ms = static_cast<std::size_t>((env_.now() - begun) / milliseconds(1)) + 1;
-  const std::size_t carried = window_.used() * static_cast<std::size_t>(kBucketWindowTime / milliseconds(1)) / took_ms;
   if (response.ok()) {
-    window_.set_limit(std::max(carried, bytes));
+    window.note_transfer(bytes, env_.now() - begun);
   } else if (code_info(response.error().code()).retry_may_help && env_.now() > client_.last_progress() + seconds(2)) {
     // During an outage, requests must not wait for each other's timeouts.
-    window_.set_limit(kBucketWindowMax);
+    window.open_wide();
   }
   co_return response;
 }

@@ -4,7 +4,6 @@
 #include <memory>
 #include <string>
 
-#include "base/semaphore.h"
 #include "net/s3/client.h"
 #include "net/s3/listing.h"
 
@@ -15,6 +14,7 @@ class Bucket {
  public:
   // Sends nothing. Fails with `invalid_argument` or `bad_config`.
   static Result<std::unique_ptr<Bucket>> open(Env& env, const Location& location, ClientOptions options);
+  ~Bucket();
 
   // The store verifies the bytes, which must stay valid during the call.
   Task<Status> put(std::string key, ByteView bytes);
@@ -35,6 +35,7 @@ class Bucket {
   Request for_object(std::string method, const std::string& key) const;
 
  private:
+  class Window;
   Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options);
   // Sends a request that moves so many bytes, when the link has room for it.
   Task<Result<Response>> transfer(const Request& request, std::size_t bytes);
@@ -43,7 +44,7 @@ class Bucket {
   Env& env_;
   const std::string name_, prefix_;
   Client client_;
-  Semaphore window_;  // bytes of large transfers
+  const std::unique_ptr<Window> uploads_, downloads_;
 };
 
 }  // namespace vnetfs::s3_client
