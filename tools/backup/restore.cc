@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "node/client/remote/indexed_settings.h"
 #include "node/client/remote/locking_tree.h"
@@ -16,9 +15,9 @@
 #include "node/client/transfer/stream.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/schema/object_places.h"
-#include "node/model/schema/patches.h"
 #include "node/model/schema/snapshot.h"
 #include "tools/backup/accounts.h"
+#include "tools/backup/content_source.h"
 #include "tools/backup/entry_reader.h"
 #include "tools/backup/saved_settings.h"
 #include "tools/remote/file_text.h"
@@ -30,88 +29,6 @@ namespace {
 constexpr std::size_t kFilesInRequest = 256, kBytesInRequest = 512 * kKiB, kBytesPerFile = 256;
 // Hard links and attributes of directories wait for the files before them.
 constexpr std::size_t kPostponedMax = 4096;
-
-// The content of a file in a backup, as a stream with holes.
-class ContentSource final : public node::ByteSource {
- public:
-  // The arguments must outlive it. The entry must be a valid one of a regular file.
-  ContentSource(Env& env, const Repository& repository, const Entry& entry)
-      : env_(env), repository_(repository), entry_(entry) {
-    if (!entry.patches.empty()) patches_ = node::Patches::decode(entry.patches).value();
-    if (entry.small()) rest_ = Extent{key_of_small_file(entry.inode.etag).hash, 0, entry.inode.size};
-  }
-
-  // `damaged` if an object is missing or does not fit the entry.
-  Task<Result<node::Piece>> read(MutableBytes into) override {
-    auto work = [this, into] { return read_now(into); };
-    co_return co_await env_.pool().run(work);
-  }
-
- private:
-  // The extents of a file that was changed in place alternate between a few chunks.
-  static constexpr std::size_t kChunksKept = 4;
-
-  Result<node::Piece> read_now(MutableBytes into) {
-    node::Piece piece;
-    if (offset_ == entry_.inode.size) return piece;
-    if (rest_.length == 0) RETURN_IF_ERROR(next_extent());
-    const std::uint64_t left = std::min(rest_.length, entry_.inode.size - offset_);
-    if (entry_.small() || !rest_.chunk.is_zero()) {
-      ASSIGN_OR_RETURN(const ByteView bytes, bytes_of(rest_));
-      piece.bytes = std::min<std::uint64_t>(into.size(), left);
-      std::copy_n(bytes.begin(), piece.bytes, into.begin());
-      rest_.offset += static_cast<std::uint32_t>(piece.bytes);
-    } else if (patches_.next(offset_) > offset_) {
-      piece.hole = std::min(left, patches_.next(offset_) - offset_);
-    } else {
-      piece.bytes = std::min<std::uint64_t>({into.size(), left, patches_.end_at(offset_) - offset_});
-    }
-    if (piece.bytes > 0) patches_.apply(offset_, into.first(piece.bytes));
-    offset_ += piece.bytes + piece.hole;
-    rest_.length -= piece.bytes + piece.hole;
-    return piece;
-  }
-
-  Status next_extent() {
-    if (extents_taken_ == extents_.size()) {
-      if (lists_taken_ < entry_.extent_lists.size()) {
-        const ObjectKey key{ObjectKind::extents, entry_.extent_lists[lists_taken_]};
-        ASSIGN_OR_RETURN(const ByteVector list, repository_.read(key));
-        ASSIGN_OR_RETURN(extents_, decode_extents(list));
-      } else if (lists_taken_ == entry_.extent_lists.size() && !entry_.extents.empty()) {
-        extents_ = entry_.extents;
-      } else {
-        return Error(Code::damaged, "the extents end before the end of the file");
-      }
-      ++lists_taken_;
-      extents_taken_ = 0;
-    }
-    rest_ = extents_[extents_taken_++];
-    return Status();
-  }
-
-  Result<ByteView> bytes_of(const Extent& extent) {
-    if (!chunks_.contains(extent.chunk)) {
-      const ObjectKey key{entry_.small() ? ObjectKind::small_file : ObjectKind::chunk, extent.chunk};
-      ASSIGN_OR_RETURN(ByteVector content, repository_.read(key));
-      chunks_.put(extent.chunk, std::move(content));
-    }
-    const ByteView content = *chunks_.find(extent.chunk);
-    if (extent.offset + extent.length > content.size())
-      return Error(Code::damaged, "a chunk is shorter than its extent");
-    return content.subspan(extent.offset, extent.length);
-  }
-
-  Env& env_;
-  const Repository& repository_;
-  const Entry& entry_;
-  node::Patches patches_;
-  std::vector<Extent> extents_;  // the current list
-  std::size_t lists_taken_ = 0, extents_taken_ = 0;
-  Extent rest_;  // of the current extent, from `offset_` on
-  std::uint64_t offset_ = 0;
-  LruCache<ChunkId, ByteVector> chunks_{kChunksKept};
-};
 
 Result<ByteVector> small_content(const Repository& repository, const Entry& entry) {
   if (entry.inode.size == 0) return ByteVector();
@@ -261,7 +178,9 @@ Task<Status> FileRestorer::store_with(const Entry& entry, std::string path, std:
   options.change.only_if.version = replaced;
   options.record_timeout = to_.timeout;
   node::Storer storer(to_.env, to_.files, to_.holders);
-  CO_RETURN_IF_ERROR(co_await storer.store(std::move(path), counted, std::move(options)));
+  const auto stored = co_await storer.store(std::move(path), counted, std::move(options));
+  co_await content.stop();
+  CO_RETURN_IF_ERROR(stored);
   co_return Status();
 }
 
