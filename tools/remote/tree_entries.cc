@@ -9,17 +9,34 @@
 
 namespace vnetfs::remote {
 
+namespace {
+
+// Only one page is in transit at a time. If a link spends much of its time on the round trips between pages, and a page
+// holds few files, it is faster to read many files at once by themselves.
+bool pages_are_slower(Remote& at, const std::vector<TreeEntries::Entry>& page) {
+  constexpr std::size_t kFewFiles = 128, kBytesPerSecondMin = 400 * kKiB;
+  if (!at.holders.distant()) return false;
+  if (at.files.link().window(net::Direction::receive, seconds(1), 0, SIZE_MAX) < kBytesPerSecondMin) return false;
+  std::uint64_t bytes = 0;
+  for (const TreeEntries::Entry& entry : page)
+    if (entry.inode.type == node::FileType::regular && entry.inode.small()) bytes += entry.inode.size;
+  return bytes * kFewFiles > page.size() * node::kListingBytesMax;
+}
+
+}  // namespace
+
 Task<Status> TreeEntries::read_page() {
   if (after_.empty()) after_.emplace_back();
   net::ListTreeRequest request{.path = path_};
   request.query.after = after_;
-  request.query.content = content_ == Content::yes;
+  request.query.content = content_ == Content::yes && !omits_content_;
   auto page = co_await at_.files.call<net::ListTree>(std::move(request), true, at_.timeout);
   if (page.is(Code::damaged) || page.is(Code::permission_denied)) co_return co_await read_one_directory();
   missing_ = page.is(Code::not_found);
   more_ = page.ok() && page->more;
   if (missing_) co_return Status();
   if (!page.ok()) co_return at_.failed(Attempt::list, path_, page.error());
+  omits_content_ = content_ == Content::yes && pages_are_slower(at_, page->entries);
   for (Entry& listed : page->entries) CO_RETURN_IF_ERROR(add(std::move(listed)));
   co_return Status();
 }

@@ -43,6 +43,7 @@ class TreeEntries {
   std::deque<Entry> page_;
   std::vector<std::string> after_;  // where the next page begins
   bool more_ = true, missing_ = false;
+  bool omits_content_ = false;  // of the next page
 };
 
 }  // namespace vnetfs::remote
