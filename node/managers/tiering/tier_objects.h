@@ -32,7 +32,8 @@ class TierObjects final : public TierPort {
   Task<Status> erase(ChunkId chunk, TierObject object);
 
  private:
-  static constexpr std::size_t kUploadsAtOnce = 6, kCachedBytes = 32 * kMiB;
+  // Half of the uploads are being read back, which takes the other direction of the link.
+  static constexpr std::size_t kUploadsAtOnce = 12, kCachedBytes = 32 * kMiB;
   static constexpr Duration kReadTimeout = seconds(25);
 
   // Reads the chunk into one buffer and compares it with its id: wrong bytes would replace an object, and be blamed on
