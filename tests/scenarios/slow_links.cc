@@ -45,6 +45,7 @@ class SlowLinks {
   Task<Status> store(node::ClientParts& client);
   Task<Status> fetch(node::ClientParts& client);
   Task<Status> write(SimulatedMount& mount);
+  Task<Status> edit(SimulatedMount& mount);
   Task<Status> read(SimulatedMount& mount);
 
   Run& run_;
@@ -173,6 +174,20 @@ Task<Status> SlowLinks::write(SimulatedMount& mount) {
   co_return co_await mount.files().sync(*created.descriptor);
 }
 
+// Punches holes into bytes whose upload may have begun before their turn.
+Task<Status> SlowLinks::edit(SimulatedMount& mount) {
+  CO_ASSIGN_OR_RETURN(const auto entry, co_await mount.names().look_up(mount.names().root(), "mounted"));
+  CO_ASSIGN_OR_RETURN(auto file, co_await mount.open(*entry.inode));
+  for (node::OpenFiles::WritePosition at; at.offset < 6 * kMiB; at.offset += kMiB) {
+    const MutableBytes block = MutableBytes(content_).subspan(at.offset, kMiB);
+    client_->env().random().fill(block);
+    CO_RETURN_IF_ERROR(co_await mount.write(*file, at, to_vector(block)));
+    mount.files().punch(*file, at.offset, kBlock);
+    std::ranges::fill(block.first(kBlock), 0);
+  }
+  co_return co_await mount.files().sync(*file);
+}
+
 Task<Status> SlowLinks::read(SimulatedMount& mount) {
   CO_ASSIGN_OR_RETURN(const auto entry, co_await mount.names().look_up(mount.names().root(), "mounted"));
   CO_ASSIGN_OR_RETURN(auto file, co_await mount.open(*entry.inode));
@@ -213,6 +228,7 @@ void SlowLinks::run() {
   put_behind_line(*client_, true);
   as_client("making directories", &SlowLinks::make_directories);
   if (as_mount("write", &SlowLinks::write)) judge("write", up_);
+  as_mount("edit", &SlowLinks::edit);
   if (as_mount("read", &SlowLinks::read)) judge("read", down_);
   for (const std::string kind : {"coded", "copies"}) {
     path_ = "/" + kind + "/file";

@@ -54,7 +54,7 @@ class SpaceAttacks {
     std::uint64_t bytes;   // that a step occupies at least
     bool history = false;  // cleaning up does not return the space
   };
-  static const Route kRoutes[12][2];
+  static const Route kRoutes[13][2];
 
   ByteVector noise(std::size_t size) {
     ByteVector bytes(size);
@@ -106,6 +106,18 @@ class SpaceAttacks {
       if (!put.is(Code::busy)) co_return put.error();
       CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(5)));
     }
+  }
+  // Always through the same node, and in the name of another tenant.
+  template <bool only>
+  Task<Status> relayed(std::string) {
+    const chunker::StoredChunk chunk = new_chunk();
+    const std::vector<NodeId> nodes = client_.holders.owners(ChunkId(), kCopies);
+    const net::PutChunkRequest request{
+        chunk.id, node::form_of(chunk.header), {nodes[1], nodes[2]}, net::RelayedTenant{"other"}, only};
+    const auto put = co_await client_.holders.put_and_relay(nodes[0], request, chunk.stored, kTimeout);
+    if (steps_ == 0 && (!put.ok() || put->size() != kCopies)) co_return Error(Code::internal, "nothing is relayed");
+    if (!put.ok() && !put.is(Code::busy)) co_return put.error();
+    co_return Status();
   }
   // The file has one byte of its chunk.
   Task<Status> sliver(std::string path) {
@@ -412,6 +424,8 @@ const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
      {"hard links", &SpaceAttacks::hard_links, 500}},
     {{"snapshots", &SpaceAttacks::in_snapshots, kPiece}, {"versions", &SpaceAttacks::versions, kPiece}},
     {{"lowered quota", &SpaceAttacks::lowered_quota, kAttempted}, {"renames", &SpaceAttacks::renames, 450, true}},
+    {{"relayed chunks", &SpaceAttacks::relayed<false>, kPiece},
+     {"chunks that are only relayed", &SpaceAttacks::relayed<true>, kPiece}},
 };
 
 Task<Result<node::AccessKeyText>> create_limited_tenant(FullClient& admin) {

@@ -1,5 +1,6 @@
 #include "dht/heartbeat/member_monitor.h"
 
+#include "dht/heartbeat/congestion.h"
 #include "tests/unit/test.h"
 
 using namespace vnetfs;
@@ -232,4 +233,18 @@ TEST_CASE("the result does not depend on how often the watch is polled") {
   EXPECT(often.wait_for(Action::probe) - (seldom.now - silent) < kStep);
   // During a suspicion it must be polled often.
   EXPECT(seldom.monitor.next_tick(seldom.now, seldom.times) <= seldom.now + kHeartbeatInterval / 4);
+}
+
+TEST_CASE("a member may be silent for longer while its link is full, and only then") {
+  WatchRig rig;
+  rig.beat(20);
+  Congestion congestion;
+  for (const int ms : {300, 320, 305}) congestion.add_round_trip(milliseconds(ms), rig.now);
+  EXPECT(congestion.stall(rig.now) == Duration(0));
+  for (const int ms : {3000, 300}) congestion.add_round_trip(milliseconds(ms), rig.now);
+  rig.times.stall = congestion.stall(rig.now);
+  const Duration silence = rig.wait_for(Action::probe);
+  EXPECT(silence > seconds(6));
+  EXPECT(silence < seconds(7));
+  EXPECT(congestion.stall(rig.now + seconds(10)) == Duration(0));
 }

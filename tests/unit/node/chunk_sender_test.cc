@@ -9,7 +9,7 @@ using namespace vnetfs::node;
 namespace {
 
 // Seven nodes, in the order of the ring. The zone "near" takes every copy.
-class TwoZones final : public ChunkHolders {
+class TwoZones : public ChunkHolders {
  public:
   explicit TwoZones(Env& env) : env_(env) {}
 
@@ -50,6 +50,35 @@ class TwoZones final : public ChunkHolders {
 
  private:
   Env& env_;
+};
+
+// The first byte of a chunk's id is its first owner.
+class DistantNodes final : public TwoZones {
+ public:
+  explicit DistantNodes(Env& env) : TwoZones(env), link_(env) { link_.add_round_trip(milliseconds(100)); }
+  const net::LinkMeter* link() override { return &link_; }
+  bool distant() override { return true; }
+  std::vector<NodeId> owners(const ChunkId& chunk, std::size_t count) override {
+    std::vector<NodeId> nodes;
+    for (std::size_t i = 0; i < count; ++i) nodes.push_back(MemoryHolders::id(chunk.bytes[0] + i));
+    return nodes;
+  }
+  Task<Result<Receipt>> touch(NodeId, ChunkId, Duration) override { co_return Code::not_found; }
+  Task<Result<std::vector<Receipt>>> put_and_relay(NodeId node, net::PutChunkRequest request, Buffer,
+                                                   Duration) override {
+    entries += std::to_string(node.bytes[0]) + (request.relay_only ? " only, " : ", ");
+    if (std::exchange(fails_once, false)) co_return Code::closed;
+    if (!request.relay_only) request.relay_to.push_back(node);
+    std::vector<Receipt> receipts;
+    for (const NodeId& owner : request.relay_to) receipts.push_back({.node = owner, .chunk = request.id});
+    co_return receipts;
+  }
+
+  std::string entries;
+  bool fails_once = false;
+
+ private:
+  net::LinkMeter link_;
 };
 
 std::size_t zones_after_store(FileRig& rig, TwoZones& holders) {
@@ -117,4 +146,19 @@ TEST_CASE("a store does not succeed with copies on one machine") {
   EXPECT(with_copies(std::nullopt, stored, {options.required}).ok());
   EXPECT(with_copies(std::nullopt, stored, {options.required, std::bind_front(&TwoZones::domains, &holders)})
              .is(Code::too_few_nodes));
+}
+
+TEST_CASE("far from the cluster, all chunks are sent once, through the same node until that fails") {
+  FileRig rig;
+  DistantNodes holders(rig.machine.env());
+  ChunkSender sender(rig.machine.env(), holders, SendOptions());
+  for (const int owner : {2, 1, 4, 3, 5}) {
+    PendingChunk chunk{.stored = Buffer::copy_of(ByteVector(64 * kKiB))};
+    chunk.chunk.bytes[0] = static_cast<std::uint8_t>(owner);
+    holders.fails_once = owner == 3;
+    REQUIRE(rig.run([&](Env&) { return sender.stage(chunk); }).ok());
+    EXPECT_EQ(chunk.staged.size(), 3);
+  }
+  EXPECT_EQ(holders.entries, "2, 2, 2 only, 2 only, 5, ");
+  EXPECT_EQ(sender.stats().bytes_sent, (4 + 3) * 64 * kKiB);
 }
