@@ -20,7 +20,7 @@ constexpr std::size_t kLongPasswordBytes = 32;
 constexpr std::size_t kClientsKeptLong = 64, kClientsKept = 1024;
 // Nodes end the oldest handshakes when too many begin at once.
 constexpr std::size_t kConnectingMax = 32;
-constexpr Duration kConnectTimeout = seconds(10), kRequestTimeout = seconds(30);
+constexpr Duration kRequestTimeout = seconds(30);
 
 Error wrong_login() { return Error(Code::unauthenticated, "the name or the password is wrong"); }
 
@@ -220,7 +220,7 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
     CO_ASSIGN_OR_RETURN(of_tenant, co_await line->acquire(1));
     CO_ASSIGN_OR_RETURN(handshake, co_await connecting_.acquire(1));
   }
-  CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kConnectTimeout));
+  CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kRequestTimeout));
   client->connected = true;
   co_return client;
 }
