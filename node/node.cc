@@ -257,7 +257,7 @@ SpaceGuard& Node::Parts::open_space_guard() {
   files->chunk_records().tenant_space = space_guard.get();
   files->chunk_service().tenant_space = space_guard.get();
   registry->access().reserve_space = [this](const KeyIdentity& client, std::uint64_t bytes) {
-    return space_guard->reserve(tenant_tag(client), bytes, SpaceUse::history);
+    return space_guard->reserve_access_change(tenant_tag(client), client.user, bytes);
   };
   return *space_guard;
 }

@@ -253,6 +253,7 @@ class SpaceAttacks {
   }
   // Revoking must work at the limit, too.
   Task<Status> revoked_keys(std::string) {
+    if (steps_ == 0) CO_RETURN_IF_ERROR(co_await keys_of_user());
     net::CreateKeyRequest request{.user = "acme/boss"};
     for (std::uint64_t i = 0; i < 64; ++i) request.rules.push_back("r:" + long_path(i) + "/" + long_name(i));
     const auto key = co_await client_.session.ask<net::CreateKey>(request, kTimeout);
@@ -264,6 +265,27 @@ class SpaceAttacks {
     if (!key.ok()) co_return key.error();
     last_key_ = key->id;
     in_records_ += 60 * kKiB;
+    co_return Status();
+  }
+  // A user without rights must be stopped long before the space is used up.
+  Task<Status> keys_of_user() {
+    const net::ChangeAccountRequest account{net::AccountKind::user, net::AccountAction::create, "acme/guest"};
+    CO_RETURN_IF_ERROR(co_await client_.session.ask<net::ChangeAccount>(account, kTimeout));
+    net::CreateKeyRequest request{.user = account.name};
+    auto created = co_await client_.session.ask<net::CreateKey>(request, kTimeout);
+    if (!created.ok()) co_return created.error();
+    CO_ASSIGN_OR_RETURN(const node::AccessKeyText key, node::AccessKeyText::parse(created->key));
+    for (std::uint64_t i = 0; i < 64; ++i) request.rules.push_back("r:" + long_path(i) + "/" + long_name(i));
+    FullClient user(client_.env, plan_, key);
+    bool goes_on = (co_await user.session.connect(kTimeout)).ok();
+    for (std::size_t i = 0; goes_on && i <= 2 * plan_.nodes; ++i) {
+      created = co_await user.session.ask<net::CreateKey>(request, kTimeout);
+      if (!created.ok()) break;
+      const net::RevokeKeyRequest revocation{created->id};
+      goes_on = (co_await user.session.ask<net::RevokeKey>(revocation, kTimeout)).ok();
+    }
+    co_await user.session.stop();
+    if (!created.is(Code::too_large)) co_return Error(Code::failed, "the keys of a user are not limited");
     co_return Status();
   }
   Task<Status> cut_power(std::size_t number) {

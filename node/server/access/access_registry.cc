@@ -222,6 +222,7 @@ Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration 
 
 Task<Result<bool>> AccessRegistry::commit_edit(const Rights* author, Edit edit, Duration timeout) {
   const Instant deadline = env_.now() + timeout;
+  std::optional<std::shared_ptr<const void>> space;  // for all tries, since reserving also spends a budget
   for (int i = 0; i < kChangeTries && env_.now() < deadline; ++i) {
     CO_ASSIGN_OR_RETURN(const SharedAccess current, co_await read_shared(deadline - env_.now()));
     const AccessRecords& before = current->records;
@@ -234,11 +235,13 @@ Task<Result<bool>> AccessRegistry::commit_edit(const Rights* author, Edit edit, 
     dht::Batch batch = after.changes_since(before);
     std::vector<LedgerEvent> events;
     if (author) events = access_events(*author, before, after);
-    std::shared_ptr<const void> space;
-    if (author && !author->tenant().empty() && reserve_space && !withdraws_access(before, after)) {
+    if (!space && author && !author->tenant().empty() && reserve_space && !withdraws_access(before, after)) {
       std::uint64_t bytes = 0;
       for (const LedgerEvent& event : events) bytes += ledger_footprint(event);
-      CO_ASSIGN_OR_RETURN(space, co_await reserve_space(author->identity(), bytes));
+      // An administrator acts for the whole tenant, and so has no budget as a user.
+      KeyIdentity payer = author->identity();
+      if (author->administer(payer.tenant)) payer.user.clear();
+      CO_ASSIGN_OR_RETURN(space, co_await reserve_space(payer, bytes));
     }
     if (author) add_events(env_, batch, outbox_beside(keys_partition_key()), std::move(events));
     if (batch.writes.size() >= dht::kBatchItemsMax)

@@ -1,5 +1,7 @@
 #include "node/server/tenants/space_guard.h"
 
+#include <map>
+
 #include "base/deadline.h"
 #include "base/event.h"
 #include "base/units.h"
@@ -29,6 +31,23 @@ constexpr std::uint32_t kShortageRetryMs = 500;
 constexpr Duration kRefusalReportedEvery = std::chrono::minutes(10);
 // For the pause after a count (QuotaAccount::kPausePerRecord): 2 ms for each member, and more while writes must wait.
 constexpr std::uint64_t kWorkPerMember = 500, kWorkInShortage = 12'500;
+// Events stay for ever, so a user's changes of access may take only a part of the allowance in each period.
+constexpr std::uint64_t kUserEventsOneIn = 64, kUserEventsMin = 128 * kKiB;
+constexpr Duration kUserEventsPeriod = std::chrono::hours(30 * 24);
+// Even a full tenant must be able to replace a stolen password, or to narrow rights.
+constexpr std::uint64_t kEmergencyEventsMax = 64 * kKiB;
+constexpr Duration kEmergencyPeriod = std::chrono::hours(24);
+
+struct PeriodBudget {
+  bool take(std::uint64_t bytes, std::uint64_t max, Duration period, Instant now) {
+    if (until <= now) *this = {.until = now + period};
+    if (used + bytes > max) return false;
+    used += bytes;
+    return true;
+  }
+  Instant until = Instant::min();
+  std::uint64_t used = 0;
+};
 
 Task<Result<std::uint64_t>> quota_of_tenant(Tree& tree, std::string tenant) {
   CO_ASSIGN_OR_RETURN(const Path root, Path::parse(tenant_root(tenant)));
@@ -72,6 +91,8 @@ struct SpaceGuard::Account {
   std::optional<std::uint64_t> least;  // of the counts under this quota
   QuotaAccount state;
   Shortage shortage;
+  std::map<std::string, PeriodBudget> user_events;
+  PeriodBudget admin_emergency, user_emergency;
   bool counting = false;
   Event counted;
 };
@@ -201,6 +222,26 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve(TenantTag tenant, std
   if (!account) co_return Reservation();
   CO_ASSIGN_OR_RETURN(Reservation admitted, co_await admit(account, bytes, use));
   co_return admitted;
+}
+
+Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_access_change(TenantTag tenant, std::string user,
+                                                                         std::uint64_t bytes) {
+  if (bytes == 0) co_return Reservation();
+  CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
+  if (!account) co_return Reservation();
+  const auto admitted = co_await admit(account, bytes, SpaceUse::history);
+  if (admitted.is(Code::cancelled)) co_return admitted.error();
+  const Instant now = env_.now();
+  PeriodBudget& emergency = user.empty() ? account->admin_emergency : account->user_emergency;
+  PeriodBudget left = emergency;
+  if (!admitted.ok() && !left.take(bytes, kEmergencyEventsMax, kEmergencyPeriod, now)) co_return admitted.error();
+  std::erase_if(account->user_events, [now](const auto& each) { return each.second.until <= now; });
+  const std::uint64_t share = std::max(account->allowance() / (kUserEventsOneIn * counter_.members()), kUserEventsMin);
+  if (!user.empty() && !account->user_events[user].take(bytes, share, kUserEventsPeriod, now))
+    co_return Error(Code::too_large, user + " has changed keys, passwords or policies too often; ask an administrator");
+  emergency = left;
+  if (!admitted.ok()) co_return Reservation(std::make_shared<Admitted>(account, bytes));
+  co_return Reservation(*admitted);
 }
 
 Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) {

@@ -26,6 +26,8 @@ class SpaceGuard final : public TenantSpace {
   Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) override;
   // For shards that this node distributes. `permission_denied` if the chunk must be stored as copies.
   Task<Result<Reservation>> reserve_stripe(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
+  // For the events of a change of accounts, keys or bucket policies. `user` is empty for an administrator.
+  Task<Result<Reservation>> reserve_access_change(TenantTag tenant, std::string user, std::uint64_t bytes);
 
  private:
   struct Account;
