@@ -104,10 +104,10 @@ Task<Status> LedgerRound::append(Portion portion) {
     if (!head.exists()) head.value = LedgerHead::create(env_.random());
     std::vector<std::string> entries;
     for (const Pending& each : events) {
-      footprint.value.bytes += footprint_of(each.key.name, ByteView()).bytes;
       if (each.reason == EventReason::audit) head.value.takes_precautions = true;
-      if (each.reason != EventReason::precaution || head.value.takes_precautions)
-        entries.insert(entries.end(), each.entries.begin(), each.entries.end());
+      if (each.reason == EventReason::precaution && !head.value.takes_precautions) continue;
+      footprint.value.bytes += footprint_of(each.key.name, ByteView()).bytes;
+      entries.insert(entries.end(), each.entries.begin(), each.entries.end());
     }
     head.value.append(entries, plan);
     plan.write(LedgerHead::key(tenant), encode_record(head.value));
