@@ -37,6 +37,22 @@ std::vector<LockCount> changed_counts(const FileLocks& before, const FileLocks& 
   return changed;
 }
 
+// Returning a lease, or releasing the middle of a range, can add locks, too, but must not be refused.
+std::uint64_t space_for_locks(const FileLocks& before, const FileLocks& after) {
+  auto size = [](const FileLocks& locks) { return locks.held.size() + locks.waiting.size(); };
+  if (size(after) <= size(before)) return 0;
+  auto was_held = [&before](const AdvisoryLock& lock) {
+    return std::ranges::any_of(before.held, [&lock](const AdvisoryLock& old) {
+      const bool covers =
+          old.kind == lock.kind && old.owner == lock.owner && old.begin <= lock.begin && lock.end <= old.end;
+      return (covers || old.lease) && old.session == lock.session;
+    });
+  };
+  // A new lock is the last one.
+  const bool releases = after.waiting.size() <= before.waiting.size() && was_held(after.held.back());
+  return releases ? 0 : (size(after) - size(before)) * kRecordFootprint;
+}
+
 }  // namespace
 
 LockManager::LockManager(Tree& tree, dht::Records& records, SessionRegistry& sessions, std::size_t of_key_max)
@@ -67,8 +83,7 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
       co_return Error(Code::too_large, "this access key has too many shared locks on the file");
     CO_RETURN_IF_ERROR(co_await limit_.raise(file, now.session, now.count, deadline - env_.now()));
   }
-  auto size = [](const FileLocks& locks) { return locks.held.size() + locks.waiting.size(); };
-  const std::uint64_t growth = (size(after) - std::min(size(after), size(before.value))) * kRecordFootprint;
+  const std::uint64_t growth = space_for_locks(before.value, after);
   CO_ASSIGN_OR_RETURN(const auto space, co_await tree_.tenant_space->reserve(after.tenant, growth, SpaceUse::history));
   dht::Key key = key_of(file, RecordKind::locks);
   BatchPlan plan;

@@ -43,10 +43,6 @@ Task<Result<std::size_t>> times_cancelled(dht::Records& records, Id file, Id att
   CO_ASSIGN_OR_RETURN(auto record, co_await records.get(cancelled_attempt_key(file, attempt), timeout));
   co_return std::size_t(record.has_value());
 }
-// A mount needs these records to read and remove files, so they are refused last.
-Task<Result<TenantSpace::Reservation>> reserve_record(FileService& files, TenantTag tenant) {
-  return files.names().tree().tenant_space->reserve(tenant, kRecordFootprint, SpaceUse::removal);
-}
 
 }  // namespace
 
@@ -61,7 +57,6 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
 Task<Result<std::string>> SessionService::pin_open(Caller caller, Id session, std::string path, Id file,
                                                    Duration timeout, std::optional<Id> attempt) {
   CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
-  CO_ASSIGN_OR_RETURN(const auto space, co_await reserve_record(files_, caller.tenant()));
   auto handle = co_await files_.names().pin_open(std::move(caller), std::move(path), session, timeout, attempt, file);
   if (handle.ok()) open_files_.set(file, session, 1);
   co_return handle;
@@ -100,9 +95,6 @@ Task<Status> SessionService::cancel_attempt(Id file, Id attempt, Duration timeou
   if (counted.is(Code::too_large))
     co_return Error(Code::busy, "too many requests of this access key were lost recently; try again");
   if (!counted.ok()) co_return counted;
-  const auto space = co_await reserve_record(files_, tenant);
-  if (space.is(Code::no_space)) co_return Error(Code::busy, std::string(space.error().message()));
-  if (!space.ok()) co_return space.error();
   BatchPlan plan;
   plan.write(cancelled_attempt_key(file, attempt), encode_record(CancelledAttempt{tenant}));
   CO_RETURN_IF_ERROR(co_await records_.commit(plan.take(), timeout));

@@ -492,8 +492,11 @@ TEST_CASE("locks, open files and the records of requests take the space of a ten
   const std::string handle = rig.look_up("/f");
   auto expect_charged = [&](const dht::Key& key, auto succeeds) {
     space.full = true;
-    EXPECT(!succeeds());
-    space.full = false;
+    // Without these two, a client would lose an open file, or could not release its locks.
+    if (key.name != key_of(file, RecordKind::open_file).name && key.name != cancelled_attempt_key(file, attempt).name) {
+      EXPECT(!succeeds());
+      space.full = false;
+    }
     REQUIRE(succeeds());
     const auto record = rig.run([&](Env&) { return rig.records.get(key, seconds(1)); });
     REQUIRE(record->has_value());
@@ -513,6 +516,17 @@ TEST_CASE("locks, open files and the records of requests take the space of a ten
   change.operation = OperationId{7};
   expect_charged(key_of(kRootDirectory, RecordKind::operation, *change.operation),
                  of_task([&](Env&) { return rig.names.rename(client, "/f", "/g", RenameOptions(), change); }));
+
+  LockManager& locks = rig.sessions.locks();
+  const Id leased = rig.put("/leased", "text")->id;
+  const WriteLease lease{.session = session};
+  REQUIRE(rig.run([&](Env&) { return locks.grant_lease(leased, lease, seconds(1), std::nullopt, client.tenant()); })
+              ->granted());
+  space.full = true;
+  const std::vector<AdvisoryLock> granted = {{.owner = 1}, {.owner = 2}};
+  EXPECT(rig.run([&](Env&) { return locks.return_lease(leased, lease, granted, seconds(1), std::nullopt); }).ok());
+  const AdvisoryLock middle{.session = session, .owner = 1, .begin = 1, .end = 2};
+  EXPECT(rig.run([&](Env&) { return locks.unlock(leased, middle, seconds(1), std::nullopt); }).ok());
 }
 
 }  // namespace vnetfs::node
