@@ -114,6 +114,12 @@ class SpaceAttacks {
     const std::vector<NodeId> nodes = client_.holders.owners(ChunkId(), kCopies);
     const net::PutChunkRequest request{
         chunk.id, node::form_of(chunk.header), {nodes[1], nodes[2]}, net::RelayedTenant{"other"}, only};
+    net::PutChunkRequest twice = request;
+    twice.relay_to.back() = nodes[1];
+    if (steps_ == 0) {
+      const auto refused = co_await client_.holders.put_and_relay(nodes[0], twice, chunk.stored, kTimeout);
+      if (refused.ok()) co_return Error(Code::failed, "a chunk is relayed to one node twice");
+    }
     const auto put = co_await client_.holders.put_and_relay(nodes[0], request, chunk.stored, kTimeout);
     if (steps_ == 0 && (!put.ok() || put->size() != kCopies)) co_return Error(Code::internal, "nothing is relayed");
     if (!put.ok() && !put.is(Code::busy)) co_return put.error();

@@ -49,7 +49,8 @@ Task<Result<net::PutChunkResponse>> put_relayed(ChunkService& service, net::Requ
     client.tenant = request.tenant->name;
     client.tenant_created_ns = request.tenant->created_ns;
     client.bytes_per_s = request.tenant->bytes_per_s;
-    CO_RETURN_IF_ERROR(co_await service.admit_relayed(client, context.payload.size()));
+    // The node that relays has charged the bytes.
+    CO_RETURN_IF_ERROR(co_await service.admit_relayed(client, 0));
   }
   CO_ASSIGN_OR_RETURN(const auto space, co_await service.tenant_space->reserve_copy(tenant_tag(client), request.id,
                                                                                     context.payload.size()));
@@ -70,6 +71,9 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
   timed.received(context.payload.size());
   if (request.relay_to.size() + (request.relay_only ? 0 : 1) > kReplicasMax)
     co_return Error(Code::invalid_argument, "too many copies");
+  for (const NodeId& node : request.relay_to)
+    if (std::ranges::count(request.relay_to, node) > 1)
+      co_return Error(Code::invalid_argument, "a node is named twice");
   const bool relays = !request.relay_to.empty() && service.relay && context.peer->role == net::Role::client;
   if (relays) request.tenant = relayed_tenant(*context.peer);
   const Buffer stored = relays ? context.payload : Buffer();
@@ -87,6 +91,11 @@ Task<Result<net::PutChunkResponse>> put(ChunkService& service, net::RequestConte
     CO_ASSIGN_OR_RETURN(receipt, co_await service.put_checked(request.id, std::move(context.payload), request.form));
   }
   if (!relays) co_return response;
+  if (request.tenant && service.admit_relayed) {
+    const KeyIdentity client = static_cast<const Rights&>(*context.peer->rights).identity();
+    const std::size_t further = request.relay_to.size() - (request.relay_only ? 1 : 0);
+    CO_RETURN_IF_ERROR(co_await service.admit_relayed(client, further * stored.size()));
+  }
   TaskGroup relaying(service.env().loop());
   for (const NodeId& node : request.relay_to)
     relaying.spawn(relay_copy(service, node, request, stored, response.relayed));

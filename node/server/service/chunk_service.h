@@ -65,7 +65,7 @@ class ChunkService {
   std::function<Instant()> tier_progress;  // when a transfer with a tier last advanced
   // Sends PutRelayedChunk.
   std::function<Task<Result<Receipt>>(NodeId, net::PutChunkRequest, Buffer, Duration timeout)> relay;
-  // Waits until the bandwidth of a tenant permits a copy that another node has relayed.
+  // Charges the bandwidth of a tenant for the copies that this node relays.
   std::function<Task<Status>(const KeyIdentity&, std::size_t bytes)> admit_relayed;
   // While it returns an error, all new copies and shards are refused with that.
   std::function<Status()> takes_chunks = [] { return Status(); };

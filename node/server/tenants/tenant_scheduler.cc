@@ -143,7 +143,7 @@ Task<Status> TenantScheduler::admit_relayed(const KeyIdentity& client, std::size
   if (client.tenant.empty()) co_return Error(Code::invalid_argument, "the tenant has no name");
   const std::shared_ptr<Tenant> tenant = find(client.tenant);
   space_.introduce(client);
-  CO_RETURN_IF_ERROR(co_await take(client, tenant->copies, bytes, copies_rate(client), net::kCallTimeoutMax));
+  tenant->copies.charge(bytes, copies_rate(client));
   meter_.add(client, {.bytes_in = bytes});
   co_return Status();
 }

@@ -22,7 +22,7 @@ class TenantScheduler final : public net::RequestScheduler {
   void responded(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes) override;
   // Counts the chunks that the node's own gateway transfers without a connection.
   void count(const net::PeerInfo& client, std::size_t bytes_in, std::size_t bytes_out);
-  // Limits and counts a copy that another node has relayed, as if the tenant had sent it.
+  // Charges relayed copies as if the tenant had sent them. Its next chunks wait for that, on its own connection.
   Task<Status> admit_relayed(const KeyIdentity& client, std::size_t bytes);
 
  private:
