@@ -27,7 +27,7 @@ class SpaceAttacks {
   static constexpr std::uint64_t kPromised = kLimit + kAllowance / 10 + kPiece, kWithHistory = kLimit + kAllowance / 5;
   // Most of the allowance is taken at the start, so that each route reaches the limit soon.
   static constexpr std::uint64_t kBallast = 15 * kMiB, kAttempted = 8 * kMiB;
-  static constexpr Duration kTimeout = seconds(90), kOverwrittenWithin = seconds(20);
+  static constexpr Duration kTimeout = seconds(90), kOverwrittenWithin = seconds(28);
   static constexpr char kRoot[] = "/tenants/acme";
 
   SpaceAttacks(Env& env, Run& run, const ClusterPlan& plan, const node::AccessKeyText& key, FullClient& admin,

@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "base/join_or_cancel.h"
 #include "node/client/mount/open_files.h"
 #include "node/client/mount/pinned_files.h"
 
@@ -7,6 +8,7 @@ namespace vnetfs::node {
 
 namespace {
 constexpr unsigned kPinChecksPerPeriod = 4;
+constexpr std::ptrdiff_t kPinsAtOnce = 32;
 constexpr Duration kReleaseAgain = seconds(1);
 }  // namespace
 
@@ -20,9 +22,18 @@ Task<void> PinnedFiles::pin_open_files() {
       const OpenFile& file = *inode->file;
       return !inode->snapshot && !file.pinned && file.looked <= before && !releasing_.contains(inode->id);
     };
-    for (auto next = std::ranges::find_if(files_.with_descriptors(), due); next != files_.with_descriptors().end();
-         next = std::ranges::find_if(files_.with_descriptors(), due))
-      (void)(co_await pin_open(**next)).ok();
+    auto pin_due = [](PinnedFiles& self, decltype(due) is_due) -> Task<void> {
+      while (true) {
+        const auto next = std::ranges::find_if(self.files_.with_descriptors(), is_due);
+        if (next == self.files_.with_descriptors().end()) co_return;
+        const Status pinned = co_await self.pin_open(**next);
+        if (pinned.is(Code::cancelled)) co_return;
+      }
+    };
+    TaskGroup pinning(env_.loop());
+    for (auto left = std::min(std::ranges::count_if(files_.with_descriptors(), due), kPinsAtOnce); left > 0; --left)
+      pinning.spawn(pin_due(*this, due));
+    co_await join_or_cancel(pinning);
   }
 }
 

@@ -17,8 +17,9 @@ constexpr std::size_t kPurgedPiece = 256, kPiecesAtOnce = 8;
 constexpr Duration kPurgeTimeout = seconds(10);
 // A VersionHistory forgets greater ages.
 constexpr Duration kAgeKnown = std::chrono::hours(24 * 7);
-// An unlisted record stays for this time if its tenant waits for space. Mounts pin an open file within 2 s.
-constexpr Duration kDepartedKeptInShortage = seconds(5);
+// An unlisted record stays for this time if its tenant waits for space. Mounts begin to pin a file within 2.5 s,
+// and may have to wait for a new leader. The waiting writes time out after 30 s.
+constexpr Duration kDepartedKeptInShortage = seconds(15);
 
 bool is_space_awaited(const FreeSpace& space, ByteView trashed) {
   const Result<TrashRecord> record = decode_record<TrashRecord>(trashed);
