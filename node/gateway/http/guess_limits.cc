@@ -105,7 +105,11 @@ Task<Result<bool>> GuessLimits::compare_in_turn(std::string name, std::string pe
                                                 std::function<bool()> compare, bool dispensable) {
   Guesses* guesses = find(name, peer);
   if (guesses != nullptr && env_.now() - guesses->refused >= kRefusalsRemembered) guesses->refusals = 0;
-  const unsigned refusals = guesses != nullptr ? guesses->refusals : 0;
+  unsigned refusals = guesses != nullptr ? guesses->refusals : 0;
+  // Simultaneous guesses for a name take the last queue, which skips no hash: their total time would reveal that.
+  const std::shared_ptr<Queue> of_name = queue_of("", "name " + name);
+  const std::optional<Permit> first = of_name->turns.try_acquire(1);
+  if (!first) refusals = kLastPasswordQueue;
   const std::shared_ptr<Queue> queue = queue_of(peer, std::to_string(refusals));
   CO_ASSIGN_OR_RETURN(const Permit turn, co_await queue->turns.acquire(1));
   if (env_.now() < queue->paused_until) CO_RETURN_IF_ERROR(co_await sleep_for(env_, queue->paused_until - env_.now()));

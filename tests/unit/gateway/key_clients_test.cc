@@ -104,7 +104,23 @@ Task<Result<int>> sign_in_behind_guesses(Env& env, GuessLimits::Account account,
   co_return awaited;
 }
 
+Task<Result<int>> hashes_for_one_name(Env& env, GuessLimits::Account account) {
+  GuessLimits limits(env);
+  TaskGroup guessers(env.loop());
+  int hashes = 0;
+  for (int i = 0; i < 20; ++i) guessers.spawn(guess_password(env, limits, "0", account, &hashes));
+  co_await guessers.join();
+  co_return hashes;
+}
+
 }  // namespace
+
+TEST_CASE("simultaneous guesses for a name cost the same whether or not it exists") {
+  for (const auto account : {GuessLimits::Account::exists, GuessLimits::Account::invented}) {
+    sim::World world(1);
+    EXPECT_EQ(world.run(world.add_machine(), hashes_for_one_name, account).value(), 20);
+  }
+}
 
 TEST_CASE("a user waits neither for invented names nor for those that were guessed before") {
   using enum GuessLimits::Account;
