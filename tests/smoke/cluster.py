@@ -4,6 +4,7 @@ import contextlib
 import glob
 import json
 import os
+import resource
 import shutil
 import subprocess
 import tempfile
@@ -29,6 +30,17 @@ class CommandFailed(Exception):
     def __init__(self, words, status, errors):
         super().__init__(f"vortex {' '.join(words)} ended with {status}: {errors.strip()}")
         self.status = status
+
+
+@contextlib.contextmanager
+def memory_of_nodes(size):
+    """Nodes that are started meanwhile derive their limits from so many bytes, as after `ulimit -m`."""
+    before = resource.getrlimit(resource.RLIMIT_RSS)
+    resource.setrlimit(resource.RLIMIT_RSS, (size, before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_RSS, before)
 
 
 class Cluster:

@@ -4,13 +4,14 @@
 usage: credentials_test.py PROGRAMS   (the folder with vortex and vortex-node)
 """
 
+import concurrent.futures
 import json
 import os
 import stat
 import sys
 
 from bucket_policy_test import ask, fill, set_policy, statement
-from cluster import Cluster
+from cluster import Cluster, until
 from mounts import expect
 from people import Holder, basic, can_mount
 
@@ -49,14 +50,22 @@ def privileged_files(cluster, acme):
 
 def tiers(cluster, acme):
     os.mkdir(cluster.file("tier"))
-    cluster.run("tier", "add", "glacier", cluster.file("tier"))
     fill(acme, "data")
+    ask(acme, 200, "PUT", "/data/early", headers={"x-amz-storage-class": "GLACIER"}, body=os.urandom(100000))
+    cluster.run("tier", "add", "glacier", cluster.file("tier"))
+
+    def applied_class():
+        cluster.run("policy", "apply", "/tenants/acme/data", node=2)
+        return cluster.json("where", "/tenants/acme/data/early")["extents"][0]["class"]
+
     setting, header = ("policy", "set", "--force", "/tenants/acme/data", "after=1d:glacier"), {"x-amz-storage-class": "GLACIER"}
     expect(acme.json("tier", "list")["tiers"] == [], "a tenant does not see other tiers")
     acme.refused(*setting, because="cannot use the tier")
     ask(acme, 403, "PUT", "/data/x", headers=header, body=os.urandom(100000))
+    expect(applied_class() == "", "a class that is older than the tier does not lead there")
     acme.refused("tenant", "set", "acme", "--tiers", "glacier")
     expect(cluster.json("tenant", "set", "acme", "--tiers", "glacier")["tiers"] == ["glacier"], "the tier is offered")
+    until("the class of a file does not apply with the offer", lambda: applied_class() == "glacier")
     acme.run(*setting)
     ask(acme, 200, "PUT", "/data/x", headers=header, body=os.urandom(100000))
 
@@ -108,6 +117,36 @@ def restored_directories(cluster):
         expect(modes == {"0700"}, f"directories without a record are private: {modes}")
 
 
+def owners_of_restored_directories(cluster):
+    for number, (path, owners) in enumerate((("a/in/x", {"": 0, "a": 7, "a/in": 7}), ("", {"": 0, "a": 0, "a/in": 7, "a/in2": 8}))):
+        top = f"/owned{number}/"
+        for directory, user in ("a/in", "7"), ("a/in2", "8"):
+            cluster.run("mkdir", "-p", top + directory)
+            cluster.run("store", "-", top + directory + "/x", stdin=b"x")
+            cluster.run("chown", user, top + directory + "/x")
+            cluster.run("rm", top + directory + "/x")
+        cluster.run("chown", "0", top)
+        cluster.run("mv", top + "a", top + "b")
+        cluster.run("trash", "restore", top + path)
+        found = {each: cluster.json("stat", top + each)["uid"] for each in owners}
+        expect(found == owners, f"a new directory belongs to the user who owns all files in it: {found}")
+
+
+def guesses_for_many_names(cluster, address):
+    cluster.run("user", "create", "grace", "--home", "/grace", "--password-file", "-", stdin=b"her password")
+    with concurrent.futures.ThreadPoolExecutor(100) as pool:
+        guesses = [pool.submit(basic, address, f"name{number}", "a password", "GET", "/") for number in range(100)]
+        expect(basic(address, "grace", "her password", "GET", "/grace/")[0] == 200, "a user signs in among guesses")
+        expect({each.result()[0] for each in guesses} == {401}, "which are refused")
+
+
+def long_list_of_keys(cluster):
+    rules = [f"r:/{number}" + ("/" + "n" * 250) * 15 for number in range(8)]
+    made = [cluster.json("key", "create", *rules)["id"] for _ in range(40)]
+    listed = [key["id"] for key in cluster.json("key", "list")["keys"]]
+    expect(all(listed.count(each) == 1 for each in made), "more than 1 MiB of keys are listed")
+
+
 def main(programs):
     with Cluster(programs, 3) as cluster:
         cluster.run("tenant", "create", "acme")
@@ -119,6 +158,9 @@ def main(programs):
         only_tls(cluster, admin)
         denied_administrator(cluster, admin)
         restored_directories(cluster)
+        owners_of_restored_directories(cluster)
+        guesses_for_many_names(cluster, admin.address)
+        long_list_of_keys(cluster)
     print("stolen keys, tenants and administrators stay within their limits")
 
 

@@ -6,6 +6,7 @@ import os
 import pathlib
 import queue
 import random
+import resource
 import signal
 import socket
 import struct
@@ -23,7 +24,9 @@ from vortexnetfs import messages as pb
 from vortexnetfs.nodes import Attempt
 
 import http2_client as h2
-from cluster import WAIT_SECONDS, Cluster, until
+from bucket_policy_test import fill, set_policy, statement
+from cluster import WAIT_SECONDS, Cluster, memory_of_nodes, until
+from people import Holder
 from python_sdk import grpc_server_of
 
 MIB = 1 << 20
@@ -274,11 +277,33 @@ class Checks:
         watches = [channel.unary_stream(HEALTH + "Watch")(b"") for _ in range(129)]
         assert refusal(lambda: [next(each) for each in watches]) == (StatusCode.UNAVAILABLE, "busy")
         with self.client.lock("/kept"), contextlib.ExitStack() as stack:
-            for _ in range(300):
+            for _ in range(600):
+                stack.enter_context(self.raw_connection())
+            self.single()("Stat", pb.StatRequest(path="/"))
+            assert sum(each.done() for each in watches) == 1, "one address can use all connections"
+            for _ in range(600):
                 stack.enter_context(self.raw_connection())
             until("connections without a key are not replaced", lambda: all(each.done() for each in watches))
             self.single()("Stat", pb.StatRequest(path="/"))
         channel.close()
+
+    def check_clients_behind_a_proxy(self):
+        def watch(*hops):
+            return channel.unary_stream(HEALTH + "Watch")(b"", metadata=[("x-forwarded-for", each) for each in hops])
+
+        def stat(protocol):
+            metadata = [("authorization", "Bearer " + self.key), ("x-forwarded-proto", protocol)]
+            return Attempt(channel, metadata).invoke("Stat", pb.StatRequest(path="/tls/x"))
+
+        with self.channel(1) as channel:
+            watches = [watch("192.0.2.1") for _ in range(128)]
+            assert all(next(each) for each in watches)
+            assert refusal(next, watch("192.0.2.2", "192.0.2.1"))[1] == "busy", "a client cannot name another address"
+            assert next(watch("192.0.2.2"))
+            owner = Holder(self.cluster, "rwa:/")
+            fill(owner, "tls", "x")
+            set_policy(owner, "tls", statement("Deny", "*", "*", "tls tls/*", Bool={"aws:SecureTransport": "false"}))
+            assert stat("https").size == 1 and refusal(stat, "http")[0] == StatusCode.PERMISSION_DENIED
 
     def slow_clients(self):
         self.client.store("/sparse", b"")
@@ -320,7 +345,9 @@ def check_tls_on_a_machine_with_disks(programs):
 
 
 def main(programs, *more):
-    with Cluster(programs, 3, flags=["--partitions", "8"], grpc=True) as cluster:
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    flags = ["--partitions", "8", "--http-trusted-proxies", "127.0.0.1"]
+    with memory_of_nodes(2048 * MIB), Cluster(programs, 3, flags=flags, grpc=True) as cluster:
         cluster.wait_healthy()
         checks = Checks(cluster)
         for name, check in vars(Checks).items():

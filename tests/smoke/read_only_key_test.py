@@ -11,11 +11,12 @@ import functools
 import http.client
 import os
 import re
+import select
 import socket
 import struct
 import sys
 
-from cluster import WAIT_SECONDS, Cluster, until
+from cluster import WAIT_SECONDS, Cluster, memory_of_nodes, until
 from http_test import LOCK_INFO, expect
 from native_client import EXPIRED, NOT_FOUND, OK, PERMISSION_DENIED, Fields, NativeClient, sized
 from s3_client import S3
@@ -23,6 +24,8 @@ from s3_client import S3
 FIND_PARTITIONS, CHANGE_FILES, OPEN_UPLOAD, RENEW_UPLOAD, ADD_COPIES, ABORT_UPLOAD = 116, 130, 138, 139, 140, 143
 RENEW_SESSION, LOCK_FILE, LOOK_UP_FILE, REFER_TO_CHUNKS, REPORT_STATUS, GET_QUOTAS = 149, 172, 163, 164, 177, 231
 END_SESSION, PIN_OPEN_FILE, READ_CHUNK = 150, 171, 161
+# With this memory, a gateway has so many connections, and 64 MiB for requests.
+NODE_MEMORY, CONNECTIONS = 256 << 20, 256
 ATTRIBUTES = struct.pack("<I45x", 0o644)
 # Paths outside /pub, each beside one that does not exist.
 TWINS = [("/secret", "/sekret"), ("/secret/f", "/secret/g"), ("/secret/f/x", "/secret/g/x"), ("/pubx", "/puby"),
@@ -266,18 +269,28 @@ def accepted(stack, what, send):
     return sockets[0]
 
 
-def stalled_requests(address, greedy, other_key):
+def waiting_requests(cluster, node):
+    return int(re.search(rb"\nvortex_http_waiting_requests\S* (\d+)", cluster.run("metrics", node=node))[1])
+
+
+def upload_beside_waiting(cluster, node, address, key, count):
+    until("the requests do not reach the limit", lambda: waiting_requests(cluster, node) >= count)
+    expect(ask(address, key, "PUT", "/secret/one", body=bytes(200_000))[0] in (201, 204), "another key can upload")
+    expect(waiting_requests(cluster, node) >= count, "it does not wait until the others have timed out")
+
+
+def stalled_requests(cluster, node, address, greedy, other_key):
     with contextlib.ExitStack() as stack:
         # These would take all memory for such bodies. The node asks for a body when it has reserved the memory.
-        for credentials, share in zip(greedy, (8, 4)):
+        for credentials, share in zip(greedy, (13, 2)):
             def send(credentials=credentials):
                 return StalledS3(address, *credentials).ask("POST", "/pub", {"delete": ""})
 
             for _ in range(share):
-                accepted(stack, "a request within half of what is left", send)
+                accepted(stack, "a request within four fifths of what is left", send)
             for _ in range(16 - share):
                 stack.enter_context(send())
-        expect(ask(address, other_key, "PROPFIND", "/secret")[0] == 207, "another key is served meanwhile")
+        upload_beside_waiting(cluster, node, address, other_key, 3 + 14)
 
 
 def send_header(stack, address, key, request, length):
@@ -292,30 +305,45 @@ def send_header(stack, address, key, request, length):
     return accepted(stack, request, send)
 
 
-def stalled_uploads(address, greedy_key, other_key):
+def stalled_uploads(cluster, node, address, greedy_key, other_key):
     with contextlib.ExitStack() as stack:
         for number in range(20):
             send_header(stack, address, greedy_key, f"PUT /pubx/{number}", 1 << 30).sendall(bytes(80_000))
-        # Once for the node to reserve the memory for these uploads, and once afterwards.
-        for name in ("/secret/one", "/secret/two"):
-            expect(ask(address, other_key, "PUT", name, body=bytes(200_000))[0] in (201, 204), "another key can upload")
+        upload_beside_waiting(cluster, node, address, other_key, 9)
+
+
+def expect_some_closed(sockets):
+    """The limit was reached, and room was made before the connections have timed out."""
+
+    def is_closed(each):
+        with contextlib.suppress(ConnectionResetError):
+            while select.select([each], [], [], 0)[0]:
+                if not each.recv(4096):
+                    return True
+            return False
+        return True
+
+    closed = sum(map(is_closed, sockets))
+    expect(0 < closed < len(sockets) // 8, f"{closed} of {len(sockets)} connections are closed")
 
 
 def busy_connections(address, key, other_key):
     with contextlib.ExitStack() as stack:
         expect(ask(address, key, "PROPFIND", "/pub")[0] == 207, "the node knows the key")
-        for _ in range(256):
-            send_header(stack, address, key, "PROPFIND /pub", 100)
+        sockets = [send_header(stack, address, key, "PROPFIND /pub", 100) for _ in range(CONNECTIONS)]
         expect(ask(address, other_key, "GET", "/secret/f") == (200, b"text"), "requests of one key make room")
+        expect_some_closed(sockets)
+        expect(not select.select(sockets[:1], [], [], 0)[0], "the key keeps its oldest request")
 
 
 def stalled_connections(address, key):
     host, port = address.split(":")
     with contextlib.ExitStack() as stack:
-        # As many as one address may have.
-        for _ in range(256):
-            stack.enter_context(socket.create_connection((host, int(port)))).sendall(b"G")
+        sockets = [stack.enter_context(socket.create_connection((host, int(port)))) for _ in range(CONNECTIONS)]
+        for each in sockets:
+            each.sendall(b"G")
         expect(ask(address, key, "GET", "/secret/f") == (200, b"text"), "connections without a key make room")
+        expect_some_closed(sockets)
 
 
 def create_key(cluster, *rules):
@@ -325,7 +353,7 @@ def create_key(cluster, *rules):
 
 
 def main(programs):
-    with Cluster(programs, 3, transport="plain", flags=("--partitions", "4")) as cluster:
+    with memory_of_nodes(NODE_MEMORY), Cluster(programs, 3, transport="plain", flags=("--partitions", "4")) as cluster:
         prepare(cluster)
         key, credentials = create_key(cluster, "r:/pub")
         other_key, _ = create_key(cluster, "rw:/secret")
@@ -337,9 +365,9 @@ def main(programs):
         metrics(addresses[0], key)
         changes_over_s3(addresses[0], credentials, writer_credentials)
         # Only a key that may write is asked for such bodies.
-        stalled_requests(addresses[0], [writer_credentials, third_credentials], other_key)
-        stalled_uploads(addresses[0], third_key, other_key)
+        stalled_requests(cluster, 1, addresses[0], [writer_credentials, third_credentials], other_key)
         stalled_connections(addresses[1], other_key)
+        stalled_uploads(cluster, 2, addresses[1], third_key, other_key)
         busy_connections(addresses[2], key, other_key)
         with contextlib.closing(NativeClient(cluster.address(1), key)) as client:
             messages(client)
