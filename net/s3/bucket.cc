@@ -21,15 +21,14 @@ class Bucket::Window {
   // Call it before the permit is released.
   void note_transfer(std::size_t bytes, Duration took) {
     const double carried = static_cast<double>(bytes_.used()) * to_seconds(kTime) / to_seconds(took + milliseconds(1));
-    bytes_.set_limit(std::max(static_cast<std::size_t>(carried), kObjectsMin * bytes + bytes / 4));
+    bytes_.set_limit(std::max(static_cast<std::size_t>(carried), bytes));
   }
   void open_wide() { bytes_.set_limit(kWidest); }
 
  private:
-  static constexpr Duration kTime = seconds(4);
-  // Others fill the link while one connection waits for its response.
-  static constexpr std::size_t kObjectsMin = 3;
-  static constexpr std::size_t kFirst = kObjectsMin * kChunkSizeDefault + kMiB, kWidest = 1024 * kMiB;
+  // Measured: on a line of 10 Mbit/s, one to three connections are fastest, and on one of 50 Mbit/s about six.
+  static constexpr Duration kTime = seconds(5);
+  static constexpr std::size_t kFirst = kChunkSizeDefault + kMiB, kWidest = 1024 * kMiB;
 
   Semaphore bytes_;
 };
