@@ -174,7 +174,9 @@ Task<Status> SlowLinks::write(SimulatedMount& mount) {
   co_return co_await mount.files().sync(*created.descriptor);
 }
 
-// Punches holes into bytes whose upload may have begun before their turn.
+Task<void> try_sync(SimulatedMount& mount, node::FileUse& file) { (void)(co_await mount.files().sync(file)).ok(); }
+
+// Punches holes into bytes whose upload a sync has begun before their turn.
 Task<Status> SlowLinks::edit(SimulatedMount& mount) {
   CO_ASSIGN_OR_RETURN(const auto entry, co_await mount.names().look_up(mount.names().root(), "mounted"));
   CO_ASSIGN_OR_RETURN(auto file, co_await mount.open(*entry.inode));
@@ -182,8 +184,11 @@ Task<Status> SlowLinks::edit(SimulatedMount& mount) {
     const MutableBytes block = MutableBytes(content_).subspan(at.offset, kMiB);
     client_->env().random().fill(block);
     CO_RETURN_IF_ERROR(co_await mount.write(*file, at, to_vector(block)));
+    TaskGroup syncing(client_->env().loop());
+    syncing.spawn(try_sync(mount, *file));
     mount.files().punch(*file, at.offset, kBlock);
     std::ranges::fill(block.first(kBlock), 0);
+    co_await syncing.stop();
   }
   co_return co_await mount.files().sync(*file);
 }

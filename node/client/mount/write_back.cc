@@ -1,7 +1,6 @@
 #include "node/client/mount/write_back.h"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 #include <vector>
 
@@ -27,6 +26,9 @@ constexpr std::size_t kPiecesInSecond = 100;
 constexpr std::size_t kStreamFrom = 4 * kMiB;
 constexpr Duration kBufferedLinkTime = kWriteLeaseRevoked * 3 / 4;
 constexpr std::size_t kBufferedForLinkMin = 1 * kMiB;
+// The first batch measures the link, which usually widens the buffer. So a small next batch gets some time to grow.
+constexpr std::size_t kGrownBatchBytes = 8 * kMiB;
+constexpr Duration kBatchGrowsFor = seconds(2), kBufferCheckedEvery = milliseconds(50);
 
 std::size_t buffered_max(const net::LinkMeter& link) {
   return link.window(net::Direction::send, kBufferedLinkTime, kBufferedForLinkMin, SIZE_MAX);
@@ -182,9 +184,9 @@ void WriteBack::store_if_many(MountedInode& inode) {
   const std::size_t bytes = inode.file->fresh.bytes();
   // Two batches must fit the buffer, so that they can overlap.
   const bool fills_half = bytes >= kBufferedForLinkMin && holders_.single_stream(net::Direction::send) &&
-                          bytes >= std::bit_floor(buffered_max(client_.files().link()) / 2);
+                          bytes >= buffered_max(client_.files().link()) / 2;
   if (bytes < options_.store_from && !fills_half) return;
-  upload_early(inode);
+  if (bytes >= kGrownBatchBytes) upload_early(inode);
   begin_storing(inode);
 }
 
@@ -463,12 +465,18 @@ bool WriteBack::exceeds_link(const MountedInode& written) const {
 }
 
 Task<Status> WriteBack::await_link(MountedInode& inode) {
+  const Instant grows_until = env_.now() + kBatchGrowsFor;
   for (Status stored; stored.ok() && exceeds_link(inode);) {
     store_changed(env_.now());
     const auto sound = std::ranges::find_if(changed_, [](const MountedInode* one) {
       return !one->file->write_back.failing() && one->file->write_back.stored() < one->file->write_back.changes();
     });
     if (sound == changed_.end()) break;
+    if (env_.now() < grows_until && !early_.contains(&inode) && inode.file->fresh.bytes() < kGrownBatchBytes &&
+        holders_.distant()) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, kBufferCheckedEvery));
+      continue;
+    }
     MountedInode& awaited = early_.contains(&inode) ? inode : **sound;
     stored = co_await store_up_to(awaited, awaited.file->write_back.stored() + 1);
     if (stored.is(Code::cancelled)) co_return stored;

@@ -1,6 +1,7 @@
 #include "node/client/remote/remote_holders.h"
 
 #include <algorithm>
+#include <array>
 
 #include "dht/ring/spread.h"
 #include "net/messages/tenants.h"
@@ -52,7 +53,9 @@ Task<Result<net::Reply<Method>>> RemoteHolders::call(NodeId node, typename Metho
 }
 
 Task<void> RemoteHolders::connect_early(NodeId node) {
-  (void)(co_await peers_.channel(view_.target(node), net::Purpose::bulk, env_.now())).ok();
+  constexpr std::array kPurposes = {net::Purpose::bulk, net::Purpose::control};  // the second one for the sync
+  for (const net::Purpose purpose : kPurposes)
+    (void)(co_await peers_.channel(view_.target(node), purpose, env_.now())).ok();
 }
 
 // After an error, the holders enforce the limit.

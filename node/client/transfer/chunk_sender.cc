@@ -184,6 +184,7 @@ Task<Status> ChunkSender::stage_through(NodeId entry, PendingChunk& pending, std
   net::PutChunkRequest request{.id = pending.chunk, .form = pending.form, .relay_to = owners};
   request.relay_only = std::erase(request.relay_to, entry) == 0;
   co_await holders_.connect_early(entry);
+  for (const NodeId& owner : request.relay_to) co_await holders_.connect_early(owner);
   // If one owner has the chunk, the others probably have it, too.
   const NodeId asked = request.relay_only ? owners.front() : entry;
   const auto found = co_await holders_.touch(asked, pending.chunk, options_.put_timeout);

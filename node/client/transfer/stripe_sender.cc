@@ -55,6 +55,7 @@ Task<Result<net::EncodedChunk>> StripeSender::find_or_send(NodeId encoder, net::
   NodeId asked = request.targets.front();
   if (holders_.single_stream(net::Direction::send)) {
     co_await holders_.connect_early(encoder);
+    for (const NodeId& target : request.targets) co_await holders_.connect_early(target);
     // There, the question would wait behind other chunks.
     if (asked == encoder) asked = request.targets[1];
   }
