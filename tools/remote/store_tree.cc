@@ -211,6 +211,12 @@ Task<bool> SmallFiles::flush() {
   if (pending_.empty()) co_return true;
   Pending files;
   files.swap(pending_);
+  // Far from the cluster, they spend their time on the link.
+  if (to_.holders.distant()) {
+    constexpr std::size_t kUsual = kRequestsAtOnce * kBytesInRequest;
+    requests_.set_limit(to_.files.link().window(net::Direction::send, seconds(2), kUsual, 3 * kUsual) /
+                        kBytesInRequest);
+  }
   auto permit = co_await requests_.acquire(1);
   if (!permit.ok()) transfers_.fail(permit.error());
   if (!permit.ok()) co_return false;
