@@ -18,10 +18,12 @@ class Bucket::Window {
   explicit Window(Loop& loop) : bytes_(loop, kFirst) {}
 
   Task<Result<Permit>> enter(std::size_t bytes) { return bytes_.acquire(bytes); }
-  // Call it before the permit is released.
-  void note_transfer(std::size_t bytes, Duration took) {
-    const double carried = static_cast<double>(bytes_.used()) * to_seconds(kTime) / to_seconds(took + milliseconds(1));
-    bytes_.set_limit(std::max(static_cast<std::size_t>(carried), bytes));
+  std::uint64_t completed() const { return completed_; }
+  // A transfer has succeeded. `before`: completed() when it began.
+  void note_transfer(std::size_t bytes, std::uint64_t before, Duration took) {
+    completed_ += bytes;
+    const double rate = static_cast<double>(completed_ - before) / to_seconds(took + milliseconds(1));
+    bytes_.set_limit(std::max(static_cast<std::size_t>(rate * to_seconds(kTime)), bytes));
   }
   void open_wide() { bytes_.set_limit(kWidest); }
 
@@ -31,6 +33,7 @@ class Bucket::Window {
   static constexpr std::size_t kFirst = kChunkSizeDefault + kMiB, kWidest = 1024 * kMiB;
 
   Semaphore bytes_;
+  std::uint64_t completed_ = 0;  // bytes
 };
 
 Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options)
@@ -66,9 +69,10 @@ Task<Result<Response>> Bucket::transfer(const Request& request, std::size_t byte
   Window& window = request.length > 0 ? *uploads_ : *downloads_;
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await window.enter(bytes));
   const Instant begun = env_.now();
+  const std::uint64_t before = window.completed();
   Result<Response> response = co_await client_.send(request);
   if (response.ok()) {
-    window.note_transfer(bytes, env_.now() - begun);
+    window.note_transfer(bytes, before, env_.now() - begun);
   } else if (code_info(response.error().code()).retry_may_help && env_.now() > client_.last_progress() + seconds(2)) {
     // During an outage, requests must not wait for each other's timeouts.
     window.open_wide();
