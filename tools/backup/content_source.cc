@@ -18,6 +18,8 @@ Task<Result<node::Piece>> ContentSource::read(MutableBytes into) {
 }
 
 Task<void> ContentSource::load(ChunkId chunk, PendingResult<ByteVector>& content) {
+  const auto turn = co_await turns_.acquire(1);
+  if (!turn.ok()) co_return content.set(turn.error());
   auto work = [this, chunk] { return repository_.read(ObjectKey{ObjectKind::chunk, chunk}); };
   auto loaded = co_await env_.pool().run(work);
   content.set(std::move(loaded));

@@ -7,6 +7,7 @@
 #include "base/env.h"
 #include "base/lru_cache.h"
 #include "base/pending_result.h"
+#include "base/semaphore.h"
 #include "base/task_group.h"
 #include "node/client/transfer/stream.h"
 #include "node/model/schema/patches.h"
@@ -31,8 +32,8 @@ class ContentSource final : public node::ByteSource {
  private:
   // The extents of a file that was changed in place alternate between a few chunks.
   static constexpr std::size_t kChunksKept = 4;
-  // The chunks of so many extents are loaded at once, so that a link does not idle between them.
-  static constexpr std::size_t kExtentsAhead = 4;
+  // Several loads keep a link busy. They run further ahead, so that they go on while the next chunk is late.
+  static constexpr std::size_t kLoadsAtOnce = 3, kExtentsAhead = 10;
 
   Task<void> load(ChunkId chunk, PendingResult<ByteVector>& content);
   // Returns when the chunk of the current extent is at hand.
@@ -51,6 +52,7 @@ class ContentSource final : public node::ByteSource {
   std::uint64_t offset_ = 0;
   LruCache<ChunkId, ByteVector> chunks_{kChunksKept};
   std::map<ChunkId, PendingResult<ByteVector>> loading_;
+  Semaphore turns_{env_.loop(), kLoadsAtOnce};
   TaskGroup loads_{env_.loop()};
 };
 
