@@ -122,7 +122,8 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
 
   Loop& loop() const { return state_.loop; }
   LoopPayer hash() const { return hash_; }
-  bool must_wait() const { return scheduled_ || used_ >= slice_; }
+  // Hundreds of parties that use up the rest of their slices would make the run queue long all the same.
+  bool must_wait() const { return scheduled_ || used_ >= (state_.slices_due.empty() ? slice_ : kTimeSliceMin / 2); }
 
   // The timer needs system calls for a long step. Without a competitor, its exact cost has no consequence.
   Duration time_of_step() const {
