@@ -46,4 +46,14 @@ TEST_CASE("the cache counts its blocks by size") {
   }
 }
 
+TEST_CASE("the block of a full chunk is hardly larger than the chunk") {
+  free_unused_blocks();
+  free_unused_blocks();
+  const std::size_t size = 4 * kMiB + 64;
+  std::uint8_t* block = allocate_block(size);
+  block[0] = block[size - 1] = 1;
+  free_block(block, size);
+  EXPECT_EQ(unused_block_bytes(), 4 * kMiB + 64 * kKiB);
+}
+
 #endif
