@@ -7,6 +7,7 @@ usage: tenants_test.py PROGRAMS   (the folder with vortex and vortex-node)
 import contextlib
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -216,6 +217,18 @@ def large_attributes(cluster):
     boss.refused("xattr", "set", "/tenants/tags/4", "user.a", "x" * 60_000, because="quota exceeded", status=NO_SPACE)
 
 
+def unfinished_parts(cluster):
+    """Each multipart upload fits the quota, and none is completed."""
+    boss = new_tenant(cluster, "parts", "--quota", "1MiB")
+    boss.s3.ask("PUT", "/bucket")
+    accepted = []
+    for number in range(3):
+        begun = boss.s3.ask("POST", f"/bucket/{number}", {"uploads": ""})
+        part = {"uploadId": re.search(b"<UploadId>(.*)</UploadId>", begun.body)[1].decode(), "partNumber": "1"}
+        accepted.append(boss.s3.ask("PUT", f"/bucket/{number}", part, body=os.urandom(400_000)).status == 200)
+    expect(accepted == [True, True, False], f"parts count for the quota: {accepted}")
+
+
 def unfinished_stores(cluster):
     """Each stream fits the quota, and none ends."""
     boss = new_tenant(cluster, "streams", "--quota", "16MiB")
@@ -240,6 +253,7 @@ def space(programs):
     with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
         waiting = full_trash(cluster)
         large_attributes(cluster)
+        unfinished_parts(cluster)
         unfinished_stores(cluster)
         expect(waiting.wait() == 0, "emptying the trash helps")
 
