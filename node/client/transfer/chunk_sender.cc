@@ -122,8 +122,11 @@ Task<void> ChunkSender::send_to(Race& race, NodeId node) {
   if (wave < race.wave) decrease(race.late);
   bool matches = receipt.ok() && receipt->node == node && receipt->chunk == race.pending->chunk;
   if (matches) race.pending->staged.push_back(std::move(*receipt));
-  if (!receipt.ok()) race.last = receipt.error();
-  if (!receipt.ok() && for_now(race.last)) race.may_recover = true;
+  // The limit of a tenant holds on all nodes, so the failure of another one must not hide it.
+  const bool hides_limit = !receipt.ok() && race.last.is(Reason::tenant_overuse) && for_now(receipt.error()) &&
+                           !receipt.error().is(Reason::tenant_overuse);
+  if (!receipt.ok() && !hides_limit) race.last = receipt.error();
+  if (!receipt.ok() && for_now(receipt.error())) race.may_recover = true;
   if (receipt.is(Code::busy)) race.busy.push_back(node);
   race.changed.notify_all();
 }
