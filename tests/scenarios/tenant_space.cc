@@ -28,6 +28,7 @@ class SpaceAttacks {
   // Most of the allowance is taken at the start, so that each route reaches the limit soon.
   static constexpr std::uint64_t kBallast = 15 * kMiB, kAttempted = 8 * kMiB;
   static constexpr Duration kTimeout = seconds(90), kOverwrittenWithin = seconds(28);
+  static constexpr Duration kAbandonedAfter = seconds(120);
   static constexpr char kRoot[] = "/tenants/acme";
 
   SpaceAttacks(Env& env, Run& run, const ClusterPlan& plan, const node::AccessKeyText& key, FullClient& admin,
@@ -102,14 +103,19 @@ class SpaceAttacks {
     const NodeId holder = client_.holders.owners(chunk.id, plan_.nodes).back();
     while (true) {
       auto put = co_await client_.holders.put(holder, chunk.id, node::form_of(chunk.header), chunk.stored, kTimeout);
-      if (put.ok()) co_return Status();
+      if (put.ok()) {
+        abandoned_at_ = client_.env.now() + kAbandonedAfter;
+        const std::vector<node::Receipt> staged(1, *put);
+        CO_RETURN_IF_ERROR(co_await client_.holders.sync(holder, staged, kTimeout));
+        co_return Status();
+      }
       if (!put.is(Code::busy)) co_return put.error();
       CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(5)));
     }
   }
   // Always through the same node, and in the name of another tenant.
   template <bool only>
-  Task<Status> relayed(std::string) {
+  Task<Status> relayed(std::string path) {
     const chunker::StoredChunk chunk = new_chunk();
     const std::vector<NodeId> nodes = client_.holders.owners(ChunkId(), kCopies);
     const net::PutChunkRequest request{
@@ -117,11 +123,15 @@ class SpaceAttacks {
     net::PutChunkRequest twice = request;
     twice.relay_to.back() = nodes[1];
     if (steps_ == 0) {
+      // Garbage is erased only for a write that waits.
+      CO_RETURN_IF_ERROR(co_await store(path, 2 * kPiece));
+      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(20)));
       const auto refused = co_await client_.holders.put_and_relay(nodes[0], twice, chunk.stored, kTimeout);
       if (refused.ok()) co_return Error(Code::failed, "a chunk is relayed to one node twice");
     }
     const auto put = co_await client_.holders.put_and_relay(nodes[0], request, chunk.stored, kTimeout);
     if (steps_ == 0 && (!put.ok() || put->size() != kCopies)) co_return Error(Code::internal, "nothing is relayed");
+    abandoned_at_ = client_.env.now() + kAbandonedAfter;
     if (!put.ok() && !put.is(Code::busy)) co_return put.error();
     co_return Status();
   }
@@ -262,12 +272,14 @@ class SpaceAttacks {
     if (steps_ == 0) CO_RETURN_IF_ERROR(co_await keys_of_user());
     net::CreateKeyRequest request{.user = "acme/boss"};
     for (std::uint64_t i = 0; i < 64; ++i) request.rules.push_back("r:" + long_path(i) + "/" + long_name(i));
-    const auto key = co_await client_.session.ask<net::CreateKey>(request, kTimeout);
+    // Repeating such a large request until `no_space` would be expensive.
+    const auto key = co_await client_.session.ask<net::CreateKey>(request, seconds(15));
     const net::RevokeKeyRequest previous{last_key_};
     if (steps_ > 0) {
       const auto revoked = co_await client_.session.ask<net::RevokeKey>(previous, kTimeout);
       if (!revoked.ok()) co_return Error(Code::failed, "cannot revoke a key: " + revoked.error().to_string());
     }
+    if (key.is(Code::busy) || key.is(Code::timed_out)) co_return Code::no_space;
     if (!key.ok()) co_return key.error();
     last_key_ = key->id;
     in_records_ += 60 * kKiB;
@@ -372,7 +384,7 @@ class SpaceAttacks {
     CO_RETURN_IF_ERROR(co_await client_.names.remove_tree(directory(), kTimeout));
     CO_RETURN_IF_ERROR(co_await trash_.empty(kRoot));
     in_records_ = 0;
-    co_return co_await sleep_for(client_.env, seconds(60));
+    co_return co_await sleep_for(client_.env, std::max<Duration>(seconds(60), abandoned_at_ - client_.env.now()));
   }
 
   Task<Status> work_honestly() {
@@ -427,6 +439,7 @@ class SpaceAttacks {
   std::vector<node::UploadKey> uploads_;
   std::vector<Id> open_files_;
   std::string last_key_;
+  Instant abandoned_at_{};  // unrecorded chunks keep their space until then
   std::uint64_t steps_ = 0;
   std::uint64_t in_records_ = 0;  // what the nodes have acknowledged, and must still have
 };
