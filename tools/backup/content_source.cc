@@ -21,7 +21,12 @@ Task<void> ContentSource::load(ChunkId chunk, PendingResult<ByteVector>& content
   const auto turn = co_await turns_.acquire(1);
   if (!turn.ok()) co_return content.set(turn.error());
   auto work = [this, chunk] { return repository_.read(ObjectKey{ObjectKind::chunk, chunk}); };
+  const Instant begun = env_.now();
   auto loaded = co_await env_.pool().run(work);
+  // On the slowest links, several connections overflow the queue, and small requests lose their packets.
+  constexpr Duration kSlowLoad = seconds(20), kFastLoad = seconds(6);
+  if (env_.now() < begun + kFastLoad) turns_.set_limit(kLoadsAtOnce);
+  if (env_.now() > begun + kSlowLoad) turns_.set_limit(1);
   content.set(std::move(loaded));
 }
 

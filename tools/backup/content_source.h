@@ -52,7 +52,7 @@ class ContentSource final : public node::ByteSource {
   std::uint64_t offset_ = 0;
   LruCache<ChunkId, ByteVector> chunks_{kChunksKept};
   std::map<ChunkId, PendingResult<ByteVector>> loading_;
-  Semaphore turns_{env_.loop(), kLoadsAtOnce};
+  Semaphore turns_{env_.loop(), 1};
   TaskGroup loads_{env_.loop()};
 };
 
