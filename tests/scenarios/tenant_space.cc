@@ -115,7 +115,7 @@ class SpaceAttacks {
   }
   // Always through the same node, and in the name of another tenant.
   template <bool only>
-  Task<Status> relayed(std::string path) {
+  Task<Status> relayed(std::string) {
     const chunker::StoredChunk chunk = new_chunk();
     const std::vector<NodeId> nodes = client_.holders.owners(ChunkId(), kCopies);
     const net::PutChunkRequest request{
@@ -123,14 +123,16 @@ class SpaceAttacks {
     net::PutChunkRequest twice = request;
     twice.relay_to.back() = nodes[1];
     if (steps_ == 0) {
-      // Garbage is erased only for a write that waits.
-      CO_RETURN_IF_ERROR(co_await store(path, 2 * kPiece));
-      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(20)));
       const auto refused = co_await client_.holders.put_and_relay(nodes[0], twice, chunk.stored, kTimeout);
       if (refused.ok()) co_return Error(Code::failed, "a chunk is relayed to one node twice");
     }
-    const auto put = co_await client_.holders.put_and_relay(nodes[0], request, chunk.stored, kTimeout);
-    if (steps_ == 0 && (!put.ok() || put->size() != kCopies)) co_return Error(Code::internal, "nothing is relayed");
+    auto put = co_await client_.holders.put_and_relay(nodes[0], request, chunk.stored, kTimeout);
+    // What an earlier attack has left is erased only for a write that waits.
+    for (int tries = 0; steps_ == 0 && (!put.ok() || put->size() != kCopies); ++tries) {
+      if (tries == 20) co_return Error(Code::internal, "nothing is relayed");
+      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(3)));
+      put = co_await client_.holders.put_and_relay(nodes[0], request, chunk.stored, kTimeout);
+    }
     abandoned_at_ = client_.env.now() + kAbandonedAfter;
     if (!put.ok() && !put.is(Code::busy)) co_return put.error();
     co_return Status();
