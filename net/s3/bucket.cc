@@ -9,16 +9,13 @@ namespace vnetfs::s3_client {
 
 namespace {
 constexpr std::size_t kWindowedBytesMin = 128 * kKiB;
-// Uploads are fastest with one to three connections at 10 Mbit/s, and about six at 50 Mbit/s. Readers have a window of
-// their own, which a chunk that waits here would block.
-constexpr Duration kBucketUploadTime = seconds(5), kBucketDownloadTime = seconds(15);
 }  // namespace
 
 // Dozens of connections on a slow link lose packets, and starve each other and small requests. So the large transfers
 // of one direction are limited to what the link carries in some seconds. Callers limit the memory.
 class Bucket::Window {
  public:
-  Window(Loop& loop, Duration time) : time_(time), bytes_(loop, kFirst) {}
+  explicit Window(Loop& loop) : bytes_(loop, kFirst) {}
 
   Task<Result<Permit>> enter(std::size_t bytes) { return bytes_.acquire(bytes); }
   std::uint64_t completed() const { return completed_; }
@@ -26,14 +23,15 @@ class Bucket::Window {
   void note_transfer(std::size_t bytes, std::uint64_t before, Duration took) {
     completed_ += bytes;
     const double rate = static_cast<double>(completed_ - before) / to_seconds(took + milliseconds(1));
-    bytes_.set_limit(std::max(static_cast<std::size_t>(rate * to_seconds(time_)), bytes));
+    bytes_.set_limit(std::max(static_cast<std::size_t>(rate * to_seconds(kTime)), bytes));
   }
   void open_wide() { bytes_.set_limit(kWidest); }
 
  private:
+  // Measured: on a line of 10 Mbit/s, one to three connections are fastest, and on one of 50 Mbit/s about six.
+  static constexpr Duration kTime = seconds(5);
   static constexpr std::size_t kFirst = kChunkSizeDefault + kMiB, kWidest = 1024 * kMiB;
 
-  const Duration time_;
   Semaphore bytes_;
   std::uint64_t completed_ = 0;  // bytes
 };
@@ -43,8 +41,8 @@ Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOpt
       name_(location.bucket),
       prefix_(location.prefix),
       client_(env, std::move(endpoint), location.credentials, std::move(options)),
-      uploads_(std::make_unique<Window>(env.loop(), kBucketUploadTime)),
-      downloads_(std::make_unique<Window>(env.loop(), kBucketDownloadTime)) {}
+      uploads_(std::make_unique<Window>(env.loop())),
+      downloads_(std::make_unique<Window>(env.loop())) {}
 
 Bucket::~Bucket() = default;
 
