@@ -9,6 +9,7 @@
 namespace vnetfs::node {
 
 namespace {
+constexpr Duration kProbeDelayMax = seconds(45);
 constexpr std::string_view kMarkerText = "This is a tier of a VortexNetFS cluster. Do not change or remove anything.\n";
 }  // namespace
 
@@ -46,11 +47,14 @@ Task<Status> TierStore::probe() {
     hangs_ = true;
     probed_ = failed(Error(Code::timed_out, tier_.url + " does not respond"));
   };
-  const TimerId timer = env_.clock().call_at(env_.now() + kProbeTimeout, UniqueFunction<void()>(overdue));
+  // It can be slow because transfers fill the link, and its failure would end those.
+  const MovingDeadline deadline = [this, begun = env_.now()] {
+    return std::clamp(last_progress(), begun, begun + kProbeDelayMax) + kProbeTimeout;
+  };
+  const ProgressTimer timer(env_, deadline, overdue);
   ++probes_;
-  auto text = co_await with_timeout(env_, kProbeTimeout, (*backend_)->get(format_.marker(), 0, kMarkerText.size()));
+  auto text = co_await with_moving_deadline(env_, deadline, (*backend_)->get(format_.marker(), 0, kMarkerText.size()));
   --probes_;
-  env_.clock().cancel(timer);
   if (text.is(Code::cancelled)) co_return Code::cancelled;
   if (text.is(Code::timed_out) && hangs_) co_return probed_;
   if (text.is(Code::not_found) || (text.ok() && as_text(text->view()) != kMarkerText))
