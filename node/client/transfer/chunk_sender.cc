@@ -29,6 +29,25 @@ bool has_node(const std::vector<Receipt>& receipts, const NodeId& node) {
   return std::ranges::count(receipts, node, &Receipt::node) > 0;
 }
 
+// Nodes that seem dead are only the last resort: a machine without power does not even refuse a connection, and would
+// delay every store. Returns the number of the others.
+std::size_t put_live_first(std::vector<NodeId>& owners, ChunkHolders& holders) {
+  auto is_sound = [&holders](const NodeId& node) { return !holders.dead(node); };
+  auto end = std::stable_partition(owners.begin(), owners.end(), is_sound);
+  if (end != owners.end() && holders.has_zones()) {
+    auto is_up = [&holders](const NodeId& node) { return !holders.declared_dead(node); };
+    dht::Spread sound, up;
+    for (const NodeId& node : owners) {
+      if (is_sound(node)) sound.add(holders.domains(node));
+      if (is_up(node)) up.add(holders.domains(node));
+    }
+    // Of two zones that are merely avoided, one probably works, and all copies would be in the third.
+    if (sound.distinct(dht::Spread::kZone) == 1 && up.distinct(dht::Spread::kZone) > 2)
+      end = std::stable_partition(end, owners.end(), is_up);
+  }
+  return static_cast<std::size_t>(end - owners.begin());
+}
+
 // The syncs of one round. It does not wait for nodes that have become dead or impaired meanwhile. Those that were so
 // before have copies because no other node could take them.
 class SyncRound {
@@ -243,11 +262,7 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
   TaskGroup group(env_.loop());
   auto owners = holders_.targets(options_.storage_class, pending.chunk, options_.copies + options_.substitutes);
   std::size_t next = 0;
-  // Nodes that seem dead are only the last resort: a machine without power does not even
-  // refuse a connection, and would delay every store.
-  const auto is_alive = [this](const NodeId& node) { return !holders_.dead(node); };
-  const auto alive =
-      static_cast<std::size_t>(std::stable_partition(owners.begin(), owners.end(), is_alive) - owners.begin());
+  const std::size_t alive = put_live_first(owners, holders_);
   const std::size_t copies = std::min(options_.copies, std::max<std::size_t>(alive, options_.required.disks));
   const std::size_t wanted = copies - std::min(copies, pending.durable.size());
   if (alive < owners.size()) dht::spread_first(std::span(owners).first(alive), copies, holders_);

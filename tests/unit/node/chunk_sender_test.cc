@@ -52,6 +52,17 @@ class TwoZones : public ChunkHolders {
   Env& env_;
 };
 
+// Each node of "far" is a zone of its own. The client avoids them, although the cluster knows them to be up.
+class AvoidedZones final : public TwoZones {
+ public:
+  using TwoZones::TwoZones;
+  net::FailureDomains domains(const NodeId& node) override {
+    return dead(node) ? net::domains_of(node, {std::to_string(node.bytes[0]), machine}) : TwoZones::domains(node);
+  }
+  bool dead(const NodeId& node) override { return zone(node) == "far"; }
+  bool declared_dead(const NodeId&) override { return false; }
+};
+
 // The first byte of a chunk's id is its first owner.
 class DistantNodes final : public TwoZones {
  public:
@@ -113,6 +124,12 @@ TEST_CASE("a chunk is stored in a second zone if a node there can take it") {
   }
   SUBCASE("all are slow") { holders.delay = seconds(3); }
   SUBCASE("the owner restarts before it syncs") { holders.restarts = 1; }
+  EXPECT_EQ(zones_after_store(rig, holders), 2);
+}
+
+TEST_CASE("a chunk does not stay in one zone because the client avoids several others") {
+  FileRig rig;
+  AvoidedZones holders(rig.machine.env());
   EXPECT_EQ(zones_after_store(rig, holders), 2);
 }
 
