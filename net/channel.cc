@@ -152,7 +152,8 @@ Instant Channel::expire_requests(Instant now) {
 
 Instant Channel::check_peer(Instant now) {
   auto crowded = [this](std::size_t Load::Usage::*bytes) {
-    return party_.guest && context_.load.all().*bytes > kGuestBytesMax / 4 * 3 && party_.used.*bytes > 2 * kPayloadMax;
+    return party_.guest && context_.load.all().*bytes > context_.load.guest_bytes_max() / 4 * 3 &&
+           party_.used.*bytes > 2 * kPayloadMax;
   };
   PeerTimeouts::Activity activity{.write_by = writer_.deadline(last_progress(), crowded(&Load::Usage::answer_bytes)),
                                   .reads = !unread_.must_stop_reading(),

@@ -29,6 +29,10 @@ class Load {
     Usage used;
   };
 
+  // Multiplies the limits for requests and bytes.
+  void set_scale(std::size_t scale) { scale_ = scale; }
+  std::size_t guest_bytes_max() const { return scale_ * kGuestBytesMax; }
+
   // For each connection, before and after its use. `key`: see share_of().
   Party& enter(bool guest, const std::string& key, bool administrator);
   void leave(Party& party);
@@ -38,24 +42,25 @@ class Load {
   }
   // Whether another request may begin.
   bool request_fits(const Party& party) const {
-    if (all_.requests >= kNodeRequestsMax || all_.bytes >= kNodeBytesMax || all_.answer_bytes > kNodeBytesMax)
+    if (all_.requests >= scale_ * kNodeRequestsMax || all_.bytes >= scale_ * kNodeBytesMax ||
+        all_.answer_bytes > scale_ * kNodeBytesMax)
       return false;
-    return !party.guest || (free_space(party, kGuestRequestsMax, &Usage::requests) > 0 &&
-                            free_space(party, kGuestBytesMax, &Usage::bytes) > 0 && !stalled(party));
+    return !party.guest || (free_space(party, scale_ * kGuestRequestsMax, &Usage::requests) > 0 &&
+                            free_space(party, scale_ * kGuestBytesMax, &Usage::bytes) > 0 && !stalled(party));
   }
   bool bytes_fit(const Party& party, std::size_t bytes) const {
-    if (bytes > left(kNodeBytesMax, all_.bytes)) return false;
-    return !party.guest || bytes <= free_space(party, kGuestBytesMax, &Usage::bytes);
+    if (bytes > left(scale_ * kNodeBytesMax, all_.bytes)) return false;
+    return !party.guest || bytes <= free_space(party, scale_ * kGuestBytesMax, &Usage::bytes);
   }
   // The maximum size of a response.
   std::size_t answer_space(const Party& party) const {
-    std::size_t free = left(kNodeBytesMax + kPayloadMax, all_.answer_bytes);
+    std::size_t free = left(scale_ * kNodeBytesMax + kPayloadMax, all_.answer_bytes);
     if (!party.guest) return free;
-    return std::min(free, free_space(party, kGuestBytesMax + 2 * kPayloadMax, &Usage::answer_bytes));
+    return std::min(free, free_space(party, scale_ * kGuestBytesMax + 2 * kPayloadMax, &Usage::answer_bytes));
   }
   // These guests do not read their responses.
   bool stalled(const Party& party) const {
-    return party.guest && free_space(party, kGuestBytesMax, &Usage::answer_bytes) == 0;
+    return party.guest && free_space(party, scale_ * kGuestBytesMax, &Usage::answer_bytes) == 0;
   }
 
   void add(Party& party, std::size_t Usage::*what, std::size_t count) {
@@ -79,6 +84,7 @@ class Load {
     return left(left(max - max / kAdministratorsShare, guests_.*what), party.used.*what);
   }
 
+  std::size_t scale_ = 1;
   Usage all_, guests_;
   Party members_;
   std::map<std::string, Party> keys_;

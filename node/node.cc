@@ -136,6 +136,7 @@ Task<Status> Node::Parts::open_membership() {
   member_options.rereplicate_after = options.rereplicate_after;
   CO_ASSIGN_OR_RETURN(member_options.seeds, contacts_of(options));
   member_options.connections = options.connections;
+  member_options.load_scale = options.load_scale;
   member_options.accept_old_data = options.accept_old_data;
   member_options.peers_secret = options.peers.secret;
   CO_ASSIGN_OR_RETURN(membership, co_await dht::Membership::open(env, dispatcher, member_options));

@@ -95,6 +95,7 @@ struct NodeOptions {
   net::ConnectionLimits connections;
   // Not a user setting: derived from the memory. It multiplies the limits for mounts, their locks and open files.
   std::size_t limit_scale = 1;
+  std::size_t load_scale = 1;  // the same for requests and bytes in flight
 
   NodeOptions();
   bool keeps_root_key() const { return first_of_machine && (local_admin || !peers.list.empty()); }

@@ -59,6 +59,7 @@ Membership::Membership(Env& env, net::Dispatcher& dispatcher, MembershipOptions 
       tasks_(env.loop()) {
   export_levels(env.metrics(), levels());
   net_context_.limits = options_.connections;
+  net_context_.load.set_scale(options_.load_scale);
   dispatcher.on<net::Join>(&Membership::serve_join, this);
   dispatcher.on<net::CatchUp>(&Membership::serve_catch_up, this);
   auto absent = [this](net::RequestContext&, net::ListAbsentMembersRequest&) -> Result<net::ListAbsentMembersResponse> {

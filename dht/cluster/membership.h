@@ -47,6 +47,7 @@ struct MembershipOptions {
   // How many other members are saved for the next start.
   std::size_t contacts_max = 64;
   net::ConnectionLimits connections;
+  std::size_t load_scale = 1;  // see net::Load
   // Continue with this disk although it was restored to an earlier state, if a majority has old disks.
   bool accept_old_data = false;
   const Cipher* cipher = nullptr;

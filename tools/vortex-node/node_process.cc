@@ -53,6 +53,8 @@ constexpr std::size_t kMoreMetadataFilesMax = 16'384;
 
 // The basic limits for clients suit a node with this much memory. Far above them, its one thread is the limit.
 constexpr std::size_t kBasicNodeMemory = 2 * kGiB, kLimitScaleMax = 8;
+// A burst fills the limits for bytes in flight, so they get only a small part of the memory.
+constexpr std::size_t kMemoryPerLoadScale = 32 * kNodeBytesMax;
 
 net::ConnectionLimits raise_descriptor_limit(Log& log, std::size_t scale, std::size_t& metadata_files_max) {
   net::ConnectionLimits limits;
@@ -358,6 +360,7 @@ int run_node_process(NodeSettings settings, LogFiles& logs, const Supervision* s
   Runner runner(real);
   const std::size_t memory = usable_memory() / (supervision ? supervision->nodes : 1);
   settings.node.limit_scale = std::clamp<std::size_t>(memory / kBasicNodeMemory, 1, kLimitScaleMax);
+  settings.node.load_scale = std::clamp<std::size_t>(memory / kMemoryPerLoadScale, 1, kLimitScaleMax);
   settings.node.connections =
       raise_descriptor_limit(runner.env().log(), settings.node.limit_scale, settings.node.metadata_files_max);
   int status = runner.run_without_signals(run_node(runner.env(), settings, real, logs, supervision, out, err));

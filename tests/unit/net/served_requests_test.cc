@@ -9,6 +9,18 @@ using namespace vnetfs;
 using namespace vnetfs::net;
 using namespace vnetfs::net::test;
 
+TEST_CASE("a larger node admits more requests and bytes of a key") {
+  for (const std::size_t scale : {1u, 4u}) {
+    Load load;
+    load.set_scale(scale);
+    Load::Party& key = load.enter(true, "key", false);
+    while (load.request_fits(key)) load.add(key, &Load::Usage::requests, 1);
+    while (load.bytes_fit(key, kMiB)) load.add(key, &Load::Usage::bytes, kMiB);
+    EXPECT_EQ(key.used.requests, scale * 5376);
+    EXPECT_EQ(key.used.bytes, scale * 168 * kMiB);
+  }
+}
+
 TEST_CASE("a request counts for the node only as far as it has arrived") {
   PipeWorld world;
   Load load;
