@@ -24,7 +24,8 @@ class CallWindow {
   }
 
   // Returns when there is space, and also when the window is closed. `busy` if too many coroutines wait already.
-  Task<Status> wait(std::size_t bytes, Instant deadline);
+  // `since`: when the call was made. The oldest one gets space first.
+  Task<Status> wait(std::size_t bytes, Instant deadline, Instant since);
   // A call has ended, or was not made.
   void notify() {
     if (queue_.size() > 0 && !closed_ && fits(0, Priority::normal)) queue_.notify_one();

@@ -63,7 +63,9 @@ class Channel final : private Admission {
   Task<Result<Reply<Method>>> call(typename Method::Request request, CallOptions options = CallOptions());
 
   // Waits until a request with a payload of `bytes` fits the window. Nothing is reserved: call start() immediately.
-  Task<Status> wait_for_space(std::size_t bytes, Instant deadline) { return window_.wait(bytes, deadline); }
+  Task<Status> wait_for_space(std::size_t bytes, Instant deadline, Instant since) {
+    return window_.wait(bytes, deadline, since);
+  }
   bool has_space(std::size_t bytes, Priority priority = Priority::normal) const {
     return window_.has_space(bytes, priority);
   }
@@ -172,7 +174,7 @@ template <class Method>
 Task<Result<Reply<Method>>> Channel::call(typename Method::Request request, CallOptions options) {
   if (!has_space(options.payload.size(), Method::kInfo.priority)) {
     Instant deadline = env_.now() + options.timeout;
-    CO_RETURN_IF_ERROR(co_await wait_for_space(options.payload.size(), deadline));
+    CO_RETURN_IF_ERROR(co_await wait_for_space(options.payload.size(), deadline, env_.now()));
     options.timeout = deadline - env_.now();
   }
   Reply<Method> reply;

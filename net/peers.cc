@@ -88,7 +88,8 @@ Result<Peers::Peer*> Peers::find_or_add(const Target& to) {
 
 Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions options) {
   const Duration timeout = std::min(options.timeout, kCallTimeoutMax);
-  Instant deadline = env_.now() + timeout;
+  const Instant called = env_.now();
+  Instant deadline = called + timeout;
   for (bool last_try = false;; last_try = true) {
     Purpose purpose = purpose_of(exchange.method);
     Channel* channel = open_channel(to, purpose);
@@ -101,7 +102,7 @@ Task<Status> Peers::send(Target to, const Exchange& exchange, CallOptions option
       CO_ASSIGN_OR_RETURN(channel, co_await this->channel(to, purpose, deadline));
     }
     for (bool fits = channel->has_space(options.payload.size(), exchange.method.priority); !fits;) {
-      const Status waited = co_await channel->wait_for_space(options.payload.size(), deadline);
+      const Status waited = co_await channel->wait_for_space(options.payload.size(), deadline, called);
       deadline = channel->moved_deadline(exchange.method, deadline, timeout);
       if (waited.ok()) break;
       if (!waited.is(Code::timed_out) || env_.now() >= deadline) co_return waited;

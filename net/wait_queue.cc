@@ -4,10 +4,10 @@ namespace vnetfs::net {
 
 WaitQueue::~WaitQueue() { CHECK(waiting_.empty()); }
 
-Task<Status> WaitQueue::wait(Instant deadline) {
+Task<Status> WaitQueue::wait(Instant deadline, Instant since) {
   if (env_.now() >= deadline) co_return Code::timed_out;
   Waiter waiter(env_.loop());
-  waiter.position = waiting_.insert(waiting_.end(), &waiter);
+  waiter.position = waiting_.emplace_hint(waiting_.end(), since, &waiter);
   auto expire = [this, &waiter] {
     waiter.expired = true;
     leave(waiter);
@@ -30,7 +30,7 @@ void WaitQueue::leave(Waiter& waiter) {
 
 void WaitQueue::notify_one() {
   if (waiting_.empty()) return;
-  Waiter& first = *waiting_.front();
+  Waiter& first = *waiting_.begin()->second;
   leave(first);
   first.notified = true;
   first.wait_point.wake();

@@ -1,7 +1,7 @@
 // A queue of coroutines that wait for a change, each with its own deadline.
 #pragma once
 
-#include <list>
+#include <map>
 
 #include "base/env.h"
 
@@ -16,7 +16,9 @@ class WaitQueue {
   WaitQueue& operator=(const WaitQueue&) = delete;
 
   // `timed_out` at the deadline, `cancelled` if the task is cancelled.
-  Task<Status> wait(Instant deadline);
+  Task<Status> wait(Instant deadline) { return wait(deadline, Instant::max()); }
+  // For a task that may wait repeatedly: it comes before those with a later `since`.
+  Task<Status> wait(Instant deadline, Instant since);
   // Wakes the first in the queue, which must check whether its condition holds.
   void notify_one();
   void notify_all();
@@ -29,12 +31,12 @@ class WaitQueue {
     bool expired = false;
     bool queued = true;
     bool notified = false;
-    std::list<Waiter*>::iterator position;  // valid while queued
+    std::multimap<Instant, Waiter*>::iterator position;  // valid while queued
   };
   void leave(Waiter& waiter);
 
   Env& env_;
-  std::list<Waiter*> waiting_;  // in order of arrival, not woken yet; each lives in the frame of its wait()
+  std::multimap<Instant, Waiter*> waiting_;  // by `since`, not woken yet; each lives in the frame of its wait()
 };
 
 }  // namespace vnetfs::net

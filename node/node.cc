@@ -1,6 +1,7 @@
 #include "node/node.h"
 
 #include <algorithm>
+#include <list>
 
 #include "base/deadline.h"
 #include "base/log.h"

@@ -1,7 +1,9 @@
 // Tenants attack each other while nodes fail. Then one sends far more than its limits permit, through all nodes, and
 // while one of them is down: it must get these rates and no more, and the other one must not wait for it.
-#include "net/messages/tenants.h"
+#include <list>
+
 #include "base/bounded_tasks.h"
+#include "net/messages/tenants.h"
 #include "tests/scenarios/features_tenants.h"
 #include "tests/scenarios/killed_at_end.h"
 

@@ -1,6 +1,8 @@
 // Acquires and returns the write leases on directories, and knows their names (docs/design/directory-leases.md).
 #pragma once
 
+#include <list>
+
 #include "base/event.h"
 #include "base/task_group.h"
 #include "node/client/mount/buffered_entry.h"

@@ -1,6 +1,7 @@
 // Stores what programs have written: when they call fsync() or close(), and otherwise after `store_after`.
 #pragma once
 
+#include <list>
 #include <map>
 
 #include "node/client/mount/early_upload.h"

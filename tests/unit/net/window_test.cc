@@ -133,6 +133,19 @@ TEST_CASE("space freed by one large call is used by many small ones") {
   EXPECT_EQ((*full.client)->calls_in_flight(), before - 1 + 10);
 }
 
+TEST_CASE("a caller that waits again keeps its place before later ones") {
+  std::optional<Status> earlier;
+  FullWindow full(0);
+  const Instant called = full.world.now();
+  full.world.advance(seconds(1));
+  full.call(1, seconds(20));
+  full.world.tasks.spawn(PipeWorld::deliver((*full.client)->wait_for_space(0, called + seconds(20), called), earlier));
+  full.world.run_until_idle();
+  full.calls.pop_back();
+  full.world.run_until_idle();
+  EXPECT((earlier && earlier->ok()));
+}
+
 TEST_CASE("heartbeats do not wait until other calls have ended") {
   FullWindow full(0);
   EXPECT(!(*full.client)->has_space(0, Priority::normal));
