@@ -90,7 +90,8 @@ inline constexpr Duration kReadTimeout = kWriteTimeout;
 // How long a closing connection may take to send what is queued.
 inline constexpr Duration kLinger = milliseconds(500);
 
-inline constexpr Duration kHandshakeTimeout = seconds(5);
+// At the accepting side. It leaves time for a client that is overloaded or loses packets.
+inline constexpr Duration kHandshakeTimeout = seconds(30);
 // Connections that are not authenticated yet. Above this limit the oldest ones are closed.
 inline constexpr std::size_t kHandshakesMax = 512;
 inline constexpr Duration kAcceptRetry = milliseconds(100);
@@ -107,7 +108,7 @@ inline constexpr std::size_t kMemberHostsMax = 64 * 1024;
 // Revocations that are remembered for handshakes in progress.
 inline constexpr std::size_t kRevocationsMax = 1024;
 
-// Connecting and handshake together.
+// Connecting and handshake together; but see NetworkContext::extends_handshakes.
 inline constexpr Duration kConnectTimeout = seconds(5);
 inline constexpr Duration kBackoffMin = milliseconds(100);
 inline constexpr Duration kBackoffMax = seconds(10);

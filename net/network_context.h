@@ -50,6 +50,8 @@ class NetworkContext {
   ConnectionLimits limits;  // may be reduced before the first connection
   // The longest delay between two attempts to connect to the same node.
   Duration backoff_max = kBackoffMax;
+  // Whether a handshake gets more time after signs of overload. For callers that give up silent nodes by themselves.
+  bool extends_handshakes = false;
   Load load;
   LinkMeter link{env};
   RequestScheduler* scheduler = nullptr;  // for the requests of clients

@@ -12,6 +12,9 @@ namespace {
 // Requests may travel at this rate before the first report of progress arrives.
 constexpr std::size_t kUnmeasuredBytesPerSecond = 64 * kKiB;
 constexpr Duration kDistantPeerRoundTrip = milliseconds(30);
+// With the retransmissions of a few lost packets.
+constexpr int kHandshakeRoundTrips = 20;
+constexpr Duration kRepeatedHandshakeTimeout = seconds(15);
 constexpr std::size_t kSmallRequestMax = 2 * kKiB, kControlBacklogMin = 96 * kKiB, kControlBacklogMax = 4 * kMiB;
 
 // On a slow link, the contents of small files would keep the renewals of sessions and leases waiting.
@@ -204,8 +207,7 @@ Task<void> Peers::run_channel(std::shared_ptr<Channel> channel) {
 Task<Result<AuthenticatedConnection>> Peers::connect(Peer& peer, Purpose purpose) {
   Link& link = peer.link(purpose);
   link.rejected_ids.clear();
-  auto authenticated =
-      co_await with_timeout<AuthenticatedConnection>(env_, kConnectTimeout, connect_to(peer.target, purpose));
+  auto authenticated = co_await connect_to(peer.target, purpose, link);
   if (!authenticated.ok()) co_return std::move(authenticated).error();
   if (std::ranges::find(link.rejected_ids, authenticated->peer.id) != link.rejected_ids.end()) {
     authenticated->connection->close();
@@ -214,13 +216,24 @@ Task<Result<AuthenticatedConnection>> Peers::connect(Peer& peer, Purpose purpose
   co_return std::move(*authenticated);
 }
 
-Task<Result<AuthenticatedConnection>> Peers::connect_to(Target to, Purpose purpose) {
+Task<Result<AuthenticatedConnection>> Peers::connect_to(Target to, Purpose purpose, Link& link) {
   std::optional<NodeId> expected;
   if (!to.id.is_zero()) expected = to.id;
   const Instant begun = env_.now();
-  CO_ASSIGN_OR_RETURN(auto connection, co_await env_.network().connect(to.address));
-  add_round_trip(to, env_.now() - begun);
-  co_return co_await handshaker_.as_client(std::move(connection), expected, purpose);
+  auto connecting = env_.network().connect(to.address);
+  CO_ASSIGN_OR_RETURN(auto connection, co_await with_timeout(env_, kConnectTimeout, std::move(connecting)));
+  const Duration round_trip = env_.now() - begun;  // includes the queues of the link and of this process
+  add_round_trip(to, round_trip);
+  Duration timeout = kConnectTimeout;
+  if (context_.extends_handshakes) {
+    if (link.was_slow) timeout = kRepeatedHandshakeTimeout;
+    timeout += std::max<Duration>(kHandshakeRoundTrips * round_trip, context_.link.stall_allowance());
+  }
+  const Instant deadline = begun + std::min(timeout, kHandshakeTimeout);
+  auto handshake = handshaker_.as_client(std::move(connection), expected, purpose);
+  auto authenticated = co_await with_deadline(env_, deadline, std::move(handshake));
+  link.was_slow = authenticated.is(Code::timed_out);
+  co_return authenticated;
 }
 
 // A stable connection may be replaced immediately; one that broke early counts as a failed attempt.

@@ -97,6 +97,7 @@ class Peers {
     bool busy = false;                  // maintain() is running
     std::vector<NodeId> rejected_ids;   // ids that were passed to close() while connecting
     bool closed_by_us = false;          // this side closed it
+    bool was_slow = false;              // the last handshake has timed out
     std::uint32_t failures = 0;         // consecutive failures
     std::uint64_t failed_attempts = 0;  // total number of failed attempts to connect
     Instant begun;                      // time of the last attempt
@@ -125,7 +126,7 @@ class Peers {
   Task<void> maintain(Peer& peer, Purpose purpose);
   Task<void> run_channel(std::shared_ptr<Channel> channel);
   Task<Result<AuthenticatedConnection>> connect(Peer& peer, Purpose purpose);
-  Task<Result<AuthenticatedConnection>> connect_to(Target to, Purpose purpose);
+  Task<Result<AuthenticatedConnection>> connect_to(Target to, Purpose purpose, Link& link);
   void failed(Peer& peer, Link& link, Error error, bool stable);
   void add_round_trip(const Target& to, Duration time);
   Task<void> clean_up();

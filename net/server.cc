@@ -88,7 +88,7 @@ Task<Result<AuthenticatedConnection>> Server::authenticate(std::unique_ptr<Conne
   HandshakeLimiter::Wait wait = limiter_.try_start(entry->host);
   if (wait != HandshakeLimiter::Wait::none) {
     context_.metrics.handshakes_delayed.add();
-    CO_RETURN_IF_ERROR(co_await with_deadline<void>(env_, deadline, limiter_.wait_for_limits(entry->host, wait)));
+    CO_RETURN_IF_ERROR(co_await with_timeout<void>(env_, kConnectTimeout, limiter_.wait_for_limits(entry->host, wait)));
   }
   Task<Result<AuthenticatedConnection>> handshake = handshaker_.as_server(std::move(connection));
   co_return co_await with_deadline<AuthenticatedConnection>(env_, deadline, std::move(handshake));

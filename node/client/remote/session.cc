@@ -67,6 +67,7 @@ Session::Session(Env& env, SessionOptions options)
       tasks_(env.loop()) {
   CHECK(!options_.addresses.empty());
   net_context_.backoff_max = kBackoffMax;
+  net_context_.extends_handshakes = true;
   gateway_ = net::Target(options_.addresses.front());
 }
 

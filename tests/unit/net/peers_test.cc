@@ -174,6 +174,22 @@ TEST_CASE("a call to a node that others consider dead soon finds out whether it 
   }
 }
 
+TEST_CASE("a client gives a handshake more time after one has timed out, and a member does not") {
+  for (const bool client : {false, true}) {
+    Pair pair(16);
+    pair.at_a().net_context.extends_handshakes = client;
+    pair.world.run_for(seconds(1));
+    pair.b.pause();
+    const Duration began = pair.world.now();
+    EXPECT(pair.echo("first", seconds(60)).is(Code::unreachable));
+    EXPECT_LT(pair.world.now() - began, kConnectTimeout + seconds(1));
+    pair.world.run_for(seconds(1));
+    pair.world.after(seconds(10), [&pair] { pair.b.resume(); });
+    EXPECT_EQ(pair.echo("second", seconds(60)).ok(), client);
+    pair.world.run_for(seconds(10));
+  }
+}
+
 TEST_CASE("a request lost with a reused connection is sent again if that is safe") {
   Pair pair(8);
   for (int i = 0; i < 20; ++i) {
