@@ -5,6 +5,7 @@
 #include "base/deadline.h"
 #include "base/decrease.h"
 #include "base/loop_scheduler.h"
+#include "net/member_hosts.h"
 #include "node/client/remote/client_parts.h"
 
 namespace vnetfs::gateway {
@@ -32,18 +33,17 @@ void replace_charge(std::map<std::string, std::size_t>& accounts, const std::str
 
 }  // namespace
 
-ShareHolder::ShareHolder(const node::ClientParts& client)
+ShareHolder::ShareHolder(const node::ClientParts& client, std::string_view address)
     : group(client.tenant.empty() ? client.user : client.tenant + "/"),
       user(client.user),
       administrator(client.administrator) {
   if (client.anonymous) user = "*" + std::exchange(group, "*");
+  if (client.anonymous && !address.empty()) host = net::host_key(std::string(address));
 }
 
 KeyPermit::KeyPermit(SharedLimit& limit, ShareHolder holder, std::size_t units)
     : limit_(&limit), holder_(std::move(holder)), units_(units) {
-  limit.used_ += units;
-  replace_charge(limit.groups_, holder_.group, 0, units);
-  replace_charge(limit.users_, holder_.user, 0, units);
+  limit.charge(holder_, 0, units);
 }
 
 KeyPermit& KeyPermit::operator=(KeyPermit&& other) noexcept {
@@ -69,9 +69,7 @@ void KeyPermit::merge(KeyPermit other) {
 
 void KeyPermit::shrink_to(std::size_t units) {
   if (units >= units_) return;
-  decrease(limit_->used_, units_ - units);
-  replace_charge(limit_->groups_, holder_.group, units_, units);
-  replace_charge(limit_->users_, holder_.user, units_, units);
+  limit_->charge(holder_, units_, units);
   units_ = units;
   limit_->admit_waiting();
 }
@@ -102,7 +100,7 @@ struct SharedLimit::Waiter {
   }
   auto rank() const {
     return std::tuple(!holder.administrator, balance_of(limit.groups_, holder.group),
-                      balance_of(limit.users_, holder.user));
+                      balance_of(limit.users_, holder.user), balance_of(limit.hosts_, holder.host));
   }
 
   SharedLimit& limit;
@@ -113,9 +111,18 @@ struct SharedLimit::Waiter {
   std::optional<KeyPermit> permit;
 };
 
+void SharedLimit::charge(const ShareHolder& holder, std::size_t before, std::size_t after) {
+  decrease(used_, before);
+  used_ += after;
+  replace_charge(groups_, holder.group, before, after);
+  replace_charge(users_, holder.user, before, after);
+  if (!holder.host.empty()) replace_charge(hosts_, holder.host, before, after);
+}
+
 bool SharedLimit::fits(const ShareHolder& holder, std::size_t units) const {
   if (holder.administrator) return used_ == 0 || used_ + units <= limit_ + limit_ / 8;
-  const std::size_t left_to_others = (balance_of(groups_, holder.group) + balance_of(users_, holder.user)) / 8;
+  const std::size_t left_to_others =
+      (balance_of(groups_, holder.group) + balance_of(users_, holder.user) + balance_of(hosts_, holder.host)) / 8;
   return used_ == 0 || used_ + left_to_others + units <= limit_;
 }
 
@@ -128,15 +135,16 @@ bool SharedLimit::may_lend(const ShareHolder& holder, std::size_t units, Term te
   return loans(term).units + balance_of(loans(term).groups, holder.group) / 4 + units <= most;
 }
 
-std::optional<KeyPermit> SharedLimit::try_acquire(const node::ClientParts& client, std::size_t units) {
-  ShareHolder holder(client);
+std::optional<KeyPermit> SharedLimit::try_acquire(const node::ClientParts& client, std::size_t units,
+                                                  std::string_view address) {
+  ShareHolder holder(client, address);
   if (!fits(holder, units)) return std::nullopt;
   return KeyPermit(*this, std::move(holder), units);
 }
 
-Task<Result<KeyPermit>> SharedLimit::acquire(node::ClientParts& client, std::size_t units) {
-  if (auto permit = try_acquire(client, units)) co_return std::move(*permit);
-  auto waiting = wait_for_units(ShareHolder(client), units);
+Task<Result<KeyPermit>> SharedLimit::acquire(node::ClientParts& client, std::size_t units, std::string_view address) {
+  if (auto permit = try_acquire(client, units, address)) co_return std::move(*permit);
+  auto waiting = wait_for_units(ShareHolder(client, address), units);
   auto permit = co_await with_timeout(client.env, kAcquireTimeout, std::move(waiting));
   if (!permit.is(Code::timed_out)) co_return permit;
   ++refusals_;

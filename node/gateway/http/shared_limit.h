@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "base/env.h"
@@ -29,9 +30,10 @@ class SharedLimit;
 // Who is charged for a request.
 struct ShareHolder {
   ShareHolder() = default;
-  explicit ShareHolder(const node::ClientParts& client);
+  ShareHolder(const node::ClientParts& client, std::string_view address);
   std::string group;  // a tenant, all anonymous clients, or a user of no tenant
   std::string user;   // within the group
+  std::string host;   // only of an anonymous client
   bool administrator = false;
 };
 
@@ -73,8 +75,10 @@ class SharedLimit {
   void set_limit(std::size_t limit) { limit_ = limit; }
 
   // Released units go to the waiting client that has the fewest. `busy` after half a minute, before clients give up.
-  Task<Result<KeyPermit>> acquire(node::ClientParts& client, std::size_t units);
-  std::optional<KeyPermit> try_acquire(const node::ClientParts& client, std::size_t units);
+  // Anonymous clients at one `address` also leave units to those at others.
+  Task<Result<KeyPermit>> acquire(node::ClientParts& client, std::size_t units, std::string_view address = "");
+  std::optional<KeyPermit> try_acquire(const node::ClientParts& client, std::size_t units,
+                                       std::string_view address = "");
 
   std::size_t limit() const { return limit_; }
   std::size_t used() const { return used_ + brief_.units + open_ended_.units; }
@@ -90,6 +94,7 @@ class SharedLimit {
     Accounts groups;
   };
 
+  void charge(const ShareHolder& holder, std::size_t before, std::size_t after);
   bool fits(const ShareHolder& holder, std::size_t units) const;
   bool may_lend(const ShareHolder& holder, std::size_t units, node::TransferMemory::Term term);
   Loans& loans(node::TransferMemory::Term term);
@@ -98,16 +103,32 @@ class SharedLimit {
 
   Loop& loop_;
   std::size_t limit_, used_ = 0;
-  Accounts groups_, users_;
+  Accounts groups_, users_, hosts_;
   Loans brief_, open_ended_;    // apart, so that clients that turn out to be slow take nothing from fast ones
   std::list<Waiter*> waiting_;  // in order of arrival; none of them fits
   std::uint64_t refusals_ = 0;
 };
 
+// A SharedLimit as one request uses it. The limit and the address of the client must outlive it.
+class RequestMemory {
+ public:
+  RequestMemory(SharedLimit& limit, std::string_view address = "") : limit_(&limit), address_(address) {}
+  Task<Result<KeyPermit>> acquire(node::ClientParts& client, std::size_t units) const {
+    return limit_->acquire(client, units, address_);
+  }
+  std::optional<KeyPermit> try_acquire(const node::ClientParts& client, std::size_t units) const {
+    return limit_->try_acquire(client, units, address_);
+  }
+
+ private:
+  SharedLimit* limit_;
+  std::string_view address_;
+};
+
 // The part of a SharedLimit that one upload or download has.
 class SharedTransferMemory final : public node::TransferMemory {
  public:
-  SharedTransferMemory(SharedLimit& limit, node::ClientParts& client) : limit_(limit), client_(client) {}
+  SharedTransferMemory(RequestMemory limit, node::ClientParts& client) : limit_(limit), client_(client) {}
   // For buffers of the source or the sink, which are reserved together with those of the transfer.
   void add_overhead(std::size_t bytes) { overhead_ += bytes; }
   // For a client that cannot repeat its request after `busy`.
@@ -117,7 +138,7 @@ class SharedTransferMemory final : public node::TransferMemory {
   bool try_hold(std::size_t bytes, Term term) override;
 
  private:
-  SharedLimit& limit_;
+  RequestMemory limit_;
   node::ClientParts& client_;
   std::size_t overhead_ = 0;
   Instant deadline_ = Instant::min();

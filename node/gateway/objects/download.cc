@@ -250,7 +250,7 @@ bool conditions_hold(const HttpRequest& request, const node::Inode& file) {
   return !unmodified || modified_s(file) <= *unmodified;
 }
 
-Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, SharedLimit& memory, node::OpenedFile file,
+Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, RequestMemory memory, node::OpenedFile file,
                       HttpResponse response, DownloadOptions options) {
   const HttpRequest& request = http.request();
   if (!options.cipher) CO_EXPLAIN_IF_ERROR(node::check_plaintext(file.inode), s3::kNoSuchKey);

@@ -18,7 +18,7 @@ struct DownloadOptions {
 };
 
 // `response` has the headers that describe the file.
-Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, SharedLimit& memory, node::OpenedFile file,
+Task<Reply> send_file(HttpConnection& http, node::ClientParts& client, RequestMemory memory, node::OpenedFile file,
                       HttpResponse response, DownloadOptions options);
 
 // The status if the conditions of the request forbid a normal response, or else 0. `prefix`: of the headers' names.

@@ -150,7 +150,7 @@ Task<Result<std::string>> ObjectBody::read_text(std::size_t max) {
   }
 }
 
-Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, SharedLimit& memory, std::size_t reserved,
+Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, RequestMemory memory, std::size_t reserved,
                            std::size_t max, BodyText& into) {
   CO_ASSIGN_OR_EXPLAIN(into.memory, co_await memory.acquire(client, reserved), s3::kNoSuchKey);
   auto text = co_await body.read_text(max);

@@ -66,7 +66,7 @@ struct BodyText {
   std::string text;
 };
 // Reads at most `max` bytes, after it has acquired `reserved` bytes of `memory`. Otherwise the reply says why.
-Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, SharedLimit& memory, std::size_t reserved,
+Task<Reply> read_body_text(ObjectBody& body, node::ClientParts& client, RequestMemory memory, std::size_t reserved,
                            std::size_t max, BodyText& into);
 
 // Computes the MD5 of a source while it is read, and a checksum.

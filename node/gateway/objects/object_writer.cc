@@ -30,7 +30,7 @@ node::StoreOptions object_options(node::ClientParts& client, std::optional<std::
   return options;
 }
 
-ObjectWriter::ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels)
+ObjectWriter::ObjectWriter(node::ClientParts& client, RequestMemory memory, std::function<ContentLabels()> labels)
     : client_(client), files_(client.files), memory_(memory, client), labels_(std::move(labels)) {
   memory_.add_overhead(kBodyBuffers);
 }

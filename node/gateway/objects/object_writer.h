@@ -27,7 +27,7 @@ struct PreservedAttributes {
 class ObjectWriter final : public node::MetadataClient {
  public:
   // `labels` is called when the content is complete. `memory`: bytes for objects that are stored in chunks.
-  ObjectWriter(node::ClientParts& client, SharedLimit& memory, std::function<ContentLabels()> labels);
+  ObjectWriter(node::ClientParts& client, RequestMemory memory, std::function<ContentLabels()> labels);
 
   // For an object of S3: the target replaces the path and the conditions of the store, and creates directories. It must
   // outlive the writer.

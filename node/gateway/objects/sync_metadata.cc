@@ -34,7 +34,7 @@ Task<Result<ByteVector>> compute_md5(node::ClientParts& client, const node::Open
 
 }  // namespace
 
-Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, SharedLimit& memory,
+Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, RequestMemory memory,
                                                 const node::OpenedFile& file) {
   if (file.inode.size <= kInlineMax) co_return co_await compute_md5(client, file);
   const auto content = std::pair(file.inode.id, file.inode.etag);
@@ -45,7 +45,7 @@ Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, Share
   co_return md5;
 }
 
-Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& client, SharedLimit& memory,
+Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& client, RequestMemory memory,
                                const node::OpenedFile& file, HttpResponse& response) {
   // s3cmd does not name itself.
   const std::string_view agent = request.header("user-agent");

@@ -15,11 +15,11 @@ class SyncMetadata {
  public:
   // Adds the metadata with the MD5 to the response if it is to a HEAD request of such a client, and the file is small
   // or was an object before its content changed.
-  Task<Status> add(const HttpRequest& request, node::ClientParts& client, SharedLimit& memory,
+  Task<Status> add(const HttpRequest& request, node::ClientParts& client, RequestMemory memory,
                    const node::OpenedFile& file, HttpResponse& response);
 
  private:
-  Task<Result<ByteVector>> find_md5(node::ClientParts& client, SharedLimit& memory, const node::OpenedFile& file);
+  Task<Result<ByteVector>> find_md5(node::ClientParts& client, RequestMemory memory, const node::OpenedFile& file);
 
   static constexpr std::size_t kKnownMd5sMax = 16'384;
   // MD5s of large files, by inode and content.

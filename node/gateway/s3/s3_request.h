@@ -31,7 +31,7 @@ struct S3Request {
   const HttpRequest& head;
   node::ClientParts& client;  // with the rights of the key that signed the request
   KeyClients& keys;
-  SharedLimit& memory;
+  RequestMemory memory;
   BucketCache& buckets;
   SyncMetadata& sync_metadata;
   // The settings of the bucket when the request began. The client need not have the right to see them.

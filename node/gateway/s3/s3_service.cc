@@ -183,7 +183,7 @@ Task<Reply> S3Service::run(Call& call, const Authorization& authorization) {
                     .head = http.request(),
                     .client = client->parts,
                     .keys = keys_,
-                    .memory = memory_,
+                    .memory = RequestMemory(memory_, http.client_address()),
                     .buckets = buckets_,
                     .sync_metadata = sync_metadata_,
                     .settings = authorization.settings(),
@@ -197,7 +197,8 @@ Task<Reply> S3Service::run(Call& call, const Authorization& authorization) {
                     .key = call.name.key};
   CO_RETURN_IF_REFUSED(co_await prepare_request(request, call.headers, changes));
   if (http.request().method != "GET" || !call.name.key.empty()) co_return co_await call.handler(request);
-  CO_ASSIGN_OR_EXPLAIN(KeyPermit listing, co_await memory_.acquire(client->parts, kListingMemory), s3::kNoSuchBucket);
+  CO_ASSIGN_OR_EXPLAIN(KeyPermit listing, co_await request.memory.acquire(client->parts, kListingMemory),
+                       s3::kNoSuchBucket);
   Reply reply = co_await call.handler(request);
   listing.shrink_to(reply.body.size());
   http.keep_until_answered(std::move(listing));

@@ -22,9 +22,9 @@ struct SharingRig {
     added.tenant = std::move(tenant);
     return added;
   }
-  std::size_t take_all(const node::ClientParts& taker) {
+  std::size_t take_all(const node::ClientParts& taker, std::string_view address = "") {
     const std::size_t before = permits.size();
-    while (auto permit = limit.try_acquire(taker, 1)) permits.push_back(std::move(*permit));
+    while (auto permit = RequestMemory(limit, address).try_acquire(taker, 1)) permits.push_back(std::move(*permit));
     return permits.size() - before;
   }
 
@@ -57,6 +57,15 @@ Task<void> take_in_turn(SharingRig& rig) {
   for (int i = 0; i < 10; ++i) rig.take_all(rig.client("public" + std::to_string(i)));
   EXPECT_EQ(rig.take_all(rig.client("eve")), 10);
   EXPECT_EQ(rig.take_all(rig.client("root")), 127);
+  co_return;
+}
+
+Task<void> visit_in_turn(SharingRig& rig) {
+  const node::ClientParts& bucket = rig.client("public");
+  EXPECT_EQ(rig.take_all(bucket, "192.0.2.1"), 728);
+  EXPECT_EQ(rig.take_all(bucket, "192.0.2.2"), 66);
+  rig.permits.clear();
+  EXPECT_EQ(rig.take_all(rig.client("ada"), "192.0.2.1"), 800);
   co_return;
 }
 
@@ -98,3 +107,4 @@ TEST_CASE("users, tenants and anonymous clients each leave memory to others, and
 }
 TEST_CASE("released memory goes to the user that has the least") { run_sharing(wait_in_turn); }
 TEST_CASE("borrowed memory is limited, and delays no request") { run_sharing(borrow_in_turn); }
+TEST_CASE("an anonymous client leaves memory to the other visitors of its bucket") { run_sharing(visit_in_turn); }
