@@ -91,7 +91,11 @@ Task<Result<bool>> GuessLimits::check_password(std::string name, std::string pee
   const Instant begun = env_.now();
   const bool alone = checking_.used() == 0, dispensable = !alone && account == Account::invented;
   const std::optional<Permit> counted = checking_.try_acquire(1);
-  CO_ASSIGN_OR_RETURN(const bool right, co_await compare_in_turn(name, peer, secret, std::move(compare), dispensable));
+  // Simultaneous guesses for a name take the last queue, which skips no hash: their total time would reveal that.
+  const std::shared_ptr<Queue> of_name = queue_of("", "name " + name);
+  const std::optional<Permit> first = of_name->turns.try_acquire(1);
+  CO_ASSIGN_OR_RETURN(const bool right,
+                      co_await compare_in_turn(name, peer, secret, std::move(compare), dispensable, !first));
   if (right) co_return true;
   note_wrong_secret(name, peer, secret, account);
   Guesses& guesses = entry(name, peer, account);
@@ -102,14 +106,10 @@ Task<Result<bool>> GuessLimits::check_password(std::string name, std::string pee
 }
 
 Task<Result<bool>> GuessLimits::compare_in_turn(std::string name, std::string peer, Id secret,
-                                                std::function<bool()> compare, bool dispensable) {
+                                                std::function<bool()> compare, bool dispensable, bool simultaneous) {
   Guesses* guesses = find(name, peer);
   if (guesses != nullptr && env_.now() - guesses->refused >= kRefusalsRemembered) guesses->refusals = 0;
-  unsigned refusals = guesses != nullptr ? guesses->refusals : 0;
-  // Simultaneous guesses for a name take the last queue, which skips no hash: their total time would reveal that.
-  const std::shared_ptr<Queue> of_name = queue_of("", "name " + name);
-  const std::optional<Permit> first = of_name->turns.try_acquire(1);
-  if (!first) refusals = kLastPasswordQueue;
+  const unsigned refusals = simultaneous ? kLastPasswordQueue : guesses != nullptr ? guesses->refusals : 0;
   const std::shared_ptr<Queue> queue = queue_of(peer, std::to_string(refusals));
   CO_ASSIGN_OR_RETURN(const Permit turn, co_await queue->turns.acquire(1));
   if (env_.now() < queue->paused_until) CO_RETURN_IF_ERROR(co_await sleep_for(env_, queue->paused_until - env_.now()));

@@ -70,7 +70,7 @@ class GuessLimits {
   Guesses& entry(const std::string& name, const std::string& peer, Account account);
   std::shared_ptr<Queue> queue_of(const std::string& peer, const std::string& kind);
   Task<Result<bool>> compare_in_turn(std::string name, std::string peer, Id secret, std::function<bool()> compare,
-                                     bool dispensable);
+                                     bool dispensable, bool simultaneous);
   void report(const std::string& name, const std::string& peer);
 
   static constexpr std::size_t kNamesMax = 65'536, kQueuesMax = 4096;

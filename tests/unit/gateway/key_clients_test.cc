@@ -113,7 +113,25 @@ Task<Result<int>> hashes_for_one_name(Env& env, GuessLimits::Account account) {
   co_return hashes;
 }
 
+Task<Result<int>> hashes_during_refusal(Env& env, GuessLimits::Account account) {
+  GuessLimits limits(env);
+  TaskGroup guessers(env.loop());
+  int earlier = 0, hashes = 0;
+  for (const char* name : {"0", "1"}) guessers.spawn(guess_password(env, limits, name, account, &earlier));
+  EXPECT((co_await sleep_for(env, milliseconds(500))).ok());
+  guessers.spawn(guess_password(env, limits, "1", account, &hashes));
+  co_await guessers.join();
+  co_return hashes;
+}
+
 }  // namespace
+
+TEST_CASE("a guess during the refusal of another one for its name is hashed whether or not that exists") {
+  for (const auto account : {GuessLimits::Account::exists, GuessLimits::Account::invented}) {
+    sim::World world(1);
+    EXPECT_EQ(world.run(world.add_machine(), hashes_during_refusal, account).value(), 1);
+  }
+}
 
 TEST_CASE("simultaneous guesses for a name cost the same whether or not it exists") {
   for (const auto account : {GuessLimits::Account::exists, GuessLimits::Account::invented}) {
