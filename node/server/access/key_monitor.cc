@@ -16,6 +16,33 @@ constexpr Duration kBacklogAwaited = seconds(1);
 bool keeps_its_rights(const std::string& tenant, const AccessCopy& now, const AccessCopy* before) {
   return before && !tenant.empty() && now.has_same_records(*before, tenant) && now.has_same_records(*before, "");
 }
+
+std::set<std::string> changed_accounts(const AccessRecords::Accounts& now, const AccessRecords::Accounts& before,
+                                       const std::set<std::string>& changed_groups) {
+  const auto is_changed = [&changed_groups](const std::string& group) { return changed_groups.contains(group); };
+  std::set<std::string> changed;
+  for (const auto& [name, earlier] : before) {
+    const auto found = now.find(name);
+    const bool same = found != now.end() && found->second.rules == earlier.rules &&
+                      found->second.groups == earlier.groups && found->second.home == earlier.home;
+    if (!same || std::ranges::any_of(earlier.groups, is_changed)) changed.insert(name);
+  }
+  return changed;
+}
+
+// The keys whose rights may differ for another reason than a bucket policy.
+std::set<std::string> changed_keys(const AccessCopy& now, const AccessCopy* before) {
+  std::set<std::string> changed;
+  if (!before || before == &now) return changed;
+  const auto groups = changed_accounts(now.records.groups, before->records.groups, {});
+  const auto users = changed_accounts(now.records.users, before->records.users, groups);
+  for (const auto& [id, key] : now.records.keys) {
+    const auto earlier = before->records.keys.find(id);
+    if (earlier == before->records.keys.end()) continue;
+    if (earlier->second.rules != key.rules || users.contains(key.user)) changed.insert(id);
+  }
+  return changed;
+}
 }  // namespace
 
 void KeyMonitor::apply(const std::string& id, const Result<net::AccessKey>& key) {
@@ -40,6 +67,7 @@ Task<Status> KeyMonitor::compare(std::string spared) {
   const SharedPolicies policies = registry_.renew_policies();
   if (report_) report_(policies->problems());
   if (known_.has_expired_key(now)) compared_.reset();
+  const std::set<std::string> changed = changed_keys(*current, previous_.get());
   for (const std::string& id : here) {
     const auto found = records.keys.find(GatewayCredential::key_of(id));
     if (found == records.keys.end() || !records.is_in_force(found->second, now)) {
@@ -55,22 +83,30 @@ Task<Status> KeyMonitor::compare(std::string spared) {
       continue;
     const auto [backlog, added] = backlogs_.try_emplace(tenant, Backlog{.since = env_.now()});
     backlog->second.keys.insert(id);
+    if (changed.contains(found->first)) backlog->second.urgent.insert(id);
     if (added) tasks_.spawn(work_off(tenant));
   }
-  compared_ = current;
+  compared_ = previous_ = current;
   compared_keys_ = here;
   known_.replace(std::shared_ptr<const AccessRecords>(current, &records), now);
   co_return Status();
 }
 
-// Goes round the keys, so that each gets its turn although checks add them again.
+// Goes round the keys, so that each gets its turn although checks add them again. With expensive policies a round
+// takes minutes, so urgent keys come first.
 Task<void> KeyMonitor::work_off(std::string tenant) {
   const LoopCharge charge(env_.loop(), LoopClient{tenant + "/", "/monitor"});
   std::set<std::string>& keys = backlogs_.at(tenant).keys;
+  std::set<std::string>& urgent = backlogs_.at(tenant).urgent;
   co_await yield(env_.loop());
-  for (std::string id; !keys.empty() && !tasks_.cancelled();) {
-    const auto next = keys.upper_bound(id);
-    id = keys.extract(next == keys.end() ? keys.begin() : next).value();
+  for (std::string position; !keys.empty() && !tasks_.cancelled();) {
+    if (urgent.empty()) {
+      const auto next = keys.upper_bound(position);
+      position = next == keys.end() ? *keys.begin() : *next;
+    }
+    const std::string id = urgent.empty() ? position : *urgent.begin();
+    urgent.erase(id);
+    keys.erase(id);
     const Result<net::AccessKey> key = registry_.cached_key(id);
     // Only a check closes connections, since it knows which to spare.
     if (key.ok() && !key->expired) apply(id, key);

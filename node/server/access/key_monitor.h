@@ -60,6 +60,7 @@ class KeyMonitor {
   // The connected keys of one tenant whose rights are yet to be derived.
   struct Backlog {
     std::set<std::string> keys;
+    std::set<std::string> urgent;  // those of `keys` whose own rules or accounts have changed
     Instant since;
   };
 
@@ -78,6 +79,7 @@ class KeyMonitor {
   std::optional<Instant> due_;               // of a check before the regular one
   Semaphore checking_;                       // for one task, so that older rights do not replace newer ones
   SharedAccess compared_;                    // by the last check; null if the next one must not skip unchanged tenants
+  SharedAccess previous_;                    // the same, but null only before the first check
   std::set<std::string> compared_keys_;      // those that were connected then
   std::map<std::string, Backlog> backlogs_;  // each has a task
   net::WaitQueue worked_off_;

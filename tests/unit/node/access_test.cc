@@ -1,5 +1,6 @@
 #include "base/task_group.h"
 #include "chunker/manifest_builder.h"
+#include "node/model/access/access_changes.h"
 #include "node/model/access/access_key.h"
 #include "node/model/access/chunk_tokens.h"
 #include "node/model/access/rights.h"
@@ -49,8 +50,10 @@ class ClientKeys final : public ConnectedKeys {
   ClientKeys(const std::set<std::string>& here, std::set<std::string>& gone) : here_(here), gone_(gone) {}
   std::set<std::string> all() const override { return here_; }
   std::set<std::string> unconfirmed() const override { return {}; }
-  void confirm(const std::string&, std::shared_ptr<const net::AccessRights>) override {}
+  void confirm(const std::string& key, std::shared_ptr<const net::AccessRights>) override { confirmed.push_back(key); }
   void close(const std::string& key, const Error&) override { gone_.insert(key); }
+
+  std::vector<std::string> confirmed;
 
  private:
   const std::set<std::string>& here_;
@@ -273,6 +276,33 @@ TEST_CASE("clients of a revoked key are disconnected within a minute, and no oth
     co_await watch.stop();
     co_return Status();
   }));
+}
+
+TEST_CASE("a key whose rules have changed gets its rights before the other connected keys") {
+  const Cluster::Body body = [](Env& env, AccessRegistry& book) -> Task<Status> {
+    const std::vector<AccessRule> rules(1, rule("rw:/"));
+    std::set<std::string> here, gone;
+    for (int i = 0; i < 5; ++i) {
+      CO_ASSIGN_OR_RETURN(net::Secret secret, co_await book.create_key(rules, "key", kTimeout));
+      here.insert(AccessKeyText::id_of(secret));
+    }
+    KnownKeys known;
+    ClientKeys clients(here, gone);
+    KeyMonitor monitor(env, book, known, clients);
+    EXPECT((co_await monitor.check()).ok());
+    const std::string last = *here.rbegin();
+    net::KeyChange change;
+    change.rules.emplace().push_back("r:/");
+    const AccessRegistry::Change reduce = [&](AccessChanges& changes) { return changes.change_key(last, change); };
+    const Rights root = Rights::everything();
+    EXPECT((co_await book.change(root, reduce, kTimeout)).ok());
+    clients.confirmed.clear();
+    EXPECT((co_await monitor.check()).ok());
+    EXPECT((clients.confirmed.size() == 5 && clients.confirmed.front() == last));
+    co_await monitor.stop();
+    co_return Status();
+  };
+  EXPECT(Cluster().run(body));
 }
 
 namespace {
