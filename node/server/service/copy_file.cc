@@ -117,7 +117,7 @@ Task<Result<Inode>> FileService::try_copy(const Caller& caller, std::string path
     if (!in_chunks) co_return stored;
   }
   CO_ASSIGN_OR_RETURN(OpenedUpload upload, co_await open_upload(caller, to, 0, change.timeout));
-  const TenantTag tenant = caller.belongs_to_tenant() ? caller.tenant() : source.inode.tenant;
+  const TenantTag tenant = upload.tenant ? upload.tenant : source.inode.tenant;
   CO_RETURN_IF_ERROR(co_await adapt_to_file(upload.policy, source.inode, tenant, change.timeout));
   auto manifest = co_await upload_copied(upload, source, change.timeout);
   Result<Inode> copied = Code::internal;
