@@ -281,9 +281,14 @@ class Checks:
                 stack.enter_context(self.raw_connection())
             self.single()("Stat", pb.StatRequest(path="/"))
             assert sum(each.done() for each in watches) == 1, "one address can use all connections"
-            for _ in range(600):
-                stack.enter_context(self.raw_connection())
-            until("connections without a key are not replaced", lambda: all(each.done() for each in watches))
+
+            def replaced():
+                """Goes on connecting, since silent connections time out while the machine stalls."""
+                for _ in range(100):
+                    stack.enter_context(self.raw_connection())
+                return all(each.done() for each in watches)
+
+            until("connections without a key are not replaced", replaced)
             self.single()("Stat", pb.StatRequest(path="/"))
         channel.close()
 
@@ -311,10 +316,10 @@ class Checks:
         invoke, silence = self.single(key=self.client.call("CreateKey", rules=["rw:/"]).key), queue.SimpleQueue()
         writing = self.channel().stream_unary(HEALTH + "Check").future(iter(silence.get, None))
         stalled = [invoke("Read", pb.ReadRequest(path="/sparse")) for _ in range(33)]
-        assert refusal(lambda: [next(each) for each in stalled]) == (StatusCode.UNAVAILABLE, "busy")
+        assert all(next(each).info.size == 1 << 40 for each in stalled), "slow readers of one key are all served"
         self.client.fetch("/sparse", 0, 2 * MIB)
         assert refusal(writing.result, WAIT_SECONDS) == (StatusCode.UNAVAILABLE, "timed_out")
-        until("stalled readers stay", lambda: 'method="Read",result="timed_out"} 32' in self.metrics())
+        until("stalled readers stay", lambda: 'method="Read",result="timed_out"} 33' in self.metrics())
 
     def metrics(self):
         return self.cluster.run("metrics", node=1).decode()

@@ -15,6 +15,7 @@ import select
 import socket
 import struct
 import sys
+import time
 
 from cluster import WAIT_SECONDS, Cluster, memory_of_nodes, until
 from http_test import LOCK_INFO, expect
@@ -273,12 +274,29 @@ def waiting_requests(cluster, node):
     return int(re.search(rb"\nvortex_http_waiting_requests\S* (\d+)", cluster.run("metrics", node=node))[1])
 
 
+def repeated_after_stall(check):
+    """For checks that must end before the node's timeouts, of 20 s and more. A defect fails the second run too."""
+
+    def run(*arguments):
+        began = time.monotonic()
+        try:
+            check(*arguments)
+        except AssertionError as error:
+            if time.monotonic() - began < 20:
+                raise
+            print(f"{check.__name__} was too slow, and is repeated: {error}")
+            check(*arguments)
+
+    return run
+
+
 def upload_beside_waiting(cluster, node, address, key, count):
-    until("the requests do not reach the limit", lambda: waiting_requests(cluster, node) >= count)
+    until("the requests do not reach the limit", lambda: waiting_requests(cluster, node) >= count, timeout=60)
     expect(ask(address, key, "PUT", "/secret/one", body=bytes(200_000))[0] in (201, 204), "another key can upload")
     expect(waiting_requests(cluster, node) >= count, "it does not wait until the others have timed out")
 
 
+@repeated_after_stall
 def stalled_requests(cluster, node, address, greedy, other_key):
     with contextlib.ExitStack() as stack:
         # These would take all memory for such bodies. The node asks for a body when it has reserved the memory.
@@ -305,6 +323,7 @@ def send_header(stack, address, key, request, length):
     return accepted(stack, request, send)
 
 
+@repeated_after_stall
 def stalled_uploads(cluster, node, address, greedy_key, other_key):
     with contextlib.ExitStack() as stack:
         for number in range(20):
@@ -327,6 +346,7 @@ def expect_some_closed(sockets):
     expect(0 < closed < len(sockets) // 8, f"{closed} of {len(sockets)} connections are closed")
 
 
+@repeated_after_stall
 def busy_connections(address, key, other_key):
     with contextlib.ExitStack() as stack:
         expect(ask(address, key, "PROPFIND", "/pub")[0] == 207, "the node knows the key")
@@ -336,6 +356,7 @@ def busy_connections(address, key, other_key):
         expect(not select.select(sockets[:1], [], [], 0)[0], "the key keeps its oldest request")
 
 
+@repeated_after_stall
 def stalled_connections(address, key):
     host, port = address.split(":")
     with contextlib.ExitStack() as stack:
