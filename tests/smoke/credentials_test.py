@@ -63,6 +63,8 @@ def tiers(cluster, acme):
     acme.refused(*setting, because="cannot use the tier")
     ask(acme, 403, "PUT", "/data/x", headers=header, body=os.urandom(100000))
     expect(applied_class() == "", "a class that is older than the tier does not lead there")
+    extent = acme.json("where", "/tenants/acme/data/early")["extents"][0]
+    expect(set(extent) == {"chunk", "length", "offset"}, "a limited key sees nothing that depends on other files")
     acme.refused("tenant", "set", "acme", "--tiers", "glacier")
     expect(cluster.json("tenant", "set", "acme", "--tiers", "glacier")["tiers"] == ["glacier"], "the tier is offered")
     until("the class of a file does not apply with the offer", lambda: applied_class() == "glacier")
