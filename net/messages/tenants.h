@@ -54,7 +54,8 @@ constexpr SpaceNeed max_enum_value(SpaceNeed) { return SpaceNeed::now; }
 struct CountFootprintRequest {
   std::uint64_t tenant = 0;
   SpaceNeed need = SpaceNeed::none;
-  VORTEX_FIELDS(tenant, need)
+  std::uint64_t quota = 0;
+  VORTEX_FIELDS(tenant, need, kExtensions, quota)
 };
 struct PartitionFootprint {
   std::uint32_t partition = 0;
@@ -65,7 +66,8 @@ struct CountFootprintResponse {
   NodeId node;
   std::uint64_t unrecorded = 0;                // bytes of chunks that are in no partition's total
   std::vector<PartitionFootprint> partitions;  // those that the node leads
-  VORTEX_FIELDS(node, unrecorded, partitions)
+  std::optional<std::uint64_t> least;          // of the footprints that it knows under this quota
+  VORTEX_FIELDS(node, unrecorded, partitions, kExtensions, least)
 };
 
 // clang-format off

@@ -55,7 +55,7 @@ class SpaceAttacks {
     std::uint64_t bytes;   // that a step occupies at least
     bool history = false;  // cleaning up does not return the space
   };
-  static const Route kRoutes[13][2];
+  static const Route kRoutes[15][2];
 
   ByteVector noise(std::size_t size) {
     ByteVector bytes(size);
@@ -269,6 +269,43 @@ class SpaceAttacks {
     in_records_ += 30 * kKiB;
     co_return Status();
   }
+  // The tenant audits nothing, but the ledger of the cluster gets the renames of its directories.
+  Task<Status> precautions(std::string) {
+    std::string deep = directory() + "/";
+    for (std::uint64_t i = 0; i < 14; ++i) deep += long_name(i) + "/";
+    const std::string from = deep + std::to_string(steps_), to = deep + std::to_string(steps_ + 1);
+    const node::SettingsChange audit = node::SettingsChange::of({.audit = true});
+    const node::Attributes usual;
+    if (steps_ == 0) {
+      CO_RETURN_IF_ERROR(co_await admin_.names.make_directory("/audited", false, usual, kTimeout));
+      CO_RETURN_IF_ERROR(co_await admin_.names.change_settings("/audited", audit, kTimeout));
+      CO_RETURN_IF_ERROR(co_await client_.names.make_directory(from, true, usual, kTimeout));
+    }
+    CO_RETURN_IF_ERROR(co_await client_.names.rename(from, to, false, kTimeout));
+    in_records_ += 2 * deep.size();
+    co_return Status();
+  }
+  // Takes leases while there is room, and returns each as many locks. Together they are within the limit of a key.
+  Task<Status> leased_locks(std::string path) {
+    std::vector<net::LeaseLocksRequest> leases(250);
+    for (std::size_t i = 0; i < leases.size(); ++i) {
+      leases[i].handle = path + "-" + std::to_string(i);
+      CO_RETURN_IF_ERROR(co_await store(leases[i].handle, 0));
+      CO_ASSIGN_OR_RETURN(const node::Inode file, co_await client_.names.stat(leases[i].handle, false, kTimeout));
+      leases[i].file = leases[i].hold = file.id;
+      CO_ASSIGN_OR_RETURN(leases[i].session, co_await session_.session(kTimeout));
+      CO_RETURN_IF_ERROR(co_await session_.lease_locks(leases[i]));
+    }
+    for (net::LeaseLocksRequest& lease : leases) {
+      lease.handle.clear();
+      for (std::uint64_t i = 0; i < net::LeaseLocksRequest::kLocksMax; ++i)
+        lease.locks.push_back({.exclusive = true, .owner = i, .begin = i, .end = i + 1});
+      const auto returned = co_await session_.lease_locks(lease);
+      if (returned.is(Code::too_large) && returned.error().reason() == Reason::tenant_overuse) co_return Code::no_space;
+      if (!returned.ok()) co_return returned.error();
+    }
+    co_return Error(Code::failed, "they are not refused");
+  }
   // Revoking must work at the limit, too.
   Task<Status> revoked_keys(std::string) {
     if (steps_ == 0) CO_RETURN_IF_ERROR(co_await keys_of_user());
@@ -469,6 +506,10 @@ const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
     {{"lowered quota", &SpaceAttacks::lowered_quota, kAttempted}, {"renames", &SpaceAttacks::renames, 450, true}},
     {{"relayed chunks", &SpaceAttacks::relayed<false>, kPiece},
      {"chunks that are only relayed", &SpaceAttacks::relayed<true>, kPiece}},
+    {{"unfinished stores", &SpaceAttacks::unfinished, kPiece},
+     {"precautions", &SpaceAttacks::precautions, 6 * kKiB, true}},
+    {{"removed files", &SpaceAttacks::trashed, kPiece},
+     {"leased locks", &SpaceAttacks::leased_locks, kAttempted, true}},
 };
 
 Task<Result<node::AccessKeyText>> create_limited_tenant(FullClient& admin) {

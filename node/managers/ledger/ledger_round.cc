@@ -105,8 +105,9 @@ Task<Status> LedgerRound::append(Portion portion) {
     std::vector<std::string> entries;
     for (const Pending& each : events) {
       if (each.reason == EventReason::audit) head.value.takes_precautions = true;
-      if (each.reason == EventReason::precaution && !head.value.takes_precautions) continue;
+      // The ledger of the cluster has them in any case.
       footprint.value.bytes += footprint_of(each.key.name, ByteView()).bytes;
+      if (each.reason == EventReason::precaution && !head.value.takes_precautions) continue;
       entries.insert(entries.end(), each.entries.begin(), each.entries.end());
     }
     head.value.append(entries, plan);

@@ -104,6 +104,7 @@ Footprint footprint_of(ByteView key_name, ByteView value) {
   if (name_in(key_name, RecordKind::reference)) return fixed_footprint<Reference>(value);
   if (name_in(key_name, RecordKind::upload)) return fixed_footprint<Upload>(value);
   if (name_in(key_name, RecordKind::open_file)) return fixed_footprint<OpenFileRecord>(value, Id::kSize + value.size());
+  if (name_in(key_name, RecordKind::session)) return fixed_footprint<SessionRecord>(value, kSessionFootprint);
   // Each lock can have a LockHold.
   if (name_in(key_name, RecordKind::locks)) return fixed_footprint<FileLocks>(value, Id::kSize + 2 * value.size());
   if (name_in(key_name, RecordKind::operation)) return operation_footprint(key_name, value);

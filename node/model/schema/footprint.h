@@ -8,6 +8,8 @@ namespace vnetfs::node {
 
 // The fixed parts: of an inode or a further name of it, and of a chunk record, a reference or an upload.
 inline constexpr std::uint64_t kNameFootprint = 512, kRecordFootprint = 256;
+// With the longest texts, since a renewal can change them.
+inline constexpr std::uint64_t kSessionFootprint = 4096;
 
 // What a quota counts: the size, and the extended attributes beyond their first KiB.
 std::uint64_t quota_bytes_of(const Inode& file);

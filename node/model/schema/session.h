@@ -26,7 +26,8 @@ struct SessionRecord {
   std::uint64_t process = 0;
   FileTime opened = 0;
   std::uint64_t renewals = 0;
-  VORTEX_FIELDS(access_key, key_name, program, host, mount_point, process, opened, renewals)
+  TenantTag tenant;
+  VORTEX_FIELDS(access_key, key_name, program, host, mount_point, process, opened, renewals, kExtensions, tenant)
 };
 
 // The client chooses a random secret. The id depends on its access key, too, so that other clients cannot use it.

@@ -83,6 +83,7 @@ bool covers(ByteView name) {
     case RecordKind::trash:
     case RecordKind::upload:
     case RecordKind::reference:
+    case RecordKind::session:
     case RecordKind::operation:
     case RecordKind::pending_events:
     case RecordKind::ledger_footprint:

@@ -101,13 +101,23 @@ Status check_limits(const dht::TokenLimits& limits) {
   return Status();
 }
 
-// Such a change needs no space. It cannot be repeated without one that does.
+template <class Record>
+bool has_larger_record(const std::map<std::string, Record>& before, const std::map<std::string, Record>& after) {
+  return std::ranges::any_of(after, [&before](const auto& each) {
+    const auto old = before.find(each.first);
+    return old == before.end() || encode(each.second).size() > encode(old->second).size();
+  });
+}
+
+// Such a change needs no space. It cannot be repeated without one that does, and the size of the records limits its
+// events.
 bool withdraws_access(const AccessRecords& before, const AccessRecords& after) {
   auto count = [](const AccessRecords& all) {
     const auto enabled = std::ranges::count_if(all.users, [](const auto& user) { return !user.second.disabled; });
     return all.keys.size() + all.users.size() + all.groups.size() + all.buckets.size() + std::size_t(enabled);
   };
-  return count(after) < count(before);
+  return count(after) < count(before) && !has_larger_record(before.keys, after.keys) &&
+         !has_larger_record(before.users, after.users);
 }
 
 }  // namespace

@@ -86,6 +86,18 @@ bool is_history(const dht::Key& key) {
   return name_in(key, RecordKind::operation) || name_in(key, RecordKind::pending_events);
 }
 
+// The quota limits the sizes of all files, and so a part of it limits what such removals add.
+SpaceUse use_of_deletion(const NamespacePlan& plan, std::uint64_t growth) {
+  constexpr std::uint64_t kGrowthOneIn = 100;
+  std::uint64_t covered = 0;
+  for (const PlannedChange& change : plan.changes()) {
+    if (change.action == Action::keep) return SpaceUse::removal;
+    if (change.action == Action::remove && change.before && !change.of_directory() && change.before->links == 1)
+      covered += change.before->size / kGrowthOneIn;
+  }
+  return growth <= covered ? SpaceUse::large_removal : SpaceUse::removal;
+}
+
 // A tenant can always empty its whole trash. The event for a part of it has a path, and may take more than it frees.
 std::uint64_t growth_by_cleanup(const NamespacePlan& plan, const dht::Batch& batch) {
   std::uint64_t history = 0, freed = 0;
@@ -137,7 +149,7 @@ FootprintGrowth footprint_growth(const NamespacePlan& plan, const dht::Batch& ba
     if (!write.value && name_in(write.key, RecordKind::link)) freed += kNameFootprint;
   }
   const std::uint64_t added = written - std::min(written, freed);
-  if (is_deletion(plan)) return {added + history, SpaceUse::removal};
+  if (is_deletion(plan)) return {added + history, use_of_deletion(plan, added + history)};
   return {added + history, added > for_trash ? SpaceUse::records : SpaceUse::history};
 }
 

@@ -22,8 +22,11 @@ TenantTag tenant_tag_at(const Path& path);
 enum class SpaceUse {
   chunk,
   records,
-  history,  // of a change that stores nothing new: the record of its operation, and its events
-  removal,  // the same, and the record in the trash
+  history,        // of a change that stores nothing new: the record of its operation, and its events
+  session,        // a client session, its open files and cancelled attempts, and locks within those that it has
+  emergency,      // the events of a few changes of access
+  removal,        // like `history`, and the record in the trash
+  large_removal,  // of files whose size dwarfs that: counted, but never refused
 };
 
 // This class limits nothing.
@@ -36,6 +39,7 @@ class TenantSpace {
   virtual ~TenantSpace() = default;
 
   // These fail with Reason::tenant_overuse: `busy` while garbage may still make room, and else `no_space`.
+  // SpaceUse::session gets `too_large` instead.
   virtual Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use = SpaceUse::records);
   // For a copy of a chunk on this node.
   virtual Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);

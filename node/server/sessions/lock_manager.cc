@@ -7,6 +7,7 @@
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
 #include "node/model/schema/footprint.h"
+#include "node/server/namespace/quota_checks.h"
 
 namespace vnetfs::node {
 
@@ -37,10 +38,14 @@ std::vector<LockCount> changed_counts(const FileLocks& before, const FileLocks& 
   return changed;
 }
 
-// Returning a lease, or releasing the middle of a range, can add locks, too, but must not be refused.
-std::uint64_t space_for_locks(const FileLocks& before, const FileLocks& after) {
-  auto size = [](const FileLocks& locks) { return locks.held.size() + locks.waiting.size(); };
-  if (size(after) <= size(before)) return 0;
+FootprintGrowth space_for_locks(const FileLocks& before, const FileLocks& after) {
+  // A lock that stands for a lease is twice as large.
+  auto size = [](const FileLocks& locks) {
+    const auto leases =
+        std::ranges::count_if(locks.held, [](const AdvisoryLock& lock) { return lock.lease.has_value(); });
+    return locks.held.size() + locks.waiting.size() + std::size_t(leases);
+  };
+  if (size(after) <= size(before)) return {};
   auto was_held = [&before](const AdvisoryLock& lock) {
     return std::ranges::any_of(before.held, [&lock](const AdvisoryLock& old) {
       const bool covers =
@@ -48,9 +53,9 @@ std::uint64_t space_for_locks(const FileLocks& before, const FileLocks& after) {
       return (covers || old.lease) && old.session == lock.session;
     });
   };
-  // A new lock is the last one.
+  // Returning a lease, or releasing the middle of a range, can add locks, too. A new lock is the last one.
   const bool releases = after.waiting.size() <= before.waiting.size() && was_held(after.held.back());
-  return releases ? 0 : (size(after) - size(before)) * kRecordFootprint;
+  return {(size(after) - size(before)) * kRecordFootprint, releases ? SpaceUse::session : SpaceUse::history};
 }
 
 }  // namespace
@@ -83,8 +88,8 @@ Task<Result<bool>> LockManager::replace(Id file, Known before, FileLocks after, 
       co_return Error(Code::too_large, "this access key has too many shared locks on the file");
     CO_RETURN_IF_ERROR(co_await limit_.raise(file, now.session, now.count, deadline - env_.now()));
   }
-  const std::uint64_t growth = space_for_locks(before.value, after);
-  CO_ASSIGN_OR_RETURN(const auto space, co_await tree_.tenant_space->reserve(after.tenant, growth, SpaceUse::history));
+  const FootprintGrowth growth = space_for_locks(before.value, after);
+  CO_ASSIGN_OR_RETURN(const auto space, co_await tree_.tenant_space->reserve(after.tenant, growth.bytes, growth.use));
   dht::Key key = key_of(file, RecordKind::locks);
   BatchPlan plan;
   plan.require_version(key, before.version);

@@ -25,9 +25,10 @@ Task<Status> serve(SessionService& service, Caller caller, net::RenewSessionRequ
                        .mount_point = std::move(request.mount_point),
                        .process = request.process,
                        .opened = request.opened_ns,
-                       .renewals = request.renewals};
+                       .renewals = request.renewals,
+                       .tenant = caller.tenant()};
   const Id session = session_id(caller.key, request.session);
-  co_return co_await service.registry().renew(session, std::move(record), timeout);
+  co_return co_await service.renew(session, std::move(record), timeout);
 }
 
 Task<Status> serve(SessionService& service, Caller caller, net::EndSessionRequest request, Duration timeout) {

@@ -7,6 +7,7 @@
 #include "node/model/protocol/lock_rules.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/footprint.h"
 #include "node/model/schema/snapshot.h"
 #include "node/server/namespace/lease_guard.h"
 #include "node/server/references/stored_record.h"
@@ -54,8 +55,20 @@ SessionService::SessionService(FileService& files, dht::Records& records, std::s
       open_files_("open files", of_key_max, std::bind_front(times_open, std::ref(records))),
       cancelled_("cancelled requests", of_key_max, std::bind_front(times_cancelled, std::ref(records))) {}
 
+Task<Result<TenantSpace::Reservation>> SessionService::reserve(TenantTag tenant, std::uint64_t bytes) {
+  return files_.names().tree().tenant_space->reserve(tenant, bytes, SpaceUse::session);
+}
+
+Task<Status> SessionService::renew(Id session, SessionRecord record, Duration timeout) {
+  const std::uint64_t growth = record.renewals == 0 ? kSessionFootprint : 0;
+  CO_ASSIGN_OR_RETURN(const auto space, co_await reserve(record.tenant, growth));
+  co_return co_await registry_.renew(session, std::move(record), timeout);
+}
+
 Task<Result<std::string>> SessionService::pin_open(Caller caller, Id session, std::string path, Id file,
                                                    Duration timeout, std::optional<Id> attempt) {
+  // The inode may get a record of its own, beside its name.
+  CO_ASSIGN_OR_RETURN(const auto space, co_await reserve(caller.tenant(), kNameFootprint + kRecordFootprint));
   CO_RETURN_IF_ERROR(co_await open_files_.raise(file, session, 1, timeout));
   auto handle = co_await files_.names().pin_open(std::move(caller), std::move(path), session, timeout, attempt, file);
   if (handle.ok()) open_files_.set(file, session, 1);
@@ -90,6 +103,10 @@ Task<Result<LockAnswer>> SessionService::lock(Caller caller, LockRequest request
 }
 
 Task<Status> SessionService::cancel_attempt(Id file, Id attempt, Duration timeout, TenantTag tenant) {
+  const auto space = co_await reserve(tenant, kRecordFootprint);
+  if (space.is(Code::too_large))
+    co_return Error(Code::busy, Reason::tenant_overuse, "the space of the tenant is used up");
+  if (!space.ok()) co_return space.error();
   const Status counted = co_await cancelled_.raise(file, attempt, 1, timeout);
   // The client has to repeat it: without this, it cannot release its locks.
   if (counted.is(Code::too_large))

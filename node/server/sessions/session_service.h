@@ -17,6 +17,8 @@ class SessionService {
 
   void serve(net::Dispatcher& dispatcher);
 
+  // As in SessionRegistry, but a new session needs space of its tenant.
+  Task<Status> renew(Id session, SessionRecord record, Duration timeout);
   // The file stays for the session, whichever client removes it, until it is released.
   // `path` and the result are as in PinOpenFile.
   Task<Result<std::string>> pin_open(Caller caller, Id session, std::string path, Id file, Duration timeout,
@@ -44,6 +46,8 @@ class SessionService {
   LockManager& locks() { return locks_; }
 
  private:
+  Task<Result<TenantSpace::Reservation>> reserve(TenantTag tenant, std::uint64_t bytes);
+
   FileService& files_;
   dht::Records& records_;
   SessionRegistry registry_;

@@ -19,6 +19,7 @@ Task<void> review_shared(std::shared_ptr<UnrecordedChunks> chunks, bool reclaim)
 
 void CountedFootprint::take(const net::CountFootprintResponse& response) {
   unrecorded_[response.node] = response.unrecorded;
+  if (response.least) least = std::min(least.value_or(*response.least), *response.least);
   for (const net::PartitionFootprint& each : response.partitions) {
     if (each.partition >= partitions_.size()) partitions_.resize(each.partition + 1);
     partitions_[each.partition] = each.bytes;
@@ -72,6 +73,7 @@ Task<Result<net::CountFootprintResponse>> FootprintCounter::answer(net::CountFoo
   if (request.need != net::SpaceNeed::none) space_.shorten_for(request.tenant, waits ? Duration(0) : kShortestGrace);
   const std::shared_ptr<UnrecordedChunks> chunks = unrecorded(request.tenant);
   net::CountFootprintResponse response{.node = node_.id};
+  if (least_count) response.least = least_count(request);
   response.unrecorded =
       share_of_copy(chunks->bytes(UnrecordedChunks::Kind::copy)) + chunks->bytes(UnrecordedChunks::Kind::stripe);
   review_unrecorded(request.tenant, waits);
@@ -95,6 +97,7 @@ Task<Result<net::CountFootprintResponse>> FootprintCounter::answer(net::CountFoo
 
 Task<void> FootprintCounter::count(net::CountFootprintRequest request, CountedFootprint& counted) {
   auto take = [&counted](const net::CountFootprintResponse& response) { counted.take(response); };
+  counted.least.reset();
   const auto own = co_await answer(request);
   if (own.ok()) take(*own);
   const Instant deadline = node_.env.now() + kFootprintCountedWithin;

@@ -24,6 +24,8 @@ class CountedFootprint {
   // Whether each of so many partitions has been reported at some time.
   bool covers(std::size_t partitions) const;
 
+  std::optional<std::uint64_t> least;  // of what members have reported as such in the last count
+
  private:
   std::vector<std::optional<std::uint64_t>> partitions_;
   std::map<NodeId, std::uint64_t> unrecorded_;
@@ -44,6 +46,9 @@ class FootprintCounter {
   // What one of the usual number of copies counts.
   std::uint64_t share_of_copy(std::uint64_t bytes) const;
   std::size_t members() const { return membership_.directory().member_count(); }
+
+  // For CountFootprintResponse::least. May be empty.
+  std::function<std::optional<std::uint64_t>(const net::CountFootprintRequest&)> least_count;
 
  private:
   Task<Result<net::CountFootprintResponse>> answer(net::CountFootprintRequest request);

@@ -14,11 +14,12 @@ namespace vnetfs::node {
 
 namespace {
 
-// The allowance has room for a file beside the one that it replaces, or else is a part of the quota; and a fixed part.
-constexpr std::uint64_t kReplacedFileMax = 1 * kGiB, kAllowanceOneIn = 10, kAllowanceFixed = 16 * kMiB;
+// The allowance has room to replace a small file, or else is a part of the quota; and a fixed part.
+constexpr std::uint64_t kReplacedFileMax = 16 * kMiB, kAllowanceOneIn = 10, kAllowanceFixed = 16 * kMiB;
 // By SpaceUse, in twentieths of the allowance. A store whose chunks have fitted can be committed. Nodes may exceed each
 // limit by one twentieth, which must leave room for renames and removals.
-constexpr std::uint64_t kSpaceMargins[] = {0, 1, 3, 5};
+constexpr std::uint64_t kSpaceMargins[] = {0, 1, 3, 5, 6, 7};
+static_assert(std::size(kSpaceMargins) == static_cast<std::size_t>(SpaceUse::large_removal));
 // Abandoned shards are not erased early, so they may take only one in so many parts of the limit.
 constexpr std::uint64_t kStripesOneIn = 8;
 constexpr std::size_t kUnrecordedChunksMax = 65'536;
@@ -88,7 +89,7 @@ struct SpaceGuard::Account {
   std::uint64_t quota = kUnlimited;
   Instant quota_read = Instant::min(), reported_until = Instant::min();
   CountedFootprint footprint;
-  std::optional<std::uint64_t> least;  // of the counts under this quota
+  std::optional<std::uint64_t> least;  // of the counts under this quota, also those before this node has begun
   QuotaAccount state;
   Shortage shortage;
   std::map<std::string, PeriodBudget> user_events;
@@ -117,7 +118,20 @@ SpaceGuard::SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void
       counter_(counter),
       report_(std::move(report)),
       accounts_(2 * kAccountsMax),
-      counts_(env_.loop()) {}
+      counts_(env_.loop()) {
+  counter_.least_count = [this](const net::CountFootprintRequest& request) -> std::optional<std::uint64_t> {
+    const AccountPtr* account = accounts_.find(request.tenant);
+    if (account == nullptr) return std::nullopt;
+    // The quota may change back before this node reads it again.
+    if ((*account)->quota != request.quota) (*account)->least.reset();
+    return (*account)->least;
+  };
+}
+
+Task<void> SpaceGuard::stop() {
+  counter_.least_count = nullptr;
+  return counts_.stop();
+}
 
 void SpaceGuard::introduce(const KeyIdentity& client) {
   AccountPtr& account = accounts_[*tenant_tag(client)];
@@ -135,13 +149,19 @@ Task<void> SpaceGuard::count(AccountPtr account) {
   bool known = true;  // earlier figures replace those that cannot be read
   if (account->quota_read + kSettingsKnownFor / 2 <= env_.now() && !counts_.cancelled()) {
     const auto quota = co_await quota_of_tenant(tree_, account->name);
-    if (quota.ok() && std::exchange(account->quota, *quota) != *quota) account->least.reset();
+    const bool changed = quota.ok() && std::exchange(account->quota, *quota) != *quota;
+    if (changed) account->least.reset();
+    if (changed && !account->is_limited()) {
+      // The other members forget their least counts, too.
+      const net::CountFootprintRequest last{.tenant = account->tag, .quota = account->quota};
+      co_await counter_.count(last, account->footprint);
+    }
     known = quota.ok() || account->quota_read != Instant::min();
     if (known) account->quota_read = env_.now();
   }
   if (account->is_limited() && !counts_.cancelled()) {
     const bool waits = env_.now() < account->shortage.until;
-    net::CountFootprintRequest request{account->tag};
+    net::CountFootprintRequest request{.tenant = account->tag, .quota = account->quota};
     if (state.usage().bytes > account->limit() - account->allowance() / 2) request.need = net::SpaceNeed::soon;
     if (waits) request.need = net::SpaceNeed::now;
     state.begin_count();
@@ -151,6 +171,8 @@ Task<void> SpaceGuard::count(AccountPtr account) {
     // Other nodes may admit the writes for which garbage makes room. Waiting is useful as long as that goes on.
     const std::uint64_t before = state.usage().bytes, after = account->footprint.bytes();
     if (waits && (after > before || after + account->shortage.bytes <= before)) account->shortage.since = env_.now();
+    // Otherwise each further node would take what the others have admitted for the result of a lowered quota.
+    if (!account->least) account->least = account->footprint.least;
     if (known) account->least = std::min(account->least.value_or(after), after);
     if (known) state.end_count({.usage = {account->footprint.bytes(), 0}, .work = work}, env_.now());
   }
@@ -180,7 +202,7 @@ Task<Result<SpaceGuard::AccountPtr>> SpaceGuard::limited_account(TenantTag tenan
   co_return AccountPtr();
 }
 
-Error SpaceGuard::refusal(Account& account, std::uint64_t bytes) {
+Error SpaceGuard::refusal(Account& account, std::uint64_t bytes, SpaceUse use) {
   const Instant now = env_.now();
   Shortage& shortage = account.shortage;
   if (shortage.until <= now) shortage = {.since = now, .bytes = bytes};
@@ -192,6 +214,8 @@ Error SpaceGuard::refusal(Account& account, std::uint64_t bytes) {
     account.reported_until = now + kRefusalReportedEvery;
     report_(why);
   }
+  // Like the limits of a key. After `busy`, the client would have to cancel its attempt, which needs space, too.
+  if (use == SpaceUse::session) return Error(Code::too_large, Reason::tenant_overuse, why);
   if (now < shortage.since + kGarbageAwaited)
     return Error(Code::busy, Reason::tenant_overuse, why).with_retry_after(kShortageRetryMs);
   return Error(Code::no_space, Reason::tenant_overuse, why);
@@ -202,14 +226,14 @@ Task<Result<std::shared_ptr<SpaceGuard::Admitted>>> SpaceGuard::admit(AccountPtr
   const Instant deadline = env_.now() + kAdmittedWithin;
   const QuotaAccount& state = account->state;
   QuotaAccount::Request request{.added = {bytes, 0}, .arrived = state.counts_begun()};
-  while (account->is_limited()) {
+  while (account->is_limited() && use != SpaceUse::large_removal) {
     request.limit.bytes = account->limit_for(use);
     // The shares that nodes admit between two counts are parts of the allowance, not of the whole limit.
     request.nodes = counter_.members() * request.limit.bytes / account->allowance() + 1;
     if (state.count_is_due(request, env_.now())) ask_for_count(account);
     const QuotaAccount::Verdict verdict = state.judge(request, env_.now());
     if (verdict == QuotaAccount::Verdict::allow) break;
-    if (verdict == QuotaAccount::Verdict::refuse) co_return refusal(*account, bytes);
+    if (verdict == QuotaAccount::Verdict::refuse) co_return refusal(*account, bytes, use);
     CO_RETURN_IF_ERROR(co_await await_count(account, deadline));
   }
   if (use <= SpaceUse::records && bytes >= account->shortage.bytes) account->shortage = Shortage();
@@ -231,6 +255,12 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_access_change(TenantT
   if (!account) co_return Reservation();
   const auto admitted = co_await admit(account, bytes, SpaceUse::history);
   if (admitted.is(Code::cancelled)) co_return admitted.error();
+  Reservation space;
+  if (admitted.ok()) {
+    space = *admitted;
+  } else {
+    CO_ASSIGN_OR_RETURN(space, co_await admit(account, bytes, SpaceUse::emergency));
+  }
   const Instant now = env_.now();
   PeriodBudget& emergency = user.empty() ? account->admin_emergency : account->user_emergency;
   PeriodBudget left = emergency;
@@ -240,8 +270,7 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_access_change(TenantT
   if (!user.empty() && !account->user_events[user].take(bytes, share, kUserEventsPeriod, now))
     co_return Error(Code::too_large, user + " has changed keys, passwords or policies too often; ask an administrator");
   emergency = left;
-  if (!admitted.ok()) co_return Reservation(std::make_shared<Admitted>(account, bytes));
-  co_return Reservation(*admitted);
+  co_return space;
 }
 
 Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) {

@@ -17,7 +17,7 @@ class SpaceGuard final : public TenantSpace {
  public:
   // The arguments must outlive it. `report` gets the text of an event.
   SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report);
-  Task<void> stop() { return counts_.stop(); }
+  Task<void> stop();
 
   // Call it before each request of a tenant: only this tells which tree belongs to a tag.
   void introduce(const KeyIdentity& client);
@@ -37,7 +37,7 @@ class SpaceGuard final : public TenantSpace {
   // Null if the tenant has no limit.
   Task<Result<AccountPtr>> limited_account(TenantTag tenant);
   Task<Result<std::shared_ptr<Admitted>>> admit(AccountPtr account, std::uint64_t bytes, SpaceUse use);
-  Error refusal(Account& account, std::uint64_t bytes);
+  Error refusal(Account& account, std::uint64_t bytes, SpaceUse use);
   void ask_for_count(const AccountPtr& account);
   Task<Status> await_count(AccountPtr account, Instant deadline);
   Task<void> count(AccountPtr account);

@@ -184,9 +184,10 @@ TEST_CASE("extended attributes count for a quota beyond their first KiB") {
   EXPECT(rig.rename("/free/d", "/q/d").ok());
 }
 
-TEST_CASE("the allowance of a tenant is a tenth of a large quota, and has room to replace a file") {
-  EXPECT_EQ(footprint_allowance(100 * kMiB), 116 * kMiB);
-  EXPECT_EQ(footprint_allowance(5 * kGiB), 1 * kGiB + 16 * kMiB);
+TEST_CASE("the allowance of a tenant is a tenth of a large quota, and at most 32 MiB more") {
+  EXPECT_EQ(footprint_allowance(1 * kMiB), 17 * kMiB);
+  EXPECT_EQ(footprint_allowance(100 * kMiB), 32 * kMiB);
+  EXPECT_EQ(footprint_allowance(5 * kGiB), 528 * kMiB);
   EXPECT_EQ(footprint_allowance(1000 * kGiB), 100 * kGiB + 16 * kMiB);
 }
 

@@ -3,6 +3,7 @@
 #include "node/model/protocol/session_messages.h"
 #include "node/model/schema/attempt.h"
 #include "node/model/schema/batch_plan.h"
+#include "node/model/schema/summary.h"
 #include "node/server/sessions/session_watch.h"
 #include "tests/unit/node/session_rig.h"
 
@@ -474,14 +475,19 @@ TEST_CASE("the garbage collector releases the locks of clients that are gone") {
   rig.expect_empty();
 }
 
+namespace {
+struct RefusingSpace : TenantSpace {
+  Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use) override {
+    if (full && use <= refused && tenant && bytes > 0) co_return Code::no_space;
+    co_return Reservation();
+  }
+  bool full = true;
+  SpaceUse refused = SpaceUse::history;
+};
+}  // namespace
+
 TEST_CASE("locks, open files and the records of requests take the space of a tenant") {
-  struct Space : TenantSpace {
-    Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse) override {
-      if (full && tenant && bytes > 0) co_return Code::no_space;
-      co_return Reservation();
-    }
-    bool full = true;
-  } space;
+  RefusingSpace space;
   SessionRig rig;
   rig.tree.tenant_space = &space;
   KeyIdentity identity;
@@ -492,8 +498,12 @@ TEST_CASE("locks, open files and the records of requests take the space of a ten
   const std::string handle = rig.look_up("/f");
   auto expect_charged = [&](const dht::Key& key, auto succeeds) {
     space.full = true;
-    // Without these two, a client would lose an open file, or could not release its locks.
-    if (key.name != key_of(file, RecordKind::open_file).name && key.name != cancelled_attempt_key(file, attempt).name) {
+    space.refused = SpaceUse::session;
+    EXPECT(!succeeds());
+    space.refused = SpaceUse::history;
+    // Without these, a client would lose an open file, or could not release its locks.
+    if (key.name != key_of(file, RecordKind::open_file).name && key.name != cancelled_attempt_key(file, attempt).name &&
+        !name_in(key, RecordKind::session)) {
       EXPECT(!succeeds());
       space.full = false;
     }
@@ -512,6 +522,9 @@ TEST_CASE("locks, open files and the records of requests take the space of a ten
   expect_charged(cancelled_attempt_key(file, attempt), of_task([&](Env&) {
                    return rig.sessions.cancel_attempt(file, attempt, seconds(1), client.tenant());
                  }));
+  const Id further = session_id("further", Id());
+  const SessionRecord opened{.tenant = client.tenant()};
+  expect_charged(session_key(further), of_task([&](Env&) { return rig.sessions.renew(further, opened, seconds(1)); }));
   Change change;
   change.operation = OperationId{7};
   expect_charged(key_of(kRootDirectory, RecordKind::operation, *change.operation),
@@ -527,6 +540,15 @@ TEST_CASE("locks, open files and the records of requests take the space of a ten
   EXPECT(rig.run([&](Env&) { return locks.return_lease(leased, lease, granted, seconds(1), std::nullopt); }).ok());
   const AdvisoryLock middle{.session = session, .owner = 1, .begin = 1, .end = 2};
   EXPECT(rig.run([&](Env&) { return locks.unlock(leased, middle, seconds(1), std::nullopt); }).ok());
+
+  space.refused = SpaceUse::removal;
+  const AdvisoryLock next{.session = session, .owner = 1, .begin = 3, .end = 4}, all{.session = session, .owner = 1};
+  EXPECT(!rig.run([&](Env&) { return locks.unlock(leased, next, seconds(1), std::nullopt); }).ok());
+  EXPECT(rig.run([&](Env&) { return locks.unlock(leased, all, seconds(1), std::nullopt); }).ok());
+  REQUIRE(rig.store("/large", ByteVector(128 * kKiB, 1)).ok());
+  change.operation = OperationId{8};
+  EXPECT(rig.run([&](Env&) { return rig.names.unlink(client, "/leased", change); }).is(Code::no_space));
+  EXPECT(rig.run([&](Env&) { return rig.names.unlink(client, "/large", change); }).ok());
 }
 
 }  // namespace vnetfs::node
