@@ -24,7 +24,7 @@ constexpr Duration kOverrunFree = std::chrono::microseconds(500);
 constexpr Duration kComputationFree = milliseconds(1);
 // The multiple grows with the recent steps of others: an occasional request does not justify an idle loop.
 constexpr double kPausePerOverrunMax = 15, kStepsPerMultiple = 16;
-// Uncharged work is noted once for a request or a commit, which takes about so many steps.
+// A commit or a request of an administrator is noted once, but takes about so many steps.
 constexpr std::uint64_t kUnchargedWeight = 8;
 // Occasional overruns are forgiven.
 constexpr Duration kPauseForgiven = milliseconds(100), kPartyPauseMax = seconds(1);
@@ -34,17 +34,16 @@ constexpr Duration kCompetesFor = milliseconds(100);
 constexpr int kSlicesPostedMax = 8;
 // A party that is evicted loses only its debt.
 constexpr std::size_t kLoopPartiesMax = 16'384;
-// Each of the first waits of a request may be for a commit. Beyond them, it says so, and is assumed to do the same at
-// the other nodes of a group.
-constexpr std::uint64_t kCommitsAssumed = 8, kCommitsPerOwn = 3;
+// A commit of a party may cause so many of background jobs, which it is not to take for those of a competitor.
+constexpr std::uint64_t kFollowUpCommits = 2;
+// Replicating and logging a commit, in batches that have no single payer.
+constexpr ProcessorShares::Use kCostOfCommit{.time = std::chrono::microseconds(50), .waits = 2};
 // What a request costs beyond this is expensive. Up to it, sharing by the number of requests is fair enough.
 constexpr Duration kOrdinaryCost = milliseconds(1);
 // What a request waits for is mostly work of other threads and nodes, which do not know whom to charge.
 constexpr Duration kCostOfWait = std::chrono::microseconds(30);
 // ProcessorShares has a lock, so it is told of so much at once.
 constexpr ProcessorShares::Use kReportedAtOnce{.time = milliseconds(1), .waits = 8};
-// Old commits must not excuse later ones of others.
-constexpr std::uint64_t kUnreportedCommitsMax = 256;
 // A step for an ordinary request of another process is an overrun beyond this time, and for an expensive one entirely.
 constexpr Duration kRemoteStepFree = std::chrono::microseconds(150);
 constexpr LoopPayer kExpensivePayer = 0x8000;
@@ -61,7 +60,6 @@ struct LoopWork {
   std::string user;
   Duration computed{0};    // since it has waited for anything but a turn
   bool continues = false;  // the present step follows another one without such a wait
-  std::uint64_t waits = 0;
   Duration ordinary_left = kOrdinaryCost;
 };
 
@@ -92,6 +90,16 @@ struct LoopScheduler::State {
     });
   }
 
+  std::map<std::uint64_t, UniqueFunction<void()>> slices_paused;
+  std::uint64_t pauses = 0;
+  bool may_pause = true;
+
+  void post_slice_at(Instant due, UniqueFunction<void()> slice) {
+    if (!may_pause) return post_slice(std::move(slice));
+    slices_paused.emplace(++pauses, std::move(slice));
+    clock.call_at(due, [this, pause = pauses] { post_slice(std::move(slices_paused.extract(pause).mapped())); });
+  }
+
   Instant step_begun{};
   void begin_step() {
     step_begun = clock.now();
@@ -112,10 +120,9 @@ struct LoopScheduler::State {
 
 class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
  public:
-  Party(State& state, std::string name)
+  Party(State& state, LoopPayer hash)
       : state_(state),
-        name_(std::move(name)),
-        hash_(party_hash(name_)),
+        hash_(hash),
         counted_steps_(state.steps),
         counted_uncharged_(state.uncharged_steps),
         counted_at_(state.clock.now()) {}
@@ -133,41 +140,38 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     return passed > kTimeSliceMin && !competes ? passed : state_.timer->stop();
   }
 
-  void note_own_commits(std::uint64_t commits) {
-    counted_uncharged_ = std::min(counted_uncharged_ + commits, state_.uncharged_steps);
-    unreported_.commits = std::min(unreported_.commits + commits, kUnreportedCommitsMax);
-  }
-
   void end_step(LoopWork& work) {
     const Duration step = time_of_step(), computed = work.computed += step;
     state_.note_activity(this);
     const bool waited = !std::exchange(work.continues, false);
-    if (waited) {
-      ++state_.steps;
-      ++counted_steps_;
-      ++unreported_.waits;
-      if (++work.waits <= kCommitsAssumed) note_own_commits(1);
-    }
+    count_steps(waited);
     const Duration before = overrun();
     used_ += step;
     const Instant now = state_.latest_at;
-    if (state_.processors) charge_processors(work, waited ? step + kCostOfWait : step, now);
+    const Duration cost = waited ? step + kCostOfWait : step, ordinary = std::min(cost, work.ordinary_left);
+    work.ordinary_left -= ordinary;
+    charge_processors({cost, cost - ordinary, waited}, now);
     pause_for_excess(std::max(overrun() - before, std::min(step, computed - kComputationFree)), now);
   }
 
   Duration end_remote_step(bool expensive, RemoteStep::Effect effect) {
     const Duration step = time_of_step();
     state_.note_activity(this);
-    ++state_.steps;
-    ++counted_steps_;
+    count_steps(1);
     const Instant now = state_.latest_at;
-    if (effect == RemoteStep::Effect::commits) {
-      note_own_commits(kCommitsPerOwn);
-      return Duration(0);
-    }
-    if (!expensive) note_own_commits(1);
-    pause_for_excess(expensive ? step : step - kRemoteStepFree, now);
-    return std::max(paused_until_, now) - now;
+    const Duration cost = step + kCostOfWait;
+    charge_processors({cost, expensive ? cost : Duration(0), 1}, now);
+    if (effect == RemoteStep::Effect::reads) pause_for_excess(expensive ? step : step - kRemoteStepFree, now);
+    return std::max({paused_until_, paid_until_, now}) - now;
+  }
+
+  void end_commit(bool expensive) {
+    const Duration cost = time_of_step() + kCostOfCommit.time;
+    state_.note_activity(this);
+    count_steps(kUnchargedWeight);
+    counted_uncharged_ = std::min(counted_uncharged_ + kFollowUpCommits, state_.uncharged_steps);
+    const Duration excess = expensive ? cost : std::max(cost - kOrdinaryCost, Duration(0));
+    charge_processors({cost, excess, kCostOfCommit.waits, kFollowUpCommits}, state_.latest_at);
   }
 
   void pause(Duration time) {
@@ -196,13 +200,20 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     paused_until_ = std::min(std::max(paused_until_, now - kPauseForgiven) + pause, now + kPartyPauseMax);
   }
 
-  void charge_processors(LoopWork& work, Duration cost, Instant now) {
-    const Duration ordinary = std::min(cost, work.ordinary_left);
-    work.ordinary_left -= ordinary;
-    unreported_.expensive += cost - ordinary;
-    unreported_.time += cost;
+  void count_steps(std::uint64_t steps) {
+    state_.steps += steps;
+    counted_steps_ += steps;
+  }
+
+  void charge_processors(const ProcessorShares::Use& use, Instant now) {
+    if (!state_.processors) return;
+    unreported_.time += use.time;
+    unreported_.expensive += use.expensive;
+    unreported_.waits += use.waits;
+    unreported_.commits += use.commits;
     if (unreported_.time < kReportedAtOnce.time && unreported_.waits < kReportedAtOnce.waits) return;
-    yields_until_ = std::max(yields_until_, state_.processors->charge(name_, std::exchange(unreported_, {}), now));
+    paid_until_ = state_.processors->charge(hash_, std::exchange(unreported_, {}), now);
+    yields_until_ = std::max(yields_until_, paid_until_);
   }
 
   // A moving sum over about kCompetesFor.
@@ -218,7 +229,7 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Instant now = state_.clock.now(), due = std::max({now, paused_until_, yields_until_});
     auto serve = [self = shared_from_this(), due] { self->run_slice(due); };
     if (due > now) {
-      state_.clock.call_at(due, [&state = state_, serve] { state.post_slice(serve); });
+      state_.post_slice_at(due, std::move(serve));
     } else {
       state_.post_slice(std::move(serve));
     }
@@ -255,7 +266,6 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   }
 
   State& state_;
-  const std::string name_;
   const LoopPayer hash_;
   ProcessorShares::Use unreported_;
   std::uint64_t counted_steps_;  // its own, and those that `of_others_` includes
@@ -264,7 +274,8 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
   double of_others_ = 0;
   Duration slice_ = kTimeSliceMin, used_{0};
   Instant paused_until_ = Instant::min();           // for others on this loop
-  Instant yields_until_ = Instant::min();           // for others on other loops
+  Instant paid_until_ = Instant::min();             // for others in this process
+  Instant yields_until_ = Instant::min();           // for them, and for those on other nodes
   bool scheduled_ = false;                          // run_slice() is due or running
   Lines lines_;                                     // the steps that wait, by user
   std::multimap<Duration, Lines::iterator> order_;  // each line, by the virtual time of its next step
@@ -276,6 +287,11 @@ LoopScheduler::LoopScheduler(Loop& loop, Clock& clock, std::unique_ptr<StepTimer
     : state_(new State{loop, clock, std::move(timer), processors}), replaced_(std::exchange(loop.scheduler_, this)) {}
 
 LoopScheduler::~LoopScheduler() { state_->loop.scheduler_ = replaced_; }
+
+void LoopScheduler::end_pauses() {
+  state_->may_pause = false;
+  for (auto& [pause, slice] : std::exchange(state_->slices_paused, {})) state_->post_slice(std::move(slice));
+}
 
 std::shared_ptr<LoopWork> LoopScheduler::switch_to(Loop& loop, std::shared_ptr<LoopWork> work) {
   if (work && !work->party) work.reset();
@@ -289,10 +305,6 @@ std::shared_ptr<LoopWork> LoopScheduler::switch_to(Loop& loop, std::shared_ptr<L
   return std::exchange(loop.work_, std::move(work));
 }
 
-void LoopScheduler::note_own_commit(Loop& loop) {
-  if (loop.work_ && loop.work_->waits >= kCommitsAssumed) loop.work_->party->note_own_commits(kCommitsPerOwn);
-}
-
 void LoopScheduler::note_transfer(Loop& loop) {
   if (loop.work_) loop.work_->ordinary_left = Duration::max();
 }
@@ -302,7 +314,7 @@ LoopScheduler::State* LoopScheduler::state_of(Loop& loop) {
 }
 
 LoopPayer LoopScheduler::payer(Loop& loop) {
-  if (!loop.work_ || !loop.scheduler_->state_->processors) return 0;
+  if (!loop.work_) return 0;
   // Of parties with the same hash, the one that calls most is to get the pauses.
   state_of(loop)->by_hash[loop.work_->party->hash()] = loop.work_->party;
   return loop.work_->party->hash() | (loop.work_->ordinary_left > Duration(0) ? 0 : kExpensivePayer);
@@ -332,7 +344,7 @@ LoopCharge::LoopCharge(Loop& loop, const LoopClient& client) : LoopCharge(loop) 
   }
   std::shared_ptr<LoopScheduler::Party>& party = state.parties[client.party];
   if (!party) {
-    party = std::make_shared<LoopScheduler::Party>(state, client.party);
+    party = std::make_shared<LoopScheduler::Party>(state, party_hash(client.party));
     state.by_hash[party->hash()] = party;
   }
   own_ = std::make_shared<LoopWork>(LoopWork{party, client.user});
@@ -344,13 +356,17 @@ LoopCharge::~LoopCharge() {
   if (own_) own_->party.reset();
 }
 
-RemoteStep::RemoteStep(Loop& loop, LoopPayer payer) : payer_(payer) {
-  LoopScheduler::State* state = payer != 0 ? LoopScheduler::state_of(loop) : nullptr;
-  if (!state) return;
-  std::shared_ptr<LoopScheduler::Party>& party = state->by_hash[party_hash(payer)];
-  if (!party) party = std::make_shared<LoopScheduler::Party>(*state, std::string());
+RemoteStep::RemoteStep(Loop& loop, LoopPayer payer) : state_(LoopScheduler::state_of(loop)), payer_(payer) {
+  if (!state_ || payer == 0) return;
+  std::shared_ptr<LoopScheduler::Party>& party = state_->by_hash[party_hash(payer)];
+  if (!party) party = std::make_shared<LoopScheduler::Party>(*state_, party_hash(payer));
   party_ = party;
-  state->begin_step();
+  state_->begin_step();
+}
+
+void RemoteStep::end_commit() {
+  if (party_) return party_->end_commit((payer_ & kExpensivePayer) != 0);
+  if (state_) state_->note_activity(nullptr);
 }
 
 Duration RemoteStep::end(Effect effect) {

@@ -39,14 +39,15 @@ class LoopScheduler {
   LoopScheduler(const LoopScheduler&) = delete;
   LoopScheduler& operator=(const LoopScheduler&) = delete;
 
+  // For a process whose timers no longer fire: from now on, no step waits for one.
+  void end_pauses();
+
   // Ends the present step, and charges what follows to `work`, which may be null. Returns the previous work.
   static std::shared_ptr<LoopWork> switch_to(Loop& loop, std::shared_ptr<LoopWork> work);
   static bool must_wait(const LoopWork& work);
-  // The present step asks for a commit, which its client is thus not to take for that of a competitor.
-  static void note_own_commit(Loop& loop);
   // The present request moves the content of a file. Its time follows the bytes, so it does not count as expensive.
   static void note_transfer(Loop& loop);
-  // For the calls that the present step makes.
+  // For the calls and commits that the present step makes.
   static LoopPayer payer(Loop& loop);
   // As the RemoteStep of such a call has asked for.
   static void pause(Loop& loop, LoopPayer payer, Duration time);
@@ -92,8 +93,11 @@ class RemoteStep {
   RemoteStep(Loop& loop, LoopPayer payer);
   // Returns for how long the party should pause.
   Duration end(Effect effect);
+  // The step has applied a commit. One without a payer competes for the loop like a request of an administrator.
+  void end_commit();
 
  private:
+  LoopScheduler::State* const state_;
   std::shared_ptr<LoopScheduler::Party> party_;  // null: no client pays
   const LoopPayer payer_;
 };

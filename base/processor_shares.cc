@@ -26,7 +26,7 @@ constexpr Duration kShareSaved = milliseconds(100), kShareDebtMax = seconds(1);
 
 }  // namespace
 
-Instant ProcessorShares::charge(const std::string& party, Use use, Instant now) {
+Instant ProcessorShares::charge(std::uint16_t party, Use use, Instant now) {
   const std::lock_guard lock(mutex_);
   advance(now);
   Account& account = accounts_[party];

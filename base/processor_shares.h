@@ -6,7 +6,6 @@
 #include <functional>
 #include <map>
 #include <mutex>
-#include <string>
 
 #include "base/time.h"
 
@@ -24,15 +23,15 @@ class ProcessorShares {
     Duration time{0};
     Duration expensive{0};      // of that, what exceeds the cost of ordinary requests; only this is limited
     std::uint64_t waits = 0;    // after each, a request needs a processor again
-    std::uint64_t commits = 0;  // that it may have caused
+    std::uint64_t commits = 0;  // of background jobs, which it may have caused
   };
 
   // `sample` returns the times of the calling thread since its previous call.
   ProcessorShares(std::size_t cores, std::function<ThreadTimes()> sample) : cores_(cores), sample_(std::move(sample)) {}
 
-  // Returns until when the party should pause.
-  Instant charge(const std::string& party, Use use, Instant now);
-  // Requests of administrators and commits, which never pause and are not measured.
+  // `party` is the hash by which other nodes know it, too. Returns until when it should pause.
+  Instant charge(std::uint16_t party, Use use, Instant now);
+  // Requests of administrators and commits without a payer, which never pause and are not measured.
   void count_uncharged(std::uint64_t events, Instant now);
 
  private:
@@ -49,7 +48,7 @@ class ProcessorShares {
   const std::size_t cores_;
   const std::function<ThreadTimes()> sample_;
   std::mutex mutex_;
-  std::map<std::string, Account> accounts_;  // of the parties that were active lately
+  std::map<std::uint16_t, Account> accounts_;  // of the parties that were active lately
   double uncharged_per_s_ = 0, running_ = 0, runnable_ = 0;
   Instant advanced_at_{};
 };

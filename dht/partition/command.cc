@@ -9,6 +9,7 @@ namespace vnetfs::dht {
 namespace {
 
 constexpr std::size_t kBatchItemBytes = 64;  // a condition or a write without keys and values
+constexpr std::size_t kPayerBytes = 2;
 
 // An upper estimate of the encoded size.
 std::size_t bytes_of(const Batch& batch) {
@@ -31,10 +32,28 @@ ByteVector encode_command(const Command& command) {
   return bytes;
 }
 
+ByteVector encode_command(const Command& command, std::uint16_t payer) {
+  ByteVector bytes = encode_command(command);
+  if (payer == 0) return bytes;
+  bytes[0] |= kHasPayerBit;
+  bytes.push_back(static_cast<std::uint8_t>(payer));
+  bytes.push_back(static_cast<std::uint8_t>(payer >> 8));
+  return bytes;
+}
+
+std::uint16_t payer_of_command(ByteView bytes) {
+  if (bytes.size() <= kPayerBytes || (bytes[0] & kHasPayerBit) == 0) return 0;
+  return static_cast<std::uint16_t>(bytes.last(kPayerBytes)[0] | bytes.back() << 8);
+}
+
 Result<Command> decode_command(ByteView bytes) {
   if (bytes.empty()) return Error(Code::bad_message, "empty command");
-  if ((bytes[0] & ~kAddsDataBit) != kCommandFormat)
+  if ((bytes[0] & ~(kAddsDataBit | kHasPayerBit)) != kCommandFormat)
     return Error(Code::unsupported_version, "unsupported command format");
+  if ((bytes[0] & kHasPayerBit) != 0) {
+    if (payer_of_command(bytes) == 0) return Error(Code::bad_message, "the command lacks its payer");
+    bytes = bytes.first(bytes.size() - kPayerBytes);
+  }
   ASSIGN_OR_RETURN(Command command, decode<Command>(bytes.subspan(1)));
   command.batch.adds_data = (bytes[0] & kAddsDataBit) != 0;
   return command;

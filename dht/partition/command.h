@@ -73,9 +73,12 @@ struct Command {
 };
 
 // Log entries start with one byte for the format, followed by the encoded command. The highest bit of this byte is set
-// if the batch adds data.
-inline constexpr std::uint8_t kCommandFormat = 1, kAddsDataBit = 0x80;
+// if the batch adds data, and the next one if two bytes for the payer follow the command.
+inline constexpr std::uint8_t kCommandFormat = 1, kAddsDataBit = 0x80, kHasPayerBit = 0x40;
 ByteVector encode_command(const Command& command);
+// Replicas charge the time of applying it to `payer` (see LoopPayer). That has no effect on the outcome.
+ByteVector encode_command(const Command& command, std::uint16_t payer);
+std::uint16_t payer_of_command(ByteView bytes);
 Result<Command> decode_command(ByteView bytes);
 using CommandDecoder = Result<Command> (*)(ByteView);
 // invalid_argument or too_large if no partition would execute it. To be checked before it is proposed.

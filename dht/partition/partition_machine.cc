@@ -1,6 +1,7 @@
 #include "dht/partition/partition_machine.h"
 
 #include "base/bounded_tasks.h"
+#include "base/loop_scheduler.h"
 #include "dht/partition/partition_salvage.h"
 #include "dht/partition/readers.h"
 #include "dht/partition/snapshot_stream.h"
@@ -90,6 +91,9 @@ void PartitionMachine::report_changes(groups::Index index) {
 }
 
 Result<ByteVector> PartitionMachine::apply(groups::Index index, ByteView command) {
+  Loop& loop = machines_.store_.env.loop();
+  const LoopCharge shared(loop);
+  RemoteStep step(loop, payer_of_command(command));
   ASSIGN_OR_RETURN(Command decoded, machines_.options_.decoder(command));
   Prior prior;
   if (prepared_ && prepared_->first == index) {
@@ -100,7 +104,9 @@ Result<ByteVector> PartitionMachine::apply(groups::Index index, ByteView command
     if (!reader.ready()) return Code::busy;
     prior = reader.take();
   }
+  const bool requested = has_batch(decoded.kind);
   const Outcome outcome = state_.apply(index, std::move(decoded), prior);
+  if (requested) step.end_commit();
   account();
   report_pause();
   report_changes(index);

@@ -1,5 +1,7 @@
 #include "dht/records_client/remote_partition_client.h"
 
+#include "base/loop_scheduler.h"
+
 #include <algorithm>
 
 namespace vnetfs::dht {
@@ -161,7 +163,8 @@ Task<Result<Page>> RemotePartitionClient::scan_epoch(PartitionNumber partition, 
 
 Task<Result<Outcome>> RemotePartitionClient::apply(PartitionNumber partition, const Command& command,
                                                    Instant deadline) {
-  net::ApplyCommandRequest request{.partition = partition, .command = encode_command(command)};
+  net::ApplyCommandRequest request{.partition = partition,
+                                   .command = encode_command(command, LoopScheduler::payer(env_.loop()))};
   CO_ASSIGN_OR_RETURN(auto response, co_await ask<net::ApplyCommand>(partition, std::move(request), deadline));
   auto outcome = decode<Outcome>(response.outcome);
   if (!outcome.ok()) co_return Error(Code::outcome_unknown, "invalid outcome in a response");

@@ -14,7 +14,7 @@ class SimStepTimer final : public StepTimer {
  public:
   explicit SimStepTimer(const Clock& clock) : clock_(clock) {}
   void start() override {}
-  // At most one step at a time has a cost, so that no party pauses: a dead process has no timers.
+  // Steps take no virtual time, so only the first one of an instant has a cost.
   Duration stop() override {
     if (World::current()->observes_handlers()) return microseconds(200);
     return std::exchange(charged_at_, clock_.now()) != clock_.now() ? microseconds(200) : Duration(0);
@@ -100,6 +100,7 @@ void Process::resume() {
 void Process::disconnect(bool power_cut) {
   dead_ = true;
   clock_.disconnect();
+  scheduler_.end_pauses();
   machine_.drive().abandon_calls(power_cut);
   network_.disconnect(power_cut);
   pool_.disconnect();

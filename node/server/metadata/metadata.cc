@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "base/loop_scheduler.h"
 #include "base/random.h"
 #include "dht/groups/group_recovery.h"
 #include "dht/groups/log_scrub.h"
@@ -324,8 +323,6 @@ dht::DecisionDuty Metadata::duty() const {
 void Metadata::wake_jobs_of(JobScheduler& jobs) {
   jobs_ = &jobs;
   machines_.on_change([this](dht::PartitionNumber partition, dht::SectionSet sections) {
-    // The clients of other nodes need this loop for their commits, so these compete for it.
-    const LoopCharge commit(env_.loop(), LoopClient());
     jobs_->records_changed(partition, sections);
   });
 }

@@ -1,7 +1,6 @@
 // The commit of a change of the namespace. A rule that holds for all changes belongs into commit_batch().
 #include <algorithm>
 
-#include "base/loop_scheduler.h"
 #include "dht/partition/key_space.h"
 #include "node/model/ledger/outbox.h"
 #include "node/server/namespace/change_rules.h"
@@ -130,7 +129,6 @@ Task<Result<CommitOutcome>> TreeTransaction::commit(NamespacePlan& plan, const C
   // After a split, the new part may not know about an operation that was recorded in the old one: look there first.
   if (asked_ && plan.operation_part().depth > asked_->depth) co_return outcome;
   const Instant begun = tree_.env().now();
-  LoopScheduler::note_own_commit(tree_.env().loop());
   auto committed = co_await commit_batch(plan, outcome);
   if (!committed.ok()) {
     if (!committed.is(Code::outcome_unknown)) {

@@ -13,16 +13,17 @@ struct SharedMachine {
 
   // Returns the cores that the greedy one gets.
   double run() const {
+    constexpr std::uint16_t kModest = 1, kGreedy = 2;
     constexpr int kTicks = 10'000;
     constexpr Duration kTick = milliseconds(1);
     ProcessorShares shares(8, [this] { return ThreadTimes{milliseconds(20), milliseconds(scarce ? 20 : 1)}; });
     Instant now = Instant() + seconds(1), paused_until = now;
     double got = 0;
     for (int tick = 1; tick <= kTicks; ++tick, now += kTick) {
-      if (tick % modest_every_ms == 0) EXPECT(shares.charge("modest", {.time = kTick / 10, .waits = 1}, now) <= now);
+      if (tick % modest_every_ms == 0) EXPECT(shares.charge(kModest, {.time = kTick / 10, .waits = 1}, now) <= now);
       shares.count_uncharged(commits, now);
       if (now < paused_until) continue;
-      paused_until = shares.charge("greedy", {kTick, expensive ? kTick : Duration(0), 1, own_commits}, now);
+      paused_until = shares.charge(kGreedy, {kTick, expensive ? kTick : Duration(0), 1, own_commits}, now);
       ++got;
     }
     return got / kTicks;
