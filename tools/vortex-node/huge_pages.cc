@@ -23,6 +23,10 @@ constexpr std::size_t kIdleGrowthMax = 1 * kMiB, kGrowthMin = 32 * kMiB;
 // Well below the 10 s between two scans of khugepaged. It refills what the allocator has returned, which looks like
 // growth, and which the allocator does not return again.
 constexpr int kIdleSeconds = 3;
+// Resident memory that is not in use saves page faults, up to this much or a quarter of what is in use.
+constexpr std::size_t kSpareBytesMax = 160 * kMiB;
+// For so long after it had more, a process does without huge pages.
+constexpr int kFrugalSeconds = 120;
 // Each region is larger than the previous one. Memory beyond the last one comes in small pages.
 constexpr std::size_t kRegionsMax = 256;
 
@@ -55,6 +59,20 @@ void advise_all(int advice) {
   for (Region& region : regions)
     if (void* memory = region.memory) ::madvise(memory, region.size, advice);
 }
+
+// Buffers of many sizes and lifetimes leave gaps, which the allocator keeps for a while, and huge pages for good.
+bool is_wasteful(std::size_t resident) {
+  if (resident <= kSpareBytesMax) return false;
+  std::uint64_t epoch = 1;
+  std::size_t used = 0, size = sizeof(used);
+  mallctl("epoch", nullptr, nullptr, &epoch, sizeof(epoch));
+  return mallctl("stats.active", &used, &size, nullptr, 0) == 0 && used > kSpareBytesMax &&
+         resident > used + std::max(kSpareBytesMax, used / 4);
+}
+
+void release_spare_pages() {
+  mallctl(("arena." + std::to_string(MALLCTL_ARENAS_ALL) + ".purge").c_str(), nullptr, nullptr, nullptr, 0);
+}
 }  // namespace
 
 void enable_huge_pages() {
@@ -81,20 +99,23 @@ void restart_allocator_thread() {
 void adapt_huge_pages() {
   static std::size_t before = 0, least = 0;  // resident bytes: one second ago, and the minimum since it is idle
   static std::size_t disabled = 0;           // regions without huge pages
-  static int idle_seconds = 0;
+  static int idle_seconds = 0, frugal_seconds = 0;
   if (regions_taken == 0) return;
   const std::size_t resident = resident_bytes();
   idle_seconds = resident <= before + kIdleGrowthMax ? idle_seconds + 1 : 0;
   before = resident;
   least = std::min(least, resident);
-  if (idle_seconds >= kIdleSeconds && disabled != regions_taken) {
+  const bool wasteful = is_wasteful(resident);
+  frugal_seconds = wasteful ? kFrugalSeconds : std::max(frugal_seconds - 1, 0);
+  if ((idle_seconds >= kIdleSeconds || frugal_seconds > 0) && disabled != regions_taken) {
     disabled = regions_taken;
     least = resident;
     advise_all(MADV_NOHUGEPAGE);
-  } else if (disabled > 0 && resident >= least + kGrowthMin) {
+  } else if (disabled > 0 && frugal_seconds == 0 && resident >= least + kGrowthMin) {
     disabled = 0;
     advise_all(MADV_HUGEPAGE);
   }
+  if (wasteful) release_spare_pages();
 }
 
 }  // namespace vnetfs

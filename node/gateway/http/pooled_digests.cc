@@ -51,9 +51,9 @@ Task<Status> PooledDigests::wait_for_job() {
 void PooledDigests::start_job() {
   CHECK(!job_->running);
   job_->running = true;
-  std::swap(job_->block, filling_);
-  filling_.clear();
+  job_->block = std::exchange(filling_, {});
   auto done = [job = job_] {
+    job->block = ByteVector();  // a slow client would keep it for long
     job->running = false;
     job->done.wake();
   };
