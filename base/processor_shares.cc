@@ -15,7 +15,7 @@ constexpr double kAveragedSeconds = 0.3;
 // second.
 constexpr double kContentionBegins = 0.2, kContentionFull = 0.35;
 // Limits are full when lighter parties need a processor this often. An occasional request sets no limit.
-constexpr double kBusyWaitsPerSecond = 400;
+constexpr double kBusyWaitsPerSecond = 2000;
 // A party always gets this part of the machine.
 constexpr double kMachineShareMin = 1.0 / 32;
 // It gets as much expensive time as lighter ones, and this part of all their time on top, so that equal ones can grow.

@@ -1,7 +1,7 @@
 #include "net/fair_queue.h"
 
 #include <algorithm>
-#include <array>
+#include <cmath>
 
 #include "base/semaphore.h"
 #include "net/wait_queue.h"
@@ -9,6 +9,29 @@
 namespace vnetfs::net {
 
 namespace {
+
+// The share beside a party that waits for one request all the time. It grows up to the second number beside one that
+// mostly waits for none, since delays cost that party little, while a small window lets few commits share a sync.
+constexpr double kShareBesideOne = 2, kShareBesideIdle = 12;
+
+// How many requests of a party have been under way lately, on average over time.
+class Occupancy {
+ public:
+  explicit Occupancy(Instant now) : at_(now) {}
+  double at(Instant now) const { return requests_ * std::exp(-to_seconds(now - at_) / kAveragedFor); }
+  void add(Duration time, Instant now) {
+    requests_ = at(now) + to_seconds(std::max(time, kRequestTimeMin)) / kAveragedFor;
+    at_ = now;
+  }
+
+ private:
+  static constexpr double kAveragedFor = 0.2;  // seconds
+  // The server does not see the time in the network and in its sockets.
+  static constexpr Duration kRequestTimeMin = std::chrono::microseconds(300);
+
+  double requests_ = 1;
+  Instant at_;
+};
 
 // Finds the multiple of its share that a party can run without queueing inside the server. As in TCP BBR, a short probe
 // with the share alone measures the time of a request, and later rounds are compared with that.
@@ -56,14 +79,18 @@ class SpareCapacity {
 
 class FairQueue::Party {
  public:
-  explicit Party(Env& env) : env_(env), line_(env.loop(), 1), first_(env), active_at_(env.now()) {}
+  explicit Party(Env& env)
+      : env_(env), line_(env.loop(), 1), first_(env), active_at_(env.now()), occupancy_(env.now()) {}
 
   // A flood that delays the requests of a party must not make it look idle.
   bool active() const { return env_.now() - active_at_ < (running_.empty() ? kActiveFor : 10 * kActiveFor); }
-  double demand() const { return demand_; }
+  double share_of_others() const {
+    const double waiting = std::clamp(occupancy_.at(env_.now()), kShareBesideOne / kShareBesideIdle, 1.0);
+    return std::max(demand_ / 2, kShareBesideOne / waiting);
+  }
   // kWindowMax: there is no competition.
   void set_share(double share) {
-    share_ = std::clamp<double>(share, kWindowMin, kWindowMax);
+    share_ = std::min<double>(share, kWindowMax);
     if (share_ == kWindowMax) spare_ = SpareCapacity();
   }
 
@@ -93,7 +120,9 @@ class FairQueue::Party {
     const auto request = running_.extract(number);
     if (!request) return;
     const Instant now = env_.now();
-    if (share_ < kWindowMax) spare_.add(number, std::min(now - request.mapped(), kCountedMax), window(), next_, now);
+    const Duration time = std::min(now - request.mapped(), kCountedMax);
+    occupancy_.add(time, now);
+    if (share_ < kWindowMax) spare_.add(number, time, window(), next_, now);
     first_.notify_one();
   }
 
@@ -130,6 +159,7 @@ class FairQueue::Party {
   std::size_t waiting_ = 0;
   std::uint64_t next_ = 0;
   Instant active_at_;
+  Occupancy occupancy_;
   double demand_ = 1;  // the moving average of its requests that run or wait
   double share_ = kWindowMax;
   SpareCapacity spare_;
@@ -142,16 +172,17 @@ FairQueue::Turn::~Turn() {
 void FairQueue::compare_parties() {
   compare_at_ = env_.now() + milliseconds(5);
   std::erase_if(parties_, [](const auto& each) { return !each.second->active() && each.second.use_count() == 1; });
-  std::array<const Party*, 2> modest{};
-  for (const auto& each : parties_) {
-    const Party* party = each.second.get();
-    for (const Party*& place : modest)
-      if (party && party->active() && (!place || party->demand() < place->demand())) std::swap(place, party);
+  // The two smallest shares that parties leave to others, and the party with the first.
+  double least = kWindowMax, second = kWindowMax;
+  const Party* most_modest = nullptr;
+  for (const auto& [name, party] : parties_) {
+    if (!party->active()) continue;
+    const double share = party->share_of_others();
+    second = std::min(second, std::max(least, share));
+    if (share < least) most_modest = party.get();
+    least = std::min(least, share);
   }
-  for (const auto& each : parties_) {
-    const Party* other = modest[each.second.get() == modest[0] ? 1 : 0];
-    each.second->set_share(other ? other->demand() / 2 : kWindowMax);
-  }
+  for (const auto& [name, party] : parties_) party->set_share(party.get() == most_modest ? second : least);
 }
 
 Task<Result<FairQueue::Turn>> FairQueue::enter(std::string tenant, std::string user) {

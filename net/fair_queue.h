@@ -16,7 +16,7 @@ class FairQueue {
   class Party;
 
  public:
-  static constexpr std::size_t kWindowMin = 2, kWindowMax = 256;
+  static constexpr std::size_t kWindowMax = 256;
   // A request counts for this long at most: it may wait for a slow client, or for another request in this queue.
   static constexpr Duration kCountedMax = milliseconds(100);
   // A party competes for this long after its last request.

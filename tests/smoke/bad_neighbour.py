@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A tenant attacks all nodes with expensive requests. Another one must keep half of its throughput, and disabling the
-attacker may take 2 s. It measures time, so it needs a quiet machine. Each attack takes about 15 s.
+attacker may take 2 s. It measures time, so it needs a quiet machine. Each attack takes about 25 s.
 
 usage: bad_neighbour.py PROGRAMS [ATTACK...]
 """
@@ -22,7 +22,7 @@ from s3_client import S3, digest
 from tenant_figures import start
 from tenants_test import new_tenant
 
-NODES, SECONDS, SHARE_MIN, DISABLING_MAX = 3, 2, 0.5, 2
+NODES, SECONDS, SHARE_MIN, DISABLING_MAX = 3, 3, 0.5, 2
 BUCKET = "/tenants/hostile/bucket"
 SLOW_PATTERN = "*" + "?" * 900 + "!"
 
@@ -155,13 +155,16 @@ def withstands(programs, name):
         modest, boss = new_tenant(cluster, "modest"), new_tenant(cluster, "hostile")
         must(boss.s3.ask("PUT", "/bucket"))
         senders = ATTACKS[name](boss)
-        alone = throughput(modest)
+        before = throughput(modest)
         for send in senders:
             threading.Thread(target=repeat, args=(send, ended), daemon=True).start()
-        share = throughput(modest) / alone
+        beside = throughput(modest)
         begun = time.monotonic()
         cluster.run("tenant", "set", "hostile", "--disable")
         disabling = time.monotonic() - begun
+        ended.set()
+        alone = (before + throughput(modest)) / 2
+    share = beside / alone
     print(f"| {name} | {alone:,.0f}/s | {share:.0%} | {disabling:.2f} s |", flush=True)
     return share >= SHARE_MIN and disabling <= DISABLING_MAX
 

@@ -6,7 +6,7 @@ namespace vnetfs {
 // using small pages. Has no effect without jemalloc.
 void enable_huge_pages();
 // Call it every second: stops using new huge pages while the process does not grow, since each takes 2 MiB even if
-// little of it is used.
+// little of it is used. A process with much more resident memory than it uses also returns the rest.
 void adapt_huge_pages();
 // After fork(), which ends the thread that returns unused memory to the system.
 void restart_allocator_thread();

@@ -20,7 +20,7 @@ struct SharedMachine {
     Instant now = Instant() + seconds(1), paused_until = now;
     double got = 0;
     for (int tick = 1; tick <= kTicks; ++tick, now += kTick) {
-      if (tick % modest_every_ms == 0) EXPECT(shares.charge(kModest, {.time = kTick / 10, .waits = 1}, now) <= now);
+      if (tick % modest_every_ms == 0) EXPECT(shares.charge(kModest, {.time = kTick / 10, .waits = 3}, now) <= now);
       shares.count_uncharged(commits, now);
       if (now < paused_until) continue;
       paused_until = shares.charge(kGreedy, {kTick, expensive ? kTick : Duration(0), 1, own_commits}, now);

@@ -58,6 +58,32 @@ TEST_CASE("a tenant uses the capacity that others leave") {
   EXPECT(loads[1].done > 500);
 }
 
+TEST_CASE("a tenant with an occasional request does not hold back a busy one") {
+  // A commit takes longer beside others, though more of them complete.
+  auto commit = [](Env& env, FairQueue* queue, std::string tenant, Duration pause, int* running,
+                   int* done) -> Task<Status> {
+    for (const Instant until = env.now() + seconds(5); env.now() < until; ++*done) {
+      CO_RETURN_IF_ERROR(co_await sleep_for(env, pause));
+      CO_ASSIGN_OR_RETURN(const FairQueue::Turn turn, co_await queue->enter(tenant));
+      const Duration takes = milliseconds(10 + ++*running);
+      CO_RETURN_IF_ERROR(co_await sleep_for(env, takes));
+      --*running;
+    }
+    co_return Status();
+  };
+  auto run = [](Env& env, decltype(commit) client) -> Task<int> {
+    FairQueue queue(env);
+    BoundedTasks tasks(env.loop(), 100);
+    int running = 0, done = 0, of_other = 0;
+    co_await tasks.start(client(env, &queue, "occasional", milliseconds(200), &running, &of_other));
+    for (int i = 0; i < 16; ++i) co_await tasks.start(client(env, &queue, "busy", Duration(1), &running, &done));
+    const Status ended = co_await tasks.join();
+    co_return ended.ok() ? done : 0;
+  };
+  sim::World world(1);
+  EXPECT(world.run(world.add_machine(), run, commit) > 2400);  // alone 3,077
+}
+
 TEST_CASE("a user that floods a server leaves half of its tenant's share to another user") {
   const auto loads = served_by(4, {{"other", 8}, {"one", 500, milliseconds(10), "greedy"}, {"one", 8}});
   EXPECT(loads[2].done > 400);
