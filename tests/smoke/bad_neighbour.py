@@ -156,21 +156,25 @@ def withstands(programs, name):
         must(boss.s3.ask("PUT", "/bucket"))
         senders = ATTACKS[name](boss)
         before = throughput(modest)
-        for send in senders:
-            threading.Thread(target=repeat, args=(send, ended), daemon=True).start()
+        threads = [threading.Thread(target=repeat, args=(send, ended), daemon=True) for send in senders]
+        for thread in threads:
+            thread.start()
         beside = throughput(modest)
         begun = time.monotonic()
         cluster.run("tenant", "set", "hostile", "--disable")
         disabling = time.monotonic() - begun
         ended.set()
+        for thread in threads:
+            thread.join()
+        draining = time.monotonic() - begun
         alone = (before + throughput(modest)) / 2
     share = beside / alone
-    print(f"| {name} | {alone:,.0f}/s | {share:.0%} | {disabling:.2f} s |", flush=True)
+    print(f"| {name} | {alone:,.0f}/s | {share:.0%} | {disabling:.2f} s | {draining:.1f} s |", flush=True)
     return share >= SHARE_MIN and disabling <= DISABLING_MAX
 
 
 def main(programs, *names):
-    print("| attack | stores alone | beside the attack | disabling |\n|---|---|---|---|")
+    print("| attack | stores alone | beside the attack | disabling | its last request ends |\n|---|---|---|---|---|")
     failed = [name for name in names or ATTACKS if not withstands(programs, name)]
     expect(not failed, "the other tenant suffers from: " + ", ".join(failed))
 

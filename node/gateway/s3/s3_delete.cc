@@ -16,6 +16,7 @@ namespace vnetfs::gateway {
 
 namespace {
 
+constexpr Duration kKeyCheckedEvery = milliseconds(500);
 constexpr std::size_t kDeleteListMax = 1000;
 constexpr std::size_t kDeleteBodyMax = 4 * kMiB;
 constexpr std::size_t kDeletesAtOnce = 16;
@@ -81,6 +82,13 @@ Task<Status> delete_sequentially(S3Request& request, std::vector<ListedDeletion*
   co_return Status();
 }
 
+// A node tells whether the key has been revoked, or its owner disabled, since the request began.
+Task<Status> check_key_still_valid(S3Request& request) {
+  const auto root = co_await request.client.names.stat("/", true, request.client.timeout);
+  if (root.is(Code::unauthenticated) || root.is(Code::expired) || root.is(Code::cancelled)) co_return root.error();
+  co_return Status();
+}
+
 void write_deletion(XmlWriter& xml, const ListedDeletion& one, bool quiet) {
   if (one.result.ok() && quiet) return;
   xml.open(one.result.ok() ? "Deleted" : "Error").add("Key", one.object->key);
@@ -121,6 +129,8 @@ Task<Reply> delete_objects(S3Request& request) {
   CO_RETURN_IF_REFUSED(co_await check_bucket(request));
   std::vector<ListedDeletion> deletions(list->objects.size());
   std::map<std::string_view, std::vector<ListedDeletion*>> by_key;
+  Env& env = request.client.env;
+  Instant key_checked = env.now();
   for (std::size_t i = 0; i < deletions.size(); ++i) {
     deletions[i].object = &list->objects[i];
     const Status permitted = check_may_delete(request, list->objects[i]);
@@ -130,9 +140,12 @@ Task<Reply> delete_objects(S3Request& request) {
       deletions[i].result = permitted.error();
     }
     // A policy can take milliseconds for each key.
-    if (request.settings->access) co_await yield(request.client.env.loop());
+    if (request.settings->access) co_await yield(env.loop());
+    if (env.now() < key_checked + kKeyCheckedEvery) continue;
+    CO_EXPLAIN_IF_ERROR(co_await check_key_still_valid(request), s3::kNoSuchBucket);
+    key_checked = env.now();
   }
-  BoundedTasks tasks(request.client.env.loop(), kDeletesAtOnce);
+  BoundedTasks tasks(env.loop(), kDeletesAtOnce);
   for (auto& of_key : by_key) co_await tasks.start(delete_sequentially(request, std::move(of_key.second)));
   CO_EXPLAIN_IF_ERROR(co_await tasks.join(), s3::kNoSuchKey);
   XmlWriter xml("DeleteResult");
