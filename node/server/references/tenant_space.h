@@ -23,10 +23,10 @@ enum class SpaceUse {
   chunk,
   records,
   history,        // of a change that stores nothing new: the record of its operation, and its events
-  session,        // a client session, its open files and cancelled attempts, and locks within those that it has
   emergency,      // the events of a few changes of access
   removal,        // like `history`, and the record in the trash
-  large_removal,  // of files whose size dwarfs that: counted, but never refused
+  session,        // a client session, its open files and cancelled attempts, and locks within those that it has
+  large_removal,  // of files whose size dwarfs the records of that: counted, but never refused
 };
 
 // This class limits nothing.

@@ -17,8 +17,9 @@ namespace {
 // The allowance has room to replace a small file, or else is a part of the quota; and a fixed part.
 constexpr std::uint64_t kReplacedFileMax = 16 * kMiB, kAllowanceOneIn = 10, kAllowanceFixed = 16 * kMiB;
 // By SpaceUse, in twentieths of the allowance. A store whose chunks have fitted can be committed. Nodes may exceed each
-// limit by one twentieth, which must leave room for renames and removals.
-constexpr std::uint64_t kSpaceMargins[] = {0, 1, 3, 5, 6, 7};
+// limit by one twentieth, which must leave room for renames and removals. Only sessions can use up the last margin,
+// since reading and unlocking depend on it.
+constexpr std::uint64_t kSpaceMargins[] = {0, 1, 3, 5, 6, 9};
 static_assert(std::size(kSpaceMargins) == static_cast<std::size_t>(SpaceUse::large_removal));
 // Abandoned shards are not erased early, so they may take only one in so many parts of the limit.
 constexpr std::uint64_t kStripesOneIn = 8;
@@ -234,7 +235,10 @@ Task<Result<std::shared_ptr<SpaceGuard::Admitted>>> SpaceGuard::admit(AccountPtr
     const QuotaAccount::Verdict verdict = state.judge(request, env_.now());
     if (verdict == QuotaAccount::Verdict::allow) break;
     if (verdict == QuotaAccount::Verdict::refuse) co_return refusal(*account, bytes, use);
-    CO_RETURN_IF_ERROR(co_await await_count(account, deadline));
+    const Status counted = co_await await_count(account, deadline);
+    // Open files must not depend on all partitions. The limits of each key still apply.
+    if (counted.is(Code::busy) && use == SpaceUse::session) break;
+    CO_RETURN_IF_ERROR(counted);
   }
   if (use <= SpaceUse::records && bytes >= account->shortage.bytes) account->shortage = Shortage();
   co_return std::make_shared<Admitted>(account, bytes);

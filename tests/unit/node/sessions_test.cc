@@ -541,7 +541,7 @@ TEST_CASE("locks, open files and the records of requests take the space of a ten
   const AdvisoryLock middle{.session = session, .owner = 1, .begin = 1, .end = 2};
   EXPECT(rig.run([&](Env&) { return locks.unlock(leased, middle, seconds(1), std::nullopt); }).ok());
 
-  space.refused = SpaceUse::removal;
+  space.refused = SpaceUse::session;
   const AdvisoryLock next{.session = session, .owner = 1, .begin = 3, .end = 4}, all{.session = session, .owner = 1};
   EXPECT(!rig.run([&](Env&) { return locks.unlock(leased, next, seconds(1), std::nullopt); }).ok());
   EXPECT(rig.run([&](Env&) { return locks.unlock(leased, all, seconds(1), std::nullopt); }).ok());
