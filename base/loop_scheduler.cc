@@ -44,8 +44,9 @@ constexpr Duration kOrdinaryCost = milliseconds(1);
 constexpr Duration kCostOfWait = std::chrono::microseconds(30);
 // ProcessorShares has a lock, so it is told of so much at once.
 constexpr ProcessorShares::Use kReportedAtOnce{.time = milliseconds(1), .waits = 8};
-// A step for an ordinary request of another process is an overrun beyond this time, and for an expensive one entirely.
-constexpr Duration kRemoteStepFree = std::chrono::microseconds(150);
+// A step is an overrun beyond this time if its request is expensive, or comes from another process. If both hold, it is
+// one entirely.
+constexpr Duration kShortStep = std::chrono::microseconds(150);
 constexpr LoopPayer kExpensivePayer = 0x8000;
 
 LoopPayer party_hash(LoopPayer payer) { return payer & (kExpensivePayer - 1); }
@@ -151,7 +152,8 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Duration cost = waited ? step + kCostOfWait : step, ordinary = std::min(cost, work.ordinary_left);
     work.ordinary_left -= ordinary;
     charge_processors({cost, cost - ordinary, waited}, now);
-    pause_for_excess(std::max(overrun() - before, std::min(step, computed - kComputationFree)), now);
+    pause_for_excess(
+        std::max({overrun() - before, std::min(step, computed - kComputationFree), step - ordinary - kShortStep}), now);
   }
 
   Duration end_remote_step(bool expensive, RemoteStep::Effect effect) {
@@ -161,7 +163,7 @@ class LoopScheduler::Party : public std::enable_shared_from_this<Party> {
     const Instant now = state_.latest_at;
     const Duration cost = step + kCostOfWait;
     charge_processors({cost, expensive ? cost : Duration(0), 1}, now);
-    if (effect == RemoteStep::Effect::reads) pause_for_excess(expensive ? step : step - kRemoteStepFree, now);
+    if (effect == RemoteStep::Effect::reads) pause_for_excess(expensive ? step : step - kShortStep, now);
     return std::max({paused_until_, paid_until_, now}) - now;
   }
 
