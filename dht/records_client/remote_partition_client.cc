@@ -79,7 +79,12 @@ template <class Method>
 Task<Result<typename Method::Response>> RemotePartitionClient::ask_one(net::Target target,
                                                                        typename Method::Request request,
                                                                        Instant until) {
-  if (local_ && target.id == self_) co_return co_await local_->serve(std::move(request), until);
+  if (local_ && target.id == self_) {
+    // A local read need not wait, so a request with thousands of them would hold the loop.
+    if (Method::kInfo.idempotent && LoopScheduler::payer(env_.loop()) != 0)
+      CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
+    co_return co_await local_->serve(std::move(request), until);
+  }
   net::Channel* channel = peers_.connected(target.id, net::purpose_of(Method::kInfo));
   if (!channel) {
     auto made = co_await peers_.channel(std::move(target), net::purpose_of(Method::kInfo), until);

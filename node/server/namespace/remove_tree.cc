@@ -6,6 +6,7 @@
 #include "base/join_or_cancel.h"
 #include "base/loop_scheduler.h"
 #include "base/semaphore.h"
+#include "base/yield.h"
 #include "node/model/schema/object_places.h"
 #include "node/server/namespace/change_steps.h"
 #include "node/server/namespace/namespace.h"
@@ -271,6 +272,7 @@ Task<Status> TreeRemoval::empty_deep(Descent at) {
   // the root from each would take quadratic time.
   Tree::Trash deep_trash;
   while (goes_on()) {
+    co_await yield(tree_.env().loop());  // also for administrators, who take no turns
     CO_ASSIGN_OR_RETURN(Listing listing, co_await list(at.directory(), std::string()));
     if (const auto below = std::ranges::find_if(listing.entries, is_subdirectory); below != listing.entries.end()) {
       CO_RETURN_IF_ERROR(co_await check_no_snapshots(below->entry.id, below->name));
