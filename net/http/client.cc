@@ -42,7 +42,11 @@ class ClientConnection {
       : env_(env), stream_(std::move(stream)), timeout_(timeout), any_progress_(any_progress) {}
   ~ClientConnection() { env_.clock().cancel(timer_); }
 
+  // That of the last request.
+  Traffic traffic() const { return traffic_; }
+
   Task<Status> write(std::string header, const Payload& payload) {
+    traffic_ = payload.traffic;
     transfers_ = payload.length >= kLargeReadMin;
     for (std::uint64_t offset = 0; !header.empty() || offset < payload.length; header.clear()) {
       const MutableBytes piece =
@@ -105,6 +109,7 @@ class ClientConnection {
   std::optional<std::uint64_t> delivered_;  // at the last check
   bool transfers_ = false;                  // the request or its response is large
   bool timed_out_ = false;
+  Traffic traffic_ = Traffic::general;
 };
 
 void Payload::set_body(std::string text) {
@@ -121,8 +126,9 @@ Exchange::Exchange(Exchange&&) noexcept = default;
 
 Exchange::~Exchange() {
   const bool reusable = connection_ && sent_ && parser_.ended() && response().keep_alive && unparsed_.empty();
-  if (reusable && client_.idle_.size() < kIdleConnectionsMax)
-    client_.idle_.push_back({std::move(connection_), client_.env_.now()});
+  if (!reusable) return;
+  if (client_.idle_.size() == kIdleConnectionsMax) client_.idle_.erase(client_.idle_.begin());
+  client_.idle_.push_back({std::move(connection_), client_.env_.now()});
 }
 
 Task<Status> Exchange::receive() {
@@ -193,15 +199,21 @@ Task<Result<std::unique_ptr<ClientConnection>>> Client::connect() {
   co_return std::make_unique<ClientConnection>(env_, std::move(stream), options_.timeout, last_progress_);
 }
 
+std::unique_ptr<ClientConnection> Client::take_idle(Traffic traffic) {
+  while (!idle_.empty() && env_.now() - idle_.front().since > kIdleTimeMax) idle_.erase(idle_.begin());
+  auto matches = [traffic](const Idle& idle) { return idle.connection->traffic() == traffic; };
+  const auto newest = std::find_if(idle_.rbegin(), idle_.rend(), matches);
+  if (newest == idle_.rend()) return nullptr;
+  std::unique_ptr<ClientConnection> connection = std::move(newest->connection);
+  idle_.erase(std::next(newest).base());
+  return connection;
+}
+
 Task<Result<Exchange>> Client::open(const Request& request) {
   CO_ASSIGN_OR_RETURN(const std::string header, request_header(server_, request));
-  while (!idle_.empty() && env_.now() - idle_.front().since > kIdleTimeMax) idle_.erase(idle_.begin());
-  for (bool reused = !idle_.empty();; reused = false) {
-    std::unique_ptr<ClientConnection> connection;
-    if (reused) {
-      connection = std::move(idle_.back().connection);
-      idle_.pop_back();
-    } else {
+  std::unique_ptr<ClientConnection> connection = take_idle(request.traffic);
+  for (bool reused = connection != nullptr;; reused = false) {
+    if (!reused) {
       CO_ASSIGN_OR_RETURN(connection, co_await with_timeout(env_, options_.timeout, connect()));
     }
     Exchange exchange(*this, std::move(connection), request.method == "HEAD");

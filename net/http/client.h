@@ -13,6 +13,10 @@
 
 namespace vnetfs::http {
 
+// TCP takes seconds to find the rate of a distant link, for each connection and direction. So each kind of traffic
+// has connections of its own, and a large transfer continues at the rate of the one before.
+enum class Traffic : std::uint8_t { general, upload, download };
+
 // The bodies of a request and of its response.
 struct Payload {
   std::uint64_t length = 0;
@@ -21,6 +25,7 @@ struct Payload {
   // Takes the body of a successful response, instead of Response::text. A repeated request begins at 0 again.
   std::function<Status(ByteView bytes, std::uint64_t offset)> sink;
   std::size_t text_max = 16 * kMiB;
+  Traffic traffic = Traffic::general;
 
   void set_body(std::string text);
 };
@@ -89,6 +94,8 @@ class Client {
     Instant since;
   };
   Task<Result<std::unique_ptr<ClientConnection>>> connect();
+  // Null if there is none.
+  std::unique_ptr<ClientConnection> take_idle(Traffic traffic);
 
   Env& env_;
   const Url server_;

@@ -1,6 +1,7 @@
 #include "net/s3/bucket.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "base/semaphore.h"
 #include "net/http/digest.h"
@@ -19,21 +20,30 @@ class Bucket::Window {
 
   Task<Result<Permit>> enter(std::size_t bytes) { return bytes_.acquire(bytes); }
   std::uint64_t completed() const { return completed_; }
-  // A transfer has succeeded. `before`: completed() when it began.
-  void note_transfer(std::size_t bytes, std::uint64_t before, Duration took) {
+  bool busy() const { return bytes_.used() > 0; }
+  // A transfer has succeeded. `before`: completed() when it began. `yields`: the other direction has priority.
+  void note_transfer(std::size_t bytes, std::uint64_t before, Duration took, bool yields) {
     completed_ += bytes;
     const double rate = static_cast<double>(completed_ - before) / to_seconds(took + milliseconds(1));
-    bytes_.set_limit(std::max(static_cast<std::size_t>(rate * to_seconds(kTime)), bytes));
+    rate_ = rate_ > 0 ? std::lerp(rate_, rate, kSampleWeight) : rate;
+    // A second transfer fills the round trip between two others. It may be somewhat larger.
+    const std::size_t pair = std::min(bytes * 5 / 2, carried_in(kPairTime));
+    bytes_.set_limit(std::max(bytes, yields ? carried_in(kYieldingTime) : std::max(pair, carried_in(kTime))));
   }
   void open_wide() { bytes_.set_limit(kWidest); }
 
  private:
-  // Measured: on a line of 10 Mbit/s, one to three connections are fastest, and on one of 50 Mbit/s about six.
-  static constexpr Duration kTime = seconds(5);
+  // Measured: on a line of 10 Mbit/s, two connections are fastest, and on one of 50 Mbit/s three.
+  static constexpr Duration kTime = milliseconds(2500), kPairTime = seconds(16), kYieldingTime = seconds(1);
+  // The number of connections should be steady: one that is added to a full link can starve for many seconds.
+  static constexpr double kSampleWeight = 0.25;
   static constexpr std::size_t kFirst = kChunkSizeDefault + kMiB, kWidest = 1024 * kMiB;
+
+  std::size_t carried_in(Duration time) const { return static_cast<std::size_t>(rate_ * to_seconds(time)); }
 
   Semaphore bytes_;
   std::uint64_t completed_ = 0;  // bytes
+  double rate_ = 0;              // bytes per second
 };
 
 Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options)
@@ -64,15 +74,18 @@ Request Bucket::for_object(std::string method, const std::string& key) const {
   return {{}, std::move(method), "/" + name_ + "/" + prefix_ + key};
 }
 
-Task<Result<Response>> Bucket::transfer(const Request& request, std::size_t bytes) {
+Task<Result<Response>> Bucket::transfer(Request& request, std::size_t bytes) {
   if (bytes < kWindowedBytesMin) co_return co_await client_.send(request);
-  Window& window = request.length > 0 ? *uploads_ : *downloads_;
+  const bool upload = request.length > 0;
+  request.traffic = upload ? http::Traffic::upload : http::Traffic::download;
+  Window& window = upload ? *uploads_ : *downloads_;
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await window.enter(bytes));
   const Instant begun = env_.now();
   const std::uint64_t before = window.completed();
   Result<Response> response = co_await client_.send(request);
   if (response.ok()) {
-    window.note_transfer(bytes, before, env_.now() - begun);
+    // Downloads that fill the queue of the link delay the acknowledgements of uploads, which then cannot speed up.
+    window.note_transfer(bytes, before, env_.now() - begun, !upload && uploads_->busy());
   } else if (code_info(response.error().code()).retry_may_help && env_.now() > client_.last_progress() + seconds(2)) {
     // During an outage, requests must not wait for each other's timeouts.
     window.open_wide();

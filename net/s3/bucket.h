@@ -38,7 +38,7 @@ class Bucket {
   class Window;
   Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options);
   // Sends a request that moves so many bytes, when the link has room for it.
-  Task<Result<Response>> transfer(const Request& request, std::size_t bytes);
+  Task<Result<Response>> transfer(Request& request, std::size_t bytes);
   Task<Result<Listing>> list_page(Request request, std::string marker, std::string version_marker);
 
   Env& env_;
