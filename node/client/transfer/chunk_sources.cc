@@ -95,12 +95,21 @@ Task<void> ChunkSources::read_shards(Race& race, Stripe stripe) {
   if (bytes.ok() && !race.won) race.won = std::move(*bytes);
 }
 
-// One member at a time, since each request to the store has a price. Always the same one first, for its cache.
+// One member at a time, since each request to the store has a price. For a part of a chunk, always the same one
+// first, for its cache. Chunks that are read from their beginning stay with one member, whose connections to the store
+// then keep their rate.
 Task<void> ChunkSources::read_tier(Race& race) {
   const StoredRange& range = race.wanted.range;
   holders_.stripes.expects_shards = true;
   if (race.only_in_tier()) race.errors = HolderErrors();
-  for (const NodeId& node : holders_.owners(range.chunk, kTierReadersMax)) {
+  std::vector<NodeId> readers = holders_.owners(range.chunk, kTierReadersMax);
+  const bool streams = range.whole || range.offset == chunker::kHeaderSize;
+  if (streams && tier_reader_ && !holders_.dead(*tier_reader_)) {
+    std::erase(readers, *tier_reader_);
+    readers.insert(readers.begin(), *tier_reader_);
+  }
+  for (const NodeId& node : readers) {
+    if (streams) tier_reader_ = node;
     auto held = co_await holders_.get_tiered(node, range.chunk, range.offset, range.length, kTieredReadTimeout);
     if (held.ok()) {
       race.won = StoredBytes{Buffers(1, held->bytes), (held->form & kFormCompressed) != 0};

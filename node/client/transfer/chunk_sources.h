@@ -50,6 +50,7 @@ class ChunkSources {
   const ReadOptions options_;
   HolderTimes times_;
   StripeReader shards_;
+  std::optional<NodeId> tier_reader_;  // the member that was last asked for a chunk in a tier from its beginning
 };
 
 }  // namespace vnetfs::node

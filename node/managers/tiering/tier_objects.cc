@@ -29,7 +29,7 @@ Task<Status> TierObjects::discard(ChunkId chunk, ChunkRecords::Versioned known) 
 }
 
 Task<Result<TierObject>> TierObjects::upload(ChunkId chunk) {
-  CO_ASSIGN_OR_RETURN(const Permit permit, co_await uploads_.acquire(1));
+  CO_ASSIGN_OR_RETURN(Permit permit, co_await uploads_.acquire(1));
   CO_ASSIGN_OR_RETURN(auto known, co_await records_.read(chunk, kObjectRecordTimeout));
   if (!known.record || known.record->unreferenced_since != 0 || !known.record->readable()) co_return Code::stale;
   TierObject object{.tier = known.record->storage_class};
@@ -48,7 +48,7 @@ Task<Result<TierObject>> TierObjects::upload(ChunkId chunk) {
   object.compressed = source.compressed;
   CO_RETURN_IF_ERROR(co_await records_.put_object(chunk, std::move(known), object, kObjectRecordTimeout));
   kill_point(env_, kill_points::kObjectNamed);
-  const Status recorded = co_await put_and_record(chunk, object, std::move(stored));
+  const Status recorded = co_await put_and_record(chunk, object, std::move(stored), std::move(permit));
   if (recorded.ok()) {
     object.state = ObjectState::verified;
     co_return object;
@@ -60,7 +60,7 @@ Task<Result<TierObject>> TierObjects::upload(ChunkId chunk) {
   co_return recorded.error();
 }
 
-Task<Status> TierObjects::put_and_record(ChunkId chunk, TierObject object, Buffer stored) {
+Task<Status> TierObjects::put_and_record(ChunkId chunk, TierObject object, Buffer stored, Permit uploading) {
   CHECK_MSG(object.state == ObjectState::unverified, "an object must not count before it was read back");
   // Either the removal of the tier finds the object in the record, or this finds the removal.
   CO_RETURN_IF_ERROR(co_await registry_.refresh());
@@ -70,6 +70,8 @@ Task<Status> TierObjects::put_and_record(ChunkId chunk, TierObject object, Buffe
   CO_RETURN_IF_ERROR(co_await store->probe());
   CO_RETURN_IF_ERROR(co_await store->put(chunk, object, std::move(stored)));
   kill_point(env_, kill_points::kObjectUploaded);
+  uploading.release();
+  CO_ASSIGN_OR_RETURN(const Permit reading, co_await read_backs_.acquire(1));
   const auto read_back = co_await store->read_all(chunk, object);
   if (read_back.is(Code::damaged)) store->note_refusal(read_back.error());
   if (!read_back.ok()) co_return read_back.error();

@@ -18,7 +18,8 @@ class TierObjects final : public TierPort {
         registry_(registry),
         files_(files),
         records_(files.chunk_records()),
-        uploads_(env.loop(), kUploadsAtOnce) {}
+        uploads_(env.loop(), kUploadsAtOnce),
+        read_backs_(env.loop(), kReadBacksAtOnce) {}
 
   Task<Result<TierObject>> upload(ChunkId chunk) override;
   Task<Result<bool>> verify(ChunkId chunk, TierObject object) override;
@@ -32,8 +33,8 @@ class TierObjects final : public TierPort {
   Task<Status> erase(ChunkId chunk, TierObject object);
 
  private:
-  // Half of the uploads are being read back, which takes the other direction of the link.
-  static constexpr std::size_t kUploadsAtOnce = 12, kCachedBytes = 32 * kMiB;
+  // Reading back takes the other direction of the link. An object that waits for it holds no memory.
+  static constexpr std::size_t kUploadsAtOnce = 8, kReadBacksAtOnce = 6, kCachedBytes = 32 * kMiB;
   static constexpr Duration kReadTimeout = seconds(25);
 
   // Reads the chunk into one buffer and compares it with its id: wrong bytes would replace an object, and be blamed on
@@ -41,14 +42,15 @@ class TierObjects final : public TierPort {
   Task<Result<StoredBytes>> read_from_nodes(ChunkId chunk);
   // Erases what an earlier attempt has left. The chunk has just been read from the nodes of this record.
   Task<Status> discard(ChunkId chunk, ChunkRecords::Versioned known);
-  Task<Status> put_and_record(ChunkId chunk, TierObject object, Buffer stored);
+  // Releases `uploading` when the bytes are in the store.
+  Task<Status> put_and_record(ChunkId chunk, TierObject object, Buffer stored, Permit uploading);
   Task<Result<Buffer>> read_range(ChunkId chunk, TierObject object, std::size_t offset, std::size_t length);
 
   Env& env_;
   TierRegistry& registry_;
   FilesStack& files_;
   ChunkRecords& records_;
-  Semaphore uploads_;
+  Semaphore uploads_, read_backs_;
   // Compressed chunks, of which a reader asks for the index first, and then for blocks.
   LruCache<decltype(TierObject::nonce), Buffer> cache_{kCachedBytes};
 };
