@@ -54,6 +54,9 @@ Error Caller::denied(std::string_view action, const Path& path) const {
   std::string text = "permission denied: key \"" + name + "\" cannot " + std::string(action) + " " + path.to_string();
   if (belongs_to_tenant() && tenant_of_path(path.to_string()).empty())
     text += "; the files of its tenant are in " + tenant_root(rights->identity().tenant);
+  auto withdrawn = [&](Permission right) { return rights->own().allow(right, path.to_string()) && !may(right, path); };
+  if (rights && (withdrawn(Permission::read) || withdrawn(Permission::write)))
+    text += "; a bucket policy limits its rights there";
   return Error(Code::permission_denied, Reason::missing_right, text);
 }
 
