@@ -140,6 +140,7 @@ def passwords(cluster, ada):
     change = "user", "set", "ada", "--password-file", cluster.file("new")
     ada.refused(*change, because="requires the old one")
     ada.refused(*change, "--old-password-file", "-", stdin=b"wrong horse\n", because="is wrong")
+    ada.refused(*change, because="an administrator can do it for you")
     ada.run(*change, "--old-password-file", "-", stdin=b"correct horse\n")
     expect(listing("ada", "battery staple") == 200 and listing("ada", "correct horse") != 200, "a user changes the password")
     for name in os.listdir(cluster.data):

@@ -120,6 +120,7 @@ std::string administration_hint(const Error& error) {
   if (error.is(Reason::needs_read_all)) return "an administrator can create such a key: vortex key create r:/";
   if (error.is(Reason::missing_right)) return kUseOtherKey;
   if (error.is(Reason::other_tenant)) return "write the name as TENANT/NAME";
+  if (error.is(Reason::not_owner)) return "an administrator can do it for you";
   return "use an administration key, such as root.key of the first node";
 }
 

@@ -362,7 +362,7 @@ Status AccessChanges::check_own_password(const std::string& verified) const {
   if (present == records_.keys.end())
     return Error(Code::permission_denied, "permission denied: only an administrator sets the first password of a user");
   if (present->first == verified) return Status();
-  return Error(Code::permission_denied,
+  return Error(Code::permission_denied, Reason::not_owner,
                "permission denied: changing your password requires the old one (use --old-password-file)");
 }
 

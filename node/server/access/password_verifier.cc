@@ -17,7 +17,7 @@ PasswordVerifier::PasswordVerifier(Env& env, AccessRegistry& registry)
     : env_(env), registry_(registry), next_attempts_(kAccountsMax), hashing_(env.loop(), 1) {}
 
 Task<Result<std::string>> PasswordVerifier::verify(std::string user, std::string password, Instant deadline) {
-  const Error wrong(Code::permission_denied, "permission denied: the old password is wrong");
+  const Error wrong(Code::permission_denied, Reason::not_owner, "permission denied: the old password is wrong");
   if (!check_account_name(user).ok() || !check_password(password).ok()) co_return wrong;
   const Instant turn = std::max(env_.now(), next_attempts_[user]);
   if (turn - env_.now() > kPasswordWaitMax)

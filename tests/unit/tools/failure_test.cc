@@ -54,6 +54,7 @@ TEST_CASE("hints depend on what was attempted, and on the state of the cluster")
 TEST_CASE("root.key is recommended only if no lesser key would do") {
   auto hint = [](Reason why) { return administration_hint(Error(Code::permission_denied, why, "any words")); };
   EXPECT(hint(Reason::none).find("root.key") != std::string::npos);
+  EXPECT_EQ(hint(Reason::not_owner), "an administrator can do it for you");
   EXPECT(hint(Reason::needs_read_all).ends_with("vortex key create r:/"));
   EXPECT(hint(Reason::missing_right).starts_with("use an access key with this"));
 }
