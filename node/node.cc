@@ -254,7 +254,7 @@ SpaceGuard& Node::Parts::open_space_guard() {
   footprints =
       std::make_unique<FootprintCounter>(dispatcher, *membership, metadata->host(), managers->free_space(), self);
   auto report = [this](std::string text) { managers->events().add("tenant", std::move(text)); };
-  space_guard = std::make_unique<SpaceGuard>(files->tree(), *footprints, report);
+  space_guard = std::make_unique<SpaceGuard>(files->tree(), *footprints, report, status->problems_of("tenants"));
   files->tree().tenant_space = space_guard.get();
   files->chunk_records().tenant_space = space_guard.get();
   files->chunk_service().tenant_space = space_guard.get();
@@ -432,7 +432,6 @@ Task<Result<std::vector<std::string>>> Node::list_names(std::string path, std::s
 Task<Result<net::EncodedChunk>> Node::encode_chunk(std::string key, net::EncodeChunkRequest request, Buffer stored,
                                                    Duration timeout) {
   const std::optional<net::PeerInfo> client = parts_->membership->server().client_with(key);
-  if (client) parts_->tenants->count(*client, stored.size(), 0);
   auto rights = client ? client->rights : nullptr;
   if (!client) {
     CO_ASSIGN_OR_RETURN(const net::AccessKey found, co_await find_access_key(key));
@@ -452,7 +451,7 @@ Task<Result<net::Reply<net::ReadChunk>>> Node::read_chunk(std::string key, net::
   if (!client) co_return Code::unreachable;
   const net::RequestContext context(nullptr, &*client, parts_->env.now() + timeout, 0, Buffer());
   auto read = co_await with_timeout(parts_->env, timeout, parts_->files->chunk_service().read(context, request));
-  if (read.ok()) parts_->tenants->count(*client, 0, read->payload.size());
+  if (read.ok()) parts_->tenants->count_sent(*client, read->payload.size());
   co_return read;
 }
 const std::string& Node::waits_for() const { return parts_->membership->start_check().reason(); }

@@ -7,6 +7,7 @@
 #include "node/client/remote/remote_trash.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
+#include "tests/scenarios/tenant_observer.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
@@ -161,6 +162,23 @@ class SpaceAttacks {
   Task<Status> trashed(std::string path) {
     CO_RETURN_IF_ERROR(co_await store(path, kPiece));
     co_return co_await remove(path);
+  }
+  // Also checks what the operator sees: the bill, and a warning until there is room.
+  Task<Status> trashed_and_observed(std::string path) {
+    TenantObserver seen{run_.world(), plan_.nodes, admin_, "acme"};
+    const std::uint64_t billed_before = seen.billed(), received_before = seen.received();
+    const Status done = co_await trashed(path);
+    const std::uint64_t bill = seen.billed() - billed_before;
+    if (bill > (plan_.nodes + 1) * kPiece || (done.ok() && bill < kPiece))
+      co_return Error(Code::failed, "a store is billed with " + std::to_string(bill) + " bytes");
+    if (seen.received() - received_before > 26 * plan_.nodes * kPiece)
+      co_return Error(Code::failed, "a refused chunk is sent too often");
+    if (!done.is(Code::no_space)) co_return done;
+    CO_RETURN_IF_ERROR(co_await seen.expect_warnings(1));
+    CO_RETURN_IF_ERROR(co_await node::set_quota(admin_.names, kRoot, 16 * kQuota, std::nullopt, kTimeout));
+    CO_RETURN_IF_ERROR(co_await seen.expect_warnings(0));
+    CO_RETURN_IF_ERROR(co_await node::set_quota(admin_.names, kRoot, kQuota, std::nullopt, kTimeout));
+    co_return done;
   }
   Task<Status> trashed_inline(std::string path) {
     CO_RETURN_IF_ERROR(co_await store(path, 60 * kKiB));
@@ -485,7 +503,8 @@ class SpaceAttacks {
 
 // Each seed takes one pair.
 const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
-    {{"unfinished stores", &SpaceAttacks::unfinished, kPiece}, {"removed files", &SpaceAttacks::trashed, kPiece}},
+    {{"unfinished stores", &SpaceAttacks::unfinished, kPiece},
+     {"removed files", &SpaceAttacks::trashed_and_observed, kPiece}},
     {{"files of an administrator", &SpaceAttacks::stored_by_others, kPiece},
      {"revoked keys", &SpaceAttacks::revoked_keys, 60 * kKiB, true}},
     {{"unrecorded chunks", &SpaceAttacks::unrecorded, kPiece / kCopies},

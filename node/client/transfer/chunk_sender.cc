@@ -20,6 +20,11 @@ constexpr Duration kAskOwnersAgain = milliseconds(200);
 // Longer than nodes let a tenant wait for its garbage to be erased.
 constexpr Duration kTenantSpaceAwaited = seconds(90);
 
+// Each attempt sends the whole chunk. Garbage usually makes room within 25 s, or not at all.
+Duration pause_for_tenant_space(Duration waited) {
+  return waited < seconds(25) ? std::min<Duration>(2 * waited, seconds(2)) : seconds(8);
+}
+
 // Errors after which the same node may accept the chunk a moment later.
 bool for_now(const Error& error) {
   return error.is(Code::unreachable) || error.is(Code::busy) || error.is(Code::closed) || error.is(Code::timed_out);
@@ -246,7 +251,7 @@ Task<Status> ChunkSender::stage_copies(PendingChunk& pending) {
     } else if (race.last.is(Code::no_space) || race.last.is(Code::permission_denied)) {
       co_return race.last;
     } else if (race.last.is(Reason::tenant_overuse) && env_.now() < begun + kTenantSpaceAwaited) {
-      CO_RETURN_IF_ERROR(co_await sleep_for(env_, seconds(1)));
+      CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause_for_tenant_space(env_.now() - begun)));
     } else if ((!for_now(race.last) && !may_appear) || env_.now() >= retry_until) {
       const std::size_t counted = narrow ? spread(pending).distinct(narrow) : pending.copies();
       co_return Error(Code::too_few_nodes,
@@ -310,8 +315,8 @@ Task<Status> ChunkSender::ask_owners(Race& race) {
     if (next != before && too_narrow(pending)) continue;  // the substitute may have failed at once
     if (race.running == 0 || (race.timeouts > 1 && enough(pending))) break;
     // The requests that still run may wait for a dead node, and leave no time for another attempt.
-    if ((next == owners.size() || race.wave > 0) && !enough(pending) && !race.busy.empty() &&
-        env_.now() < race.retry_until) {
+    const bool asks_early = next == owners.size() && !race.last.is(Reason::tenant_overuse);
+    if ((asks_early || race.wave > 0) && !enough(pending) && !race.busy.empty() && env_.now() < race.retry_until) {
       ++race.running;
       group.spawn(send_to(race, race.busy.front()));
     }

@@ -31,6 +31,10 @@ constexpr Duration kGarbageAwaited = seconds(60), kShortageEndsAfter = seconds(2
 constexpr Duration kReviewAwaited = seconds(1);
 constexpr std::uint32_t kShortageRetryMs = 500;
 constexpr Duration kRefusalReportedEvery = std::chrono::minutes(10);
+// Shorter waits for garbage are normal.
+constexpr Duration kFullAfter = seconds(30), kFullCountedEvery = seconds(10);
+// A store that has failed gives its room back, but the next one would fail, too.
+constexpr Duration kFailedWriteRemembered = std::chrono::minutes(10);
 // For the pause after a count (QuotaAccount::kPausePerRecord): 2 ms for each member, and more while writes must wait.
 constexpr std::uint64_t kWorkPerMember = 500, kWorkInShortage = 12'500;
 // Events stay for ever, so a user's changes of access may take only a part of the allowance in each period.
@@ -84,18 +88,26 @@ struct SpaceGuard::Account {
     const std::uint64_t base = use >= SpaceUse::history ? std::max(limit(), least.value_or(0)) : limit();
     return base + allowance() / QuotaAccount::kUncountedOneIn * kSpaceMargins[static_cast<int>(use)];
   }
+  bool is_near_limit() const { return state.usage().bytes > limit() - allowance() / 2; }
+  bool lacks_room(Instant now) const {
+    if (!is_limited()) return false;
+    return state.usage().bytes + refused_bytes > limit() || (is_near_limit() && now < failed + kFailedWriteRemembered);
+  }
 
   const std::string name;
   const std::uint64_t tag;
+  std::int64_t created_ns = 0;
   std::uint64_t quota = kUnlimited;
   Instant quota_read = Instant::min(), reported_until = Instant::min();
   CountedFootprint footprint;
   std::optional<std::uint64_t> least;  // of the counts under this quota, also those before this node has begun
   QuotaAccount state;
   Shortage shortage;
+  std::uint64_t refused_bytes = 0;  // of the last refusal
+  Instant failed = Instant::min();  // the last `no_space`
   std::map<std::string, PeriodBudget> user_events;
   PeriodBudget admin_emergency, user_emergency;
-  bool counting = false;
+  bool counting = false, watched = false;
   Event counted;
 };
 
@@ -113,11 +125,15 @@ struct SpaceGuard::Admitted {
   std::function<void()> at_end;
 };
 
-SpaceGuard::SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report)
+SpaceGuard::SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report,
+                       net::ReportProblems report_problems)
     : env_(tree.env()),
       tree_(tree),
       counter_(counter),
       report_(std::move(report)),
+      report_problems_(std::move(report_problems)),
+      full_count_(
+          env_.metrics().gauge("vortex_tenants_full", "Tenants whose writes this node refuses for lack of space")),
       accounts_(2 * kAccountsMax),
       counts_(env_.loop()) {
   counter_.least_count = [this](const net::CountFootprintRequest& request) -> std::optional<std::uint64_t> {
@@ -137,6 +153,7 @@ Task<void> SpaceGuard::stop() {
 void SpaceGuard::introduce(const KeyIdentity& client) {
   AccountPtr& account = accounts_[*tenant_tag(client)];
   if (!account) account = std::make_shared<Account>(env_.loop(), client);
+  account->created_ns = client.tenant_created_ns;
 }
 
 void SpaceGuard::ask_for_count(const AccountPtr& account) {
@@ -163,7 +180,7 @@ Task<void> SpaceGuard::count(AccountPtr account) {
   if (account->is_limited() && !counts_.cancelled()) {
     const bool waits = env_.now() < account->shortage.until;
     net::CountFootprintRequest request{.tenant = account->tag, .quota = account->quota};
-    if (state.usage().bytes > account->limit() - account->allowance() / 2) request.need = net::SpaceNeed::soon;
+    if (account->is_near_limit()) request.need = net::SpaceNeed::soon;
     if (waits) request.need = net::SpaceNeed::now;
     state.begin_count();
     co_await counter_.count(request, account->footprint);
@@ -203,11 +220,35 @@ Task<Result<SpaceGuard::AccountPtr>> SpaceGuard::limited_account(TenantTag tenan
   co_return AccountPtr();
 }
 
+Task<void> SpaceGuard::watch(AccountPtr account) {
+  const Instant begun = env_.now();
+  while (account->watched) {
+    Status counted = co_await sleep_for(env_, kFullCountedEvery);
+    if (counted.ok()) counted = co_await await_count(account, env_.now() + kAdmittedWithin);
+    if (counted.is(Code::cancelled)) co_return;
+    account->watched = account->lacks_room(env_.now());
+    report_full(account->name, account->watched && env_.now() >= begun + kFullAfter);
+  }
+}
+
+// All nodes report one warning with the same text, so tenants cannot displace other problems from a status report.
+void SpaceGuard::report_full(const std::string& tenant, bool full) {
+  full_.erase(tenant);
+  if (full) full_.insert(tenant);
+  full_count_.set(full_.size());
+  if (full_.empty()) return report_problems_({});
+  const std::string& first = *full_.begin();
+  report_problems_({net::Problem{"a tenant has used up its space, so its writes fail",
+                                 "let " + first + " run 'vortex trash empty " + tenant_root(first) +
+                                     "', or raise its quota; 'vortex events' names all such tenants"}});
+}
+
 Error SpaceGuard::refusal(Account& account, std::uint64_t bytes, SpaceUse use) {
   const Instant now = env_.now();
   Shortage& shortage = account.shortage;
   if (shortage.until <= now) shortage = {.since = now, .bytes = bytes};
   shortage.until = now + kShortageEndsAfter;
+  account.refused_bytes = bytes;
   const std::string why = "the tenant " + account.name + " occupies the " + format_size(account.limit()) +
                           " that its quota allows for files, metadata, ledger, trash and unfinished stores; " +
                           "empty its trash, wait, or raise its quota";
@@ -219,6 +260,7 @@ Error SpaceGuard::refusal(Account& account, std::uint64_t bytes, SpaceUse use) {
   if (use == SpaceUse::session) return Error(Code::too_large, Reason::tenant_overuse, why);
   if (now < shortage.since + kGarbageAwaited)
     return Error(Code::busy, Reason::tenant_overuse, why).with_retry_after(kShortageRetryMs);
+  account.failed = now;
   return Error(Code::no_space, Reason::tenant_overuse, why);
 }
 
@@ -234,7 +276,10 @@ Task<Result<std::shared_ptr<SpaceGuard::Admitted>>> SpaceGuard::admit(AccountPtr
     if (state.count_is_due(request, env_.now())) ask_for_count(account);
     const QuotaAccount::Verdict verdict = state.judge(request, env_.now());
     if (verdict == QuotaAccount::Verdict::allow) break;
-    if (verdict == QuotaAccount::Verdict::refuse) co_return refusal(*account, bytes, use);
+    if (verdict == QuotaAccount::Verdict::refuse) {
+      if (!counts_.cancelled() && !std::exchange(account->watched, true)) counts_.spawn(watch(account));
+      co_return refusal(*account, bytes, use);
+    }
     const Status counted = co_await await_count(account, deadline);
     // Open files must not depend on all partitions. The limits of each key still apply.
     if (counted.is(Code::busy) && use == SpaceUse::session) break;
@@ -277,9 +322,19 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_access_change(TenantT
   co_return space;
 }
 
+TenantSpace::Reservation SpaceGuard::chunk_admitted(TenantTag tenant, std::uint64_t bytes, Reservation space) {
+  const AccountPtr* account = tenant ? accounts_.find(*tenant) : nullptr;
+  if (account == nullptr || !on_chunk_admitted) return space;
+  KeyIdentity sender;
+  sender.tenant = (*account)->name;
+  sender.tenant_created_ns = (*account)->created_ns;
+  on_chunk_admitted(sender, bytes);
+  return space;
+}
+
 Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) {
   CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
-  if (!account) co_return Reservation();
+  if (!account) co_return chunk_admitted(tenant, bytes, Reservation());
   const std::shared_ptr<UnrecordedChunks> unrecorded = counter_.unrecorded(*tenant);
   if (unrecorded->size() >= kUnrecordedChunksMax) {
     counter_.review_unrecorded(*tenant, true);
@@ -292,21 +347,21 @@ Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_copy(TenantTag tenant
     CO_ASSIGN_OR_RETURN(admitted, co_await admit(account, share, SpaceUse::chunk));
   }
   admitted->at_end = [unrecorded, chunk, bytes] { unrecorded->add(UnrecordedChunks::Kind::copy, chunk, bytes); };
-  co_return Reservation(std::move(admitted));
+  co_return chunk_admitted(tenant, bytes, std::move(admitted));
 }
 
 Task<Result<TenantSpace::Reservation>> SpaceGuard::reserve_stripe(TenantTag tenant, ChunkId chunk,
                                                                   std::uint64_t bytes) {
   const Error as_copies(Code::permission_denied, "near its limit, a tenant must store new chunks as copies");
   CO_ASSIGN_OR_RETURN(const AccountPtr account, co_await limited_account(tenant));
-  if (!account) co_return Reservation();
+  if (!account) co_return chunk_admitted(tenant, bytes, Reservation());
   const auto admitted = co_await admit(account, bytes, SpaceUse::chunk);
   if (admitted.is(Code::cancelled)) co_return admitted.error();
   const std::shared_ptr<UnrecordedChunks> unrecorded = counter_.unrecorded(*tenant);
   const std::uint64_t bytes_max = account->limit() / (kStripesOneIn * counter_.members());
   if (!admitted.ok() || unrecorded->bytes(UnrecordedChunks::Kind::stripe) + bytes > bytes_max) co_return as_copies;
   unrecorded->add(UnrecordedChunks::Kind::stripe, chunk, bytes);
-  co_return Reservation(*admitted);
+  co_return chunk_admitted(tenant, bytes, *admitted);
 }
 
 }  // namespace vnetfs::node

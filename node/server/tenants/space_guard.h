@@ -3,7 +3,9 @@
 #pragma once
 
 #include <functional>
+#include <set>
 
+#include "net/messages/problem.h"
 #include "node/server/namespace/tree.h"
 #include "node/server/references/tenant_space.h"
 #include "node/server/tenants/footprint_counter.h"
@@ -16,7 +18,8 @@ std::uint64_t footprint_allowance(std::uint64_t quota);
 class SpaceGuard final : public TenantSpace {
  public:
   // The arguments must outlive it. `report` gets the text of an event.
-  SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report);
+  SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report,
+             net::ReportProblems report_problems);
   Task<void> stop();
 
   // Call it before each request of a tenant: only this tells which tree belongs to a tag.
@@ -28,6 +31,9 @@ class SpaceGuard final : public TenantSpace {
   Task<Result<Reservation>> reserve_stripe(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
   // For the events of a change of accounts, keys or bucket policies. `user` is empty for an administrator.
   Task<Result<Reservation>> reserve_access_change(TenantTag tenant, std::string user, std::uint64_t bytes);
+
+  // Called for each copy or stripe of a tenant that was not refused.
+  std::function<void(const KeyIdentity&, std::uint64_t bytes)> on_chunk_admitted;
 
  private:
   struct Account;
@@ -41,11 +47,18 @@ class SpaceGuard final : public TenantSpace {
   void ask_for_count(const AccountPtr& account);
   Task<Status> await_count(AccountPtr account, Instant deadline);
   Task<void> count(AccountPtr account);
+  // Counts after a refusal until the tenant has room, also if it has stopped writing.
+  Task<void> watch(AccountPtr account);
+  void report_full(const std::string& tenant, bool full);
+  Reservation chunk_admitted(TenantTag tenant, std::uint64_t bytes, Reservation space);
 
   Env& env_;
   Tree& tree_;
   FootprintCounter& counter_;
   const std::function<void(std::string)> report_;
+  const net::ReportProblems report_problems_;
+  std::set<std::string> full_;
+  Gauge& full_count_;
   LruCache<std::uint64_t, AccountPtr> accounts_;
   TaskGroup counts_;
 };

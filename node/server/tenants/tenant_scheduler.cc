@@ -30,6 +30,12 @@ Traffic traffic_of(const net::MethodInfo& method) {
   return chunk || method.priority == net::Priority::bulk ? Traffic::chunk : Traffic::request;
 }
 
+// A chunk is billed only when it is admitted.
+bool brings_chunk(const net::MethodInfo& method) {
+  const std::string_view name = method.name;
+  return name == "PutChunk" || name == "EncodeChunk";
+}
+
 // Null unless the client belongs to a tenant. The rights of a connection can be replaced at any time.
 std::shared_ptr<const KeyIdentity> tenant_identity(const net::PeerInfo& client) {
   if (client.tenant().empty()) return nullptr;
@@ -54,6 +60,9 @@ TenantScheduler::TenantScheduler(Env& env, net::Dispatcher& dispatcher, dht::Mem
       space_(space),
       queue_(env) {
   dispatcher.on<net::AwaitBandwidth>(&TenantScheduler::await_bandwidth, this);
+  space_.on_chunk_admitted = [this](const KeyIdentity& client, std::uint64_t bytes) {
+    meter_.add(client, {.bytes_in = bytes});
+  };
   membership.server().schedule_with(*this);
 }
 
@@ -120,7 +129,8 @@ Task<Status> TenantScheduler::run(const net::PeerInfo& client, const net::Method
   CO_ASSIGN_OR_RETURN(const net::FairQueue::Turn turn, co_await queue_.enter(party, payer.user));
   const LoopCharge charge(env_.loop(), payer);
   CO_RETURN_IF_ERROR(co_await next_turn(env_.loop()));
-  if (tenant) meter_.add(*of, net::TenantTraffic{.requests = traffic == Traffic::request, .bytes_in = bytes});
+  if (tenant && !brings_chunk(method))
+    meter_.add(*of, net::TenantTraffic{.requests = traffic == Traffic::request, .bytes_in = bytes});
   co_await std::move(handler);
   co_return Status();
 }
@@ -130,13 +140,13 @@ void TenantScheduler::responded(const net::PeerInfo& client, const net::MethodIn
   const Traffic traffic = of ? traffic_of(method) : Traffic::watch;
   if (traffic == Traffic::request) find(of->tenant)->messages.charge(bytes, of->bytes_per_s);
   if (traffic == Traffic::chunk) find(of->tenant)->copies.charge(bytes, copies_rate(*of));
-  if (traffic >= Traffic::chunk) count(client, 0, bytes);
+  if (traffic >= Traffic::chunk) count_sent(client, bytes);
 }
 
-void TenantScheduler::count(const net::PeerInfo& client, std::size_t bytes_in, std::size_t bytes_out) {
+void TenantScheduler::count_sent(const net::PeerInfo& client, std::size_t bytes) {
   const std::shared_ptr<const KeyIdentity> of = tenant_identity(client);
   if (!of) return;
-  meter_.add(*of, {.bytes_in = bytes_in, .bytes_out = bytes_out});
+  meter_.add(*of, {.bytes_out = bytes});
 }
 
 Task<Status> TenantScheduler::admit_relayed(const KeyIdentity& client, std::size_t bytes) {
@@ -144,7 +154,6 @@ Task<Status> TenantScheduler::admit_relayed(const KeyIdentity& client, std::size
   const std::shared_ptr<Tenant> tenant = find(client.tenant);
   space_.introduce(client);
   tenant->copies.charge(bytes, copies_rate(client));
-  meter_.add(client, {.bytes_in = bytes});
   co_return Status();
 }
 

@@ -20,8 +20,8 @@ class TenantScheduler final : public net::RequestScheduler {
   Task<Status> run(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes,
                    Task<void> handler) override;
   void responded(const net::PeerInfo& client, const net::MethodInfo& method, std::size_t bytes) override;
-  // Counts the chunks that the node's own gateway transfers without a connection.
-  void count(const net::PeerInfo& client, std::size_t bytes_in, std::size_t bytes_out);
+  // Counts the chunks that the node's own gateway reads without a connection.
+  void count_sent(const net::PeerInfo& client, std::size_t bytes);
   // Charges relayed copies as if the tenant had sent them. Its next chunks wait for that, on its own connection.
   Task<Status> admit_relayed(const KeyIdentity& client, std::size_t bytes);
 
