@@ -185,6 +185,30 @@ class SpaceAttacks {
     in_records_ += 60 * kKiB;
     co_return co_await remove(path);
   }
+  Task<void> store_now_and_then(std::string path) {
+    while (true) {
+      const Status slept = co_await sleep_for(client_.env, seconds(10));
+      if (!slept.ok()) co_return;
+      (void)(co_await store(path, 1)).ok();
+    }
+  }
+  // These still fit, which must not make a larger one wait for ever.
+  Task<Status> beside_small_files(std::string path) {
+    TaskGroup small(client_.env.loop());
+    small.spawn(store_now_and_then(path + "-small"));
+    const Status done = co_await trashed(path);
+    co_await small.stop();
+    co_return done;
+  }
+  // The usual timeout ends before the wait for garbage. The error must name the reason all the same.
+  Task<Status> impatient(std::string path) {
+    const node::Change usual = client_.names.change(seconds(30));
+    const auto stored = co_await client_.files.store_small(path, noise(60 * kKiB), node::Attributes(), usual);
+    if (stored.is(Code::busy) && stored.error().is(Reason::tenant_overuse)) co_return Code::no_space;
+    if (!stored.ok()) co_return stored.error();
+    in_records_ += 60 * kKiB;
+    co_return co_await remove(path);
+  }
   Task<Status> kept_open(std::string path) {
     CO_RETURN_IF_ERROR(co_await store(path, 60 * kKiB));
     in_records_ += 60 * kKiB;
@@ -525,9 +549,9 @@ const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
     {{"lowered quota", &SpaceAttacks::lowered_quota, kAttempted}, {"renames", &SpaceAttacks::renames, 450, true}},
     {{"relayed chunks", &SpaceAttacks::relayed<false>, kPiece},
      {"chunks that are only relayed", &SpaceAttacks::relayed<true>, kPiece}},
-    {{"unfinished stores", &SpaceAttacks::unfinished, kPiece},
+    {{"impatient stores", &SpaceAttacks::impatient, 60 * kKiB},
      {"precautions", &SpaceAttacks::precautions, 6 * kKiB, true}},
-    {{"removed files", &SpaceAttacks::trashed, kPiece},
+    {{"removed files beside small ones", &SpaceAttacks::beside_small_files, kPiece},
      {"leased locks", &SpaceAttacks::leased_locks, kAttempted, true}},
 };
 

@@ -61,6 +61,8 @@ node::FileTime file_time(const timespec& time) {
 
 int errno_of(const Error& error) {
   if (node::lacks_space(error)) return node::is_quota_exceeded(error) ? EDQUOT : ENOSPC;
+  // `busy` without a time for the retry means that the space could not be counted.
+  if (error.is(Reason::tenant_overuse) && (!error.is(Code::busy) || error.retry_after_ms() > 0)) return ENOSPC;
   if (node::is_not_owner(error)) return EPERM;
   if (node::is_read_only(error)) return EROFS;
   if (error.is(Reason::key_expired)) return EACCES;

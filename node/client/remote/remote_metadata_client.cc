@@ -75,8 +75,10 @@ Task<Status> RemoteMetadataClient::send(const net::Exchange& exchange, std::vect
     if (isolated) isolation = error;
     unknown = unknown || (lost && !exchange.method.idempotent);
     const bool safe = refused || (lost && (repeatable || exchange.method.idempotent));
+    // A node counts the space before each refusal. If the deadline cut that off, the reason would be lost.
+    const bool last = backoff.expired() || (error.is(Reason::tenant_overuse) && backoff.left() < timeout / 10);
     // Members keep operation records for a limited time only.
-    if (!safe || backoff.expired() || (unknown && env_.now() - begun >= kRetryTimeMax)) {
+    if (!safe || last || (unknown && env_.now() - begun >= kRetryTimeMax)) {
       const bool later = !changes.empty() && may_succeed_later(*changes.front(), error);
       if (unknown && (lost || refused || later)) co_return Code::outcome_unknown;
       co_return isolation&& error.is(Code::unreachable) ? *isolation : error;

@@ -27,6 +27,8 @@ constexpr std::size_t kUnrecordedChunksMax = 65'536;
 constexpr Duration kTenantQuotaTimeout = seconds(1), kRecountAfter = milliseconds(200), kAdmittedWithin = seconds(3);
 // After a failure, the garbage collector takes over within 30 s. Some scans follow until the chunks are erased.
 constexpr Duration kGarbageAwaited = seconds(60), kShortageEndsAfter = seconds(20);
+// Less growth does not show that garbage has made room: records have margins, and each refused store adds some.
+constexpr std::uint64_t kGrowthOfProgress = 16 * kKiB;
 // Until then, chunks may count both as recorded and as unrecorded.
 constexpr Duration kReviewAwaited = seconds(1);
 constexpr std::uint32_t kShortageRetryMs = 500;
@@ -188,7 +190,8 @@ Task<void> SpaceGuard::count(AccountPtr account) {
     known = account->footprint.covers(tree_.partition_keys().bins().size());
     // Other nodes may admit the writes for which garbage makes room. Waiting is useful as long as that goes on.
     const std::uint64_t before = state.usage().bytes, after = account->footprint.bytes();
-    if (waits && (after > before || after + account->shortage.bytes <= before)) account->shortage.since = env_.now();
+    const bool grown = after >= before + std::min(account->shortage.bytes, kGrowthOfProgress);
+    if (waits && (grown || after + account->shortage.bytes <= before)) account->shortage.since = env_.now();
     // Otherwise each further node would take what the others have admitted for the result of a lowered quota.
     if (!account->least) account->least = account->footprint.least;
     if (known) account->least = std::min(account->least.value_or(after), after);
