@@ -254,7 +254,7 @@ SpaceGuard& Node::Parts::open_space_guard() {
   footprints =
       std::make_unique<FootprintCounter>(dispatcher, *membership, metadata->host(), managers->free_space(), self);
   auto report = [this](std::string text) { managers->events().add("tenant", std::move(text)); };
-  space_guard = std::make_unique<SpaceGuard>(files->tree(), *footprints, report, status->problems_of("tenants"));
+  space_guard = std::make_unique<SpaceGuard>(files->service(), *footprints, report, status->problems_of("tenants"));
   files->tree().tenant_space = space_guard.get();
   files->chunk_records().tenant_space = space_guard.get();
   files->chunk_service().tenant_space = space_guard.get();

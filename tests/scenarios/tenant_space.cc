@@ -7,18 +7,13 @@
 #include "node/client/remote/remote_trash.h"
 #include "tests/scenarios/full_node.h"
 #include "tests/scenarios/killed_at_end.h"
+#include "tests/scenarios/limited_tenant.h"
 #include "tests/scenarios/tenant_observer.h"
 #include "tests/sim/scenario.h"
 
 namespace vnetfs::sim {
 
 namespace {
-
-// Between the client and the scenario, which alone can restart machines.
-struct SpaceProgress {
-  std::optional<std::size_t> power_cut;  // of the node with this number, or of all for 0
-  std::optional<Status> done;
-};
 
 class SpaceAttacks {
  public:
@@ -555,25 +550,8 @@ const SpaceAttacks::Route SpaceAttacks::kRoutes[][2] = {
      {"leased locks", &SpaceAttacks::leased_locks, kAttempted, true}},
 };
 
-Task<Result<node::AccessKeyText>> create_limited_tenant(FullClient& admin) {
-  constexpr Duration timeout = SpaceAttacks::kTimeout;
-  CO_RETURN_IF_ERROR(co_await admin.session.connect(timeout));
-  const net::ChangeAccountRequest tenant{net::AccountKind::tenant, net::AccountAction::create, "acme"};
-  CO_RETURN_IF_ERROR(co_await admin.session.ask<net::ChangeAccount>(tenant, timeout));
-  net::ChangeAccountRequest user{net::AccountKind::user, net::AccountAction::create, "acme/boss"};
-  user.change.groups.emplace(1, "acme/admins");
-  CO_RETURN_IF_ERROR(co_await admin.session.ask<net::ChangeAccount>(user, timeout));
-  const node::Attributes usual;
-  CO_RETURN_IF_ERROR(co_await admin.names.make_directory(SpaceAttacks::kRoot, true, usual, timeout));
-  CO_RETURN_IF_ERROR(
-      co_await node::set_quota(admin.names, SpaceAttacks::kRoot, SpaceAttacks::kQuota, std::nullopt, timeout));
-  const net::CreateKeyRequest request{.user = user.name};
-  CO_ASSIGN_OR_RETURN(const auto key, co_await admin.session.ask<net::CreateKey>(request, timeout));
-  co_return node::AccessKeyText::parse(key.key);
-}
-
 Task<Status> attack_new_tenant(FullClient& admin, Run& run, const ClusterPlan& plan, SpaceProgress& progress) {
-  CO_ASSIGN_OR_RETURN(const node::AccessKeyText key, co_await create_limited_tenant(admin));
+  CO_ASSIGN_OR_RETURN(const node::AccessKeyText key, co_await create_limited_tenant(admin, SpaceAttacks::kQuota));
   SpaceAttacks attacks(admin.env, run, plan, key, admin, progress);
   co_return co_await attacks.run();
 }
@@ -600,18 +578,7 @@ void tenant_space_scenario(Run& run) {
   KilledAtEnd killed(world);
   Machine& client = world.add_machine("tenant");
   client.spawn(attack_space(client.env(), run, plan, key, progress));
-  while (world.run_until([&] { return progress.done || progress.power_cut; }) && !progress.done) {
-    const std::size_t number = *progress.power_cut;
-    if (number == 0) cut_power_and_restart(world, plan);
-    progress.power_cut.reset();
-    if (number == 0) continue;
-    world.machine(number).power_cut();
-    world.run_for(seconds(10));
-    if (!world.machine(number).running()) world.machine(number).start();
-  }
-  const Status done = progress.done.value_or(Code::timed_out);
-  const FailureKind kind = done.is(Code::failed) ? FailureKind::safety : FailureKind::liveness;
-  run.expect(done.ok(), kind, done.ok() ? "" : done.error().to_string());
+  run_until_done(run, plan, progress);
 }
 
 const Registration tenant_space_registration("tenant-space",

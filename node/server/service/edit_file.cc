@@ -113,6 +113,8 @@ Task<Result<Inode>> FileService::Edit::run() {
     }
     if (!stored.ok()) co_return stored.error();
     if (*stored) {
+      if ((*stored)->manifest && env_.buggify("edit: repack the file"))
+        (void)service_.begin_repacking(target_.directory.id, target_.name, (*stored)->id, {.bytes = kChunkSizeDefault});
       caller_.hide_content(target_.path, **stored);
       co_return std::move(**stored);
     }

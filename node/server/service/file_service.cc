@@ -204,6 +204,7 @@ Task<Result<Inode>> FileService::commit(Caller caller, std::string path, CommitR
   CO_RETURN_IF_ERROR(std::move(checked));
   NewContent content = NewContent::in_chunks(std::move(request.manifest), request.upload);
   content.keeps_uploads = request.keeps_uploads;
+  if (request.keeps_uploads) content.replaces = change.only_if.etag;
   co_return co_await commit_content(std::move(caller), std::move(path), std::move(content),
                                     std::move(request.attributes), std::move(change));
 }

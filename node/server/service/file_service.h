@@ -86,6 +86,12 @@ class FileService {
   Task<Result<PolicyProgress>> apply_policy(Caller caller, std::string path, Duration timeout,
                                             std::string storage_class = "",
                                             std::optional<std::uint64_t> if_version = std::nullopt);
+  struct RepackLimits {
+    std::uint64_t bytes = 0;  // that may be written
+    double used_below = 1;    // chunks of which the file uses a larger share stay
+  };
+  // Frees chunks that were partly overwritten, by moving their rest. Returns whether it has moved anything.
+  Task<Result<bool>> repack(Id directory, std::string name, Id file, RepackLimits limits);
   // Set by the service that grants write leases.
   std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::ChangeEntries, Change)> change_entries;
 
@@ -114,6 +120,7 @@ class FileService {
   class Consolidation;
   class VersionCopy;
   class Compaction;
+  class Repacking;
   using FileTasks = std::map<Id, std::shared_ptr<FileTask>>;  // by file
   struct SmallEdit;
   using NameInDirectory = FileMutexes::Name;
@@ -144,6 +151,7 @@ class FileService {
   Task<void> compact_later(Id directory, std::string name, Id file, std::string access_key);
   // Has a patched file that is being read compacted: the member that changed it may have failed, or lost its name.
   Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
+  std::shared_ptr<FileTask> begin_repacking(const Id& directory, std::string name, const Id& file, RepackLimits limits);
   // Opens an upload with this id, for what this member stores for the file with this name.
   Task<Result<OpenedUpload>> open_own_upload(Id directory, std::string name, Id upload, TenantTag tenant,
                                              Duration timeout);
@@ -168,11 +176,11 @@ class FileService {
   CachedNodes edited_nodes_;  // manifest nodes of files that are being changed
   FileMutexes file_mutexes_;  // this member changes a file in one place at a time
   EditMemory edit_memory_;
-  FileTasks consolidations_, compactions_, version_copies_;
+  FileTasks consolidations_, compactions_, repackings_, version_copies_;
   // The results of the last ones that no request has taken yet, by file and ETag of its manifest.
   static constexpr std::size_t kVersionCopiesMax = 256;
   LruCache<std::pair<Id, chunker::Etag>, UploadKey> referred_{kVersionCopiesMax};
-  Semaphore compacting_;  // limits the compactions that are at work
+  Semaphore compacting_;  // limits the compactions and repackings that are at work
   BoundedQueue<FollowUp> follow_ups_;
   TaskGroup group_;
 };

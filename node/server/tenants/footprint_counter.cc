@@ -20,6 +20,7 @@ Task<void> review_shared(std::shared_ptr<UnrecordedChunks> chunks, bool reclaim)
 void CountedFootprint::take(const net::CountFootprintResponse& response) {
   unrecorded_[response.node] = response.unrecorded;
   if (response.least) least = std::min(least.value_or(*response.least), *response.least);
+  if (response.least) first_counter = std::min(first_counter.value_or(response.node), response.node);
   for (const net::PartitionFootprint& each : response.partitions) {
     if (each.partition >= partitions_.size()) partitions_.resize(each.partition + 1);
     partitions_[each.partition] = each.bytes;
@@ -98,6 +99,7 @@ Task<Result<net::CountFootprintResponse>> FootprintCounter::answer(net::CountFoo
 Task<void> FootprintCounter::count(net::CountFootprintRequest request, CountedFootprint& counted) {
   auto take = [&counted](const net::CountFootprintResponse& response) { counted.take(response); };
   counted.least.reset();
+  counted.first_counter.reset();
   const auto own = co_await answer(request);
   if (own.ok()) take(*own);
   const Instant deadline = node_.env.now() + kFootprintCountedWithin;

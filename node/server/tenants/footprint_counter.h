@@ -24,7 +24,8 @@ class CountedFootprint {
   // Whether each of so many partitions has been reported at some time.
   bool covers(std::size_t partitions) const;
 
-  std::optional<std::uint64_t> least;  // of what members have reported as such in the last count
+  std::optional<std::uint64_t> least;   // of what members have reported as such in the last count
+  std::optional<NodeId> first_counter;  // the least id of those members
 
  private:
   std::vector<std::optional<std::uint64_t>> partitions_;
@@ -45,6 +46,7 @@ class FootprintCounter {
   void review_unrecorded(std::uint64_t tenant, bool reclaim);
   // What one of the usual number of copies counts.
   std::uint64_t share_of_copy(std::uint64_t bytes) const;
+  const NodeId& self() const { return node_.id; }
   std::size_t members() const { return membership_.directory().member_count(); }
 
   // For CountFootprintResponse::least. May be empty.

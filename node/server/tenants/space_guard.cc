@@ -9,6 +9,8 @@
 #include "node/model/access/tenant_names.h"
 #include "node/server/namespace/quota_checks.h"
 #include "node/server/quotas/quota_account.h"
+#include "node/server/service/file_service.h"
+#include "node/server/tenants/edited_files.h"
 
 namespace vnetfs::node {
 
@@ -45,6 +47,12 @@ constexpr Duration kUserEventsPeriod = std::chrono::hours(30 * 24);
 // Even a full tenant must be able to replace a stolen password, or to narrow rights.
 constexpr std::uint64_t kEmergencyEventsMax = 64 * kKiB;
 constexpr Duration kEmergencyPeriod = std::chrono::hours(24);
+// A chunk is repacked if less of it is used: near the limit, and at it. The rest then fits into the allowance.
+constexpr double kRepackedBelow = 0.75, kRepackedAtLimitBelow = 0.94;
+constexpr std::uint64_t kRepackedAtOnceMax = 256 * kMiB;
+// After a walk, the next one waits for this time, and for a multiple of what was spent in vain.
+constexpr Duration kRepackPauseMin = seconds(5);
+constexpr int kRepackPauseFactor = 4;
 
 struct PeriodBudget {
   bool take(std::uint64_t bytes, std::uint64_t max, Duration period, Instant now) {
@@ -57,15 +65,22 @@ struct PeriodBudget {
   std::uint64_t used = 0;
 };
 
-Task<Result<std::uint64_t>> quota_of_tenant(Tree& tree, std::string tenant) {
+Task<Result<Id>> directory_of_tenant(Tree& tree, std::string tenant) {
   CO_ASSIGN_OR_RETURN(const Path root, Path::parse(tenant_root(tenant)));
   Id directory = kRootDirectory;
   for (const std::string& name : root.names) {
     CO_ASSIGN_OR_RETURN(const std::optional<Entry> entry, co_await tree.entry(directory, name, kTenantQuotaTimeout));
-    if (!entry) co_return kUnlimited;
+    if (!entry) co_return Code::not_found;
     directory = entry->id;
   }
-  co_return co_await quota_bytes_in(tree, directory, kTenantQuotaTimeout);
+  co_return directory;
+}
+
+Task<Result<std::uint64_t>> quota_of_tenant(Tree& tree, std::string tenant) {
+  const auto directory = co_await directory_of_tenant(tree, std::move(tenant));
+  if (directory.is(Code::not_found)) co_return kUnlimited;
+  if (!directory.ok()) co_return directory.error();
+  co_return co_await quota_bytes_in(tree, *directory, kTenantQuotaTimeout);
 }
 
 // Writes have not fitted for some time.
@@ -91,6 +106,14 @@ struct SpaceGuard::Account {
     return base + allowance() / QuotaAccount::kUncountedOneIn * kSpaceMargins[static_cast<int>(use)];
   }
   bool is_near_limit() const { return state.usage().bytes > limit() - allowance() / 2; }
+  std::uint64_t room_for(SpaceUse use) const { return limit_for(use) - std::min(limit_for(use), state.usage().bytes); }
+  // Only a single chunk may take the margins for cleaning up.
+  FileService::RepackLimits repack_limits() const {
+    const std::uint64_t one_chunk = std::min<std::uint64_t>(kChunkSizeDefault, room_for(SpaceUse::removal));
+    const bool at_limit = room_for(SpaceUse::chunk) < allowance() / 4;
+    return {std::clamp(room_for(SpaceUse::records), one_chunk, kRepackedAtOnceMax),
+            at_limit ? kRepackedAtLimitBelow : kRepackedBelow};
+  }
   bool lacks_room(Instant now) const {
     if (!is_limited()) return false;
     return state.usage().bytes + refused_bytes > limit() || (is_near_limit() && now < failed + kFailedWriteRemembered);
@@ -109,6 +132,8 @@ struct SpaceGuard::Account {
   Instant failed = Instant::min();  // the last `no_space`
   std::map<std::string, PeriodBudget> user_events;
   PeriodBudget admin_emergency, user_emergency;
+  Instant repack_from = Instant::min();  // the maximum while that is under way
+  bool is_first_counter = false;
   bool counting = false, watched = false;
   Event counted;
 };
@@ -127,10 +152,11 @@ struct SpaceGuard::Admitted {
   std::function<void()> at_end;
 };
 
-SpaceGuard::SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report,
+SpaceGuard::SpaceGuard(FileService& files, FootprintCounter& counter, std::function<void(std::string)> report,
                        net::ReportProblems report_problems)
-    : env_(tree.env()),
-      tree_(tree),
+    : env_(files.env()),
+      files_(files),
+      tree_(files.names().tree()),
       counter_(counter),
       report_(std::move(report)),
       report_problems_(std::move(report_problems)),
@@ -143,7 +169,12 @@ SpaceGuard::SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void
     if (account == nullptr) return std::nullopt;
     // The quota may change back before this node reads it again.
     if ((*account)->quota != request.quota) (*account)->least.reset();
-    return (*account)->least;
+    const AccountPtr known = *account;
+    if (request.need != net::SpaceNeed::none && known->least && known->repack_from <= env_.now()) {
+      known->repack_from = Instant::max();
+      counts_.spawn(repack(known));
+    }
+    return known->least;
   };
 }
 
@@ -187,6 +218,7 @@ Task<void> SpaceGuard::count(AccountPtr account) {
     state.begin_count();
     co_await counter_.count(request, account->footprint);
     const std::uint64_t work = kWorkPerMember * counter_.members() + (waits ? kWorkInShortage : 0);
+    account->is_first_counter = account->footprint.first_counter == counter_.self();
     known = account->footprint.covers(tree_.partition_keys().bins().size());
     // Other nodes may admit the writes for which garbage makes room. Waiting is useful as long as that goes on.
     const std::uint64_t before = state.usage().bytes, after = account->footprint.bytes();
@@ -232,6 +264,45 @@ Task<void> SpaceGuard::watch(AccountPtr account) {
     account->watched = account->lacks_room(env_.now());
     report_full(account->name, account->watched && env_.now() >= begun + kFullAfter);
   }
+}
+
+Task<Status> SpaceGuard::await_room_to_repack(AccountPtr account) {
+  for (const Instant until = env_.now() + kGarbageAwaited; env_.now() < until;) {
+    // A count that is under way may miss what was just written.
+    if (account->counting) CO_RETURN_IF_ERROR(co_await await_count(account, env_.now() + kAdmittedWithin));
+    CO_RETURN_IF_ERROR(co_await await_count(account, env_.now() + kAdmittedWithin));
+    if (!account->is_limited() || !account->is_first_counter || !account->is_near_limit()) break;
+    if (account->repack_limits().bytes >= kChunkSizeDefault) co_return Status();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, seconds(1)));
+  }
+  co_return Code::stale;
+}
+
+Task<Status> SpaceGuard::repack_files(AccountPtr account, Instant& last_success) {
+  CO_ASSIGN_OR_RETURN(const Id top, co_await directory_of_tenant(tree_, account->name));
+  EditedFiles edited(tree_, top);
+  std::optional<EditedFiles::File> file;
+  for (bool moved = true;;) {
+    if (moved) {
+      const Status room = co_await await_room_to_repack(account);
+      last_success = env_.now();
+      CO_RETURN_IF_ERROR(room);
+    }
+    if (!file || !moved) {
+      CO_ASSIGN_OR_RETURN(file, co_await edited.next());
+    }
+    if (!file) co_return Status();
+    const auto repacked = co_await files_.repack(file->directory, file->name, file->id, account->repack_limits());
+    if (repacked.is(Code::cancelled)) co_return repacked.error();
+    moved = repacked.ok() && *repacked;
+  }
+}
+
+// After a failure, the next count that asks for space begins it again.
+Task<void> SpaceGuard::repack(AccountPtr account) {
+  Instant last_success = env_.now();
+  (void)(co_await repack_files(account, last_success)).ok();
+  account->repack_from = env_.now() + kRepackPauseMin + kRepackPauseFactor * (env_.now() - last_success);
 }
 
 // All nodes report one warning with the same text, so tenants cannot displace other problems from a status report.

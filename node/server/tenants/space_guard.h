@@ -12,13 +12,15 @@
 
 namespace vnetfs::node {
 
+class FileService;
+
 // How much a tenant may store beyond its quota.
 std::uint64_t footprint_allowance(std::uint64_t quota);
 
 class SpaceGuard final : public TenantSpace {
  public:
   // The arguments must outlive it. `report` gets the text of an event.
-  SpaceGuard(Tree& tree, FootprintCounter& counter, std::function<void(std::string)> report,
+  SpaceGuard(FileService& files, FootprintCounter& counter, std::function<void(std::string)> report,
              net::ReportProblems report_problems);
   Task<void> stop();
 
@@ -49,10 +51,16 @@ class SpaceGuard final : public TenantSpace {
   Task<void> count(AccountPtr account);
   // Counts after a refusal until the tenant has room, also if it has stopped writing.
   Task<void> watch(AccountPtr account);
+  // One of the members that count repacks the files of a tenant that is near its limit.
+  Task<void> repack(AccountPtr account);
+  Task<Status> repack_files(AccountPtr account, Instant& last_success);
+  // `stale` if this member should not repack now.
+  Task<Status> await_room_to_repack(AccountPtr account);
   void report_full(const std::string& tenant, bool full);
   Reservation chunk_admitted(TenantTag tenant, std::uint64_t bytes, Reservation space);
 
   Env& env_;
+  FileService& files_;
   Tree& tree_;
   FootprintCounter& counter_;
   const std::function<void(std::string)> report_;
