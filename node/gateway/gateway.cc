@@ -19,6 +19,9 @@ std::size_t http_connections_max(std::size_t gateways) {
   return std::max<std::size_t>(std::min(descriptors_max() / 4, usable_memory() / gateways / kMiB), 256);
 }
 
+// About 35 uploads, which keep a gateway busy.
+constexpr std::size_t kHttpCrowdedFrom = 160 * kMiB;
+
 std::size_t http_memory_max(std::size_t gateways) { return std::max(usable_memory() / 5 / gateways, 64 * kMiB); }
 
 Task<void> report_memory(Env& env, Metrics& metrics, const SharedLimit& memory, net::ReportProblems report) {
@@ -168,6 +171,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   background.spawn(keys.disconnect_unused(options_.gateways));
   HttpService service(env, env_.metrics(), keys, buckets, find_file, options_.domain, options_.website_domain);
   service.memory().set_limit(http_memory_max(options_.gateways));
+  service.memory().set_crowded_from(kHttpCrowdedFrom);
   background.spawn(report_memory(env, env_.metrics(), service.memory(), problems_of("http")));
   service.keep_retry_cache(
       [this](dht::Batch batch) { return ask_node<dht::Commit>([=, this] { return node_.commit_records(batch); }); });

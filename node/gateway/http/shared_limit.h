@@ -73,6 +73,7 @@ class SharedLimit {
   explicit SharedLimit(Loop& loop, std::size_t limit = kGiB) : loop_(loop), limit_(limit) {}
   ~SharedLimit() { CHECK(used() == 0); }
   void set_limit(std::size_t limit) { limit_ = limit; }
+  void set_crowded_from(std::size_t units) { crowded_from_ = units; }
 
   // Released units go to the waiting client that has the fewest. `busy` after half a minute, before clients give up.
   // Anonymous clients at one `address` also leave units to those at others.
@@ -82,6 +83,8 @@ class SharedLimit {
 
   std::size_t limit() const { return limit_; }
   std::size_t used() const { return used_ + brief_.units + open_ended_.units; }
+  // So much is reserved that new transfers should make do with less.
+  bool crowded() const { return used_ >= crowded_from_; }
   std::size_t waiting() const { return waiting_.size(); }
   std::uint64_t refusals() const { return refusals_; }
 
@@ -102,7 +105,7 @@ class SharedLimit {
   void admit_waiting();
 
   Loop& loop_;
-  std::size_t limit_, used_ = 0;
+  std::size_t limit_, used_ = 0, crowded_from_ = SIZE_MAX;
   Accounts groups_, users_, hosts_;
   Loans brief_, open_ended_;    // apart, so that clients that turn out to be slow take nothing from fast ones
   std::list<Waiter*> waiting_;  // in order of arrival; none of them fits
@@ -119,6 +122,7 @@ class RequestMemory {
   std::optional<KeyPermit> try_acquire(const node::ClientParts& client, std::size_t units) const {
     return limit_->try_acquire(client, units, address_);
   }
+  bool crowded() const { return limit_->crowded(); }
 
  private:
   SharedLimit* limit_;
@@ -133,6 +137,7 @@ class SharedTransferMemory final : public node::TransferMemory {
   void add_overhead(std::size_t bytes) { overhead_ += bytes; }
   // For a client that cannot repeat its request after `busy`.
   void wait_until(Instant deadline) { deadline_ = deadline; }
+  bool crowded() const { return limit_.crowded(); }
 
   Task<Status> reserve(std::size_t bytes) override;
   bool try_hold(std::size_t bytes, Term term) override;

@@ -13,6 +13,8 @@ constexpr std::size_t kBodyBuffers = 832 * kKiB;
 constexpr Duration kGatewayBatchLasts = seconds(1);
 // Inside a cluster, sending a smaller chunk in vain takes no longer than asking first.
 constexpr std::size_t kGatewayProbeFrom = 512 * kKiB;
+// Each upload holds a chunk, and so does each node that is receiving it.
+constexpr std::uint32_t kChunkSizeInCrowd = 1 * kMiB;
 
 }  // namespace
 
@@ -127,6 +129,8 @@ Task<Result<node::OpenedUpload>> ObjectWriter::open_upload(std::string path, std
   while (true) {
     if (target_) path = target_->path();
     auto opened = co_await files_.open_upload(path, replicas, timeout);
+    if (opened.ok() && memory_.crowded() && opened->policy.chunks.cut == chunker::CutPolicy())
+      opened->policy.chunks.cut = chunker::CutPolicy::fixed(kChunkSizeInCrowd);
     if (opened.ok() || !target_) co_return opened;
     CO_RETURN_IF_ERROR(co_await target_->recover(opened.error()));
   }
