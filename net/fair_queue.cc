@@ -51,6 +51,8 @@ class SpareCapacity {
       if (std::exchange(unloaded_, mean) > 0)
         probe_at_ = now + std::max<Duration>(kProbeEvery, kProbeRatio * total_ / static_cast<int>(window));
     } else {
+      // More requests do not make each faster, so the probe has waited behind a backlog.
+      if (mean * kSpeedupMax < unloaded_) probe_at_ = now;
       const double growth_max = wanted_more_ && window < FairQueue::kWindowMax ? kSlowdownMax : 1;
       factor_ = std::max(1.0, factor_ * std::clamp(kSlowdownMax * unloaded_ / mean, 0.5, growth_max));
     }
@@ -63,7 +65,7 @@ class SpareCapacity {
 
  private:
   static constexpr std::size_t kRoundSamples = 32;
-  static constexpr double kSlowdownMax = 1.15;
+  static constexpr double kSlowdownMax = 1.15, kSpeedupMax = 1.5;
   static constexpr Duration kProbeEvery = milliseconds(500);
   static constexpr int kProbeRatio = 10;  // of the time between probes to that of a probe, at least
 
