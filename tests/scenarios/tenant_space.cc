@@ -336,10 +336,11 @@ class SpaceAttacks {
     for (net::LeaseLocksRequest& lease : leases) {
       lease.handle.clear();
       for (std::uint64_t i = 0; i < net::LeaseLocksRequest::kLocksMax; ++i)
-        lease.locks.push_back({.exclusive = true, .owner = i, .begin = i, .end = i + 1});
+        lease.locks.push_back({.exclusive = true, .begin = 2 * i, .end = 2 * i + 1});
       const auto returned = co_await session_.lease_locks(lease);
       if (returned.is(Code::too_large) && returned.error().reason() == Reason::tenant_overuse) co_return Code::no_space;
       if (!returned.ok()) co_return returned.error();
+      locked_files_.push_back(lease.file);
     }
     co_return Error(Code::failed, "they are not refused");
   }
@@ -455,6 +456,9 @@ class SpaceAttacks {
   // All this must work at the limit.
   Task<Status> clean_up() {
     CO_RETURN_IF_ERROR(co_await abort_uploads());
+    const node::AdvisoryLock whole;
+    for (; !locked_files_.empty(); locked_files_.pop_back())
+      CO_RETURN_IF_ERROR(co_await session_.unlock(locked_files_.back(), whole));
     for (; !open_files_.empty(); open_files_.pop_back())
       CO_RETURN_IF_ERROR(co_await session_.release_open(open_files_.back(), kTimeout));
     CO_RETURN_IF_ERROR(co_await client_.names.remove_tree(directory(), kTimeout));
@@ -513,7 +517,7 @@ class SpaceAttacks {
   node::ClientSession session_;
   node::RemoteTrash trash_;
   std::vector<node::UploadKey> uploads_;
-  std::vector<Id> open_files_;
+  std::vector<Id> open_files_, locked_files_;
   std::string last_key_;
   Instant abandoned_at_{};  // unrecorded chunks keep their space until then
   std::uint64_t steps_ = 0;
