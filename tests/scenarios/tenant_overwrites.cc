@@ -1,5 +1,8 @@
 // A tenant overwrites two files in place, so that a small part of each chunk stays in use. It stays within its quota,
 // so no write may fail, though those chunks add up to much more than its space. Meanwhile a node loses power.
+// Slow downloads of the files must not notice that they are repacked.
+#include "base/bounded_tasks.h"
+#include "node/client/transfer/fetcher.h"
 #include "node/client/transfer/file_reader.h"
 #include "tests/scenarios/killed_at_end.h"
 #include "tests/scenarios/limited_tenant.h"
@@ -7,6 +10,25 @@
 namespace vnetfs::sim {
 
 namespace {
+
+// Takes longer than replaced chunks are kept, and leaves no memory for reading ahead.
+class SlowImageSink final : public node::ByteSink, public node::TransferMemory {
+ public:
+  explicit SlowImageSink(Env& env) : env_(env) {}
+
+  Task<Status> write(std::uint64_t, Buffer bytes) override {
+    received.insert(received.end(), bytes.view().begin(), bytes.view().end());
+    co_return co_await sleep_for(env_, seconds(10));
+  }
+  Task<Status> hole(std::uint64_t, std::uint64_t) override { co_return Error(Code::failed, "the image has a hole"); }
+  Task<Status> reserve(std::size_t) override { co_return Status(); }
+  bool try_hold(std::size_t bytes, Term) override { return bytes <= node::FetchOptions::kNarrowWindow; }
+
+  ByteVector received;
+
+ private:
+  Env& env_;
+};
 
 class OverwrittenImage {
  public:
@@ -34,6 +56,16 @@ class OverwrittenImage {
     if (!equal(read.view(), expected_)) co_return Error(Code::failed, path_ + " has other bytes");
     co_return Status();
   }
+  Task<Status> download_slowly() {
+    SlowImageSink sink(client_.env);
+    node::FetchOptions narrow;
+    narrow.memory = &sink;
+    node::Fetcher fetcher(client_.env, client_.files, client_.holders);
+    const auto fetched = co_await fetcher.fetch(path_, sink, narrow);
+    if (!fetched.ok()) co_return Error(fetched.error()).with_context("downloading " + path_);
+    if (sink.received != expected_) co_return Error(Code::failed, "the download of " + path_ + " has other bytes");
+    co_return Status();
+  }
 
  private:
   static constexpr Duration kPatience = seconds(90);
@@ -50,26 +82,39 @@ class OverwrittenImage {
   ByteVector expected_;
 };
 
+constexpr std::size_t kOverwritingRounds = 30;
+
+Task<Status> overwrite_image(OverwrittenImage& image, Random& random, const std::function<void()>& before_round) {
+  constexpr std::size_t kLeftOfEach = 32 * kKiB;
+  CO_RETURN_IF_ERROR(co_await image.create());
+  for (std::size_t round = 0; round < kOverwritingRounds; ++round) {
+    before_round();
+    CO_RETURN_IF_ERROR(co_await image.write(round * kLeftOfEach, kMiB));
+    CO_RETURN_IF_ERROR(co_await image.write(random.below(OverwrittenImage::kSize - kKiB), kKiB));
+    if (round % 4 == 0) CO_RETURN_IF_ERROR(co_await image.compare());
+  }
+  co_return Status();
+}
+
 Task<Status> overwrite_images(FullClient& client, const ClusterPlan& plan, SpaceProgress& progress) {
-  constexpr std::size_t kRounds = 30, kLeftOfEach = 32 * kKiB;
   Random& random = client.env.random();
   const node::Attributes usual;
   CO_RETURN_IF_ERROR(co_await client.session.connect(seconds(30)));
   CO_RETURN_IF_ERROR(co_await client.names.make_directory("/tenants/acme/a/b", true, usual, seconds(30)));
   OverwrittenImage first(client, "/tenants/acme/a/b/image"), second(client, "/tenants/acme/image");
   const std::array<OverwrittenImage*, 2> images{&first, &second};
-  std::size_t until_power_cut = 1 + random.below(2 * kRounds);
+  std::size_t until_power_cut = 1 + random.below(2 * kOverwritingRounds);
+  const std::function<void()> before_round = [&] {
+    if (--until_power_cut == 0) progress.power_cut = 1 + random.below(plan.nodes);
+  };
+  BoundedTasks downloads(client.env.loop(), images.size());
   for (OverwrittenImage* image : images) {
-    CO_RETURN_IF_ERROR(co_await image->create());
-    for (std::size_t round = 0; round < kRounds; ++round) {
-      if (--until_power_cut == 0) progress.power_cut = 1 + random.below(plan.nodes);
-      CO_RETURN_IF_ERROR(co_await image->write(round * kLeftOfEach, kMiB));
-      CO_RETURN_IF_ERROR(co_await image->write(random.below(OverwrittenImage::kSize - kKiB), kKiB));
-      if (round % 4 == 0) CO_RETURN_IF_ERROR(co_await image->compare());
-    }
+    const Status overwritten = co_await overwrite_image(*image, random, before_round);
+    if (!overwritten.ok()) downloads.fail(overwritten.error());
+    co_await downloads.start(image->download_slowly());
   }
-  // Until the replaced chunks are erased.
-  CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(90)));
+  // They last until the replaced chunks are erased.
+  CO_RETURN_IF_ERROR(co_await downloads.join());
   for (OverwrittenImage* image : images) CO_RETURN_IF_ERROR(co_await image->compare());
   co_return Status();
 }

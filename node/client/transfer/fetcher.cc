@@ -107,13 +107,46 @@ Task<void> read_patched(FileReader& reader, PatchedPart& part) {
   part.bytes.set(std::move(bytes));
 }
 
+// Knows where a fetch that has failed could go on.
+class ResumableSink final : public ByteSink {
+ public:
+  ResumableSink(ByteSink& sink, std::uint64_t offset) : sink_(sink), next_(offset) {}
+
+  Task<Status> write(std::uint64_t offset, Buffer bytes) override {
+    const std::uint64_t end = offset + bytes.size();
+    return advance_to(end, sink_.write(offset, std::move(bytes)));
+  }
+  Task<Status> hole(std::uint64_t offset, std::uint64_t length) override {
+    return advance_to(offset + length, sink_.hole(offset, length));
+  }
+  // Empty if the sink itself has failed.
+  std::optional<std::uint64_t> next() const { return next_; }
+
+ private:
+  Task<Status> advance_to(std::uint64_t end, Task<Status> writing) {
+    next_.reset();
+    CO_RETURN_IF_ERROR(co_await std::move(writing));
+    next_ = end;
+    co_return Status();
+  }
+
+  ByteSink& sink_;
+  std::optional<std::uint64_t> next_;
+};
+
+// A compaction or a repacking has moved the same bytes into other chunks.
+bool was_reorganized(const Inode& before, const Inode& now) {
+  const bool same_bytes = now.id == before.id && now.size == before.size && now.etag == before.etag;
+  return same_bytes && now.manifest && now.manifest->etag != before.manifest->etag;
+}
+
 }  // namespace
 
 Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions options) {
   if (file.inode.type == FileType::directory) co_return Code::is_directory;
   if (!options.accept_ciphertext) CO_RETURN_IF_ERROR(check_plaintext(file.inode));
   const std::uint64_t end = end_of_range(file.inode.size, options);
-  std::uint64_t asked = options.offset;
+  const std::uint64_t asked = options.offset;
   if (asked >= end) co_return Status();
   if (!file.inode.manifest) {
     if (!file.content) co_return Error(Code::internal, "the content of a small file is missing from the response");
@@ -123,9 +156,24 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
     co_return co_await sink.write(asked, std::move(range));
   }
   if (options.memory) options.read.keep_chunks = false;
-  if (file.inode.patched) co_return co_await fetch_patched(std::move(file), sink, asked, end, options);
+  ResumableSink resumable(sink, asked);
+  while (true) {
+    Task<Status> fetching = file.inode.patched ? fetch_patched(file, resumable, *resumable.next(), end, options)
+                                               : fetch_extents(file, resumable, *resumable.next(), end, options);
+    const Status fetched = co_await std::move(fetching);
+    const bool may_have_moved = (file.inode.patched || !file.inode.stored_whole) && !file.path.empty();
+    if (fetched.ok() || fetched.is(Code::cancelled) || !resumable.next() || !may_have_moved) co_return fetched;
+    auto present = co_await files_.open(file.path, options.record_timeout);
+    if (present.is(Code::cancelled)) co_return Code::cancelled;
+    if (!present.ok() || !was_reorganized(file.inode, present->inode)) co_return fetched;
+    file = std::move(*present);
+  }
+}
+
+Task<Status> Fetcher::fetch_extents(const OpenedFile& file, ByteSink& sink, std::uint64_t asked, std::uint64_t end,
+                                    const FetchOptions& options) {
   ChunkReader reader(env_, files_, holders_, options.read, ReadFile(file));
-  chunker::ManifestReader manifest(reader, std::move(*file.inode.manifest));
+  chunker::ManifestReader manifest(reader, *file.inode.manifest);
   std::deque<std::unique_ptr<FetchSlot>> slots;
   std::deque<chunker::FileExtent> extents;
   FetchMemory memory(env_, options.memory);
@@ -172,9 +220,9 @@ Task<Status> Fetcher::fetch(OpenedFile file, ByteSink& sink, FetchOptions option
   co_return status;
 }
 
-Task<Status> Fetcher::fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
-                                    FetchOptions options) {
-  FileReader reader(env_, files_, holders_, std::move(file), options.read);
+Task<Status> Fetcher::fetch_patched(const OpenedFile& file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
+                                    const FetchOptions& options) {
+  FileReader reader(env_, files_, holders_, file, options.read);
   FetchMemory memory(env_, options.memory);
   std::deque<std::unique_ptr<PatchedPart>> parts;
   std::uint64_t hole_at = at;  // the end of the data that is being read

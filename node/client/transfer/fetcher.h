@@ -32,13 +32,15 @@ class Fetcher {
 
   // Returns the inode whose content was fetched; all bytes are from one version of the file.
   Task<Result<Inode>> fetch(std::string path, ByteSink& sink, FetchOptions options);
-  // Fetches a file that was opened before. `not_found` when its chunks have been deleted since.
+  // Fetches a file that was opened before. `not_found` when it was changed since, and its chunks have been deleted.
   Task<Status> fetch(OpenedFile file, ByteSink& sink, FetchOptions options);
 
  private:
-  // Fetches [at, end) of a file with patches.
-  Task<Status> fetch_patched(OpenedFile file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
-                             FetchOptions options);
+  // These fetch a range of a file in chunks, without patches and with them.
+  Task<Status> fetch_extents(const OpenedFile& file, ByteSink& sink, std::uint64_t asked, std::uint64_t end,
+                             const FetchOptions& options);
+  Task<Status> fetch_patched(const OpenedFile& file, ByteSink& sink, std::uint64_t at, std::uint64_t end,
+                             const FetchOptions& options);
 
   Env& env_;
   MetadataClient& files_;
