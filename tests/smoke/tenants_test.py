@@ -249,6 +249,19 @@ def unfinished_stores(cluster):
         expect(16 << 20 < taken <= 48 << 20, f"unfinished stores take {taken >> 20} MiB under a quota of 16 MiB")
 
 
+def overwritten_image(cluster):
+    """Each write leaves a little of the one before, and their chunks add up to more than the space of the tenant."""
+    boss = new_tenant(cluster, "images", "--quota", "2MiB")
+    image = bytearray(os.urandom(2 << 20))
+    boss.run("store", "-", "/tenants/images/disk", stdin=bytes(image))
+    with boss.mount("/tenants/images") as mount, open(mount + "/disk", "r+b") as file:
+        for offset in range(0, 26 << 15, 1 << 15):
+            image[offset:offset + (1 << 20)] = written = os.urandom(1 << 20)
+            os.pwrite(file.fileno(), written, offset)
+            os.fsync(file.fileno())
+    expect(boss.run("cat", "/tenants/images/disk") == image, "repacking keeps the bytes of a file")
+
+
 def space(programs):
     with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
         waiting = full_trash(cluster)
@@ -256,6 +269,8 @@ def space(programs):
         unfinished_parts(cluster)
         unfinished_stores(cluster)
         expect(waiting.wait() == 0, "emptying the trash helps")
+        if can_mount():
+            overwritten_image(cluster)
 
 
 def main(programs):
