@@ -456,12 +456,23 @@ bool OpenFiles::set_later(MountedInode& inode, const AttributeChange& change) {
 }
 
 Task<Result<std::uint64_t>> OpenFiles::find(FileUse& use, std::uint64_t offset, bool hole) {
-  CO_RETURN_IF_ERROR(co_await write_back_.store(use.inode()));
-  if (!use->readable()) CO_RETURN_IF_ERROR(co_await refresh(use.inode()));
-  OpenedFile opened{.inode = use->inode, .content = use->content, .path = use->handle};
-  FileReader reader(env_, client_.files(), holders_, std::move(opened));
-  if (hole) co_return co_await reader.find_hole(offset);
-  co_return co_await reader.find_data(offset);
+  Status ready = co_await write_back_.store(use.inode());
+  if (ready.ok() && !use->readable()) ready = co_await refresh(use.inode());
+  // That code would say that only a hole follows.
+  if (ready.is(Code::not_found)) co_return Code::stale;
+  CO_RETURN_IF_ERROR(ready);
+  while (true) {
+    const std::uint64_t state = use->states;
+    OpenedFile opened{.inode = use->inode, .content = use->content, .path = use->handle};
+    FileReader reader(env_, client_.files(), holders_, std::move(opened));
+    auto seeking = hole ? reader.find_hole(offset) : reader.find_data(offset);
+    const auto found = co_await std::move(seeking);
+    if (!found.is(Code::stale)) co_return found;
+    const bool pinned = use->pinned;
+    const Status refreshed = co_await refresh(use.inode(), DropPages::later);
+    if (!refreshed.ok() && !refreshed.is(Code::not_found)) co_return refreshed.error();
+    if (!refreshed.ok() || (use->states == state && use->pinned == pinned)) co_return found;
+  }
 }
 
 Task<Status> OpenFiles::prepare_copy(FileUse& use) {

@@ -107,6 +107,10 @@ Task<void> read_patched(FileReader& reader, PatchedPart& part) {
   part.bytes.set(std::move(bytes));
 }
 
+Error as_read_error(const Error& of_seek) {
+  return of_seek.is(Code::stale) ? Error(Code::not_found, std::string(of_seek.message())) : of_seek;
+}
+
 // Knows where a fetch that has failed could go on.
 class ResumableSink final : public ByteSink {
  public:
@@ -250,14 +254,14 @@ Task<Status> Fetcher::fetch_patched(const OpenedFile& file, ByteSink& sink, std:
       continue;
     }
     auto data = co_await reader.find_data(at);
-    if (!data.ok() && !data.is(Code::not_found)) status = data.error();
+    if (!data.ok() && !data.is(Code::not_found)) status = as_read_error(data.error());
     if (!status.ok()) break;
     const std::uint64_t data_at = data.ok() ? std::min(*data, end) : end;
     if (data_at > at) status = co_await sink.hole(at, data_at - at);
     at = data_at;
-    if (at == end) break;
+    if (at == end || !status.ok()) break;
     auto hole = co_await reader.find_hole(at);
-    if (!hole.ok()) status = hole.error();
+    if (!hole.ok()) status = as_read_error(hole.error());
     if (hole.ok()) hole_at = *hole;
   }
   co_await group.stop();

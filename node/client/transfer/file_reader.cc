@@ -79,10 +79,13 @@ Task<Result<Buffer>> FileReader::read(std::uint64_t offset, std::uint64_t length
 Task<Result<std::uint64_t>> FileReader::seek_extent(std::uint64_t offset, bool hole) {
   const std::uint64_t size = file_.inode.size;
   for (std::uint64_t at = offset; at < size;) {
-    CO_ASSIGN_OR_RETURN(const std::vector<FilePart> parts, co_await find(at, size, kExtentsPerLookup));
-    for (const FilePart& part : parts)
+    const auto parts = co_await find(at, size, kExtentsPerLookup);
+    if (parts.is(Code::not_found))
+      co_return Error(Code::stale, "the chunks of the file were replaced since it was opened");
+    if (!parts.ok()) co_return parts.error();
+    for (const FilePart& part : *parts)
       if (part.is_hole() == hole) co_return part.offset;
-    at = parts.back().offset + parts.back().length;
+    at = parts->back().offset + parts->back().length;
   }
   co_return size;
 }

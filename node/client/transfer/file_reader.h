@@ -21,7 +21,7 @@ class FileReader {
   // `not_found` when the content was replaced long ago and its chunks are gone: open the file again.
   Task<Result<Buffer>> read(std::uint64_t offset, std::uint64_t length);
   // The next byte of data, or of a hole, from `offset` on, like lseek() with SEEK_DATA and SEEK_HOLE: the end of the
-  // file counts as a hole. `not_found` when there is none.
+  // file counts as a hole. `not_found` when there is none, and `stale` when the file must be opened again.
   Task<Result<std::uint64_t>> find_data(std::uint64_t offset) { return seek(offset, false); }
   Task<Result<std::uint64_t>> find_hole(std::uint64_t offset) { return seek(offset, true); }
   // Where a range of a file in chunks is, apart from its patches (FileExtents::find()).

@@ -37,7 +37,15 @@ Task<Result<Piece>> JoinedRanges::read(MutableBytes into) {
       reader_ = std::make_unique<FileReader>(env_, files_, holders_, std::move(file));
       continue;
     }
-    CO_ASSIGN_OR_RETURN(buffer_, co_await reader_->read(at_, std::min(end_ - at_, kReadAtOnce)));
+    auto bytes = co_await reader_->read(at_, std::min(end_ - at_, kReadAtOnce));
+    if (bytes.is(Code::not_found) || bytes.is(Code::unreachable)) {
+      // A compaction or a repacking may have moved the same bytes into other chunks.
+      CO_ASSIGN_OR_RETURN(OpenedFile file, co_await open_range(files_, ranges_[next_ - 1], timeout_));
+      if (file.inode.manifest == reader_->inode().manifest) co_return bytes.error();
+      reader_ = std::make_unique<FileReader>(env_, files_, holders_, std::move(file));
+      continue;
+    }
+    CO_ASSIGN_OR_RETURN(buffer_, std::move(bytes));
     if (buffer_.empty()) co_return changed_meanwhile();
     at_ += buffer_.size();
   }

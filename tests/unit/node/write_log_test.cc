@@ -1,6 +1,7 @@
 // Scattered overwrites of large files: write logs, their compaction, and series of uploads.
 #include "node/model/schema/write_log.h"
 #include "node/client/transfer/file_reader.h"
+#include "node/client/transfer/joined_ranges.h"
 #include "node/client/transfer/storer.h"
 #include "node/model/access/file_layout.h"
 #include "node/model/schema/patches.h"
@@ -200,6 +201,37 @@ TEST_CASE("a file with a write log can be truncated, punched, extended and copie
   rig.world.run_for(seconds(10));
   EXPECT(rig.log().empty());
   rig.expect_no_leak();
+}
+
+TEST_CASE("a reader that has lost the chunks of its file never takes them for a hole") {
+  LoggedRig rig;
+  for (int i = 0; i < 6; ++i) rig.overwrite(8, 4000);
+  OpenedFile early = rig.opened();
+  early.path = "/f";
+  const std::vector<SourceRange> all{{.path = "/f", .version = early.inode.version, .length = early.inode.size}};
+  JoinedRanges copy(rig.machine.env(), rig.files, rig.holders, all, seconds(1));
+  ByteVector copied(rig.model.size());
+  auto copy_from = [&](std::size_t at) {
+    return at + rig.run([&](Env&) { return copy.read(MutableBytes(copied).subspan(at)); }).value().bytes;
+  };
+  std::size_t at = copy_from(0);
+  REQUIRE(!rig.log().empty());
+  const FileService::RepackLimits everything{64 * kMiB, 1};
+  REQUIRE(rig.run([&](Env&) { return rig.service.repack(kRootDirectory, "f", early.inode.id, everything); }).ok());
+  rig.world.run_for(std::chrono::minutes(1));
+  rig.collect_garbage();
+
+  FileReader reader(rig.machine.env(), rig.files, rig.holders, early);
+  EXPECT(rig.run([&](Env&) { return reader.find_data(0); }).is(Code::stale));
+  MemorySink sink;
+  auto fetch = [&](Env&) { return rig.fetcher.fetch(early, sink, FetchOptions()); };
+  EXPECT(rig.run(fetch).ok());
+  EXPECT(sink.take() == rig.model);
+  while (at < copied.size()) at = copy_from(at);
+  EXPECT(copied == rig.model);
+
+  rig.overwrite(1, 10);
+  EXPECT(rig.run(fetch).is(Code::not_found));
 }
 
 TEST_CASE("changes go on during compactions, and wait when the write log is full") {
