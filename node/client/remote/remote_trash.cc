@@ -36,6 +36,13 @@ struct RemoteTrash::Progress {
     return users.size() == 1 ? *users.begin() : 0;
   }
 
+  // The next attempt cannot know which directories this one has created.
+  Error interrupted_by(const Error& error) const {
+    if (created.empty() || error.is(Code::cancelled)) return error;
+    return Error(error).with_context("directories that were created anew, such as " + created.rbegin()->first +
+                                     ", stay private to you until 'vortex chown'");
+  }
+
   RestoredTree tree;
   std::map<std::string, Id, std::greater<>> created;       // directories, the lower ones first
   std::set<std::pair<std::string, std::uint32_t>> owners;  // of restored items, behind their directory with a slash
@@ -174,7 +181,8 @@ Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter fi
   items.erase(earlier.begin(), earlier.end());
   Progress progress{.tree = {.found = items.size()}};
   if (items.empty()) co_return progress.tree;
-  if (to.empty()) CO_RETURN_IF_ERROR(co_await restore_parents(target, progress));
+  Status done;
+  if (to.empty()) done = co_await restore_parents(target, progress);
   // Directories come before what is in them.
   std::map<std::ptrdiff_t, std::vector<net::TrashItem>> levels;
   for (net::TrashItem& item : items) {
@@ -182,8 +190,9 @@ Task<Result<RestoredTree>> RemoteTrash::restore(std::string path, TrashFilter fi
     levels[depth].push_back(std::move(item));
   }
   for (auto& level : levels)
-    CO_RETURN_IF_ERROR(co_await restore_level(std::move(level.second), from, target, progress));
-  CO_RETURN_IF_ERROR(co_await assign_owners(progress));
+    if (done.ok()) done = co_await restore_level(std::move(level.second), from, target, progress);
+  if (done.ok()) done = co_await assign_owners(progress);
+  if (!done.ok()) co_return progress.interrupted_by(done.error());
   co_return progress.tree;
 }
 
