@@ -1,6 +1,7 @@
 #include "tools/remote/apply_policy.h"
 
 #include "base/bounded_tasks.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/protocol/directory_address.h"
 #include "node/model/protocol/refer_time.h"
 #include "tools/remote/file_text.h"
@@ -17,22 +18,27 @@ constexpr int kDirectoryWalksMax = 8;
 // Changing a reference takes about so many times as long as adding one.
 constexpr int kRewriteCost = 4;
 
-// One walk, for either the directories or the regular files.
+// One walk, for either the settings of the directories, or the chunks of regular files and the tenant of every entry.
 class PolicyWalk {
  public:
   PolicyWalk(Remote& at, node::FileType type, AppliedPolicy& applied, const OnPolicyProgress& on_progress)
       : at_(at), type_(type), applied_(applied), on_progress_(on_progress), tasks_(at.env.loop(), kAppliedAtOnce) {}
 
-  Task<Status> run(std::string path, Id directory) {
+  Task<Status> run(std::string path, const node::Inode& top) {
     TreeEntries entries(at_, path);
     path_ = path;
-    const Status walked = co_await visit(entries, path, directory, 0);
+    const std::string name = path.substr(0, path.find_last_not_of('/') + 1);
+    if (!name.empty() && needs_other_tenant(top)) co_await tasks_.start(change(path, name, top));
+    const Status walked = co_await visit(entries, path, top.id, 0);
     if (!walked.ok()) tasks_.fail(walked.error());
     if (walked.ok() && entries.missing()) tasks_.fail(at_.failed(Attempt::list, path, Error(Code::not_found)));
     co_return co_await tasks_.join();
   }
 
  private:
+  bool needs_other_tenant(const node::Inode& current) const {
+    return type_ == node::FileType::regular && current.tenant != node::tenant_tag(node::tenant_of_path(path_));
+  }
   // Removes the storage settings of a directory, and gives it the salt of the top one.
   node::AttributeChange difference(const node::Inode& directory) const;
   Task<Status> visit(TreeEntries& entries, std::string address, Id directory, std::size_t depth);
@@ -65,7 +71,7 @@ Task<Status> PolicyWalk::visit(TreeEntries& entries, std::string address, Id dir
     const std::string at = node::address_below(address, directory, entry.name);
     const bool is_directory = inode.type == node::FileType::directory;
     const bool due = is_directory ? !difference(inode).empty() : inode.manifest.has_value();
-    if (due && inode.type == type_) co_await tasks_.start(change(path_, at, inode));
+    if ((due && inode.type == type_) || needs_other_tenant(inode)) co_await tasks_.start(change(path_, at, inode));
     if (!is_directory) continue;
     // The position in a listing is a path, too, so a new one begins where the addresses do.
     std::optional<TreeEntries> own;
@@ -119,10 +125,10 @@ Task<Result<AppliedPolicy>> apply_policy(Remote& at, std::string path, OnPolicyP
   for (int walks = 0; walks < kDirectoryWalksMax; ++walks) {
     const std::uint64_t before = applied.directories;
     PolicyWalk directories(at, node::FileType::directory, applied, on_progress);
-    CO_RETURN_IF_ERROR(co_await directories.run(path, top.id));
+    CO_RETURN_IF_ERROR(co_await directories.run(path, top));
     if (applied.directories != before) continue;
     PolicyWalk files(at, node::FileType::regular, applied, on_progress);
-    CO_RETURN_IF_ERROR(co_await files.run(path, top.id));
+    CO_RETURN_IF_ERROR(co_await files.run(path, top));
     co_return applied;
   }
   co_return Error(Code::busy,

@@ -123,8 +123,10 @@ Task<Status> ReferenceRestorer::find_copy(ChunkId chunk, ChunkRecord& record) {
 Task<Status> ReferenceRestorer::restore_chunk(const dht::Record* file, const Inode* inode, ChunkId chunk,
                                               net::RestoredRecords* counts) {
   CO_ASSIGN_OR_RETURN(auto found, co_await find_reference(*inode, chunk));
-  const Reference wanted{
-      .upload = {file->key.partition_key, inode->uploads.back()}, .confirmed = true, .inode = inode->id};
+  const Reference wanted{.upload = {file->key.partition_key, inode->uploads.back()},
+                         .confirmed = true,
+                         .inode = inode->id,
+                         .tenant = inode->tenant};
   BatchPlan plan;
   plan.require_version(file->key, file->version);
   co_return co_await refer(std::move(plan), chunk, std::move(found), wanted, counts);

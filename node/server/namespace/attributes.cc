@@ -156,6 +156,25 @@ Task<Attempt> try_set(TreeTransaction& tx, const ChangeTarget& at, const Change&
   co_return inode;
 }
 
+Task<Attempt> try_charge(TreeTransaction& tx, const ChangeTarget& at, const Change& change, TenantTag tenant) {
+  CO_ASSIGN_OR_RETURN(const Slot slot, co_await tx.find_to_change(at.directory, at.name));
+  if (!slot.exists()) co_return Code::not_found;
+  NamespacePlan plan(at);
+  if (slot.entry.kind == EntryKind::directory) {
+    auto directory = co_await tx.load_header(slot.entry.id);
+    if (!directory.ok()) co_return retry_if_stale(directory.error());
+    plan.charge(std::move(*directory), tenant);
+  } else {
+    auto file = co_await tx.load_inode(slot);
+    if (!file.ok()) co_return retry_if_stale(file.error());
+    plan.charge(slot, std::move(*file), tenant);
+  }
+  if (plan.writes().empty()) co_return Inode();
+  CO_ASSIGN_OR_RETURN(const CommitOutcome outcome, co_await tx.commit(plan, change));
+  if (outcome.kind == CommitOutcome::Kind::retry) co_return std::nullopt;
+  co_return Inode();
+}
+
 }  // namespace
 
 Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Change change) {
@@ -171,6 +190,15 @@ Task<Result<Inode>> Tree::set(ChangeTarget at, AttributeChange attributes, Chang
   const bool is_cached = locks_bucket || attributes.settings.has_cached_settings();
   if (set.ok() && (is_cached || (attributes.policy && set->settings))) (void)(co_await await_settings(env_)).ok();
   co_return set;
+}
+
+Task<Status> Tree::charge(FoundDirectory directory, std::string name, TenantTag tenant, Duration timeout) {
+  const ChangeTarget at = ChangeTarget::of_member(directory, std::move(name));
+  Change change;
+  change.timeout = timeout;
+  const AttemptFunction attempt = [&](TreeTransaction& tx) { return try_charge(tx, at, change, tenant); };
+  CO_RETURN_IF_ERROR(co_await run_with_retries(*this, at, change, attempt));
+  co_return Status();
 }
 
 }  // namespace vnetfs::node

@@ -145,6 +145,20 @@ void NamespacePlan::write_root(const DirectoryHeader& header) {
   write_directory(header);
 }
 
+void NamespacePlan::charge(const Slot& slot, LoadedInode file, TenantTag payer) {
+  unchanged(slot);
+  Entry entry = slot.entry;
+  if (std::exchange(entry.inode ? entry.inode->tenant : entry.tenant, payer) != payer)
+    BatchPlan::write(slot.location.key(), encode_record(entry));
+  if (entry.inode || std::exchange(file.inode.tenant, payer) == payer) return;
+  require_version(file.key, file.version);
+  BatchPlan::write(file.key, encode_record(file.inode));
+}
+
+void NamespacePlan::charge(LoadedHeader directory, TenantTag payer) {
+  if (std::exchange(directory.header.tenant, payer) != payer) serialize_on(directory);
+}
+
 void NamespacePlan::serialize_on(const LoadedHeader& directory) {
   require_version(directory.key, directory.version);
   BatchPlan::write(directory.key, encode_record(directory.header));

@@ -55,6 +55,9 @@ class NamespacePlan : public BatchPlan {
   void separate_inode(const EntryLocation* entry, const Inode& file);
   void erase_inode(const Inode& file);
   void write_root(const DirectoryHeader& header);
+  // These write the records that count for another tenant, if there are any.
+  void charge(const Slot& slot, LoadedInode file, TenantTag payer);
+  void charge(LoadedHeader directory, TenantTag payer);
   const std::vector<PlannedChange>& changes() const { return changes_; }
 
   // Makes the plan conflict with all others that do this to the directory.

@@ -92,6 +92,8 @@ class Tree {
   Task<Result<Inode>> make_special(ChangeTarget at, SpecialFile file, Attributes attributes, Change change);
   Task<Result<Inode>> mkdir(ChangeTarget at, Attributes attributes, Change change);
   Task<Result<Inode>> set(ChangeTarget at, AttributeChange attributes, Change change);
+  // Makes the records of a file or directory count for this tenant. No client can see a change.
+  Task<Status> charge(FoundDirectory directory, std::string name, TenantTag tenant, Duration timeout);
   using Trash = std::optional<TrashTarget>;  // none: the name is not kept in the trash
   Task<Status> unlink(ChangeTarget at, Change change, Trash trash = std::nullopt);
   Task<Status> rmdir(ChangeTarget at, Change change, Trash trash = std::nullopt);

@@ -54,7 +54,7 @@ class ChunkRecords {
   // Changes what the references ask for that these uploads of an inode have. Returns the record after that; nothing if
   // there is no such reference.
   Task<Result<std::optional<ChunkRecord>>> change_references(ChunkId chunk, std::vector<Id> uploads, Protection wanted,
-                                                             Duration timeout);
+                                                             TenantTag tenant, Duration timeout);
   // Completes a committed upload: its references name the inode from now on, and the upload record is removed.
   Task<Status> confirm(UploadKey upload, chunker::NodeSource& nodes, Duration timeout) {
     return confirm(upload, nodes, false, timeout);
@@ -95,8 +95,8 @@ class ChunkRecords {
   Task<Result<DropProgress>> drop_step(ChunkId chunk, FileTime unreferenced_since, Erase erase, Duration timeout,
                                        bool keep_record = false, dht::SnapshotEpoch unneeded_until = 0);
   // Lowers the record's number of replicas to the highest that any reference asks for, unless a snapshot has references
-  // that were removed since. Sets its code and class to what the present references ask for, whatever snapshots there
-  // are. Only with `read_all` does it find every reference that has come to ask for a faster class.
+  // that were removed since. Sets its code, class and tenant to what the present references ask for, whatever snapshots
+  // there are. Only with `read_all` does it find every reference that has come to ask for a faster class.
   Task<Status> lower_replicas(ChunkId chunk, Duration timeout, bool read_all = false);
   // Marks the chunk as verified. Holders of copies that are not in `proven` are removed from the record.
   Task<Status> mark_checked(ChunkId chunk, std::vector<NodeId> proven, Duration timeout);

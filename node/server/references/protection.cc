@@ -1,7 +1,9 @@
-// Changes of the code, the class and the number of copies that references and chunk records ask for.
+// Changes of the code, the class and the number of copies that references and chunk records ask for, and of the tenant
+// that they count for.
 #include <algorithm>
 
 #include "node/model/schema/upload_series.h"
+#include "node/server/references/chunk_payer.h"
 #include "node/server/references/chunk_records.h"
 
 namespace vnetfs::node {
@@ -34,11 +36,13 @@ Task<Result<std::vector<dht::Record>>> references_of_file(dht::Records& records,
 }
 
 // False if all of them ask for that already.
-Result<bool> rewrite_references(BatchPlan& plan, const std::vector<dht::Record>& references, Protection wanted) {
+Result<bool> rewrite_references(BatchPlan& plan, const std::vector<dht::Record>& references, Protection wanted,
+                                TenantTag tenant) {
   std::size_t rewritten = 0;
   for (const dht::Record& record : references) {
     ASSIGN_OR_RETURN(Reference reference, decode_record<Reference>(record.value));
-    if (reference.protection() == wanted) continue;
+    if (reference.protection() == wanted && reference.tenant == tenant) continue;
+    reference.tenant = tenant;
     reference.replicas = wanted.replicas;
     reference.code = wanted.code;
     reference.classes = wanted.classes;
@@ -52,16 +56,18 @@ Result<bool> rewrite_references(BatchPlan& plan, const std::vector<dht::Record>&
 }  // namespace
 
 Task<Result<std::optional<ChunkRecord>>> ChunkRecords::change_references(ChunkId chunk, std::vector<Id> uploads,
-                                                                         Protection wanted, Duration timeout) {
+                                                                         Protection wanted, TenantTag tenant,
+                                                                         Duration timeout) {
   for (unsigned tries = 0; tries < kTriesMax; ++tries) {
     CO_ASSIGN_OR_RETURN(const auto references, co_await references_of_file(records_, chunk, uploads, timeout));
     CO_ASSIGN_OR_RETURN(Versioned known, co_await read(chunk, timeout));
     if (!known.record || references.empty()) co_return std::optional<ChunkRecord>();
     BatchPlan plan;
-    CO_ASSIGN_OR_RETURN(const bool changes, rewrite_references(plan, references, wanted));
+    CO_ASSIGN_OR_RETURN(const bool changes, rewrite_references(plan, references, wanted, tenant));
     if (!changes) {
       const bool same_class = known.record->storage_class == wanted.classes.at(known.record->age_s(wall_now()));
-      if (known.record->code == wanted.code && same_class) co_return std::move(known.record);
+      if (known.record->code == wanted.code && same_class && known.record->tenant == tenant)
+        co_return std::move(known.record);
       CO_RETURN_IF_ERROR(co_await lower_replicas(chunk, timeout));
       co_return co_await get(chunk, timeout);
     }
@@ -86,6 +92,7 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout, bool 
   std::size_t references = 0;
   std::uint8_t most = 0;
   DemandOfReferences wanted;
+  ChunkPayer payer(record.tenant);
   const std::int64_t age_s = record.age_s(wall_now());
   for (ByteVector from = begin_of(RecordKind::reference); !from.empty();) {
     CO_ASSIGN_OR_RETURN(dht::Page page,
@@ -93,6 +100,7 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout, bool 
     for (const dht::Record& stored : page.records) {
       CO_ASSIGN_OR_RETURN(const Reference reference, decode_record<Reference>(stored.value));
       wanted.add(reference, age_s, has_disks);
+      payer.add(reference);
       most = ++references > kReferencesComparedMax ? record.replicas : std::max(most, reference.replicas);
       if (most >= record.replicas) continue;
       plan.require_unused(unused, stored.key.name);
@@ -101,10 +109,11 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout, bool 
     }
     // The record asks for as much as all references together, so further ones cannot change the result.
     const bool same_class = !read_all && wanted.storage_class() == record.storage_class;
-    if (most >= record.replicas && wanted.code() == record.code && same_class) co_return Status();
+    if (most >= record.replicas && wanted.code() == record.code && same_class && payer.stays()) co_return Status();
     from = std::move(page.next);
   }
-  const std::pair before(record.code, record.storage_class);
+  const std::tuple before(record.code, record.storage_class, record.tenant);
+  record.tenant = payer.tenant();
   record.code = wanted.code().value_or(record.code);
   record.storage_class = wanted.storage_class().value_or(record.storage_class);
   if (most != 0 && most < record.replicas) {
@@ -115,7 +124,7 @@ Task<Status> ChunkRecords::lower_replicas(ChunkId chunk, Duration timeout, bool 
     CO_ASSIGN_OR_RETURN(const bool done, co_await commit(std::move(plan), timeout));
     if (done) co_return Status();
   }
-  if (std::pair(record.code, record.storage_class) != before)
+  if (std::tuple(record.code, record.storage_class, record.tenant) != before)
     CO_RETURN_IF_ERROR(co_await replace(chunk_key(chunk), known.version, encode_record(record), timeout));
   co_return Status();
 }

@@ -10,6 +10,7 @@
 #include "node/model/schema/summary.h"
 #include "node/model/schema/temporary_snapshot.h"
 #include "node/model/schema/write_lease.h"
+#include "node/server/references/chunk_payer.h"
 
 namespace vnetfs::node {
 
@@ -139,6 +140,7 @@ class PartitionScanner {
     references_ = 0;
     replicas_ = 0;
     wanted_ = DemandOfReferences();
+    payer_ = ChunkPayer(record_.tenant);
   }
 
   // It follows the snapshots of its directory.
@@ -176,6 +178,7 @@ class PartitionScanner {
   }
 
   void add_demand(const Reference& reference) {
+    payer_.add(reference);
     const std::int64_t age_s = record_.age_s(options_.wall_now);
     wanted_.add(reference, age_s, has_disks_);
     const std::optional<std::uint32_t> next_s = reference.classes.next(age_s);
@@ -246,7 +249,8 @@ class PartitionScanner {
     }
     const bool other_class = wanted_.storage_class() && *wanted_.storage_class() != record_.storage_class;
     if (other_class) record_.storage_class = *wanted_.storage_class();
-    if (other_class || (replicas_ < record_.replicas && !kept) || wanted_.code().value_or(record_.code) != record_.code)
+    const bool other_code = wanted_.code().value_or(record_.code) != record_.code;
+    if (other_class || other_code || (replicas_ < record_.replicas && !kept) || payer_.tenant() != record_.tenant)
       note(Kind::overreplicated, key, found_.garbage.overreplicated, chunk_);
     ReplicationAssessment need = assess_replication(chunk_, record_, placement_);
     count(need);
@@ -366,6 +370,7 @@ class PartitionScanner {
   std::size_t references_ = 0;
   std::uint8_t replicas_ = 0;
   DemandOfReferences wanted_;
+  ChunkPayer payer_;
   const IsClass has_disks_ = std::bind_front(&Placement::has_class, &placement_);
 };
 

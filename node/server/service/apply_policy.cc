@@ -1,4 +1,5 @@
 // Gives the chunks of a file the policy of its directory. The references change in place, so writers are not disturbed.
+// What was moved into or out of the tree of a tenant counts for its new place afterwards.
 #include <algorithm>
 
 #include "node/server/namespace/tier_rules.h"
@@ -25,7 +26,8 @@ bool is_converted(const ChunkRecord& record, const ChunkRecords& chunks, const F
 
 Task<Status> apply_to_chunk(ChunkRecords& chunks, const FileServiceOptions& options, ChunkId chunk, const Inode& file,
                             Protection wanted, PolicyProgress& progress, Duration timeout) {
-  CO_ASSIGN_OR_RETURN(const auto record, co_await chunks.change_references(chunk, file.uploads, wanted, timeout));
+  CO_ASSIGN_OR_RETURN(const auto record,
+                      co_await chunks.change_references(chunk, file.uploads, wanted, file.tenant, timeout));
   // A change of the file has released it.
   if (!record) co_return Status();
   ++progress.chunks;
@@ -44,6 +46,12 @@ Task<Status> apply_to_chunk(ChunkRecords& chunks, const FileServiceOptions& opti
 PolicyProgress as_told_to(const Caller& caller, const PolicyProgress& progress) {
   if (caller.may(Permission::read, Path())) return progress;
   return {.chunks = progress.chunks, .converting = progress.chunks};
+}
+
+// A handle, or the id of a directory, does not tell where the file is now, and another name may be in the old place.
+TenantTag tenant_of_place(const Resolved& at, const Inode& file) {
+  const bool may_have_stayed = file.tenant && file.type != FileType::directory && file.links > 1;
+  return at.file || at.above.empty() || may_have_stayed ? file.tenant : tenant_tag_at(at.path);
 }
 
 }  // namespace
@@ -76,6 +84,8 @@ Task<Result<PolicyProgress>> FileService::apply_policy(Caller caller, std::strin
     CO_ASSIGN_OR_RETURN(Inode now, co_await tree.lookup(at.directory.id, at.name, timeout, std::nullopt, at.file));
     if (at.file && now.id != *at.file) co_return Error(Code::not_found, "the file was moved, removed or replaced");
     if (if_version && now.version != *if_version) co_return Code::precondition_failed;
+    if (const TenantTag payer = tenant_of_place(at, now); std::exchange(now.tenant, payer) != payer)
+      CO_RETURN_IF_ERROR(co_await tree.charge(at.directory, at.name, payer, timeout));
     if (!now.manifest) co_return PolicyProgress();
     // An upload that was committed during the first walk may be older than the policy. Later ones hardly are.
     if (now.uploads == file.uploads || (complete && walks > 1)) co_return as_told_to(caller, progress);

@@ -316,7 +316,9 @@ TEST_CASE("a snapshot does not keep a chunk from being coded, and keeps its code
   const ChunkId chunk = *rig.chunks_of("/coded").begin();
   REQUIRE(rig.take("/.snapshots/s").ok());
   const Protection wanted{2, {2, 1}};
-  REQUIRE(rig.run([&](Env&) { return rig.chunk_records.change_references(chunk, coded->uploads, wanted, seconds(1)); })
+  REQUIRE(rig.run([&](Env&) {
+               return rig.chunk_records.change_references(chunk, coded->uploads, wanted, std::nullopt, seconds(1));
+             })
               .ok());
   EXPECT(!rig.record(chunk).code.coded());
   for (const char* path : {"/copies", "/coded"}) {
