@@ -18,7 +18,8 @@ struct QuotaReport {
   std::uint64_t bytes_max = 0, files_max = 0;
   bool counted = false;  // the usage is only shown to callers that may read the directory
   std::uint64_t bytes = 0, files = 0;
-  VORTEX_FIELDS(path, bytes_max, files_max, counted, bytes, files)
+  std::optional<std::uint64_t> tenant_room;  // only from GetQuotas, for a tenant that is near the limit of its space
+  VORTEX_FIELDS(path, bytes_max, files_max, counted, bytes, files, tenant_room)
 };
 
 // Returns the quotas that apply to a path, the nearest first.

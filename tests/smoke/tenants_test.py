@@ -183,6 +183,10 @@ def reused_name(cluster):
     successor.refused("cat", "/tenants/shop/.snapshots/before/plan", status=NOT_FOUND)
 
 
+def room(holder, path):
+    return json.loads(holder.run("--json", "df", path))["bytes_left"]
+
+
 def full_trash(cluster):
     """Storing and removing stays within the quota, and would fill the disk until the trash of all is emptied."""
     rival, boss = (new_tenant(cluster, name, "--quota", "8MiB") for name in ("rival", "acme"))
@@ -202,6 +206,7 @@ def full_trash(cluster):
     beyond = cluster.start("--key", boss.key_file, "store", cluster.file("beyond"), ACME + "/beyond")
     until("an event names the tenant", lambda: b"the tenant acme" in cluster.run("events"))
     expect(beyond.poll() is None, "its store waits, also after a restart")
+    expect(room(boss, ACME) < 4_000_000, "df shows that the trash has taken the room")
     rival.run("store", "-", RIVAL + "/more", stdin=os.urandom(1 << 20))
     rival.run("trash", "restore", RIVAL + "/plan")
     boss.run("trash", "empty", ACME)
@@ -249,6 +254,25 @@ def unfinished_stores(cluster):
         expect(16 << 20 < taken <= 48 << 20, f"unfinished stores take {taken >> 20} MiB under a quota of 16 MiB")
 
 
+def files_that_have_left(cluster):
+    """Each of three kinds of files alone would use up the space of the tenant, once its quota is lowered."""
+    boss, tree = new_tenant(cluster, "mover", "--quota", "1GiB"), "/tenants/mover"
+    cluster.run("policy", "set", tree, "trash=0")
+    os.mkdir(cluster.file("leaving"))
+    for number, size in enumerate([18 << 20] + [60 << 10] * 310):
+        write(cluster.file(f"leaving/{number}"), os.urandom(size))
+    boss.run("store", "-r", cluster.file("leaving"), tree + "/moved")
+    boss.run("store", "-", tree + "/copied", stdin=os.urandom(18 << 20))
+    cluster.run("cp", tree + "/copied", "/copied")
+    boss.run("rm", tree + "/copied")
+    cluster.run("mv", tree + "/moved", "/moved")
+    cluster.run("tenant", "set", "mover", "--quota", "1MiB")
+    until("the tenant is full", lambda: room(boss, tree) == 0)
+    cluster.run("policy", "apply", "/moved")
+    expect(cluster.run("cat", "/moved/1") == read(cluster.file("leaving/1")), "a file stays the same")
+    return lambda: room(boss, tree) == 1 << 20
+
+
 def overwritten_image(cluster):
     """Each write leaves a little of the one before, and their chunks add up to more than the space of the tenant."""
     boss = new_tenant(cluster, "images", "--quota", "2MiB")
@@ -265,12 +289,14 @@ def overwritten_image(cluster):
 def space(programs):
     with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
         waiting = full_trash(cluster)
+        has_room = files_that_have_left(cluster)
         large_attributes(cluster)
         unfinished_parts(cluster)
         unfinished_stores(cluster)
         expect(waiting.wait() == 0, "emptying the trash helps")
         if can_mount():
             overwritten_image(cluster)
+        until("files that have left take no space", has_room)
 
 
 def main(programs):

@@ -112,9 +112,17 @@ Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocati
   return cli::invalid_value(flag, *text, "a size such as 500GiB, or none");
 }
 
+void warn_of_scarce_room(const net::QuotaReport& quota, cli::Output& out) {
+  if (!quota.tenant_room || quota.bytes + *quota.tenant_room >= quota.bytes_max) return;
+  const std::string path = remote::printable(quota.path);
+  out.warn("its trash, metadata and unfinished stores leave " + path + " only " + human_size(*quota.tenant_room) +
+           "; run 'vortex trash empty " + path + "', and 'vortex policy apply' where files were moved out of it");
+}
+
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
   CO_ASSIGN_OR_RETURN(const QuotaReports quotas, co_await read_quotas(from, std::move(path)));
   print_quotas(quotas, out);
+  for (const net::QuotaReport& quota : quotas) warn_of_scarce_room(quota, out);
   const node::QuotaHeadroom headroom = node::headroom_under(quotas);
   if (headroom.limit.bytes == kUnlimited) co_return false;
   out.text(human_size(headroom.left.bytes) + " can be added\n");

@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "net/messages/quotas.h"
 #include "tools/remote/remote.h"
 
 namespace vnetfs {
@@ -14,5 +15,8 @@ Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocati
 
 // Prints the quotas that apply to the path, for `df`. Returns false if none of them limits the bytes.
 Task<Result<bool>> show_space_under_quota(remote::Remote& from, std::string path, cli::Output& out);
+
+// Does nothing unless the space of a tenant permits less than its quota.
+void warn_of_scarce_room(const net::QuotaReport& quota, cli::Output& out);
 
 }  // namespace vnetfs

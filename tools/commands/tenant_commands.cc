@@ -85,6 +85,7 @@ Task<Result<nlohmann::json>> report_tenants(remote::Remote& at, std::vector<net:
     } else if (!measured.ok()) {
       co_return at.failed(remote::Attempt::read, tenant.tree.path, measured.error());
     }
+    warn_of_scarce_room(tenant.tree, out);
     all.push_back(tenant_json(tenant));
     table.row({name, std::to_string(tenant.account.memberships.size()), human_size(tenant.tree.bytes),
                std::to_string(tenant.tree.files), std::to_string(tenant.traffic.requests),

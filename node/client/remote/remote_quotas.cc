@@ -33,7 +33,9 @@ QuotaHeadroom headroom_under(const std::vector<net::QuotaReport>& quotas) {
   QuotaHeadroom headroom;
   for (const net::QuotaReport& quota : quotas) {
     if (!quota.counted) continue;
-    const TreeUsage limit{quota.bytes_max, quota.files_max}, left = limit - TreeUsage{quota.bytes, quota.files};
+    const TreeUsage limit{quota.bytes_max, quota.files_max};
+    TreeUsage left = limit - TreeUsage{quota.bytes, quota.files};
+    left.bytes = std::min(left.bytes, quota.tenant_room.value_or(kUnlimited));
     for (const auto kind : {&TreeUsage::bytes, &TreeUsage::files}) {
       if (limit.*kind == kUnlimited || left.*kind >= headroom.left.*kind) continue;
       headroom.limit.*kind = limit.*kind;

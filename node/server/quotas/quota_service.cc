@@ -1,6 +1,7 @@
 #include "node/server/quotas/quota_service.h"
 
 #include "base/bounded_tasks.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/ledger/outbox.h"
 #include "node/server/namespace/settings_index.h"
 
@@ -67,6 +68,9 @@ Task<Result<net::GetQuotasResponse>> QuotaService::answer(net::RequestContext co
     // After a move, what is cached can be a directory elsewhere, whose path the caller must not learn.
     if (!may_see_usage(caller, path) && (path.empty() || !caller.rights->allow_traversal(path))) continue;
     CO_ASSIGN_OR_RETURN(auto shown, co_await report(caller, quota, path, request.recent, deadline));
+    const std::string tenant(tenant_of_path(path));
+    if (shown.counted && shown.bytes_max != kUnlimited && !tenant.empty() && path == tenant_root(tenant))
+      shown.tenant_room = co_await files_.names().tree().tenant_space->scarce_room(tenant, request.recent);
     response.quotas.push_back(std::move(shown));
   }
   co_return response;

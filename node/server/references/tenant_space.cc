@@ -26,4 +26,6 @@ Task<Result<TenantSpace::Reservation>> TenantSpace::reserve_copy(TenantTag, Chun
   co_return Reservation();
 }
 
+Task<std::optional<std::uint64_t>> TenantSpace::scarce_room(std::string, bool) { co_return std::nullopt; }
+
 }  // namespace vnetfs::node

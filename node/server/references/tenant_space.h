@@ -43,6 +43,9 @@ class TenantSpace {
   virtual Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use = SpaceUse::records);
   // For a copy of a chunk on this node.
   virtual Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
+  // The bytes that still fit. Nothing if that is unknown, or the limit is so far that garbage is left to lie.
+  // `recent`: the figure may be some seconds old.
+  virtual Task<std::optional<std::uint64_t>> scarce_room(std::string tenant, bool recent);
 };
 
 }  // namespace vnetfs::node

@@ -255,6 +255,19 @@ Task<Result<SpaceGuard::AccountPtr>> SpaceGuard::limited_account(TenantTag tenan
   co_return AccountPtr();
 }
 
+Task<std::optional<std::uint64_t>> SpaceGuard::scarce_room(std::string tenant, bool recent) {
+  KeyIdentity client;
+  client.tenant = std::move(tenant);
+  if (!accounts_.contains(*tenant_tag(client))) introduce(client);
+  const AccountPtr account = accounts_[*tenant_tag(client)];
+  if (!recent || account->quota_read + QuotaAccount::kCountValid <= env_.now()) {
+    const Status counted = co_await await_count(account, env_.now() + kTenantQuotaTimeout);
+    if (!counted.ok()) co_return std::nullopt;
+  }
+  if (!account->is_limited() || !account->is_near_limit()) co_return std::nullopt;
+  co_return account->room_for(SpaceUse::chunk);
+}
+
 Task<void> SpaceGuard::watch(AccountPtr account) {
   const Instant begun = env_.now();
   while (account->watched) {

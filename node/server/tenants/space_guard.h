@@ -29,6 +29,7 @@ class SpaceGuard final : public TenantSpace {
 
   Task<Result<Reservation>> reserve(TenantTag tenant, std::uint64_t bytes, SpaceUse use) override;
   Task<Result<Reservation>> reserve_copy(TenantTag tenant, ChunkId chunk, std::uint64_t bytes) override;
+  Task<std::optional<std::uint64_t>> scarce_room(std::string tenant, bool recent) override;
   // For shards that this node distributes. `permission_denied` if the chunk must be stored as copies.
   Task<Result<Reservation>> reserve_stripe(TenantTag tenant, ChunkId chunk, std::uint64_t bytes);
   // For the events of a change of accounts, keys or bucket policies. `user` is empty for an administrator.
