@@ -181,6 +181,7 @@ Task<void> RepairNode::Managers::stop() {
   co_await jobs.stop();
   co_await inventory.stop();
   co_await repair.stop();
+  co_await copier.stop();
   co_await maintenance.stop();
   co_await garbage_collector.stop();
 }

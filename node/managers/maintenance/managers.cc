@@ -315,6 +315,7 @@ Task<void> Managers::stop() {
   files_.chunk_service().on_durable = nullptr;
   co_await inventory_.stop();
   co_await repair_.stop();
+  co_await copier_.stop();
   co_await tiering_.stop();
   co_await session_watch_.stop();
   co_await scanner_.stop();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/event.h"
 #include "base/mac.h"
 #include "base/pool.h"
 #include "chunker/form.h"
@@ -42,6 +43,8 @@ Task<Result<net::VerifyChunkResponse>> verify_copy(Copier* copier, net::RequestC
   co_return response;
 }
 
+Error copier_stopped() { return Error(Code::busy, "the node is stopping"); }
+
 bool names_valid_shards(const net::CopyChunkRequest& request) {
   if (!request.stripe) return request.shard == 0;
   const chunker::StripeLayout& layout = request.stripe->layout;
@@ -54,6 +57,21 @@ bool names_valid_shards(const net::CopyChunkRequest& request) {
 
 }  // namespace
 
+// A copy that has left the queue.
+struct Copier::Job {
+  Job(Loop& loop, net::CopyChunkRequest wanted) : request(std::move(wanted)), ended(loop) {}
+  Task<Status> await_end() {
+    while (!outcome) CO_RETURN_IF_ERROR(co_await ended.notified());
+    co_return Status();
+  }
+
+  const net::CopyChunkRequest request;
+  net::CopyResult copied;
+  bool obtaining = false;  // it waits for other nodes or a tier
+  std::optional<Status> outcome;
+  Event ended;
+};
+
 Copier::Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders)
     : env_(env),
       store_(store),
@@ -62,7 +80,8 @@ Copier::Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders&
       urgent_(env.loop()),
       others_(env.loop()),
       admission_(env.loop(), 1),
-      rate_(env, TokenBucket::kUnlimited, burst_of(0)) {}
+      rate_(env, TokenBucket::kUnlimited, burst_of(0)),
+      tasks_(env.loop()) {}
 
 void Copier::set_rate(double bytes_per_second) {
   if (rate_.rate() != bytes_per_second) rate_.set_rate(bytes_per_second, burst_of(bytes_per_second));
@@ -230,14 +249,16 @@ Task<Result<HeldBytes>> Copier::rebuild(const net::CopyChunkRequest& request, ne
   co_return held;
 }
 
-Task<Result<HeldBytes>> Copier::obtain(const net::CopyChunkRequest& request, net::CopyResult& copied) {
-  obtaining_.push_back(&copied);
+Task<Result<HeldBytes>> Copier::obtain(Job& job) {
+  const net::CopyChunkRequest& request = job.request;
+  net::CopyResult& copied = job.copied;
+  job.obtaining = true;
   auto held = co_await fetch(request, copied);
   const bool lacking = !held.ok() && !held.is(Code::cancelled) && !held.is(Code::busy);
   if (lacking && request.stripe) held = co_await rebuild(request, copied);
   if (lacking && !held.ok() && !held.is(Code::cancelled) && request.object && request.shard == 0 && read_object)
     held = co_await recall(request, copied);
-  std::erase(obtaining_, &copied);
+  job.obtaining = false;
   co_return held;
 }
 
@@ -262,11 +283,43 @@ Task<Result<Receipt>> Copier::keep(ChunkId chunk, HeldBytes held, bool urgent, P
   co_return co_await durable(std::move(*staged));
 }
 
-Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request, const net::CopyResult** entered) {
+Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request) {
+  JobPtr awaited;
+  co_return co_await copy(std::move(request), awaited);
+}
+
+Copier::JobPtr Copier::earlier_job(const net::CopyChunkRequest& request) const {
+  for (const JobPtr& job : jobs_) {
+    const net::CopyChunkRequest& other = job->request;
+    if (other.chunk == request.chunk && other.shard == 0 && (other.urgent || !request.urgent)) return job;
+  }
+  return nullptr;
+}
+
+Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request, JobPtr& awaited) {
   if (!names_valid_shards(request)) co_return Error(Code::invalid_argument, "the shards do not fit their layout");
   CO_ASSIGN_OR_RETURN(Permit memory, co_await enter(request.size, request.urgent));
-  net::CopyResult copied;
-  if (entered) *entered = &copied;
+  // If that succeeds, its copy is taken over instead of being fetched again. A shard could not be verified.
+  if (request.shard == 0) awaited = earlier_job(request);
+  if (awaited) CO_RETURN_IF_ERROR(co_await awaited->await_end());
+  if (tasks_.cancelled()) co_return copier_stopped();
+  awaited = jobs_.emplace_back(std::make_shared<Job>(env_.loop(), std::move(request)));
+  tasks_.spawn(run(awaited, std::move(memory)));
+  CO_RETURN_IF_ERROR(co_await awaited->await_end());
+  if (!awaited->outcome->ok()) co_return awaited->outcome->error();
+  co_return awaited->copied;
+}
+
+Task<void> Copier::run(JobPtr job, Permit memory) {
+  job->outcome = co_await make(*job, std::move(memory));
+  if (job->outcome->is(Code::cancelled)) job->outcome = Status(copier_stopped());
+  std::erase(jobs_, job);
+  job->ended.notify_all();
+}
+
+Task<Status> Copier::make(Job& job, Permit memory) {
+  const net::CopyChunkRequest& request = job.request;
+  net::CopyResult& copied = job.copied;
   const Id value = value_id(request.chunk, request.shard);
   const auto before = co_await store_.stat(value);
   if (!before.ok() && !before.is(Code::not_found) && !before.is(Code::damaged)) co_return before.error();
@@ -278,13 +331,13 @@ Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request, const 
   HeldBytes held;
   // An existing copy can be verified by itself, a shard only by comparison.
   if (request.shard != 0) {
-    CO_ASSIGN_OR_RETURN(held, co_await obtain(request, copied));
+    CO_ASSIGN_OR_RETURN(held, co_await obtain(job));
   }
   Result<Receipt> receipt = Code::not_found;
   if (before.ok()) receipt = co_await take_over(value, copied.fingerprint);
   if (receipt.is(Code::not_found) || receipt.is(Code::damaged)) {
     if (request.shard == 0) {
-      CO_ASSIGN_OR_RETURN(held, co_await obtain(request, copied));
+      CO_ASSIGN_OR_RETURN(held, co_await obtain(job));
     }
     // Wrong bytes are erased only now that the correct ones are at hand. A value stored meanwhile has a higher number.
     if (receipt.is(Code::damaged)) CO_RETURN_IF_ERROR(co_await store_.erase(value, before->number));
@@ -297,7 +350,7 @@ Task<Result<net::CopyResult>> Copier::copy(net::CopyChunkRequest request, const 
   }
   CO_ASSIGN_OR_RETURN(copied.receipt, std::move(receipt));
   copied_bytes(env_.metrics()).add(copied.moved);
-  co_return copied;
+  co_return Status();
 }
 
 Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known) {
@@ -309,13 +362,13 @@ Task<Result<bool>> Copier::prove(ChunkId chunk, CopyNumber at_least, net::Finger
 
 Task<Result<net::CopyResult>> Copier::serve_copy(net::RequestContext context, net::CopyChunkRequest request) {
   // It waits for the link while it obtains its bytes, or for the window of those that do. These have timeouts.
-  const net::CopyResult* entered = nullptr;
-  const net::RequestRenewal renewal(env_, context, [this, &entered, &window = lane(request.urgent).memory] {
+  JobPtr awaited;
+  const net::RequestRenewal renewal(env_, context, [this, &awaited, &window = lane(request.urgent).memory] {
     const bool waits =
-        entered ? std::ranges::count(obtaining_, entered) > 0 : window.waiting() > 0 && !obtaining_.empty();
+        awaited ? awaited->obtaining : window.waiting() > 0 && std::ranges::any_of(jobs_, &Job::obtaining);
     return waits ? env_.now() : Instant();
   });
-  co_return co_await copy(std::move(request), &entered);
+  co_return co_await copy(std::move(request), awaited);
 }
 
 void Copier::serve(net::Dispatcher& dispatcher) {

@@ -1,10 +1,12 @@
 // The receiving side of repair and rebalancing: makes copies and shards on this node, and verifies them.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "base/semaphore.h"
+#include "base/task_group.h"
 #include "base/token_bucket.h"
 #include "net/dispatcher.h"
 #include "net/messages/repair.h"
@@ -21,10 +23,12 @@ class Copier {
   Copier(Env& env, ChunkStore& store, ChunkService& service, ChunkHolders& holders);
   // Handles CopyChunk and VerifyChunk.
   void serve(net::Dispatcher& dispatcher);
+  Task<void> stop() { return tasks_.stop(); }
 
   // Fails with `too_few_nodes` when no source has an intact copy, with `damaged` when the shards do not yield the
-  // chunk, and with `busy` or `no_space`. `entered` is set to the result in the making when it has left the queue.
-  Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request, const net::CopyResult** entered = nullptr);
+  // chunk, and with `busy` or `no_space`. A copy that has left the queue is finished even if its caller is
+  // cancelled: on a slow link, connections and leaders change while its bytes are in transit.
+  Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request);
   // Implements RepairPort::prove() for the copy on this node.
   Task<Result<bool>> prove(ChunkId chunk, CopyNumber at_least, net::Fingerprint known);
 
@@ -48,6 +52,14 @@ class Copier {
     Semaphore not_durable;
   };
   Task<Result<net::CopyResult>> serve_copy(net::RequestContext context, net::CopyChunkRequest request);
+  struct Job;
+  using JobPtr = std::shared_ptr<Job>;
+  // `awaited` is set to the job that it waits for, once it has left the queue.
+  Task<Result<net::CopyResult>> copy(net::CopyChunkRequest request, JobPtr& awaited);
+  // A job for the same value, unless that is less urgent.
+  JobPtr earlier_job(const net::CopyChunkRequest& request) const;
+  Task<void> run(JobPtr job, Permit memory);
+  Task<Status> make(Job& job, Permit memory);
   Lane& lane(bool urgent) { return urgent ? urgent_ : others_; }
   std::size_t queue_max(bool urgent) const;
   Task<Result<Permit>> enter(std::size_t size, bool urgent);
@@ -69,7 +81,7 @@ class Copier {
   Task<Result<HeldBytes>> fetch(const net::CopyChunkRequest& request, net::CopyResult& copied);
   Task<Result<HeldBytes>> rebuild(const net::CopyChunkRequest& request, net::CopyResult& copied);
   Task<Result<HeldBytes>> recall(const net::CopyChunkRequest& request, net::CopyResult& copied);
-  Task<Result<HeldBytes>> obtain(const net::CopyChunkRequest& request, net::CopyResult& copied);
+  Task<Result<HeldBytes>> obtain(Job& job);
   Task<Result<Receipt>> keep(ChunkId chunk, HeldBytes held, bool urgent, Permit memory);
 
   Env& env_;
@@ -80,10 +92,11 @@ class Copier {
   // Held by the only normal copy that waits for clients and for the rate, so that endangered chunks and reads by other
   // nodes do not queue behind all normal copies.
   Semaphore admission_;
-  std::vector<const net::CopyResult*> obtaining_;  // the copies that wait for other nodes or a tier
+  std::vector<JobPtr> jobs_;
   TokenBucket rate_;
   std::optional<Instant> full_;       // when a copy last failed for lack of space
   std::optional<Instant> held_back_;  // when the rate last delayed a copy
+  TaskGroup tasks_;
 };
 
 }  // namespace vnetfs::node

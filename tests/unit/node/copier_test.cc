@@ -24,8 +24,11 @@ struct CopierRig {
         service(rig.machine.env(), kSelf, *store, rig.sealer),
         copier(rig.machine.env(), *store, service, rig.holders) {}
   ~CopierRig() {
-    auto stop = [](Env&, ChunkStore* of) -> Task<Status> { co_return co_await of->stop(); };
-    EXPECT(rig.world.run(rig.machine, stop, store.get()).ok());
+    auto stop = [](Env&, CopierRig* of) -> Task<Status> {
+      co_await of->copier.stop();
+      co_return co_await of->store->stop();
+    };
+    EXPECT(rig.world.run(rig.machine, stop, this).ok());
   }
   static Task<std::unique_ptr<ChunkStore>> open(Env& env) {
     ChunkStoreOptions options;
@@ -116,7 +119,30 @@ Task<Status> overtake(Env& env, Line& line, const std::vector<chunker::StoredChu
   co_return Status();
 }
 
+// The first leader gives up in the middle of the transfer, and two others ask for the same copy.
+Task<Status> change_leaders(Env& env, Line& line, const chunker::StoredChunk& chunk) {
+  TaskGroup first(env.loop()), others(env.loop());
+  first.spawn(line.add(chunk, 1, chunk.stored.size(), false));
+  const Status slept = co_await sleep_for(env, seconds(10));
+  co_await first.stop();
+  const Instant begun = env.now();
+  for (int i = 0; i < 2; ++i) others.spawn(line.add(chunk, 1, chunk.stored.size(), false));
+  co_await others.join();
+  EXPECT_LT(env.now() - begun, seconds(11));
+  co_return slept;
+}
+
 }  // namespace
+
+TEST_CASE("a chunk crosses a slow link once, however often its copy is cancelled and asked for") {
+  CopierRig rig;
+  const chunker::StoredChunk chunk = rig.held_by(1, 1);
+  rig.rig.holders.node(1).delay = seconds(20);
+  Line line(rig);
+  EXPECT(rig.rig.run([&](Env& env) { return change_leaders(env, line, chunk); }).ok());
+  EXPECT_EQ(line.done, 2);
+  EXPECT_EQ(rig.rig.holders.gets, 1);
+}
 
 TEST_CASE("wrong bytes under an id are neither confirmed nor adopted: the correct ones are fetched") {
   CopierRig rig;
