@@ -44,6 +44,8 @@ class Cluster:
             self.nodes.append(self.start(number, "--join", f"{name}0/join.token"))
         wait_until(lambda: f"{len(hosts)} alive" in self.vortex("nodes").stdout)
         self.vortex("wait", "healthy", "--timeout", "120")
+        self.small_file = "/small"
+        self.vortex("store", "small", self.small_file)
 
     def start(self, number, *more):
         name, host = f"{self.name}{number}", self.hosts[number]
@@ -63,10 +65,11 @@ class Cluster:
         self.vortex("store", "file", "/data/file")
         return self
 
-    def use_new_key(self, *words):
+    def use_new_key(self, directory, *words):
         with open("limited.key", "w") as key:
             key.write(self.json("key", "create", *words)["key"])
-        self.key = "limited.key"
+        self.key, self.small_file = "limited.key", directory + "/small"
+        self.vortex("store", "small", self.small_file)
 
     def as_s3_store(self):
         key = self.json("key", "create", "rwa:/")
@@ -95,6 +98,8 @@ class Trial:
         self.mbit, self.size, self.passed = mbit, FILE_SIZES[mbit], True
         self.line = Line(mbit * 125_000, 0.1)
         write_random("file", self.size)
+        with open("small", "w") as small:
+            small.write("a small file")
 
     def measure(self, name, receiver, transfer, small_request, in_background=False):
         """The time of a transfer `in_background` begins when the line gets busy, since managers start at intervals."""
@@ -128,13 +133,13 @@ class Trial:
 
 
 def ask_across(cluster):
-    return lambda: cluster.vortex("nodes", host=FAR if cluster.hosts[0] == NEAR else NEAR)
+    return lambda: cluster.vortex("cat", cluster.small_file, host=FAR if cluster.hosts[0] == NEAR else NEAR)
 
 
 def library(trial):
     cluster = Cluster("a", [NEAR] * 3)
     cluster.vortex("mkdir", "/own")
-    cluster.use_new_key("rw:/own")
+    cluster.use_new_key("/own", "rw:/own")
     trial.measure("store", NEAR, lambda: cluster.vortex("store", "file", "/own/f", host=FAR), ask_across(cluster))
     trial.measure("fetch", FAR, lambda: cluster.vortex("fetch", "/own/f", "copy", host=FAR), ask_across(cluster))
     expect_copy()
@@ -144,7 +149,7 @@ def tenant(trial):
     cluster = Cluster("a", [NEAR] * 3)
     cluster.vortex("tenant", "create", "acme", "--quota", "1GiB")
     cluster.vortex("user", "create", "acme/boss", "--groups", "acme/admins")
-    cluster.use_new_key("--user", "acme/boss")
+    cluster.use_new_key("/tenants/acme", "--user", "acme/boss")
     path = "/tenants/acme/f"
     trial.measure("tenant store", NEAR, lambda: cluster.vortex("store", "file", path, host=FAR), ask_across(cluster))
     cluster.expect_file(path)
@@ -227,7 +232,12 @@ def repair(trial):
         ask_across(cluster)()
         assert all(node["health"] != "dead" for node in cluster.json("nodes")["nodes"]), "a node was declared dead"
 
-    trial.measure("repair", NEAR, lambda: wait_until(lambda: copied() >= trial.size, 0.5), stays_alive, in_background=True)
+    # Signing in for the metrics crosses the line, too.
+    def copy():
+        wait_until(lambda: trial.line.ends[NEAR].received >= trial.size)
+        wait_until(lambda: copied() >= trial.size, 0.5)
+
+    trial.measure("repair", NEAR, copy, stays_alive, in_background=True)
 
 
 CASES = {case.__name__: case for case in (library, tenant, tree, mount, mirror, tier, backup, repair)}
