@@ -51,6 +51,9 @@ struct ChunkSources::Race {
       return Error(Code::damaged, "chunk " + wanted.range.chunk.short_hex() + " has no intact copy, or too few shards");
     if (record->holders.empty() && !shards_status.ok()) return shards_status.error();
     if (!reported.is(Code::not_found)) return reported;
+    if (record->unreferenced_since != 0)
+      return Error(Code::unreachable,
+                   "the file was changed or removed while it was read, and its old content is erased");
     return Error(Code::unreachable, "no holder of chunk " + wanted.range.chunk.short_hex() + " can provide it now");
   }
 };
