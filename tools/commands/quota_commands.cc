@@ -116,7 +116,8 @@ void warn_of_scarce_room(const net::QuotaReport& quota, cli::Output& out) {
   if (!quota.tenant_room || quota.bytes + *quota.tenant_room >= quota.bytes_max) return;
   const std::string path = remote::printable(quota.path);
   out.warn("its trash, metadata and unfinished stores leave " + path + " only " + human_size(*quota.tenant_room) +
-           "; run 'vortex trash empty " + path + "', and 'vortex policy apply' where files were moved out of it");
+           "; run 'vortex trash empty " + path + "', and 'vortex policy apply' where files were moved out of it; " +
+           "the room returns about a minute later");
 }
 
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {
