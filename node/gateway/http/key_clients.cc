@@ -46,6 +46,7 @@ KeyClients::KeyClients(Env& env, FindKey find, node::SessionOptions common, Make
       own_node_(std::move(own_node)),
       lookups_(env.loop(), kLookupsAtOnce),
       connecting_(env.loop(), kConnectingMax),
+      tenants_connecting_(env.loop(), kConnectingMax / 2),
       known_(kKnownMax),
       salt_(env.random().id()),
       verified_(kKnownMax),
@@ -212,12 +213,10 @@ Task<Result<std::shared_ptr<KeyClient>>> KeyClients::connect(std::string id, net
   if (client->connected) co_return client;
   CO_ASSIGN_OR_RETURN(Permit permit, co_await client->connecting.acquire(1));
   if (client->connected) co_return client;
-  std::erase_if(tenants_connecting_, [](const auto& each) { return each.second.expired(); });
-  std::shared_ptr<Semaphore> line = tenants_connecting_[tenant].lock();
-  if (!line) tenants_connecting_[tenant] = line = std::make_shared<Semaphore>(env_.loop(), kConnectingMax / 2);
-  Permit of_tenant, handshake;
+  KeyedSemaphore::Permit of_tenant;
+  Permit handshake;
   if (!administrator) {
-    CO_ASSIGN_OR_RETURN(of_tenant, co_await line->acquire(1));
+    CO_ASSIGN_OR_RETURN(of_tenant, co_await tenants_connecting_.acquire(tenant));
     CO_ASSIGN_OR_RETURN(handshake, co_await connecting_.acquire(1));
   }
   CO_RETURN_IF_ERROR(co_await client->parts.session.connect(kRequestTimeout));

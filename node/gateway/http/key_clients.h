@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/event.h"
+#include "base/keyed_semaphore.h"
 #include "base/lru_cache.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
@@ -87,7 +88,7 @@ class KeyClients {
   const MakeOwnNode own_node_;
   Semaphore lookups_, connecting_;
   // A handshake waits for the turn of its tenant at the node, so one tenant must not hold all of `connecting_`.
-  std::map<std::string, std::weak_ptr<Semaphore>> tenants_connecting_;
+  KeyedSemaphore tenants_connecting_;
   std::set<std::string> guessed_;  // ids that are being looked up, and "PEER:NAME" of passwords that are being checked
   Event guess_ended_{env_.loop()};
   LruCache<std::string, Known> known_;

@@ -221,11 +221,8 @@ Task<Result<bool>> AccessRegistry::change(Rights caller, Change apply, Duration 
     return apply(changes);
   };
   const Instant deadline = env_.now() + timeout;
-  std::erase_if(changing_, [](const auto& each) { return each.second.expired(); });
-  std::weak_ptr<Semaphore>& known = changing_[net::share_of(&caller, caller.identity().key)];
-  const std::shared_ptr<Semaphore> line = known.expired() ? std::make_shared<Semaphore>(env_.loop(), 1) : known.lock();
-  known = line;
-  const Result<Permit> turn = co_await with_deadline<Permit>(env_, deadline, line->acquire(1));
+  const std::string share = net::share_of(&caller, caller.identity().key);
+  const auto turn = co_await with_deadline(env_, deadline, changing_.acquire(share));
   if (!turn.ok()) co_return turn.is(Code::cancelled) ? turn.error() : too_many_access_changes();
   co_return co_await commit_edit(&caller, std::move(edit), deadline - env_.now());
 }

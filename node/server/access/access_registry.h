@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/env.h"
+#include "base/keyed_semaphore.h"
 #include "dht/cluster/credential_store.h"
 #include "dht/records.h"
 #include "net/credentials.h"
@@ -132,7 +133,7 @@ class AccessRegistry {
   std::shared_ptr<const BucketPolicies> policies_;
   SharedAccess policies_from_;
   const std::unique_ptr<GrantCache> grants_;
-  std::map<std::string, std::weak_ptr<Semaphore>> changing_;  // by share; concurrent changes would only conflict
+  KeyedSemaphore changing_{env_.loop(), 1};  // by share; concurrent changes would only conflict
 };
 
 }  // namespace vnetfs::node

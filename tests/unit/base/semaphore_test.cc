@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "base/keyed_semaphore.h"
 #include "tests/unit/base/loop_world.h"
 #include "tests/unit/test.h"
 
@@ -25,7 +26,30 @@ Task<void> take(Shared& shared, int name, std::size_t units) {
   shared.order.push_back(name);
   shared.held.push_back(std::move(*permit));
 }
+
+Task<void> take_for(KeyedSemaphore& semaphore, std::string name,
+                    std::multimap<std::string, KeyedSemaphore::Permit>& held) {
+  auto permit = co_await semaphore.acquire(name);
+  if (permit.ok()) held.emplace(name, std::move(*permit));
+}
 }  // namespace
+
+TEST_CASE("a name waits only for its own permits, and is forgotten with the last one") {
+  LoopWorld world;
+  KeyedSemaphore semaphore(world.loop, 2);
+  std::multimap<std::string, KeyedSemaphore::Permit> held;
+  TaskGroup group(world.loop);
+  for (const char* name : {"a", "a", "a", "a", "b"}) group.spawn(take_for(semaphore, name, held));
+  world.run();
+  EXPECT_EQ(held.count("a"), 2);
+  EXPECT_EQ(held.count("b"), 1);
+  held.erase(held.find("a"));
+  world.run();
+  EXPECT_EQ(held.count("a"), 2);
+  group.cancel();
+  world.run();
+  EXPECT_EQ(held.size(), 3);
+}
 
 TEST_CASE("a window grants requests in order, even if a later one would fit now") {
   LoopWorld world;
