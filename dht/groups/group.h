@@ -90,6 +90,7 @@ class Group final : public std::enable_shared_from_this<Group> {
   bool checkpointing = false;    // Checkpointer: a checkpoint is pending
   std::uint64_t installing = 0;  // SnapshotReceiver: the snapshot that is being received; 0: none
   bool preparing = false;        // StateKeeper: the state machine is reading what the next command needs
+  Index prefetched = 0;          // StateKeeper: what the commands up to this one need was read in advance
   bool base_writing = false;     // BaseWriter: a base record is being written; only one at a time
   bool gone = false;             // Replicas: the replica was removed; no further work
   // As leader: members whose replica is missing or has lost entries.

@@ -20,9 +20,12 @@ constexpr int kRepairOneIn = 20;
 void StateKeeper::prepare(Group& group) {
   const raft::Raft& raft = group.raft();
   const Index first = raft.applied_index() + 1;
-  std::vector<raft::Content> commands;
-  for (Index index = first; index <= raft.log().last_index() && commands.size() < kPreparedCommandsMax; ++index)
+  const Index last = std::min<Index>(raft.log().last_index(), first + kPreparedCommandsMax - 1);
+  std::vector<raft::Content> commands{raft.log().at(first).data};
+  // What did not stay in the cache, such as a large value, would otherwise be read again at each miss.
+  for (Index index = std::max(first, group.prefetched) + 1; index <= last; ++index)
     if (raft.log().at(index).kind == raft::EntryKind::command) commands.push_back(raft.log().at(index).data);
+  group.prefetched = std::max(group.prefetched, last);
   group.preparing = true;
   tasks_.spawn(read_from_disk(group.shared_from_this(), first, std::move(commands)));
 }

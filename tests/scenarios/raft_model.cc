@@ -101,7 +101,9 @@ std::unique_ptr<dht::groups::SnapshotSource> HistoryMachine::snapshot() {
 }
 
 // As if the command needed the disk.
-Task<Status> HistoryMachine::prepare(dht::groups::Index index, std::vector<dht::raft::Content>) {
+Task<Status> HistoryMachine::prepare(dht::groups::Index index, std::vector<dht::raft::Content> commands) {
+  prefetched_ += commands.size() - 1;
+  CHECK_MSG(prefetched_ <= index + dht::groups::kPreparedCommandsMax, "commands are prefetched repeatedly");
   CO_RETURN_IF_ERROR(co_await sleep_for(env_, microseconds(env_.random().below(20'000))));
   prepared_ = index;
   co_return Status();

@@ -85,6 +85,7 @@ class HistoryMachine final : public dht::groups::StateMachine {
   std::vector<std::pair<std::uint64_t, std::uint64_t>> commands_;  // index, command
   std::uint64_t history_ = 0;
   dht::groups::Index prepared_ = 0;
+  std::size_t prefetched_ = 0;  // commands
   ByteVector loading_;
 };
 
