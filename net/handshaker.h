@@ -22,10 +22,12 @@ struct AccessRights {
   virtual std::string_view user() const { return {}; }
 };
 
+inline std::string share_of_tenant(std::string_view tenant) { return std::string(tenant).append("/"); }
+
 // The name under which an access key gets its share of a limit. All keys of a tenant have one share together, and so
 // have those of a user without a tenant. What a client appends to the id of its key, behind a colon, does not count.
 inline std::string share_of(const AccessRights* rights, const std::string& key) {
-  if (rights && !rights->tenant().empty()) return std::string(rights->tenant()).append("/");
+  if (rights && !rights->tenant().empty()) return share_of_tenant(rights->tenant());
   if (rights && !rights->user().empty() && !rights->administrator()) return std::string("/").append(rights->user());
   return key.substr(0, key.find(':'));
 }

@@ -95,7 +95,7 @@ Task<Status> KeyMonitor::compare(std::string spared) {
 // Goes round the keys, so that each gets its turn although checks add them again. With expensive policies a round
 // takes minutes, so urgent keys come first.
 Task<void> KeyMonitor::work_off(std::string tenant) {
-  const LoopCharge charge(env_.loop(), LoopClient{tenant + "/", "/monitor"});
+  const LoopCharge charge(env_.loop(), LoopClient{net::share_of_tenant(tenant), "/monitor"});
   std::set<std::string>& keys = backlogs_.at(tenant).keys;
   std::set<std::string>& urgent = backlogs_.at(tenant).urgent;
   co_await yield(env_.loop());

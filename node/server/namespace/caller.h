@@ -33,6 +33,7 @@ struct Caller {
   // Fails if the caller may not list a directory that it may otherwise read.
   Status check_listing(const Path& directory) const;
   std::string share() const { return net::share_of(rights.get(), key); }
+  LoopClient payer() const { return net::loop_client_of(rights.get(), key); }
   bool belongs_to_tenant() const { return rights && !rights->tenant().empty(); }
   TenantTag tenant() const { return tenant_tag(rights.get()); }
   bool has_same_rights_everywhere() const;

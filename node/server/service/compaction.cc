@@ -198,7 +198,7 @@ Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const 
   const std::uint64_t end = compacted.file.inode.manifest->size;
   if (log.id != compacted.patches.log->id || inode.manifest->size < end) co_return Code::stale;
   if (inode.uploads.size() >= service_.options_.uploads_max) {
-    std::shared_ptr<FileTask> running = service_.consolidate(directory_, name_, file_, access_key);
+    std::shared_ptr<FileTask> running = service_.consolidate(directory_, name_, file_, payer);
     if (!running) co_return Code::busy;
     co_return Code::in_use;
   }
@@ -224,7 +224,7 @@ Task<Status> FileService::Compaction::try_commit(const Logged& compacted, const 
                      .upload = run.opened().upload,
                      .keeps_uploads = true};
   CO_ASSIGN_OR_RETURN(const Inode stored, co_await commit(inode, std::move(content)));
-  service_.consolidate_early(directory_, name_, stored, access_key);
+  service_.consolidate_early(directory_, name_, stored, payer);
   co_return Status();
 }
 
@@ -245,7 +245,7 @@ Task<Status> FileService::Compaction::commit_with_rest(const Logged& compacted, 
 
 Task<Status> FileService::Compaction::compact() {
   Env& env = service_.env_;
-  CO_ASSIGN_OR_RETURN(const Permit permit, co_await service_.compacting_.acquire(1));
+  CO_ASSIGN_OR_RETURN(const RewritePermit permit, co_await begin_rewrite());
   CO_ASSIGN_OR_RETURN(const Logged compacted, co_await read_logged());
   const Id id = env.random().id();
   CO_ASSIGN_OR_RETURN(const OpenedUpload upload, co_await service_.open_own_upload(
@@ -272,7 +272,7 @@ Task<Status> FileService::Compaction::work() {
   if (done.ok()) done = co_await compact();
   if (done.ok() || done.is(Code::stale)) {
     // For the rest of the log, once this one has ended.
-    service_.group_.spawn(service_.compact_later(directory_, name_, file_, access_key));
+    service_.group_.spawn(service_.compact_later(directory_, name_, file_, payer));
     co_return Status();
   }
   if (done.is(Code::not_found) || done.is(Code::cancelled)) co_return done;
@@ -282,14 +282,14 @@ Task<Status> FileService::Compaction::work() {
   co_return Error(Code::busy, "the write log of the file could not be compacted yet; try again");
 }
 
-Task<void> FileService::compact_later(Id directory, std::string name, Id file, std::string access_key) {
+Task<void> FileService::compact_later(Id directory, std::string name, Id file, LoopClient payer) {
   Status slept = co_await sleep_for(env_, kCompactionPause);
-  if (slept.ok()) (void)compact(directory, std::move(name), file, access_key);
+  if (slept.ok()) (void)compact(directory, std::move(name), file, payer);
 }
 
 std::shared_ptr<FileService::FileTask> FileService::compact(const Id& directory, std::string name, const Id& file,
-                                                            const std::string& access_key) {
-  auto work = std::make_shared<Compaction>(*this, directory, std::move(name), file, access_key);
+                                                            const LoopClient& payer) {
+  auto work = std::make_shared<Compaction>(*this, directory, std::move(name), file, payer);
   return FileTask::begin(std::move(work), compactions_, kCompactionsMax);
 }
 
@@ -300,7 +300,7 @@ Task<void> FileService::compact_if_abandoned(Caller caller, std::string path, co
   const auto log = Patches::log_in(*file.content);
   if (!log || log->empty()) co_return;
   auto at = co_await names_.resolve(caller, std::move(path), Permission::read, FollowSymlinks::yes, timeout);
-  if (at.ok()) (void)compact(at->directory.id, std::move(at->name), file.inode.id, caller.key);
+  if (at.ok()) (void)compact(at->directory.id, std::move(at->name), file.inode.id, caller.payer());
 }
 
 }  // namespace vnetfs::node

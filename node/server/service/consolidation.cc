@@ -100,15 +100,14 @@ Task<Status> FileService::Consolidation::work() {
 }
 
 std::shared_ptr<FileService::FileTask> FileService::consolidate(const Id& directory, std::string name, const Id& file,
-                                                                const std::string& access_key) {
-  auto work = std::make_shared<Consolidation>(*this, directory, std::move(name), file, access_key);
+                                                                const LoopClient& payer) {
+  auto work = std::make_shared<Consolidation>(*this, directory, std::move(name), file, payer);
   return FileTask::begin(std::move(work), consolidations_, kConsolidationsMax);
 }
 
-void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file,
-                                    const std::string& access_key) {
+void FileService::consolidate_early(const Id& directory, std::string name, const Inode& file, const LoopClient& payer) {
   if (file.uploads.size() >= options_.uploads_max * 3 / 4)
-    (void)consolidate(directory, std::move(name), file.id, access_key);
+    (void)consolidate(directory, std::move(name), file.id, payer);
 }
 
 }  // namespace vnetfs::node

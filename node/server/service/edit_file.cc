@@ -104,8 +104,8 @@ Task<Result<Inode>> FileService::Edit::run() {
     const Wait waits = std::exchange(waits_, Wait::nothing);
     if (!stored.ok() && waits != Wait::nothing) {
       std::shared_ptr<FileTask> running =
-          waits == Wait::compaction ? service_.compact(target_.directory.id, target_.name, file_, caller_.key)
-                                    : service_.consolidate(target_.directory.id, target_.name, file_, caller_.key);
+          waits == Wait::compaction ? service_.compact(target_.directory.id, target_.name, file_, caller_.payer())
+                                    : service_.consolidate(target_.directory.id, target_.name, file_, caller_.payer());
       if (!running) co_return Error(Code::busy, "the chunks of many files are being reorganized; try again");
       Status done = co_await running->wait(left());
       if (!done.ok() && !done.is(Code::not_found)) co_return done.error();
@@ -114,7 +114,8 @@ Task<Result<Inode>> FileService::Edit::run() {
     if (!stored.ok()) co_return stored.error();
     if (*stored) {
       if ((*stored)->manifest && env_.buggify("edit: repack the file"))
-        (void)service_.begin_repacking(target_.directory.id, target_.name, (*stored)->id, {.bytes = kChunkSizeDefault});
+        (void)service_.begin_repacking(target_.directory.id, target_.name, (*stored)->id, {.bytes = kChunkSizeDefault},
+                                       caller_.payer());
       caller_.hide_content(target_.path, **stored);
       co_return std::move(**stored);
     }
@@ -245,8 +246,8 @@ Task<FileService::Edit::Attempt> FileService::Edit::attempt_at(Resolved at) {
   if (!stored.ok()) co_return stored.error();
   kill_point(env_, kill_points::kCommitted);
   if (content->upload) service_.follow(*content->upload);
-  service_.consolidate_early(target_.directory.id, target_.name, *stored, caller_.key);
-  if (logged_) (void)service_.compact(target_.directory.id, target_.name, stored->id, caller_.key);
+  service_.consolidate_early(target_.directory.id, target_.name, *stored, caller_.payer());
+  if (logged_) (void)service_.compact(target_.directory.id, target_.name, stored->id, caller_.payer());
   if (!steps_.empty()) stored = end_steps(*stored);
   // It must not be committed again by another request.
   if (small_) small_->result.emplace(stored);

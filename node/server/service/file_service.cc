@@ -15,7 +15,8 @@ namespace vnetfs::node {
 namespace {
 
 constexpr std::size_t kEditedNodesMax = 16 * kMiB;
-constexpr std::size_t kCompactedAtOnce = 2;
+// Rewriting a large file takes long, so one party must not occupy all places.
+constexpr std::size_t kRewritesOfParty = 2, kRewritesMax = 2 * kRewritesOfParty;
 
 // The caller's access key as recorded in chunk records; zero for members.
 Id stored_by(const Caller& caller) {
@@ -47,7 +48,8 @@ FileService::FileService(Env& env, Namespace& names, ChunkRecords& chunks, chunk
       edited_nodes_(nodes, kEditedNodesMax),
       file_mutexes_(env.loop()),
       edit_memory_(options_.edit_bytes_max),
-      compacting_(env.loop(), kCompactedAtOnce),
+      rewrites_of_party_(env.loop(), kRewritesOfParty),
+      rewrites_(env.loop(), kRewritesMax),
       follow_ups_(env.loop(), options_.follow_ups_max),
       group_(env.loop()) {
   names_.set_inline_limits(&inline_limits_);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/bounded_queue.h"
+#include "base/keyed_semaphore.h"
 #include "base/semaphore.h"
 #include "base/task_group.h"
 #include "net/dispatcher.h"
@@ -91,7 +92,7 @@ class FileService {
     double used_below = 1;    // chunks of which the file uses a larger share stay
   };
   // Frees chunks that were partly overwritten, by moving their rest. Returns whether it has moved anything.
-  Task<Result<bool>> repack(Id directory, std::string name, Id file, RepackLimits limits);
+  Task<Result<bool>> repack(Id directory, std::string name, Id file, RepackLimits limits, LoopClient payer);
   // Set by the service that grants write leases.
   std::function<Task<Result<AddedEntries>>(Caller, std::string path, op::ChangeEntries, Change)> change_entries;
 
@@ -138,20 +139,19 @@ class FileService {
                                bool archive);
   Task<Result<chunker::Manifest>> upload_copied(const OpenedUpload& upload, CopySource& source, Duration timeout);
   // Begins to replace the file's uploads by one, unless that has begun. Null when too many files need that, or too many
-  // that were changed with this access key.
-  std::shared_ptr<FileTask> consolidate(const Id& directory, std::string name, const Id& file,
-                                        const std::string& access_key);
+  // of this payer.
+  std::shared_ptr<FileTask> consolidate(const Id& directory, std::string name, const Id& file, const LoopClient& payer);
   // Calls consolidate() if the file's list of uploads is nearly full.
-  void consolidate_early(const Id& directory, std::string name, const Inode& file, const std::string& access_key);
+  void consolidate_early(const Id& directory, std::string name, const Inode& file, const LoopClient& payer);
   // Implements Tree::Contents::refer.
   Task<Result<UploadKey>> refer_for_version(ChangeTarget at, Inode file, Duration timeout);
   // Has the file's write log compacted when that is due. Null as for consolidate().
-  std::shared_ptr<FileTask> compact(const Id& directory, std::string name, const Id& file,
-                                    const std::string& access_key);
-  Task<void> compact_later(Id directory, std::string name, Id file, std::string access_key);
+  std::shared_ptr<FileTask> compact(const Id& directory, std::string name, const Id& file, const LoopClient& payer);
+  Task<void> compact_later(Id directory, std::string name, Id file, LoopClient payer);
   // Has a patched file that is being read compacted: the member that changed it may have failed, or lost its name.
   Task<void> compact_if_abandoned(Caller caller, std::string path, const OpenedFile& file, Duration timeout);
-  std::shared_ptr<FileTask> begin_repacking(const Id& directory, std::string name, const Id& file, RepackLimits limits);
+  std::shared_ptr<FileTask> begin_repacking(const Id& directory, std::string name, const Id& file, RepackLimits limits,
+                                            const LoopClient& payer);
   // Opens an upload with this id, for what this member stores for the file with this name.
   Task<Result<OpenedUpload>> open_own_upload(Id directory, std::string name, Id upload, TenantTag tenant,
                                              Duration timeout);
@@ -180,7 +180,9 @@ class FileService {
   // The results of the last ones that no request has taken yet, by file and ETag of its manifest.
   static constexpr std::size_t kVersionCopiesMax = 256;
   LruCache<std::pair<Id, chunker::Etag>, UploadKey> referred_{kVersionCopiesMax};
-  Semaphore compacting_;  // limits the compactions and repackings that are at work
+  // They limit the compactions and repackings that are at work: for each party, and for all.
+  KeyedSemaphore rewrites_of_party_;
+  Semaphore rewrites_;
   BoundedQueue<FollowUp> follow_ups_;
   TaskGroup group_;
 };

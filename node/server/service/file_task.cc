@@ -19,6 +19,14 @@ Task<Result<OpenedUpload>> FileService::open_own_upload(Id directory, std::strin
   co_return opened;
 }
 
+Task<Result<FileService::FileTask::RewritePermit>> FileService::FileTask::begin_rewrite() {
+  RewritePermit permit;
+  CO_ASSIGN_OR_RETURN(permit.of_party, co_await service_.rewrites_of_party_.acquire(payer.party));
+  CO_ASSIGN_OR_RETURN(permit.of_all, co_await service_.rewrites_.acquire(1));
+  LoopScheduler::note_transfer(service_.env_.loop());
+  co_return std::move(permit);
+}
+
 Task<Result<OpenedFile>> FileService::FileTask::read() {
   Tree& tree = service_.names_.tree();
   while (true) {
@@ -53,6 +61,7 @@ Task<Result<Inode>> FileService::FileTask::commit(const Inode& before, NewConten
 }
 
 Task<void> FileService::FileTask::run(std::shared_ptr<FileTask> self, FileTasks& running) {
+  const LoopCharge charge(self->service_.env_.loop(), self->payer);
   Status done = co_await self->work();
   running.erase(self->file_);
   self->result_ = std::move(done);
@@ -78,10 +87,10 @@ std::shared_ptr<FileService::FileTask> FileService::FileTask::begin(std::shared_
                                                                     std::size_t max) {
   auto begun = running.find(work->file_);
   if (begun != running.end()) return begun->second;
-  auto of_key = std::ranges::count_if(
-      running, [&work](const auto& other) { return other.second->access_key == work->access_key; });
+  const auto of_party = std::ranges::count_if(
+      running, [&work](const auto& other) { return other.second->payer.party == work->payer.party; });
   TaskGroup& group = work->service_.group_;
-  if (running.size() >= max || static_cast<std::size_t>(of_key) >= max / 4 || group.cancelled()) return nullptr;
+  if (running.size() + static_cast<std::size_t>(of_party) >= max || group.cancelled()) return nullptr;
   running.emplace(work->file_, work);
   group.spawn(run(work, running));
   return work;

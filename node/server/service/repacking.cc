@@ -164,7 +164,7 @@ Task<Status> FileService::Repacking::try_commit(UploadRun& run) {
   CO_ASSIGN_OR_RETURN(const OpenedFile file, co_await read());
   const Inode& inode = file.inode;
   if (!inode.manifest || inode.stored_whole || inode.lock) co_return Code::stale;
-  service_.consolidate_early(directory_, name_, inode, access_key);
+  service_.consolidate_early(directory_, name_, inode, payer);
   if (inode.uploads.size() >= service_.options_.uploads_max) co_return Code::in_use;
   ManifestChanges changes(service_.edited_nodes_, *inode.manifest);
   CO_RETURN_IF_ERROR(co_await apply_moves(changes));
@@ -210,7 +210,7 @@ Task<Status> FileService::Repacking::work() {
   CO_RETURN_IF_ERROR(co_await plan(inode));
   if (moves_.empty()) co_return Status();
   Env& env = service_.env_;
-  CO_ASSIGN_OR_RETURN(Permit permit, co_await service_.compacting_.acquire(1));
+  CO_ASSIGN_OR_RETURN(std::optional<RewritePermit> permit, co_await begin_rewrite());
   const Id id = env.random().id();
   CO_ASSIGN_OR_RETURN(const OpenedUpload upload,
                       co_await service_.open_own_upload(directory_, name_, id, inode.tenant, kStepTimeout));
@@ -219,7 +219,7 @@ Task<Status> FileService::Repacking::work() {
   options.window_bytes = kRepackingWindow;
   UploadRun run(env, files, *service_.options_.holders, upload, options);
   Status done = co_await copy(inode, files, run);
-  permit.release();
+  permit.reset();
   if (done.ok()) done = co_await commit_moves(run);
   committed = done.ok();
   co_await run.stop();
@@ -229,20 +229,22 @@ Task<Status> FileService::Repacking::work() {
 }
 
 std::shared_ptr<FileService::FileTask> FileService::begin_repacking(const Id& directory, std::string name,
-                                                                    const Id& file, RepackLimits limits) {
+                                                                    const Id& file, RepackLimits limits,
+                                                                    const LoopClient& payer) {
   if (!options_.holders) return nullptr;
-  auto work = std::make_shared<Repacking>(*this, directory, std::move(name), file, std::string());
+  auto work = std::make_shared<Repacking>(*this, directory, std::move(name), file, payer);
   work->limits = limits;
   return FileTask::begin(std::move(work), repackings_, kRepackingsMax);
 }
 
-Task<Result<bool>> FileService::repack(Id directory, std::string name, Id file, RepackLimits limits) {
+Task<Result<bool>> FileService::repack(Id directory, std::string name, Id file, RepackLimits limits, LoopClient payer) {
   // The manifest tells only then which bytes the log has replaced.
   const auto patches = co_await names_.tree().read_small(directory, name, FileTask::kStepTimeout, std::nullopt, file);
   const auto log = patches.ok() && patches->inode.patched ? Patches::log_in(patches->bytes) : std::nullopt;
-  const auto compaction = log && !log->empty() ? compact(directory, name, file, std::string()) : nullptr;
+  const auto compaction = log && !log->empty() ? compact(directory, name, file, payer) : nullptr;
   if (compaction) CO_RETURN_IF_ERROR(co_await compaction->wait(kRepackingAwaited));
-  const auto work = std::static_pointer_cast<Repacking>(begin_repacking(directory, std::move(name), file, limits));
+  const auto work =
+      std::static_pointer_cast<Repacking>(begin_repacking(directory, std::move(name), file, limits, payer));
   if (!work) co_return Code::busy;
   CO_RETURN_IF_ERROR(co_await work->wait(kRepackingAwaited));
   co_return work->committed;

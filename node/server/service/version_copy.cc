@@ -8,7 +8,7 @@ namespace vnetfs::node {
 class FileService::VersionCopy final : public FileTask {
  public:
   VersionCopy(FileService& service, const ChangeTarget& at, Inode file)
-      : FileTask(service, at.directory.id, at.name, file.id, at.caller.key), inode_(std::move(file)) {}
+      : FileTask(service, at.directory.id, at.name, file.id, at.caller.payer()), inode_(std::move(file)) {}
 
  private:
   Task<Status> work() override;

@@ -293,6 +293,8 @@ Task<Status> SpaceGuard::await_room_to_repack(AccountPtr account) {
 
 Task<Status> SpaceGuard::repack_files(AccountPtr account, Instant& last_success) {
   CO_ASSIGN_OR_RETURN(const Id top, co_await directory_of_tenant(tree_, account->name));
+  const LoopClient payer{net::share_of_tenant(account->name), "/repacking"};
+  const LoopCharge charge(env_.loop(), payer);
   EditedFiles edited(tree_, top);
   std::optional<EditedFiles::File> file;
   for (bool moved = true;;) {
@@ -305,7 +307,8 @@ Task<Status> SpaceGuard::repack_files(AccountPtr account, Instant& last_success)
       CO_ASSIGN_OR_RETURN(file, co_await edited.next());
     }
     if (!file) co_return Status();
-    const auto repacked = co_await files_.repack(file->directory, file->name, file->id, account->repack_limits());
+    const auto repacked =
+        co_await files_.repack(file->directory, file->name, file->id, account->repack_limits(), payer);
     if (repacked.is(Code::cancelled)) co_return repacked.error();
     moved = repacked.ok() && *repacked;
   }

@@ -68,6 +68,21 @@ struct LoggedRig : FileRig {
   sim::Dice dice{1};
 };
 
+Task<void> repack_one(FileService& service, char name, Id file, std::string& order) {
+  const FileService::RepackLimits everything{64 * kMiB, 1};
+  const LoopClient payer{name == 'b' ? "modest/" : "busy/", ""};
+  const auto done = co_await service.repack(kRootDirectory, std::string(1, name), file, everything, payer);
+  if (done.ok()) order += name;
+}
+
+// The last file, "b", belongs to another tenant than the others. `order` gets the names as their work ends.
+Task<Status> repack_all(Env& env, FileService& service, const std::map<char, Id>& files, std::string& order) {
+  TaskGroup tasks(env.loop());
+  for (const auto& file : files) tasks.spawn(repack_one(service, file.first, file.second, order));
+  co_await tasks.join();
+  co_return Status();
+}
+
 }  // namespace
 
 TEST_CASE("a write log has its original bytes") {
@@ -217,7 +232,9 @@ TEST_CASE("a reader that has lost the chunks of its file never takes them for a 
   std::size_t at = copy_from(0);
   REQUIRE(!rig.log().empty());
   const FileService::RepackLimits everything{64 * kMiB, 1};
-  REQUIRE(rig.run([&](Env&) { return rig.service.repack(kRootDirectory, "f", early.inode.id, everything); }).ok());
+  REQUIRE(
+      rig.run([&](Env&) { return rig.service.repack(kRootDirectory, "f", early.inode.id, everything, LoopClient()); })
+          .ok());
   rig.world.run_for(std::chrono::minutes(1));
   rig.collect_garbage();
 
@@ -232,6 +249,22 @@ TEST_CASE("a reader that has lost the chunks of its file never takes them for a 
 
   rig.overwrite(1, 10);
   EXPECT(rig.run(fetch).is(Code::not_found));
+}
+
+TEST_CASE("the files of one tenant are not rewritten behind all those of another") {
+  LoggedRig rig;
+  for (int i = 0; i < 6; ++i) rig.overwrite(64, 4000);
+  const std::string names = "12345678b";
+  std::map<char, Id> files;
+  for (const char name : names) {
+    REQUIRE(rig.copy("/f", std::string("/") + name).ok());
+    files[name] = rig.run([&](Env&) { return rig.files.open(std::string("/") + name, seconds(1)); })->inode.id;
+  }
+  for (std::size_t node = 1; node <= 3; ++node) rig.holders.node(node).delay = milliseconds(20);
+  std::string order;
+  REQUIRE(rig.run([&](Env& env) { return repack_all(env, rig.service, files, order); }).ok());
+  EXPECT_EQ(order.size(), names.size());
+  EXPECT_LE(order.find('b'), 2);
 }
 
 TEST_CASE("changes go on during compactions, and wait when the write log is full") {
