@@ -196,6 +196,7 @@ Task<int> Gateway::run(std::shared_ptr<const TlsCertificate> certificate) {
   server_ = nullptr;
   service.stop_pages();
   co_await jobs.stop();
+  co_await lifecycle.stop();
   co_await background.stop();
   co_await server.stop();
   co_await keys.stop();

@@ -286,9 +286,30 @@ def overwritten_image(cluster):
     expect(boss.run("cat", "/tenants/images/disk") == image, "repacking keeps the bytes of a file")
 
 
+def slow_lifecycle_pass(cluster):
+    """Under its rate limit, the pass over the bucket of one tenant takes more than a minute."""
+    rules = b"""<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix></Prefix>
+                <Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"""
+    slow, swift = new_tenant(cluster, "slow"), new_tenant(cluster, "swift")
+    for path in "/logs", *(f"/logs/{number}" for number in range(900)):
+        expect(slow.s3.ask("PUT", path).status == 200, "the objects are stored")
+    expect(swift.s3.ask("PUT", "/logs").status == 200, "the other bucket is created")
+    cluster.run("tenant", "set", "slow", "--requests", "10")
+    for boss in slow, swift:
+        expect(boss.s3.ask("PUT", "/logs", {"lifecycle": ""}, body=rules).status == 200, "the rules are set")
+    until("the slow pass has begun", lambda: slow.s3.ask("HEAD", "/logs/0").status == 404)
+    expect(swift.s3.ask("PUT", "/logs/old").status == 200, "the other tenant stores an object")
+    until("it expires", lambda: swift.s3.ask("HEAD", "/logs/old").status == 404)
+    cluster.run("tenant", "set", "swift", "--disable")
+    until("doctor reports its rules", lambda: b"/tenants/swift/logs" in cluster.start("doctor").communicate()[0])
+    expect(slow.s3.ask("HEAD", "/logs/99").status == 200, "neither has waited for the end of the slow pass")
+    cluster.run("tenant", "set", "slow", "--requests", "none")
+
+
 def space(programs):
     with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
         waiting = full_trash(cluster)
+        slow_lifecycle_pass(cluster)
         has_room = files_that_have_left(cluster)
         large_attributes(cluster)
         unfinished_parts(cluster)

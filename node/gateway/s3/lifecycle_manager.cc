@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "base/deadline.h"
 #include "base/log.h"
 #include "node/client/remote/directory_cursor.h"
 #include "node/gateway/http/shared_names.h"
@@ -26,6 +27,9 @@ constexpr std::string_view kPassAttribute = "user.s3.lifecycle-pass";
 constexpr int kPassesInDay = 6;
 // How often a gateway looks at the buckets between two passes.
 constexpr int kLooksInPeriod = 4;
+// Thousands of tenants are not looked at all at once. Each pass has a page of keys in memory.
+constexpr std::size_t kBucketLookupsAtOnce = 4, kPassesOfTenantsMax = 64;
+constexpr Duration kWalksAwaited = std::chrono::minutes(1), kWalkStalledAfter = std::chrono::hours(1);
 // A request that sets rules is answered within this time after its commit, when all nodes know them.
 constexpr Duration kRulesConfirmedWithin = 2 * node::kSettingsKnownFor;
 
@@ -260,8 +264,11 @@ LifecycleManager::LifecycleManager(Env& env, Metrics& metrics, KeyClients& keys,
       list_(std::move(list)),
       day_(day),
       period_(day / kPassesInDay),
-      failures_(
-          metrics.counter("vortex_lifecycle_failures_total", "passes over a bucket that could not be completed")) {
+      failures_(metrics.counter("vortex_lifecycle_failures_total", "passes over a bucket that could not be completed")),
+      lookups_(env.loop(), kBucketLookupsAtOnce),
+      passes_of_tenants_(env.loop(), kPassesOfTenantsMax),
+      walk_ended_(env.loop()),
+      walking_(env.loop()) {
   for (const char* kind : {"object", "version", "upload"}) expired(kind);
 }
 
@@ -290,9 +297,19 @@ Task<Result<Versioning>> LifecycleManager::confirm(Visit& visit) {
   co_return now->versioning;
 }
 
-Task<Status> LifecycleManager::visit(std::string bucket) {
+Task<Result<std::vector<std::string>>> LifecycleManager::list_in_turn(std::string directory, std::string after) {
+  CO_ASSIGN_OR_RETURN(const Permit turn, co_await lookups_.acquire(1));
+  co_return co_await list_(std::move(directory), std::move(after));
+}
+
+Task<Result<BucketCache::Settings>> LifecycleManager::find_in_turn(std::string bucket) {
+  CO_ASSIGN_OR_RETURN(const Permit turn, co_await lookups_.acquire(1));
+  co_return co_await buckets_.find(bucket);
+}
+
+Task<Status> LifecycleManager::visit(std::string bucket, Instant& progressed) {
   Visit visit{.bucket = std::move(bucket)};
-  auto settings = co_await buckets_.find(visit.bucket);
+  auto settings = co_await find_in_turn(visit.bucket);
   // A symbolic link that must not be followed has no rules.
   if (settings.is(Code::permission_denied)) co_return Status();
   CO_ASSIGN_OR_RETURN(visit.settings, std::move(settings));
@@ -319,15 +336,22 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
   if (key->expired) co_return Error(Code::unauthenticated, "their key has expired, or its user or tenant is disabled");
   if (!rights.allow(node::Permission::manage, "/" + visit.bucket))
     co_return Error(Code::permission_denied, "their author has lost the right m for the bucket");
+  // The pass may take days, and the rules have been repaired now.
+  failed_.erase("/" + visit.bucket);
   // As with AWS, the policy of the bucket does not apply to its lifecycle rules.
   CO_ASSIGN_OR_RETURN(visit.client, co_await client_for(keys_, id, *key, visit.settings->access != nullptr, 0));
   CO_RETURN_IF_ERROR(co_await record_pass(visit, directory));
   // The wait begins now: the time of change of a busy bucket never gets old.
   if (!due) co_return Status();
-  auto confirmed = [this, &visit] {
-    job_.note_progress();
+  Permit place;
+  if (!rights.tenant().empty()) {
+    CO_ASSIGN_OR_RETURN(place, co_await passes_of_tenants_.acquire(1));
+  }
+  auto confirmed = [this, &visit, &progressed] {
+    progressed = env_.now();
     return confirm(visit);
   };
+  const LoopCharge charge(env_.loop(), net::loop_client_of(key->rights.get(), id));
   LifecyclePass pass(visit.client->parts, visit.bucket, visit.settings->lifecycle, day_, confirmed);
   Status passed = co_await pass.run();
   expired("object").add(pass.counts().objects);
@@ -337,31 +361,56 @@ Task<Status> LifecycleManager::visit(std::string bucket) {
 }
 
 Task<Status> LifecycleManager::visit_all(std::string directory) {
+  Instant& progressed = running_.at(directory);
   for (std::string after;;) {
-    CO_ASSIGN_OR_RETURN(const std::vector<std::string> names, co_await list_(directory, after));
+    CO_ASSIGN_OR_RETURN(const std::vector<std::string> names, co_await list_in_turn(directory, after));
     if (names.empty()) co_return Status();
     after = names.back();
     for (const std::string& name : names) {
       const std::string path = directory + name, bucket = path.substr(1);
-      const bool of_tenants = !node::is_bucket_path(path);
-      Task<Status> step = of_tenants ? visit_all(path + "/") : visit(bucket);
-      Status visited = co_await std::move(step);
-      job_.note_progress();
-      if (of_tenants && visited.is(Code::not_directory)) continue;
+      if (!node::is_bucket_path(path)) continue;
+      const Status visited = co_await visit(bucket, progressed);
+      progressed = env_.now();
       if (visited.is(Code::cancelled)) co_return visited;
+      failed_.erase(path);
       // Another gateway was first, or the rules have changed.
       if (visited.ok() || visited.is(Code::precondition_failed)) continue;
       failures_.add();
-      failure_ = Error(visited.error()).with_context(path);
-      if ((visited.is(Code::unauthenticated) || visited.is(Code::permission_denied)) &&
-          problems_.size() < net::kProblemsMax)
-        problems_.push_back(
-            {"the lifecycle rules of " + path + " are not applied: " + std::string(visited.error().message()),
-             "set them again, or remove them, with a key that has the rights rwm for the bucket"});
+      failed_.emplace(path, Failure{visited.error(), directory, env_.now()});
       env_.log().warn("http", "cannot apply the lifecycle rules of a bucket", Field("bucket", bucket),
                       Field("error", visited.error()));
     }
   }
+}
+
+Task<void> LifecycleManager::walk(std::string directory) {
+  const Status listed = co_await visit_all(directory);
+  failed_.erase(directory);
+  if (!listed.ok() && !is_absent(listed.error()))
+    failed_.emplace(directory, Failure{listed.error(), directory, env_.now()});
+  running_.erase(directory);
+  walk_ended_.notify_all();
+}
+
+void LifecycleManager::begin_walk(std::string directory) {
+  if (running_.emplace(directory, env_.now()).second) walking_.spawn(walk(std::move(directory)));
+}
+
+Task<Status> LifecycleManager::begin_walks() {
+  begin_walk("/");
+  const std::string tenants = std::string(node::kTenantsDirectory) + "/";
+  for (std::string after;;) {
+    const auto names = co_await list_(tenants, after);
+    if (!names.ok()) co_return is_absent(names.error()) ? Status() : names.error();
+    if (names->empty()) co_return Status();
+    after = names->back();
+    for (const std::string& name : *names) begin_walk(tenants + name + "/");
+  }
+}
+
+Task<Status> LifecycleManager::await_walks() {
+  while (!running_.empty()) CO_RETURN_IF_ERROR(co_await walk_ended_.notified());
+  co_return Status();
 }
 
 // Gateways that were started together do not look at the same time.
@@ -372,16 +421,36 @@ Duration LifecycleManager::random_pause() {
 
 void LifecycleManager::start(node::JobScheduler& jobs, net::ReportProblems report) {
   if (day_ != kDay) env_.log().warn("http", "lifecycle rules expire objects early", Field("day", day_));
-  job_ = jobs.start(
+  jobs.start(
       {.name = "lifecycle", .run_once = [this, report] { return run_once(report); }, .first_after = random_pause()});
 }
 
+Status LifecycleManager::report_failures(const net::ReportProblems& report, Instant round_begun) {
+  std::erase_if(failed_, [&](const auto& each) {
+    return each.second.found < round_begun && !running_.contains(each.second.directory);
+  });
+  Status status;
+  std::vector<net::Problem> problems;
+  for (const auto& [path, failure] : failed_) {
+    const Error& error = failure.error;
+    status = Error(error).with_context(path);
+    if ((error.is(Code::unauthenticated) || error.is(Code::permission_denied)) && problems.size() < net::kProblemsMax)
+      problems.push_back({"the lifecycle rules of " + path + " are not applied: " + std::string(error.message()),
+                          "set them again, or remove them, with a key that has the rights rwm for the bucket"});
+  }
+  report(std::move(problems));
+  for (const auto& [directory, progressed] : running_)
+    if (env_.now() - progressed > kWalkStalledAfter)
+      status = Error(Code::timed_out, "the pass over a bucket in " + directory + " makes no progress");
+  return status;
+}
+
 Task<node::JobRun> LifecycleManager::run_once(net::ReportProblems report) {
-  problems_.clear();
-  failure_ = Status();
-  CO_RETURN_IF_ERROR(co_await visit_all("/"));
-  report(problems_);
-  co_return node::JobRun(env_.now() + random_pause(), failure_);
+  const Instant begun = env_.now();
+  CO_RETURN_IF_ERROR(co_await begin_walks());
+  const Status ended = co_await with_timeout(env_, std::min(period_ / kLooksInPeriod, kWalksAwaited), await_walks());
+  if (ended.is(Code::cancelled)) co_return ended.error();
+  co_return node::JobRun(env_.now() + random_pause(), report_failures(report, begun));
 }
 
 }  // namespace vnetfs::gateway

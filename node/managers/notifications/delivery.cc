@@ -8,7 +8,9 @@
 #include "base/deadline.h"
 #include "base/hash.h"
 #include "base/log.h"
+#include "net/handshaker.h"
 #include "node/model/access/access_events.h"
+#include "node/model/access/tenant_names.h"
 #include "node/model/ledger/outbox.h"
 
 namespace vnetfs::node {
@@ -107,6 +109,10 @@ Task<Status> Delivery::send(Lane& lane) {
 
 // The rules are read after the changes, so a rule applies to every change that follows it.
 Task<Status> Delivery::deliver(std::vector<ObjectEvent> events) {
+  const std::string_view tenant = tenant_of_path(subscription_.bucket);
+  const LoopCharge charge(env_.loop(), {tenant.empty() ? "" : net::share_of_tenant(tenant), "/notifications"});
+  // Each event costs as little as an ordinary request, so deliveries keep up with the requests that cause them.
+  LoopScheduler::note_transfer(env_.loop());
   CO_RETURN_IF_ERROR(co_await read_settings());
   std::array<Lane, kDeliveryLanes> lanes;
   for (const ObjectEvent& event : events) {
