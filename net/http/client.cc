@@ -17,8 +17,6 @@ constexpr Duration kIdleTimeMax = seconds(20);
 // Less than a packet, and more than most responses without a body.
 constexpr std::size_t kLargeReadMin = 1200;
 constexpr Duration kDeliveryCheckedEvery = seconds(1);
-// How much of a delay a read with a limited rate makes up for.
-constexpr Duration kPacedBurst = milliseconds(100);
 // TCP can starve a connection for long while others fill a slow link. A transfer then gets so many timeouts.
 constexpr int kStarvedTimeouts = 4;
 
@@ -170,8 +168,6 @@ Task<Result<ByteView>> Exchange::read() {
 Task<Status> Exchange::read_all(const Payload& payload) {
   const bool successful = response().status < 300;
   const std::size_t text_max = successful ? payload.text_max : std::max(payload.text_max, kResponseLinesMax);
-  Env& env = client_.env_;
-  Instant due = env.now();
   for (std::uint64_t offset = 0; !parser_.ended();) {
     CO_ASSIGN_OR_RETURN(const ByteView data, co_await read());
     if (data.empty()) break;
@@ -181,10 +177,6 @@ Task<Status> Exchange::read_all(const Payload& payload) {
       co_return Error(Code::too_large, "the response has more than " + format_size(text_max));
     }
     offset += data.size();
-    if (payload.read_rate_max == 0) continue;
-    due = std::max(due, env.now() - kPacedBurst) +
-          Duration(seconds(1)) * std::ssize(data) / static_cast<std::int64_t>(payload.read_rate_max);
-    if (due > env.now()) CO_RETURN_IF_ERROR(co_await sleep_until(env, due));
   }
   co_return Status();
 }

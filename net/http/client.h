@@ -26,7 +26,6 @@ struct Payload {
   std::function<Status(ByteView bytes, std::uint64_t offset)> sink;
   std::size_t text_max = 16 * kMiB;
   Traffic traffic = Traffic::general;
-  std::uint64_t read_rate_max = 0;  // bytes of the response per second; 0: no limit
 
   void set_body(std::string text);
 };

@@ -20,7 +20,6 @@ class Bucket::Window {
 
   Task<Result<Permit>> enter(std::size_t bytes) { return bytes_.acquire(bytes); }
   std::uint64_t completed() const { return completed_; }
-  std::uint64_t rate() const { return carried_in(seconds(1)); }
   bool busy() const { return bytes_.used() > 0; }
   // A transfer has succeeded. `before`: completed() when it began. `yields`: the other direction has priority.
   void note_transfer(std::size_t bytes, std::uint64_t before, Duration took, bool yields) {
@@ -53,8 +52,7 @@ Bucket::Bucket(Env& env, const Location& location, http::Url endpoint, ClientOpt
       prefix_(location.prefix),
       client_(env, std::move(endpoint), location.credentials, std::move(options)),
       uploads_(std::make_unique<Window>(env.loop())),
-      downloads_(std::make_unique<Window>(env.loop())),
-      read_backs_(std::make_unique<Window>(env.loop())) {}
+      downloads_(std::make_unique<Window>(env.loop())) {}
 
 Bucket::~Bucket() = default;
 
@@ -76,13 +74,12 @@ Request Bucket::for_object(std::string method, const std::string& key) const {
   return {{}, std::move(method), "/" + name_ + "/" + prefix_ + key};
 }
 
-Task<Result<Response>> Bucket::transfer(Request& request, std::size_t bytes, Pace pace) {
+Task<Result<Response>> Bucket::transfer(Request& request, std::size_t bytes) {
   if (bytes < kWindowedBytesMin) co_return co_await client_.send(request);
   const bool upload = request.length > 0;
   request.traffic = upload ? http::Traffic::upload : http::Traffic::download;
-  Window& window = upload ? *uploads_ : pace == Pace::full ? *downloads_ : *read_backs_;
+  Window& window = upload ? *uploads_ : *downloads_;
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await window.enter(bytes));
-  if (pace == Pace::of_uploads && uploads_->busy()) request.read_rate_max = uploads_->rate();
   const Instant begun = env_.now();
   const std::uint64_t before = window.completed();
   Result<Response> response = co_await client_.send(request);
@@ -122,7 +119,7 @@ Task<Result<Buffer>> Bucket::get(std::string key, std::size_t size_max) {
   co_return Buffer::copy_of(as_bytes(response.text));
 }
 
-Task<Result<Buffer>> Bucket::get_range(std::string key, std::uint64_t offset, std::size_t length, Pace pace) {
+Task<Result<Buffer>> Bucket::get_range(std::string key, std::uint64_t offset, std::size_t length) {
   if (length == 0) co_return Buffer();
   const std::string range = std::to_string(offset) + "-" + std::to_string(offset + length - 1);
   Error wrong(Code::damaged, "the store has not sent the bytes " + range);
@@ -136,7 +133,7 @@ Task<Result<Buffer>> Bucket::get_range(std::string key, std::uint64_t offset, st
     std::copy(bytes.begin(), bytes.end(), buffer.writable().data() + at);
     return Status();
   };
-  CO_ASSIGN_OR_RETURN(const Response response, co_await transfer(request, length, pace));
+  CO_ASSIGN_OR_RETURN(const Response response, co_await transfer(request, length));
   const bool right_start =
       response.status == 206 ? response.header("content-range").starts_with("bytes " + range + "/") : offset == 0;
   if (!right_start || received != length) co_return std::move(wrong).with_context("GET " + request.path);

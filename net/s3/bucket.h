@@ -20,10 +20,8 @@ class Bucket {
   Task<Status> put(std::string key, ByteView bytes);
   // `too_large` if the object has more than `size_max` bytes.
   Task<Result<Buffer>> get(std::string key, std::size_t size_max);
-  // While uploads run, reading their objects back at a higher rate would only delay their acknowledgements.
-  enum class Pace { full, of_uploads };
   // Exactly these bytes, with one request. `damaged` if the object ends earlier, or the store sends another range.
-  Task<Result<Buffer>> get_range(std::string key, std::uint64_t offset, std::size_t length, Pace pace = Pace::full);
+  Task<Result<Buffer>> get_range(std::string key, std::uint64_t offset, std::size_t length);
   // Succeeds also if there is no such object.
   Task<Status> erase(std::string key);
   // A page of the keys that begin with `prefix`. `token` is empty, or `next` of the page before.
@@ -40,13 +38,13 @@ class Bucket {
   class Window;
   Bucket(Env& env, const Location& location, http::Url endpoint, ClientOptions options);
   // Sends a request that moves so many bytes, when the link has room for it.
-  Task<Result<Response>> transfer(Request& request, std::size_t bytes, Pace pace = Pace::full);
+  Task<Result<Response>> transfer(Request& request, std::size_t bytes);
   Task<Result<Listing>> list_page(Request request, std::string marker, std::string version_marker);
 
   Env& env_;
   const std::string name_, prefix_;
   Client client_;
-  const std::unique_ptr<Window> uploads_, downloads_, read_backs_;
+  const std::unique_ptr<Window> uploads_, downloads_;
 };
 
 }  // namespace vnetfs::s3_client

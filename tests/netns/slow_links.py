@@ -16,6 +16,8 @@ from slow_line import FAR, NEAR, Line, at
 
 MIB = 1 << 20
 FILE_SIZES = {1: 12 * MIB, 10: 48 * MIB, 50: 192 * MIB}
+# A move to a tier loses seconds whenever one of its nodes finishes (docs/known-issues.md). It lasts 100 s at each rate.
+TIER_FILE_SIZES = {mbit: 12 * mbit * MIB for mbit in FILE_SIZES}
 SMALL_FILE_SIZE = 48 * 1024
 USE_MIN, BYTES_MAX = 0.8, 1.1
 SECONDS_MAX = 600
@@ -94,8 +96,8 @@ def expect_copy():
 class Trial:
     """One case at one rate."""
 
-    def __init__(self, mbit):
-        self.mbit, self.size, self.passed = mbit, FILE_SIZES[mbit], True
+    def __init__(self, mbit, size):
+        self.mbit, self.size, self.passed = mbit, size, True
         self.line = Line(mbit * 125_000, 0.1)
         write_random("file", self.size)
         with open("small", "w") as small:
@@ -251,7 +253,7 @@ def run_trial(programs, case, mbit):
     os.environ["PATH"] = os.path.abspath(programs) + os.pathsep + os.environ["PATH"]
     directory = tempfile.mkdtemp(dir="/run/netns")
     os.chdir(directory)
-    trial = Trial(mbit)
+    trial = Trial(mbit, (TIER_FILE_SIZES if case == "tier" else FILE_SIZES)[mbit])
     try:
         CASES[case](trial)
     except Exception:

@@ -97,9 +97,6 @@ class S3Backend final : public Backend {
   Task<Result<Buffer>> get(std::string name, std::uint64_t offset, std::size_t length) override {
     return bucket_->get_range(std::move(name), offset, length);
   }
-  Task<Result<Buffer>> read_back(std::string name, std::uint64_t offset, std::size_t length) override {
-    return bucket_->get_range(std::move(name), offset, length, s3_client::Bucket::Pace::of_uploads);
-  }
   Task<Status> erase(std::string name) override { return bucket_->erase(std::move(name)); }
   Task<Result<ObjectNames>> list(std::string prefix, std::string token) override {
     CO_ASSIGN_OR_RETURN(s3_client::Listing listing, co_await bucket_->list(prefix, token));

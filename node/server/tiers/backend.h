@@ -23,10 +23,6 @@ class Backend {
   virtual Task<Status> put(std::string name, Buffer bytes) = 0;
   // `not_found` if there is no such object. If it ends early, fewer bytes or `damaged`.
   virtual Task<Result<Buffer>> get(std::string name, std::uint64_t offset, std::size_t length) = 0;
-  // The same for verifying an upload, which should not slow down the next ones.
-  virtual Task<Result<Buffer>> read_back(std::string name, std::uint64_t offset, std::size_t length) {
-    return get(std::move(name), offset, length);
-  }
   // Succeeds also if there is no such object.
   virtual Task<Status> erase(std::string name) = 0;
   // `prefix` is empty, or includes a folder. `token` is empty, or `next` of the page before.

@@ -105,9 +105,8 @@ Task<Result<Buffer>> TierStore::read(ChunkId chunk, TierObject object, std::size
   const LoopCharge shared(env_.loop());
   CO_ASSIGN_OR_RETURN(const Permit permit, co_await enter("get", range.length));
   const std::function<Instant()> progress = std::bind_front(&TierStore::last_progress, this);
-  auto reading = object.state == ObjectState::unverified ? (*backend_)->read_back(name, range.offset, range.length)
-                                                         : (*backend_)->get(name, range.offset, range.length);
-  auto bytes = co_await with_stall_timeout(env_, kRequestTimeout, progress, std::move(reading));
+  auto bytes =
+      co_await with_stall_timeout(env_, kRequestTimeout, progress, (*backend_)->get(name, range.offset, range.length));
   auto open = [&] { return format_.open(chunk, object, wanted, *bytes); };
   if (bytes.ok()) bytes = co_await env_.pool().run(open);
   if (bytes.ok()) co_return bytes;

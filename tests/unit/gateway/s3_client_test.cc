@@ -63,12 +63,6 @@ class SlowStore {
     const Result<Buffer> bytes = co_await bucket_->get_range(key, 0, size);
     EXPECT(bytes.ok());
   }
-  Task<Duration> time_read(s3_client::Bucket::Pace pace) {
-    const Instant begun = env_.now();
-    const Result<Buffer> bytes = co_await bucket_->get_range("large", 0, content_.size(), pace);
-    EXPECT(bytes.ok());
-    co_return env_.now() - begun;
-  }
   Task<void> put() {
     const Status stored = co_await bucket_->put("large", content_);
     EXPECT(stored.ok());
@@ -135,30 +129,7 @@ Task<Result<std::size_t>> connections_of_downloads(Env& env, std::string host, b
   co_return std::set<char>(store.connections.begin(), store.connections.end()).size() - (uploads ? 1 : 0);
 }
 
-Task<Status> read_back_beside_upload(Env& env, std::string host) {
-  using Pace = s3_client::Bucket::Pace;
-  SlowStore store(env, host);
-  store.upload_time = seconds(10);
-  co_await store.put();
-  TaskGroup uploading(env.loop());
-  uploading.spawn(store.put());
-  const Duration of_client = co_await store.time_read(Pace::full);
-  const Duration beside = co_await store.time_read(Pace::of_uploads);
-  co_await uploading.join();
-  const Duration alone = co_await store.time_read(Pace::of_uploads);
-  EXPECT_LT(std::max(of_client, alone), seconds(4));
-  EXPECT_GT(beside, seconds(9));
-  co_await store.stop();
-  co_return Status();
-}
-
 }  // namespace
-
-TEST_CASE("an object is read back at the rate of the uploads, but only while they run") {
-  sim::World world(1);
-  sim::Machine& machine = world.add_machine();
-  EXPECT(world.run(machine, read_back_beside_upload, machine.host()).ok());
-}
 
 TEST_CASE("uploads, downloads and small requests to an S3 store each keep their connection") {
   sim::World world(1);
