@@ -85,7 +85,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   CHECK(decode_chunks(input, size) == decode_chunks(input, 3));
   AwsChunks verified{ChunkSignatures()};
   auto decode = [&verified](ByteView bytes) { return verified.decode(bytes); };
-  CHECK(!feed(input, size, decode, [&verified] { return verified.ended(); }));
+  if (const auto forged = feed(input, size, decode, [&verified] { return verified.ended(); })) {
+    ChunkVerifier verifier{ChunkSignatures()};
+    verifier.expect(verified.take_signed());
+    verifier.update(as_bytes(*forged));
+    CHECK(verifier.forged());
+  }
   if (auto list = read_delete_list(as_text(input)); list.ok()) CHECK(!list->objects.empty());
   if (auto parts = read_part_list(as_text(input)); parts.ok()) CHECK(!parts->empty());
   read_documents(as_text(input));

@@ -168,7 +168,12 @@ def large_objects(cluster, s3, other):
     expect(other.ask("GET", "/photos/large").body == content, "and through another node")
     chunks = [content[:100_000], content[100_000:200_001]]
     expect_refusal(s3.put_in_chunks("/photos/signed", chunks, spoil=True), "SignatureDoesNotMatch", "a wrong chunk")
+    # The first chunks are verified on the loop, and the later ones on the pool, in blocks that do not end with them.
+    tiny = [content[at:at + 333] for at in range(0, 999_000, 333)]
+    for altered in 0, 500, len(tiny) - 1:
+        expect_refusal(s3.put_in_chunks("/photos/signed", tiny, altered=altered), "SignatureDoesNotMatch", "an altered chunk")
     expect(s3.ask("HEAD", "/photos/signed").status == 404, "it is not stored")
+    expect_status(s3.put_in_chunks("/photos/signed", tiny), 200, "thousands of signed chunks")
     expect_status(s3.put_in_chunks("/photos/signed", chunks), 200, "signed chunks")
     expect(s3.ask("GET", "/photos/signed").body == content[:200_001], "their content")
 

@@ -100,8 +100,9 @@ class S3:
         query["X-Amz-Signature"] = signature
         return encoded(path, "/-._~") + "?" + urllib.parse.urlencode(query, quote_via=urllib.parse.quote)
 
-    def put_in_chunks(self, path, chunks, spoil=False, trailer=None):
-        """Stores an object in signed chunks, as restic does. `spoil`: with a wrong signature, of the trailer if there is one."""
+    def put_in_chunks(self, path, chunks, spoil=False, trailer=None, altered=None):
+        """Stores an object in signed chunks, as restic does. `spoil`: with a wrong signature, of the trailer if there is one.
+        `altered`: the index of a chunk whose bytes are changed after signing."""
         now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         payload = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" + ("-TRAILER" if trailer else "")
         size = sum(map(len, chunks))
@@ -113,11 +114,11 @@ class S3:
         headers["Authorization"] = (f"AWS4-HMAC-SHA256 Credential={self.key}/{scope}, SignedHeaders={names}, "
                                     f"Signature={signature}")
         body = b""
-        for chunk in [*chunks, b""]:
+        for index, chunk in enumerate([*chunks, b""]):
             text = "\n".join(("AWS4-HMAC-SHA256-PAYLOAD", now, scope, signature, digest(b""), digest(chunk)))
             signature = hmac.new(self.signing_key(now[:8]), text.encode(), hashlib.sha256).hexdigest()
             shown = signature[::-1] if spoil and not trailer else signature
-            body += f"{len(chunk):x};chunk-signature={shown}\r\n".encode() + chunk + b"\r\n"
+            body += f"{len(chunk):x};chunk-signature={shown}\r\n".encode() + (chunk[::-1] if index == altered else chunk) + b"\r\n"
         if trailer:
             lines = "".join(f"{name}:{value}\n" for name, value in trailer.items())
             text = "\n".join(("AWS4-HMAC-SHA256-TRAILER", now, scope, signature, digest(lines.encode())))

@@ -9,7 +9,7 @@ namespace vnetfs::gateway {
 namespace {
 
 constexpr std::size_t kLineMax = 4096;
-constexpr std::size_t kTrailersMax = 16;
+constexpr std::size_t kTrailersMax = 16, kSignatureDigits = 64;
 constexpr std::uint64_t kChunkMax = std::uint64_t(1) << 40;
 constexpr std::string_view kSignature = ";chunk-signature=";
 constexpr std::string_view kTrailerSignature = "x-amz-trailer-signature";
@@ -23,7 +23,6 @@ Result<AwsChunks::Step> AwsChunks::decode(ByteView bytes) {
   if (state_ == State::data) {
     step.used = static_cast<std::size_t>(std::min<std::uint64_t>(left_, bytes.size()));
     step.data = bytes.first(step.used);
-    if (signatures_) digest_.update(step.data);
     left_ -= step.used;
     if (left_ == 0) state_ = State::data_end;
     return step;
@@ -48,7 +47,6 @@ Result<AwsChunks::Step> AwsChunks::decode(ByteView bytes) {
       break;
     case State::data_end:
       if (!line.empty()) return bad_chunks("a chunk is longer than its size");
-      RETURN_IF_ERROR(check_chunk());
       state_ = State::size;
       break;
     case State::trailers:
@@ -65,24 +63,13 @@ Status AwsChunks::read_size(std::string_view line) {
   auto [end, failure] = std::from_chars(line.data(), line.data() + digits, left_, 16);
   if (failure != std::errc() || end != line.data() + digits || left_ > kChunkMax)
     return bad_chunks("invalid chunk size");
-  const std::string_view extension = line.substr(digits);
-  signature_.clear();
-  if (extension.starts_with(kSignature)) signature_ = std::string(extension.substr(kSignature.size()));
-  state_ = State::data;
-  if (left_ > 0) return Status();
-  state_ = State::trailers;
-  return check_chunk();
-}
-
-Status AwsChunks::check_chunk() {
+  state_ = left_ > 0 ? State::data : State::trailers;
   if (!signatures_) return Status();
-  const std::string text = "AWS4-HMAC-SHA256-PAYLOAD\n" + signatures_->time + "\n" + signatures_->scope + "\n" +
-                           signatures_->previous + "\n" + to_hex(sha256(ByteView()).bytes) + "\n" +
-                           to_hex(digest_.finish().bytes);
-  const std::string right = to_hex(hmac_sha256(signatures_->key.bytes, as_bytes(text)).bytes);
-  if (!equal_constant_time(as_bytes(right), as_bytes(signature_)))
-    return Error(Code::unauthenticated, "the signature of a chunk does not match");
-  signatures_->previous = right;
+  const std::string_view extension = line.substr(digits);
+  if (!extension.starts_with(kSignature) || extension.size() != kSignature.size() + kSignatureDigits)
+    return Error(Code::unauthenticated, "a chunk is not signed");
+  signatures_->previous = extension.substr(kSignature.size());
+  signed_.push_back({left_, signatures_->previous});
   return Status();
 }
 
@@ -103,10 +90,7 @@ Status AwsChunks::read_trailer(std::string_view line) {
     signed_trailers_ = trailers_.size();
     std::string signed_fields;
     for (const HttpField& one : trailers_) signed_fields.append(one.name).append(":").append(one.value).append("\n");
-    const std::string text = "AWS4-HMAC-SHA256-TRAILER\n" + signatures_->time + "\n" + signatures_->scope + "\n" +
-                             signatures_->previous + "\n" + to_hex(sha256(as_bytes(signed_fields)).bytes);
-    const std::string right = to_hex(hmac_sha256(signatures_->key.bytes, as_bytes(text)).bytes);
-    if (equal_constant_time(as_bytes(right), as_bytes(field.value))) return Status();
+    if (signatures_->match(field.value, "TRAILER", to_hex(sha256(as_bytes(signed_fields)).bytes))) return Status();
     return Error(Code::unauthenticated, "the signature of the trailers does not match");
   }
   if (trailers_.size() >= kTrailersMax) return bad_chunks("too many trailers");

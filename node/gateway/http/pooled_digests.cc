@@ -9,10 +9,6 @@ namespace vnetfs::gateway {
 
 PooledDigests::PooledDigests(Env& env) : pool_(env.pool()), job_(std::make_shared<Job>(env.loop())) {}
 
-void PooledDigests::Job::hash(ByteView bytes) {
-  for (const auto& digest : digests) digest->update(bytes);
-}
-
 Digest* PooledDigests::add(std::unique_ptr<Digest> digest) {
   CHECK(length_ == 0);
   return digest ? job_->digests.emplace_back(std::move(digest)).get() : nullptr;
@@ -20,7 +16,11 @@ Digest* PooledDigests::add(std::unique_ptr<Digest> digest) {
 
 Task<Status> PooledDigests::update(ByteView bytes) {
   length_ += bytes.size();
-  if (length_ <= kOnLoopMax) job_->hash(std::exchange(bytes, ByteView()));
+  if (length_ <= kOnLoopMax) {
+    if (before_hashing) before_hashing();
+    for (const auto& digest : job_->digests) digest->update(bytes);
+    co_return Status();
+  }
   while (!bytes.empty()) {
     const ByteView part = bytes.first(std::min(bytes.size(), kBlockBytes - filling_.size()));
     filling_.reserve(kBlockBytes);
@@ -41,7 +41,7 @@ Task<Status> PooledDigests::flush() {
 }
 
 Task<Status> PooledDigests::wait_for_job() {
-  while (job_->running) {
+  while (job_->running > 0) {
     const bool woken = co_await job_->done.wait();
     if (!woken) co_return Code::cancelled;
   }
@@ -49,15 +49,16 @@ Task<Status> PooledDigests::wait_for_job() {
 }
 
 void PooledDigests::start_job() {
-  CHECK(!job_->running);
-  job_->running = true;
+  CHECK(job_->running == 0);
+  if (before_hashing) before_hashing();
+  job_->running = job_->digests.size();
   job_->block = std::exchange(filling_, {});
   auto done = [job = job_] {
+    if (--job->running > 0) return;
     job->block = ByteVector();  // a slow client would keep it for long
-    job->running = false;
     job->done.wake();
   };
-  pool_.submit([job = job_] { job->hash(job->block); }, std::move(done));
+  for (const auto& digest : job_->digests) pool_.submit([job = job_, &digest] { digest->update(job->block); }, done);
 }
 
 }  // namespace vnetfs::gateway

@@ -1,6 +1,7 @@
 // Computes the digests of a stream on the pool, while the loop receives and stores its next bytes.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -11,7 +12,7 @@
 namespace vnetfs::gateway {
 
 // Bytes are copied into blocks, since they arrive in small pieces and their memory is only lent. One block is hashed
-// while the next one fills. The object may be destroyed at any time.
+// while the next one fills, and each digest may use another thread. The object may be destroyed at any time.
 class PooledDigests {
  public:
   // Up to this size, hashing on the loop is cheaper than handing bytes to another thread.
@@ -20,21 +21,23 @@ class PooledDigests {
 
   explicit PooledDigests(Env& env);
 
+  // If set, it is called before bytes are hashed, while no other thread uses the digests.
+  std::function<void()> before_hashing;
+
   // Before the first update. Returns the digest, which may be null, and lives as long as this object.
   Digest* add(std::unique_ptr<Digest> digest);
   Task<Status> update(ByteView bytes);
-  // After it has succeeded, the digests have seen all bytes, and can be finished.
+  // After it has succeeded, the digests have seen all bytes, and no other thread uses them.
   Task<Status> flush();
 
  private:
   // What the pool uses while `running`.
   struct Job {
     explicit Job(Loop& loop) : done(loop) {}
-    void hash(ByteView bytes);
 
     std::vector<std::unique_ptr<Digest>> digests;
     ByteVector block;
-    bool running = false;
+    std::size_t running = 0;  // digests
     WaitPoint done;
   };
 

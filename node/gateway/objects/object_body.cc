@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t kDecodeBuffer = 256 * kKiB;
 constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr std::size_t kSha256Digits = 64;
+// Tiny chunks would otherwise take far more memory than the block of data with which they wait.
+constexpr std::size_t kSignedChunksWaitingMax = 256;
 
 }  // namespace
 
@@ -21,7 +23,11 @@ ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signat
   const std::string_view payload = request.header("x-amz-content-sha256");
   if (payload.starts_with("STREAMING-")) {
     std::optional<ChunkSignatures> verified;
-    if (payload.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) verified = signatures;
+    if (payload.starts_with("STREAMING-AWS4-HMAC-SHA256-PAYLOAD")) {
+      verified = signatures;
+      verifier_ = static_cast<ChunkVerifier*>(digests_.add(std::make_unique<ChunkVerifier>(signatures)));
+      digests_.before_hashing = [this] { announce_chunks(); };
+    }
     chunks_.emplace(std::move(verified));
     buffer_.resize(kDecodeBuffer);
     length_expected_ = parse_number(request.header("x-amz-decoded-content-length"));
@@ -32,6 +38,11 @@ ObjectBody::ObjectBody(HttpConnection& connection, const ChunkSignatures& signat
   if (std::ranges::count(request.headers, "content-md5", &HttpField::name) > 0)
     md5_expected_ = request.header("content-md5");
   expect_checksum(request);
+}
+
+void ObjectBody::announce_chunks() {
+  verifier_->expect(chunks_->take_signed());
+  if (verifier_->forged()) refused_ = &s3::kSignatureDoesNotMatch;
 }
 
 void ObjectBody::expect_checksum(const HttpRequest& request) {
@@ -87,6 +98,7 @@ Task<Result<node::Piece>> ObjectBody::read(MutableBytes into) {
   }
   length_ += piece.bytes;
   CO_RETURN_IF_ERROR(co_await digests_.update(into.first(piece.bytes)));
+  if (verifier_ && chunks_->signed_waiting() >= kSignedChunksWaitingMax) CO_RETURN_IF_ERROR(co_await digests_.flush());
   co_return piece;
 }
 
@@ -119,6 +131,8 @@ Task<Result<std::size_t>> ObjectBody::read_end() {
 }
 
 Status ObjectBody::check_end() {
+  if (verifier_) announce_chunks();
+  if (refused_) return refuse(*refused_);
   const ByteVector md5 = md5_->finish();
   labels_.etag = to_hex(md5);
   if (length_expected_ && *length_expected_ != length_) return refuse(s3::kIncompleteBody);

@@ -20,6 +20,7 @@ class ObjectBody final : public node::ByteSource {
  public:
   // `signatures`: for bodies with signed chunks; the others do not need it.
   ObjectBody(HttpConnection& connection, const ChunkSignatures& signatures = ChunkSignatures());
+  ObjectBody(const ObjectBody&) = delete;
 
   Task<Result<node::Piece>> read(MutableBytes into) override;
   // The headers with checksums describe something else than this body.
@@ -38,6 +39,8 @@ class ObjectBody final : public node::ByteSource {
  private:
   Task<Result<std::size_t>> read_decoded(MutableBytes into);
   Task<Result<std::size_t>> read_end();
+  // Hands the chunks that have begun to the verifier, which the pool must not be using.
+  void announce_chunks();
   void expect_checksum(const HttpRequest& request);
   Status check_end();
   Status refuse(const S3Error& error);
@@ -54,6 +57,7 @@ class ObjectBody final : public node::ByteSource {
   std::optional<std::uint64_t> length_expected_;
   PooledDigests digests_;
   Digest *md5_, *sha256_ = nullptr, *checksum_ = nullptr;
+  ChunkVerifier* verifier_ = nullptr;
   ContentLabels labels_;
   std::uint64_t length_ = 0;
   bool ended_ = false;

@@ -100,11 +100,15 @@ TEST_CASE("signed chunks are decoded, however they are divided, and a change is 
       "\r\n0;chunk-signature=b6c6ea8a5354eaf15b3cb7646744f4275b71ea724fed81ceb9323e279d449df9\r\n\r\n";
   auto decode_by = [&signatures](std::string text, std::size_t step) -> Result<std::size_t> {
     AwsChunks chunks(signatures);
+    ChunkVerifier verifier(signatures);
     std::size_t begin = 0, end = 0, data = 0;
     while (!chunks.ended()) {
       ASSIGN_OR_RETURN(AwsChunks::Step one, chunks.decode(as_bytes(text).subspan(begin, end - begin)));
       begin += one.used;
       data += one.data.size();
+      verifier.expect(chunks.take_signed());
+      verifier.update(one.data);
+      if (verifier.forged()) return Code::unauthenticated;
       if (one.used > 0) continue;
       if (end == text.size()) return Code::end_of_stream;
       end = std::min(end + step, text.size());
