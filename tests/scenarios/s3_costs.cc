@@ -18,8 +18,9 @@ constexpr Duration kCostsLatency = milliseconds(1);
 constexpr std::size_t kCostsRequests = 51, kCostsListed = 600;
 
 // Round trips include the client's. Calls are those that read or write a connection, and all calls of a disk.
-// Allocations include those of the simulator and the client. Limits that vary with the seed have a margin.
-constexpr std::array kCostNames = {"round trips", "frames", "commits", "calls", "allocations"};
+// Allocations include those of the simulator and the client. KiB are those that nodes and gateway send each other.
+// Limits that vary with the seed have a margin.
+constexpr std::array kCostNames = {"round trips", "frames", "commits", "calls", "allocations", "KiB"};
 using Costs = std::array<std::uint64_t, kCostNames.size()>;
 
 struct CostedRequest {
@@ -31,29 +32,29 @@ struct CostedRequest {
 };
 
 const std::vector<CostedRequest> kCostedRequests = {
-    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900}},
-    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 960}},
-    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 24, 1150}},
-    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2050}},
-    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {12, 64, 5, 193, 4050}},
-    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520}},
-    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510}},
-    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 4, 800}, true},
-    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980}},
-    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 1550}},
-    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 5100}},
-    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 63'000}},
-    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 71'000}},
+    {"PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 900, 18}},
+    {"PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 22, 960, 19}},
+    {"PUT, new prefix", "PUT", "/own/#/data", 4 * kKiB, {3, 6, 1, 24, 1150, 19}},
+    {"PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2050, 26}},
+    {"PUT 256 KiB", "PUT", "/flat/large-#", 256 * kKiB, {12, 64, 5, 193, 4050, 800}},
+    {"GET", "GET", "/flat/#", 0, {2, 2, 0, 4, 520, 6}},
+    {"HEAD", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 510, 1}},
+    {"HEAD, missing key", "HEAD", "/flat/missing-#", 0, {2, 2, 0, 4, 800, 1}, true},
+    {"DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 20, 980, 5}},
+    {"DELETE, last of a prefix", "DELETE", "/own/#/data", 0, {3, 6, 1, 24, 1550, 7}},
+    {"DELETE, last of eight levels", "DELETE", "/own/deep-#/2/3/4/5/6/7/8/data", 0, {3, 6, 1, 24, 5100, 16}},
+    {"list a prefix for each key", "GET", "?list-type=2&prefix=listed/", 0, {3, 12, 0, 24, 63'000, 250}},
+    {"list with a delimiter", "GET", "?list-type=2&prefix=listed/&delimiter=/", 0, {3, 12, 0, 24, 71'000, 250}},
 };
 
 const std::vector<CostedRequest> kCostedWithVersions = {
-    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 980}},
-    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1400}},
-    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1300}},
-    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2100}},
-    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 1320}},
-    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 1000}, true},
-    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 1700}},
+    {"versions: PUT", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 980, 18}},
+    {"versions: PUT, existing key", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1400, 30}},
+    {"versions: PUT, third version", "PUT", "/flat/#", 4 * kKiB, {3, 6, 1, 24, 1300, 29}},
+    {"versions: PUT, eight new levels", "PUT", "/own/deep-#/2/3/4/5/6/7/8/data", 4 * kKiB, {3, 6, 1, 24, 2100, 26}},
+    {"versions: DELETE", "DELETE", "/flat/#", 0, {3, 6, 1, 24, 1320, 16}},
+    {"versions: HEAD, deleted key", "HEAD", "/flat/#", 0, {2, 2, 0, 4, 1000, 1}, true},
+    {"versions: DELETE of a version", "DELETE", "/listed/#/data?versionId=null", 0, {3, 6, 1, 24, 1700, 8}},
 };
 
 std::uint64_t allocations_so_far() {
@@ -74,6 +75,7 @@ Costs costs_so_far(World& world) {
     costs[1] += counted("vortex_net_frames_received_total");
     costs[2] += counted("vortex_raft_proposals_total");
     costs[3] += counted("vortex_net_reads_total") + counted("vortex_net_writes_total") + machine.drive().calls();
+    costs[5] += counted("vortex_net_sent_bytes_total");
   }
   costs[4] = allocations_so_far();
   return costs;
@@ -95,6 +97,7 @@ Task<Result<Costs>> costs_of(Env& env, World& world, S3Client& s3, const CostedR
   Costs costs = costs_so_far(world);
   std::ranges::transform(costs, before, costs.begin(), std::minus());
   costs[0] = round_trips;
+  costs[5] = (costs[5] + kKiB - 1) / kKiB;
   co_return costs;
 }
 

@@ -16,6 +16,8 @@ constexpr std::uint64_t kReadForMd5 = 8 * kMiB;
 // Before the thread does other work again: holes arrive without any wait.
 constexpr std::size_t kHashedAtOnce = 256 * kKiB;
 
+bool is_rclone(const HttpRequest& request) { return request.header("user-agent").starts_with("rclone/"); }
+
 Task<Result<ByteVector>> compute_md5(node::ClientParts& client, const node::OpenedFile& file) {
   node::FileReader reader(client.env, client.files, client.holders, file);
   const auto md5 = make_md5();
@@ -45,18 +47,20 @@ Task<Result<ByteVector>> SyncMetadata::find_md5(node::ClientParts& client, Reque
   co_return md5;
 }
 
+bool SyncMetadata::is_wanted(const HttpRequest& request, const node::Inode& file) {
+  // s3cmd does not name itself.
+  if (request.method != "HEAD" || (!is_rclone(request) && !request.header("user-agent").empty())) return false;
+  // Reading all other files would make each synchronization of a tree as slow as its transfer.
+  const std::uint64_t size_max = was_object(file) ? kHashedFileMax : kInlineMax;
+  return has_derived_etag(file) && file.size > 0 && file.size <= size_max;
+}
+
 Task<Status> SyncMetadata::add(const HttpRequest& request, node::ClientParts& client, RequestMemory memory,
                                const node::OpenedFile& file, HttpResponse& response) {
-  // s3cmd does not name itself.
-  const std::string_view agent = request.header("user-agent");
-  const bool rclone = agent.starts_with("rclone/");
-  if (request.method != "HEAD" || (!rclone && !agent.empty())) co_return Status();
+  if (!is_wanted(request, file.inode)) co_return Status();
+  const bool rclone = is_rclone(request);
   const std::string name = rclone ? "x-amz-meta-md5chksum" : "x-amz-meta-s3cmd-attrs";
-  // Reading all other files would make each synchronization of a tree as slow as its transfer.
-  const std::uint64_t size_max = was_object(file.inode) ? kHashedFileMax : kInlineMax;
-  const bool present = std::ranges::count(response.headers, name, &HttpField::name) > 0;
-  if (present || !has_derived_etag(file.inode) || file.inode.size == 0 || file.inode.size > size_max)
-    co_return Status();
+  if (std::ranges::count(response.headers, name, &HttpField::name) > 0) co_return Status();
   auto md5 = co_await find_md5(client, memory, file);
   if (md5.is(Code::not_found) || md5.is(Code::stale))
     co_return Error(Code::busy, "the object was replaced while it was read; try again");

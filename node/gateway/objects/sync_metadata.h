@@ -13,8 +13,9 @@ namespace vnetfs::gateway {
 
 class SyncMetadata {
  public:
-  // Adds the metadata with the MD5 to the response if it is to a HEAD request of such a client, and the file is small
-  // or was an object before its content changed.
+  // True for a HEAD request of such a client, if the file is small or was an object before its content changed.
+  static bool is_wanted(const HttpRequest& request, const node::Inode& file);
+  // Adds the metadata with the MD5 to the response if it is wanted. Only then the file must have been opened.
   Task<Status> add(const HttpRequest& request, node::ClientParts& client, RequestMemory memory,
                    const node::OpenedFile& file, HttpResponse& response);
 

@@ -228,6 +228,13 @@ void describe_stored(const S3Request& request, const ObjectTarget& target, const
 }
 
 Task<Reply> open_named(S3Request& request, NamedObject name, node::OpenedFile& into) {
+  if (request.head.method == "HEAD") {
+    ObjectFile found;
+    CO_RETURN_IF_REFUSED(co_await find_object(request, name, found));
+    into.inode = std::move(found.inode);
+    into.inode.type = node::FileType::regular;
+    if (!SyncMetadata::is_wanted(request.head, into.inode)) co_return Reply();
+  }
   CO_RETURN_IF_REFUSED(co_await open_file_of(request, name, into));
   co_return request.authorization.check_object(name.bucket, name.key, into.inode);
 }

@@ -97,7 +97,7 @@ NamedObject requested_object(const S3Request& request);
 Result<NamedObject> copied_object(const HttpRequest& request, std::string_view tenant);
 // Finds its file, or the directory for a key that ends with a slash. Without one, the reply says why.
 Task<Reply> find_object(S3Request& request, NamedObject name, ObjectFile& into);
-// The same, and opens it.
+// The same, and opens it. A HEAD request normally gets only the inode.
 Task<Reply> open_named(S3Request& request, NamedObject name, node::OpenedFile& into);
 // Fails with `unsupported` if the key leads into a snapshot that exists. Other keys with ".snapshots/" are objects.
 Task<Status> check_outside_snapshots(S3Request& request, std::string key);
