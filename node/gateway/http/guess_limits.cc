@@ -69,13 +69,24 @@ void GuessLimits::note_wrong_secret(const std::string& name, const std::string& 
   if (secret) failures.secrets.push_back(secret->prefix());
   if (failures.count < kFailuresMax) return;
   env_.log().warn("http", "too many wrong secrets", Field("name", name), Field("address", peer));
-  if (account == Account::exists) report(name, peer);
+  if (account == Account::exists)
+    report(name,
+           std::to_string(kFailuresMax) + " wrong secrets for " + name + " came from " + peer + " within a minute");
 }
 
-void GuessLimits::report(const std::string& name, const std::string& peer) {
+// A client that tries one password for many names reaches the limit of none.
+void GuessLimits::note_first_refusal(const std::string& peer) {
+  Failures& names = queue_of(peer, "names")->failures;
+  names.add(env_.now());
+  if (names.count != kFailuresMax) return;
+  env_.log().warn("http", "wrong passwords for many names", Field("address", peer));
+  report("", "wrong passwords for " + std::to_string(kFailuresMax) + " names came from " + peer + " within a minute");
+}
+
+void GuessLimits::report(const std::string& topic, std::string text) {
   std::erase_if(reported_, [this](const auto& each) { return env_.now() - each.second >= kGuessEventsWithin; });
-  if (!on_event || reported_.size() >= kGuessEventsMax || !reported_.emplace(name, env_.now()).second) return;
-  on_event(std::to_string(kFailuresMax) + " wrong secrets for " + name + " came from " + peer + " within a minute");
+  if (on_event && reported_.size() < kGuessEventsMax && reported_.emplace(topic, env_.now()).second)
+    on_event(std::move(text));
 }
 
 bool GuessLimits::is_noted(const std::string& name, const std::string& peer, const Id& secret) {
@@ -99,6 +110,7 @@ Task<Result<bool>> GuessLimits::check_password(std::string name, std::string pee
   if (right) co_return true;
   note_wrong_secret(name, peer, secret, account);
   Guesses& guesses = entry(name, peer, account);
+  if (guesses.refusals == 0) note_first_refusal(peer);
   guesses.refusals = std::min(guesses.refusals + 1, kLastPasswordQueue);
   guesses.refused = env_.now();
   if (!alone) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRefusalStep - (env_.now() - begun) % kRefusalStep));

@@ -71,11 +71,13 @@ class GuessLimits {
   std::shared_ptr<Queue> queue_of(const std::string& peer, const std::string& kind);
   Task<Result<bool>> compare_in_turn(std::string name, std::string peer, Id secret, std::function<bool()> compare,
                                      bool dispensable, bool simultaneous);
-  void report(const std::string& name, const std::string& peer);
+  void note_first_refusal(const std::string& peer);
+  // One event an hour for each topic.
+  void report(const std::string& topic, std::string text);
 
   static constexpr std::size_t kNamesMax = 65'536, kQueuesMax = 4096;
   Env& env_;
-  std::map<std::string, Instant> reported_;  // the names of recent events
+  std::map<std::string, Instant> reported_;  // the topics of recent events
   // By address and name. They are separate, so that invented names cannot displace the others.
   LruCache<std::string, Guesses> existing_{kNamesMax}, invented_{kNamesMax};
   LruCache<std::string, std::shared_ptr<Queue>> queues_{kQueuesMax};  // by address and kind

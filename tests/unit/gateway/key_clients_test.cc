@@ -63,6 +63,21 @@ Task<Result<net::AccessKey>> look_up_slowly(Env* env, Lookups* lookups, std::str
   co_return co_await look_up(lookups, std::move(id));
 }
 
+Task<Status> guess_for_many_names(Env& env) {
+  GuessLimits limits(env);
+  std::vector<std::string> events;
+  limits.on_event = [&events](std::string text) { events.push_back(std::move(text)); };
+  const std::function<bool()> wrong = [] { return false; };
+  for (int i = 0; i < 100; ++i) {
+    const std::string name = std::to_string(i / 2);
+    CO_RETURN_IF_ERROR(
+        co_await limits.check_password(name, "a", env.random().id(), GuessLimits::Account::invented, wrong));
+    EXPECT_EQ(events.size(), i < 62 ? 0 : 1);
+  }
+  EXPECT_EQ(events.at(0), "wrong passwords for 32 names came from a within a minute");
+  co_return Status();
+}
+
 Task<void> use_new_key(KeyClients& keys, Lookups* lookups) {
   auto key = co_await keys.find("new", "a");
   lookups->refused += !key.ok();
@@ -195,6 +210,11 @@ TEST_CASE("wrong secrets lock out one name at one address, for a minute") {
   EXPECT((limits.check("bob", "a").ok() && limits.check("ada", "b").ok()));
   world.run_for(2 * GuessLimits::kFailuresWithin);
   EXPECT(limits.check("ada", "a").ok());
+}
+
+TEST_CASE("one wrong password for each of many names raises an event") {
+  sim::World world(1);
+  EXPECT(world.run(world.add_machine(), guess_for_many_names).ok());
 }
 
 TEST_CASE("guesses raise an event, but cannot displace other events") {
