@@ -130,7 +130,8 @@ Task<Result<net::AccessKey>> KeyClients::find_at_once(std::string id, std::strin
   // Many connections may begin with the same key. That is one guess.
   while (guessed_.contains(id)) CO_RETURN_IF_ERROR(co_await guess_ended_.notified());
   const Known* known = known_.find(id);
-  if (known && env_.now() - known->found < kKnownFor) co_return known->key;
+  // A user or tenant that is enabled again must get in at once.
+  if (known && !known->key.expired && env_.now() - known->found < kKnownFor) co_return known->key;
   if (known) co_return co_await look_up(std::move(id));
   // Clients at other addresses must not wait for this turn.
   CO_ASSIGN_OR_RETURN(GuessLimits::Turn turn, co_await guesses_.begin_lookup(std::move(peer)));
