@@ -209,6 +209,8 @@ def full_trash(cluster):
     until("an event names the tenant", lambda: b"the tenant acme" in cluster.run("events"))
     expect(beyond.poll() is None, "its store waits, also after a restart")
     expect(room(boss, ACME) < 4_000_000, "df shows that the trash has taken the room")
+    expect(boss.json("tenant", "show", "acme")["bytes_left"] < 4_000_000, "and so does 'tenant show'")
+    boss.refused("df", because="vortex df PATH")
     rival.run("store", "-", RIVAL + "/more", stdin=os.urandom(1 << 20))
     rival.run("trash", "restore", RIVAL + "/plan")
     boss.run("trash", "empty", ACME)
@@ -309,7 +311,7 @@ def slow_lifecycle_pass(cluster):
 
 
 def space(programs):
-    with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
+    with Cluster(programs, 1, flags=("--partitions", "4", "--http-lifecycle-day", "1s")) as cluster:
         waiting = full_trash(cluster)
         slow_lifecycle_pass(cluster)
         has_room = files_that_have_left(cluster)

@@ -308,9 +308,14 @@ Task<Status> df(Remote& from, const cli::Invocation& invocation, cli::Output& ou
     if (limited) co_return Status();
   }
   CO_ASSIGN_OR_RETURN(ClusterState state, co_await remote::read_cluster_state(from));
-  if (state.totals_hidden)
-    co_return Error(Code::permission_denied, Reason::needs_read_all,
-                    "used and free space are only shown to access keys that may read everything (r:/)");
+  if (state.totals_hidden) {
+    const Error hidden(Code::permission_denied, Reason::needs_read_all,
+                       "used and free space are only shown to access keys that may read everything (r:/)");
+    if (!invocation.arguments.empty()) co_return hidden;
+    co_return from.with_hint(hidden,
+                             "'vortex df PATH' shows the space under a quota; for the cluster, an administrator "
+                             "can create such a key: vortex key create r:/");
+  }
   CO_ASSIGN_OR_RETURN(const node::FilePolicy policy, co_await policy_for_df(from, invocation, state));
   const node::ClusterSpace::Usable left = state.space.left(policy);
   TextTable table{">SIZE", ">USED", ">METADATA", ">FREE", ">RECLAIMABLE", ">FOR FILES"};

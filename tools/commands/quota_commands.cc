@@ -115,9 +115,9 @@ Result<std::optional<std::uint64_t>> limit_given(const cli::Invocation& invocati
 void warn_of_scarce_room(const net::QuotaReport& quota, cli::Output& out) {
   if (!quota.tenant_room || quota.bytes + *quota.tenant_room >= quota.bytes_max) return;
   const std::string path = remote::printable(quota.path);
-  out.warn("its trash, metadata and unfinished stores leave " + path + " only " + human_size(*quota.tenant_room) +
-           "; run 'vortex trash empty " + path + "', and 'vortex policy apply' where files were moved out of it; " +
-           "the room returns about a minute later");
+  out.warn("only " + human_size(*quota.tenant_room) + " can be added to " + path +
+           ", because its trash, metadata, unfinished stores and files that were moved out of it take space too; " +
+           "'vortex trash empty " + path + "' makes room within about a minute");
 }
 
 Task<Result<bool>> show_space_under_quota(Remote& from, std::string path, cli::Output& out) {

@@ -30,6 +30,7 @@ nlohmann::json tenant_json(const TenantView& tenant) {
           {"users", tenant.account.memberships.size()},
           {"disabled", tenant.account.disabled},
           {"bytes", tenant.tree.bytes},
+          {"bytes_left", unless(node::kUnlimited, node::headroom_under({tenant.tree}).left.bytes)},
           {"files", tenant.tree.files},
           {"quota_bytes", unless(node::kUnlimited, tenant.tree.bytes_max)},
           {"quota_files", unless(node::kUnlimited, tenant.tree.files_max)},

@@ -24,7 +24,9 @@ Task<Status> check_no_trash(dht::Records& records, Id bin, std::string root, Dur
       // What cannot be decoded cannot be restored either.
       const auto trashed = decode_record<TrashRecord>(record.value);
       if (trashed.ok() && is_at_or_below(trashed->path, root))
-        co_return would_inherit("the trash of " + root, "trash empty " + root);
+        co_return would_inherit(
+            "the trash of " + root + ", besides any files, snapshots and quota that are still there",
+            "trash empty " + root);
     }
     from = std::move(page.next);
   }

@@ -339,9 +339,10 @@ Error SpaceGuard::refusal(Account& account, std::uint64_t bytes, SpaceUse use) {
   if (shortage.until <= now) shortage = {.since = now, .bytes = bytes};
   shortage.until = now + kShortageEndsAfter;
   account.refused_bytes = bytes;
-  const std::string why = "the tenant " + account.name + " occupies the " + format_size(account.limit()) +
-                          " that its quota allows for files, metadata, ledger, trash and unfinished stores; " +
-                          "empty its trash, wait, or raise its quota";
+  const std::string why =
+      "the tenant " + account.name + " occupies the " + format_size(account.limit()) +
+      " that its quota and its allowance permit for files, metadata, ledger, trash and unfinished stores; " +
+      "empty its trash, wait, or raise its quota";
   if (account.reported_until <= now && now >= shortage.since + kReviewAwaited) {
     account.reported_until = now + kRefusalReportedEvery;
     report_(why);
