@@ -239,7 +239,7 @@ def unfinished_parts(cluster):
 
 
 def unfinished_stores(cluster):
-    """Each stream fits the quota, and none ends."""
+    """Each stream fits the quota, and none ends. It measures the whole cluster, which must have no other writers."""
     boss = new_tenant(cluster, "streams", "--quota", "16MiB")
 
     def stored():
@@ -317,11 +317,12 @@ def space(programs):
         has_room = files_that_have_left(cluster)
         large_attributes(cluster)
         unfinished_parts(cluster)
-        unfinished_stores(cluster)
         expect(waiting.wait() == 0, "emptying the trash helps")
         if can_mount():
             overwritten_image(cluster)
         until("files that have left take no space", has_room)
+    with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
+        unfinished_stores(cluster)
 
 
 def main(programs):
