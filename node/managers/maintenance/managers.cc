@@ -281,6 +281,7 @@ void Managers::start_scrub(JobScheduler& jobs) {
   const StripeScrub stripes(env_, membership_.id(), files_.chunk_records(), placement_, files_.holders(),
                             unchecked_stripes_, [this](std::string text) { events_.add("damage", std::move(text)); });
   scrub_.check_stripe = std::bind_front(&StripeScrub::check, stripes);
+  scrub_.last_repair = std::bind_front(&Copier::last_copying, &copier_);
   tasks_.spawn(unchecked_stripes_.run(std::bind_front(&StripeScrub::check_all, stripes)));
   scrub_.on_pass = [this](const net::ScrubWork& state) {
     if (state.damaged > 0)

@@ -314,6 +314,7 @@ Task<void> Copier::run(JobPtr job, Permit memory) {
   job->outcome = co_await make(*job, std::move(memory));
   if (job->outcome->is(Code::cancelled)) job->outcome = Status(copier_stopped());
   std::erase(jobs_, job);
+  last_ended_ = env_.now();
   job->ended.notify_all();
 }
 

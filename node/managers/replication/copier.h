@@ -36,6 +36,8 @@ class Copier {
   void set_rate(double bytes_per_second);
   // Why copies to this node are slowed down. Empty if they are not.
   std::string limit_reason() const;
+  // When a copy was last in progress. The start of the node counts, since it has usually missed some.
+  Instant last_copying() const { return jobs_.empty() ? last_ended_ : env_.now(); }
 
   // Reads and verifies a whole chunk.
   std::function<Task<Result<Buffer>>(ChunkId, TierObject)> read_object;
@@ -93,6 +95,7 @@ class Copier {
   // nodes do not queue behind all normal copies.
   Semaphore admission_;
   std::vector<JobPtr> jobs_;
+  Instant last_ended_ = env_.now();
   TokenBucket rate_;
   std::optional<Instant> full_;       // when a copy last failed for lack of space
   std::optional<Instant> held_back_;  // when the rate last delayed a copy

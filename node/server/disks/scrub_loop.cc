@@ -13,6 +13,8 @@ constexpr Duration kScrubPeriod = std::chrono::hours(24 * 14), kSavePositionEver
 constexpr double kScrubRateMin = 256.0 * kKiB;
 // The rate of a pass that an administrator has requested.
 constexpr double kScrubRateRequested = 64.0 * kMiB;
+// Repair counts as ended after a pause. One that never ends must not stop a pass.
+constexpr Duration kRepairEndsAfter = seconds(30), kYieldedToRepairMax = kScrubPeriod / 7;
 
 }  // namespace
 
@@ -57,6 +59,16 @@ Task<JobRun> ScrubLoop::save_progress() {
   co_return kWhenWoken;
 }
 
+Task<Result<std::size_t>> ScrubLoop::check_after_repair(Id value, ValueForm form) {
+  while (is_shard(form) && env_.now() < last_repair() + kRepairEndsAfter && yielded_ < kYieldedToRepairMax) {
+    const Duration pause = last_repair() + kRepairEndsAfter - env_.now();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env_, pause));
+    yielded_ += pause;
+    job_.note_progress();
+  }
+  co_return co_await check_stripe(value, form);
+}
+
 Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   wal::values::ScrubOptions options;
   options.from = from;
@@ -70,6 +82,8 @@ Task<Status> ScrubLoop::pass(wal::values::ScrubPosition from, bool asked) {
   };
   options.matches_id = is_chunk;
   options.cross_check = check_stripe;
+  if (check_stripe && !asked) options.cross_check = std::bind_front(&ScrubLoop::check_after_repair, this);
+  yielded_ = Duration(0);
   state_.active = true;
   auto report = co_await store_.scrub(std::move(options));
   state_.active = false;

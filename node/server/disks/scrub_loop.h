@@ -8,6 +8,7 @@
 #include "base/cipher.h"
 #include "base/event.h"
 #include "net/messages/manager_reports.h"
+#include "node/model/schema/value_form.h"
 #include "node/server/disks/chunk_store.h"
 #include "node/server/jobs/job_scheduler.h"
 
@@ -24,11 +25,14 @@ class ScrubLoop {
   const net::ScrubWork& state() const { return state_; }
   std::function<void(const net::ScrubWork&)> on_pass;
   decltype(wal::values::ScrubOptions::cross_check) check_stripe;
+  // Comparing a stripe reads from other nodes, so a regular pass leaves the link to repair while that is under way.
+  std::function<Instant()> last_repair = [] { return Instant::min(); };
 
  private:
   Task<JobRun> run_once();
   Task<JobRun> save_progress();
   Task<Status> pass(wal::values::ScrubPosition from, bool asked);
+  Task<Result<std::size_t>> check_after_repair(Id value, ValueForm form);
   Task<wal::values::ScrubPosition> load_position();
   void note_unsaved();
   Task<Status> save_position();
@@ -42,6 +46,7 @@ class ScrubLoop {
   bool moved_ = false;
   bool asked_ = false;
   bool asked_pass_ = false;  // the current pass was requested
+  Duration yielded_{0};      // to repair, by the current pass
   Event changed_;
   std::optional<Instant> next_pass_;  // none before the first one, which continues at the stored position
   JobHandle job_, saving_;
