@@ -75,18 +75,23 @@ void GuessLimits::note_wrong_secret(const std::string& name, const std::string& 
 }
 
 // A client that tries one password for many names reaches the limit of none.
-void GuessLimits::note_first_refusal(const std::string& peer) {
+void GuessLimits::count_refused_name(const Guesses& before, const std::string& peer) {
   Failures& names = queue_of(peer, "names")->failures;
+  const bool counted = before.refusals > 0 && before.refused >= names.since;
+  if (counted && env_.now() - names.since < kFailuresWithin) return;
   names.add(env_.now());
   if (names.count != kFailuresMax) return;
   env_.log().warn("http", "wrong passwords for many names", Field("address", peer));
-  report("", "wrong passwords for " + std::to_string(kFailuresMax) + " names came from " + peer + " within a minute");
+  report("from " + net::host_key(peer),
+         "wrong passwords for " + std::to_string(kFailuresMax) + " names came from " + peer + " within a minute");
 }
 
 void GuessLimits::report(const std::string& topic, std::string text) {
   std::erase_if(reported_, [this](const auto& each) { return env_.now() - each.second >= kGuessEventsWithin; });
-  if (on_event && reported_.size() < kGuessEventsMax && reported_.emplace(topic, env_.now()).second)
-    on_event(std::move(text));
+  if (!on_event || reported_.size() == kGuessEventsMax || !reported_.emplace(topic, env_.now()).second) return;
+  if (reported_.size() == kGuessEventsMax)
+    text += "; for up to an hour, only the log of this node names further guesses";
+  on_event(std::move(text));
 }
 
 bool GuessLimits::is_noted(const std::string& name, const std::string& peer, const Id& secret) {
@@ -110,7 +115,7 @@ Task<Result<bool>> GuessLimits::check_password(std::string name, std::string pee
   if (right) co_return true;
   note_wrong_secret(name, peer, secret, account);
   Guesses& guesses = entry(name, peer, account);
-  if (guesses.refusals == 0) note_first_refusal(peer);
+  count_refused_name(guesses, peer);
   guesses.refusals = std::min(guesses.refusals + 1, kLastPasswordQueue);
   guesses.refused = env_.now();
   if (!alone) CO_RETURN_IF_ERROR(co_await sleep_for(env_, kRefusalStep - (env_.now() - begun) % kRefusalStep));

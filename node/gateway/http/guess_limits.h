@@ -71,7 +71,7 @@ class GuessLimits {
   std::shared_ptr<Queue> queue_of(const std::string& peer, const std::string& kind);
   Task<Result<bool>> compare_in_turn(std::string name, std::string peer, Id secret, std::function<bool()> compare,
                                      bool dispensable, bool simultaneous);
-  void note_first_refusal(const std::string& peer);
+  void count_refused_name(const Guesses& before, const std::string& peer);
   // One event an hour for each topic.
   void report(const std::string& topic, std::string text);
 

@@ -1,5 +1,7 @@
 #include "node/gateway/http/key_clients.h"
 
+#include <array>
+
 #include "tests/sim/world.h"
 #include "tests/unit/test.h"
 
@@ -68,13 +70,19 @@ Task<Status> guess_for_many_names(Env& env) {
   std::vector<std::string> events;
   limits.on_event = [&events](std::string text) { events.push_back(std::move(text)); };
   const std::function<bool()> wrong = [] { return false; };
-  for (int i = 0; i < 100; ++i) {
-    const std::string name = std::to_string(i / 2);
-    CO_RETURN_IF_ERROR(
-        co_await limits.check_password(name, "a", env.random().id(), GuessLimits::Account::invented, wrong));
-    EXPECT_EQ(events.size(), i < 62 ? 0 : 1);
+  // Two guesses for each name. The first round stays below the limit, and must not hide its names from the second.
+  const std::array<std::pair<std::string, int>, 3> rounds{{{"a", 31}, {"a", 50}, {"b", 50}}};
+  for (const auto& [peer, names] : rounds) {
+    for (int i = 0; i < 2 * names; ++i) {
+      const std::string name = std::to_string(i / 2);
+      CO_RETURN_IF_ERROR(
+          co_await limits.check_password(name, peer, env.random().id(), GuessLimits::Account::invented, wrong));
+      EXPECT_EQ(events.size(), i < 62 ? 0 : 1);
+    }
+    if (names >= 32) EXPECT_EQ(events.at(0), "wrong passwords for 32 names came from " + peer + " within a minute");
+    events.clear();
+    CO_RETURN_IF_ERROR(co_await sleep_for(env, GuessLimits::kFailuresWithin));
   }
-  EXPECT_EQ(events.at(0), "wrong passwords for 32 names came from a within a minute");
   co_return Status();
 }
 
@@ -227,4 +235,5 @@ TEST_CASE("guesses raise an event, but cannot displace other events") {
   EXPECT_EQ(events[0], "32 wrong secrets for ada came from fd00::31 within a minute");
   for (int i = 0; i < 4000; ++i) limits.note_wrong_secret(std::to_string(i % 100), "a", std::nullopt);
   EXPECT_EQ(events.size(), 8);
+  EXPECT(events.back().ends_with("only the log of this node names further guesses"));
 }
