@@ -436,7 +436,8 @@ Status LifecycleManager::report_failures(const net::ReportProblems& report, Inst
     status = Error(error).with_context(path);
     if ((error.is(Code::unauthenticated) || error.is(Code::permission_denied)) && problems.size() < net::kProblemsMax)
       problems.push_back({"the lifecycle rules of " + path + " are not applied: " + std::string(error.message()),
-                          "set them again, or remove them, with a key that has the rights rwm for the bucket"});
+                          "if their author or tenant is disabled, they resume when that is enabled; otherwise set them "
+                          "again, or remove them, with a key that has the rights rwm for the bucket"});
   }
   report(std::move(problems));
   for (const auto& [directory, progressed] : running_)
