@@ -258,6 +258,12 @@ def unfinished_stores(cluster):
         expect(16 << 20 < taken <= 48 << 20, f"unfinished stores take {taken >> 20} MiB under a quota of 16 MiB")
 
 
+def quota_above(cluster):
+    cluster.run("tenant", "create", "roomy", "--quota", "1GiB")
+    cluster.run("quota", "set", "/tenants", "--bytes", "100MiB")
+    until("'tenant show' has what both quotas leave", lambda: cluster.json("tenant", "show", "roomy")["bytes_left"] <= 100 << 20)
+
+
 def files_that_have_left(cluster):
     """Each of three kinds of files alone would use up the space of the tenant, once its quota is lowered."""
     boss, tree = new_tenant(cluster, "mover", "--quota", "1GiB"), "/tenants/mover"
@@ -323,6 +329,7 @@ def space(programs):
         until("files that have left take no space", has_room)
     with Cluster(programs, 1, flags=("--partitions", "4")) as cluster:
         unfinished_stores(cluster)
+        quota_above(cluster)
 
 
 def main(programs):

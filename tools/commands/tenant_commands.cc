@@ -19,6 +19,7 @@ struct TenantView {
   net::AccountReport account;
   net::TenantTraffic traffic;
   net::QuotaReport tree{.bytes_max = node::kUnlimited, .files_max = node::kUnlimited};
+  std::uint64_t bytes_left = node::kUnlimited;  // also under the quotas above its tree
 };
 
 nlohmann::json tenant_json(const TenantView& tenant) {
@@ -30,7 +31,7 @@ nlohmann::json tenant_json(const TenantView& tenant) {
           {"users", tenant.account.memberships.size()},
           {"disabled", tenant.account.disabled},
           {"bytes", tenant.tree.bytes},
-          {"bytes_left", unless(node::kUnlimited, node::headroom_under({tenant.tree}).left.bytes)},
+          {"bytes_left", unless(node::kUnlimited, tenant.bytes_left)},
           {"files", tenant.tree.files},
           {"quota_bytes", unless(node::kUnlimited, tenant.tree.bytes_max)},
           {"quota_files", unless(node::kUnlimited, tenant.tree.files_max)},
@@ -53,8 +54,10 @@ std::string tenant_limits(const TenantView& tenant) {
   return text.empty() ? "none" : text.substr(2);
 }
 
-Task<Status> measure_tenant(remote::Remote& at, net::QuotaReport& tree) {
+Task<Status> measure_tenant(remote::Remote& at, TenantView& tenant) {
+  net::QuotaReport& tree = tenant.tree;
   CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::get_quotas(at.files, tree.path, false, at.timeout));
+  tenant.bytes_left = node::headroom_under(quotas).left.bytes;
   if (!quotas.empty() && quotas.front().path == tree.path) tree = quotas.front();
   if (tree.counted) co_return Status();
   const net::MeasureTreeRequest request{tree.path};
@@ -80,7 +83,7 @@ Task<Result<nlohmann::json>> report_tenants(remote::Remote& at, std::vector<net:
     const std::string& name = accounts[i].name;
     TenantView tenant{accounts[i], reported.traffic[i]};
     tenant.tree.path = node::tenant_root(name);
-    const Status measured = co_await measure_tenant(at, tenant.tree);
+    const Status measured = co_await measure_tenant(at, tenant);
     if (measured.is(Code::not_found)) {
       out.warn(tenant.tree.path + " is missing; 'vortex tenant set " + name + "' creates it");
     } else if (!measured.ok()) {
