@@ -8,6 +8,7 @@ usage: backup_test.py PROGRAMS   (the folder with vortex and vortex-node)
 import glob
 import json
 import os
+import re
 import signal
 import sys
 
@@ -246,6 +247,29 @@ def long_paths(cluster):
     expect(restored == [content, b"small"], "and restored")
 
 
+def deep_tree(cluster):
+    """Nested directories, as any tenant can create them, must not cost a scan for each level above them."""
+    def scans():
+        return int(re.search(rb"\nvortex_records_scans_total (\d+)", cluster.run("metrics"))[1])
+
+    levels, there = "/d" * 400, cluster.file("deep-backup")
+    cluster.run("mkdir", "-p", "/nested" + levels)
+    cluster.run("store", "-", f"/nested{levels}/first", stdin=b"first")
+    before = scans()
+    cluster.run("backup", "create", "/nested", there)
+    taken = scans() - before
+    expect(taken < 400 * 100, f"a backup of 400 levels takes {taken} scans; resolving each path takes 80,000")
+    cluster.run("store", "-", f"/nested{levels}/second", stdin=b"second")
+    cluster.run("backup", "create", "/nested", there)
+    cluster.run("restore", there, "/nested-restored")
+    for name in "first", "second":
+        expect(cluster.run("cat", f"/nested-restored{levels}/{name}") == name.encode(), "the deepest files are restored")
+    with open(cluster.file("nested.key"), "w", encoding="utf-8") as key:
+        key.write(cluster.json("key", "create", "r:/nested")["key"])
+    saved = cluster.json("--key", key.name, "backup", "create", "--no-snapshot", "/nested", cluster.file("limited-backup"))
+    expect(saved["files"] == 2, "a key that may not name directories by their ids saves them, too")
+
+
 def changed_meanwhile(cluster):
     """Files are changed while the backup waits, and a node dies. Only the first files have been read by then."""
     for i in range(300):
@@ -282,6 +306,7 @@ def main(programs):
                 policies(cluster, new)
                 limited_key(cluster)
                 long_paths(new)
+                deep_tree(new)
                 mistakes(new)
                 unreadable_files(new)
             changed_meanwhile(cluster)

@@ -25,6 +25,8 @@ namespace {
 constexpr std::size_t kSavedAtOnce = 64;
 // Limits the size of unchanged entries that wait for a file before them.
 constexpr std::size_t kWaitingBytesMax = 4 * kMiB;
+// A node resolves each level of an address in each request. So every so many levels, addresses begin anew with an id.
+constexpr std::uint32_t kAddressLevelsMax = 16;
 
 // The present indexed settings, by the ids of all directories that the access key may read. The top directory of the
 // backup also gets those that it inherits.
@@ -116,6 +118,7 @@ class TreeSaver {
   Task<Status> pass(Previous what, std::uint32_t depth, std::string name);
   Task<void> find_and_save(Slot& slot);
   Task<Status> add_entries(std::string address, Id directory, std::uint32_t depth, UsualCopies usual);
+  Task<void> shorten(std::string& address, Id directory);
   Task<void> save(Slot& slot);
   Task<Status> write_first();
   // Fails unless the backup can continue without this file or directory.
@@ -134,6 +137,7 @@ class TreeSaver {
   std::deque<std::unique_ptr<Slot>> slots_;
   std::string path_;  // of the entry that is being added, below the top directory
   std::size_t waiting_bytes_ = 0;
+  bool may_use_ids_ = true;  // until they are refused, as to a key that cannot read "/"
   TaskGroup tasks_;
 };
 
@@ -219,8 +223,16 @@ Task<Status> TreeSaver::add(std::string address, std::uint32_t depth, node::List
   if (type != node::FileType::directory) co_return Status();
   if (inode.policy) usual.take(node::DirectorySettings::of(*inode.policy));
   if (inode.settings) usual.take(*inode.settings);
+  if (depth > 0 && depth % kAddressLevelsMax == 0 && may_use_ids_) co_await shorten(address, id);
   if (changed) co_return co_await merge_entries(std::move(address), id, depth + 1, usual, *changed);
   co_return co_await add_entries(std::move(address), id, depth + 1, usual);
+}
+
+Task<void> TreeSaver::shorten(std::string& address, Id directory) {
+  std::string by_id = node::address_by_id(address, directory);
+  const auto found = co_await from_.names.stat(by_id, false, from_.timeout);
+  if (found.ok() && found->id == directory) address = std::move(by_id);
+  if (found.is(Code::invalid_path)) may_use_ids_ = false;
 }
 
 Task<Status> TreeSaver::add_entries(std::string address, Id directory, std::uint32_t depth, UsualCopies usual) {

@@ -13,6 +13,8 @@ namespace vnetfs::node {
 // "/".
 inline constexpr std::string_view kDirectoryIdPrefix("/\0", 2);
 
+// Another address of the directory with this address and id, in the same snapshot. It must not be the top of that.
+std::string address_by_id(const std::string& directory, const Id& id);
 // The address of a name in the directory with this address and id: the two joined, unless that is too long.
 std::string address_below(const std::string& directory, const Id& id, const std::string& name);
 
