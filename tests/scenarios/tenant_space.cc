@@ -50,6 +50,7 @@ class SpaceAttacks {
     Task<Status> (SpaceAttacks::*step)(std::string path);
     std::uint64_t bytes;   // that a step occupies at least
     bool history = false;  // cleaning up does not return the space
+    bool has_small_steps() const { return bytes < 4 * kKiB; }
   };
   static const Route kRoutes[15][2];
 
@@ -426,7 +427,7 @@ class SpaceAttacks {
     Status last;
     std::uint64_t most = 0;
     // Small steps would take long to reach the limit.
-    for (int i = 0; route.bytes < 4 * kKiB && i < 50; ++i)
+    for (int i = 0; route.has_small_steps() && i < 50; ++i)
       CO_RETURN_IF_ERROR(co_await trashed_inline(directory() + "/filler"));
     for (steps_ = 0; last.ok() && steps_ * route.bytes < kAttempted; ++steps_) {
       std::string path = directory() + "/" + std::to_string(steps_);
@@ -467,6 +468,20 @@ class SpaceAttacks {
     co_return co_await sleep_for(client_.env, std::max<Duration>(seconds(60), abandoned_at_ - client_.env.now()));
   }
 
+  Task<Result<std::uint64_t>> room() {
+    CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::get_quotas(client_.files, kRoot, false, kTimeout));
+    co_return quotas.at(0).tenant_room.value_or(kLimit);
+  }
+  // Thousands of requests have left records, which count until they expire.
+  Task<Status> await_room(std::uint64_t wanted) {
+    for (const Instant until = client_.env.now() + 2 * node::kOperationsKept; client_.env.now() < until;) {
+      CO_ASSIGN_OR_RETURN(const std::uint64_t left, co_await room());
+      if (left + 64 * kKiB >= wanted) co_return Status();
+      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(60)));
+    }
+    co_return Error(Code::failed, "their space has not returned");
+  }
+
   Task<Status> work_honestly() {
     constexpr std::size_t kAtOnce = 100;
     const node::Attributes usual;
@@ -501,8 +516,13 @@ class SpaceAttacks {
         CO_RETURN_IF_ERROR(co_await clean_up());
       }
       CO_RETURN_IF_ERROR(co_await client_.names.make_directory(directory(), false, usual, kTimeout));
+      Result<std::uint64_t> before = kLimit;
+      const bool leaves_records = route.has_small_steps() && !route.history;
+      if (leaves_records) before = co_await room();
+      CO_RETURN_IF_ERROR(before);
       Status done = co_await attack(route);
       if (done.ok()) done = co_await clean_up();
+      if (done.ok() && leaves_records) done = co_await await_room(*before);
       if (!done.ok()) co_return std::move(done).error().with_context(route.name);
       if (route.history) co_return Status();
     }

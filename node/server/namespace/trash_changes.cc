@@ -238,13 +238,13 @@ Task<Status> TrashChanges::purge(const dht::Record& trashed) {
 }
 
 Task<Result<std::size_t>> TrashChanges::purge_all(Tree& tree, const ChangeTarget& above, std::vector<dht::Record> batch,
-                                                  Duration timeout) {
+                                                  std::size_t recorded_items, Duration timeout) {
   const Change change;
   TreeTransaction tx(tree, timeout);
   while (!batch.empty()) {
     NamespacePlan plan(above);
     plan.manages("empty the trash");
-    if (!above.caller.key.empty()) note_administration(plan, above, "trash empty").event.with("items", batch.size());
+    if (recorded_items > 0) note_administration(plan, above, "trash empty").event.with("items", recorded_items);
     TrashChanges changes(tx, plan);
     for (const dht::Record& trashed : batch) CO_RETURN_IF_ERROR(co_await changes.purge(trashed));
     auto outcome = co_await tx.commit(plan, change);
@@ -287,9 +287,12 @@ Task<Result<std::size_t>> Tree::purge(ChangeTarget above, std::vector<dht::Recor
     batches.back().push_back(std::move(each));
   }
   std::ranges::move(alone, std::back_inserter(batches));
+  // Events stay for ever, and count for the space of a tenant. So the first commit has one for all batches.
   std::size_t purged = 0;
   for (std::vector<dht::Record>& batch : batches) {
-    CO_ASSIGN_OR_RETURN(std::size_t count, co_await TrashChanges::purge_all(*this, above, std::move(batch), timeout));
+    const std::size_t recorded_items = purged == 0 && !above.caller.key.empty() ? trashed.size() : 0;
+    CO_ASSIGN_OR_RETURN(std::size_t count,
+                        co_await TrashChanges::purge_all(*this, above, std::move(batch), recorded_items, timeout));
     purged += count;
   }
   co_return purged;

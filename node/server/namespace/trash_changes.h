@@ -32,8 +32,9 @@ class TrashChanges {
                               const ChangeTarget& at, const Inheritance& inherited);
   Task<Status> purge(const dht::Record& trashed);
   // Purges them in one batch. Returns how many were still there.
+  // Unless `recorded_items` is 0, the commit has an event for the ledger with that number.
   static Task<Result<std::size_t>> purge_all(Tree& tree, const ChangeTarget& above, std::vector<dht::Record> batch,
-                                             Duration timeout);
+                                             std::size_t recorded_items, Duration timeout);
 
  private:
   bool keep(const EntryLocation& from, TrashRecord record, const Id& file, std::uint64_t size,
