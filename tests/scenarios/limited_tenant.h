@@ -48,4 +48,19 @@ inline void run_until_done(Run& run, const ClusterPlan& plan, SpaceProgress& pro
   run.expect(done.ok(), kind, done.ok() ? "" : done.error().to_string());
 }
 
+inline Task<Result<std::uint64_t>> tenant_room(FullClient& client, std::string root) {
+  CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::get_quotas(client.files, std::move(root), false, seconds(90)));
+  co_return quotas.at(0).tenant_room.value_or(node::kUnlimited);
+}
+
+// Thousands of requests have left records, which count until they expire. Then about `wanted` must be free.
+inline Task<Status> await_tenant_room(FullClient& client, std::string root, std::uint64_t wanted) {
+  for (const Instant until = client.env.now() + 2 * node::kOperationsKept; client.env.now() < until;) {
+    CO_ASSIGN_OR_RETURN(const std::uint64_t left, co_await tenant_room(client, root));
+    if (left >= wanted || wanted - left <= 64 * kKiB) co_return Status();
+    CO_RETURN_IF_ERROR(co_await sleep_for(client.env, seconds(60)));
+  }
+  co_return Error(Code::failed, "their space has not returned");
+}
+
 }  // namespace vnetfs::sim

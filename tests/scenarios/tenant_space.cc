@@ -468,20 +468,6 @@ class SpaceAttacks {
     co_return co_await sleep_for(client_.env, std::max<Duration>(seconds(60), abandoned_at_ - client_.env.now()));
   }
 
-  Task<Result<std::uint64_t>> room() {
-    CO_ASSIGN_OR_RETURN(const auto quotas, co_await node::get_quotas(client_.files, kRoot, false, kTimeout));
-    co_return quotas.at(0).tenant_room.value_or(kLimit);
-  }
-  // Thousands of requests have left records, which count until they expire.
-  Task<Status> await_room(std::uint64_t wanted) {
-    for (const Instant until = client_.env.now() + 2 * node::kOperationsKept; client_.env.now() < until;) {
-      CO_ASSIGN_OR_RETURN(const std::uint64_t left, co_await room());
-      if (left + 64 * kKiB >= wanted) co_return Status();
-      CO_RETURN_IF_ERROR(co_await sleep_for(client_.env, seconds(60)));
-    }
-    co_return Error(Code::failed, "their space has not returned");
-  }
-
   Task<Status> work_honestly() {
     constexpr std::size_t kAtOnce = 100;
     const node::Attributes usual;
@@ -518,11 +504,11 @@ class SpaceAttacks {
       CO_RETURN_IF_ERROR(co_await client_.names.make_directory(directory(), false, usual, kTimeout));
       Result<std::uint64_t> before = kLimit;
       const bool leaves_records = route.has_small_steps() && !route.history;
-      if (leaves_records) before = co_await room();
+      if (leaves_records) before = co_await tenant_room(client_, kRoot);
       CO_RETURN_IF_ERROR(before);
       Status done = co_await attack(route);
       if (done.ok()) done = co_await clean_up();
-      if (done.ok() && leaves_records) done = co_await await_room(*before);
+      if (done.ok() && leaves_records) done = co_await await_tenant_room(client_, kRoot, *before);
       if (!done.ok()) co_return std::move(done).error().with_context(route.name);
       if (route.history) co_return Status();
     }
