@@ -93,6 +93,13 @@ std::unique_ptr<RecordCursor> RecordTree::scan(const Id& partition_key, ByteView
   return std::make_unique<RecordCursor>(view_, RecordRange::of(partition_key, from, end), CursorOptions{.gaps = gaps_});
 }
 
+void RecordTree::scan(std::unique_ptr<RecordCursor>& cursor, const Id& partition_key, ByteView from,
+                      ByteView end) const {
+  if (!cursor) cursor = scan(partition_key, from, end);
+  cursor->replace_view(view_, gaps_);
+  cursor->seek(partition_key, from, end);
+}
+
 const PackedRecord* RecordTree::find(const KeyView& key) const {
   CHECK(view_.tables->empty());
   return RecordLookup(view_, key).record().get();

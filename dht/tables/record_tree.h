@@ -42,6 +42,8 @@ class RecordTree {
   const RecordView& view() const { return view_; }
   // The present records with this partition key and a name in [from, end).
   std::unique_ptr<RecordCursor> scan(const Id& partition_key, ByteView from, ByteView end) const;
+  // The same with a cursor that is used again. It may be null, or be from scan() of any tree. `end` is not empty.
+  void scan(std::unique_ptr<RecordCursor>& cursor, const Id& partition_key, ByteView from, ByteView end) const;
   // For a tree without tables.
   const PackedRecord* find(const KeyView& key) const;
   void visit(const KeyView& from, const std::function<bool(const PackedRecord&)>& f) const;

@@ -11,13 +11,16 @@ namespace {
 
 constexpr std::size_t kGapSkippedMin = 32;
 
-ByteVector sort_key_in(Section section, const Id& partition_key, ByteView name) {
-  return to_vector(SortKey(section, partition_key, name).view());
+ByteView assign_key(ByteVector& into, Section section, const Id& partition_key, ByteView name) {
+  const SortKey key(section, partition_key, name);
+  into.assign(key.view().begin(), key.view().end());
+  return into;
 }
 
-// Above all keys of the partition key in this section, whose names begin with a lower byte than 0xff or are shorter.
-ByteVector end_in(Section section, const Id& partition_key) {
-  return sort_key_in(section, partition_key, ByteVector(section + 1 < kSections ? 1 : kRecordNameMax + 1, 0xff));
+// Above all names in this section, which begin with a lower byte than 0xff or are shorter.
+ByteView end_of_names(Section section) {
+  static const ByteVector kHighest(kRecordNameMax + 1, 0xff);
+  return ByteView(kHighest).first(section + 1 < kSections ? 1 : kHighest.size());
 }
 
 }  // namespace
@@ -64,8 +67,11 @@ Task<Result<PackedRecordPtr>> read_record(RecordView view, Key key) {
 }
 
 RecordRange RecordRange::of(const Id& partition_key, ByteView from, ByteView end) {
-  return {sort_key_in(section_of(from), partition_key, from),
-          end.empty() ? end_in(kSections - 1, partition_key) : sort_key_in(section_of(end), partition_key, end), true};
+  RecordRange range{.one_partition_key = true};
+  if (end.empty()) end = end_of_names(kSections - 1);
+  assign_key(range.from, section_of(from), partition_key, from);
+  assign_key(range.end, section_of(end), partition_key, end);
+  return range;
 }
 
 RecordRange RecordRange::between(const KeyView& from, const std::optional<Key>& end) {
@@ -75,10 +81,15 @@ RecordRange RecordRange::between(const KeyView& from, const std::optional<Key>& 
 // A buffer or a table.
 class RecordCursor::Source {
  public:
-  Source(const RecordMap& buffer, const SortKeyRange& range)
-      : end_(range.end), cursor_(std::in_place_type<RecordMap::Cursor>, buffer, range.from) {}
-  Source(const Table& table, const SortKeyRange& range, Caching caching)
-      : cursor_(std::in_place_type<TableCursor>, table, range, caching) {}
+  Source() {}
+  void open(const RecordMap& buffer, const SortKeyRange& range) {
+    end_ = range.end;
+    cursor_.emplace<RecordMap::Cursor>(buffer, range.from);
+  }
+  void open(const Table& table, const SortKeyRange& range, Caching caching) {
+    cursor_.emplace<TableCursor>(table, range, caching);
+  }
+  void close() { cursor_.emplace<std::monostate>(); }
 
   TableCursor* table() { return std::get_if<TableCursor>(&cursor_); }
   // Null for a table.
@@ -94,8 +105,8 @@ class RecordCursor::Source {
   RecordVersion current;
 
  private:
-  const ByteView end_;
-  std::variant<RecordMap::Cursor, TableCursor> cursor_;
+  ByteView end_;
+  std::variant<std::monostate, RecordMap::Cursor, TableCursor> cursor_;
 };
 
 RecordCursor::RecordCursor(RecordView view, RecordRange range, CursorOptions options)
@@ -107,6 +118,37 @@ RecordCursor::RecordCursor(RecordView view, RecordRange range, CursorOptions opt
 
 RecordCursor::~RecordCursor() = default;
 
+void RecordCursor::seek(const Id& partition_key, ByteView from, ByteView end) {
+  CHECK(!end.empty());
+  close_sources();
+  assign_key(whole_.from, section_of(from), partition_key, from);
+  assign_key(whole_.end, section_of(end), partition_key, end);
+  whole_.one_partition_key = true;
+  next_section_ = whole_.from.front();
+  empty_from_ = ByteView();
+  key_.assign(0, ByteView());
+  at_record_ = false;
+  steps_ = 0;
+}
+
+void RecordCursor::replace_view(const RecordView& view, const std::shared_ptr<Gaps>& gaps) {
+  close_sources();
+  view_ = view;
+  options_.gaps = gaps;
+  gaps_changes_ = gaps ? gaps->changes() : 0;
+}
+
+RecordCursor::Source& RecordCursor::add_source() {
+  if (open_sources_ == sources_.size()) sources_.push_back(std::make_unique<Source>());
+  return *waiting_.emplace_back(sources_[open_sources_++].get());
+}
+
+void RecordCursor::close_sources() {
+  active_.clear();
+  waiting_.clear();
+  while (open_sources_ > 0) sources_[--open_sources_]->close();
+}
+
 void RecordCursor::note_gap() {
   if (empty_from_.empty() || skipped_ - skipped_before_ < kGapSkippedMin || !has_gaps()) return;
   options_.gaps->add(empty_from_, key_.view());
@@ -117,15 +159,15 @@ bool RecordCursor::open_next_section() {
   note_gap();
   empty_from_ = ByteView();
   if (next_section_ >= kSections || next_section_ > whole_.end.front()) return false;
-  sources_.clear();
+  close_sources();
   range_ = {whole_.from, whole_.end};
   const Section section =
       std::exchange(next_section_, whole_.one_partition_key ? Section(next_section_ + 1) : kSections);
   if (whole_.one_partition_key) {
     const Id& partition_key = key_in(whole_.from).partition_key;
-    const ByteVector first_name = first_key_of(section).name;
-    if (section != whole_.from.front()) range_.from = from_ = sort_key_in(section, partition_key, first_name);
-    if (section != whole_.end.front()) range_.end = end_ = end_in(section, partition_key);
+    const std::array first_name{static_cast<std::uint8_t>(section << 4)};
+    if (section != whole_.from.front()) range_.from = assign_key(from_, section, partition_key, first_name);
+    if (section != whole_.end.front()) range_.end = assign_key(end_, section, partition_key, end_of_names(section));
     range_.hash = xxh3(range_.from.first(kKeyPrefixBytes));
   }
   if (has_gaps()) {
@@ -136,11 +178,10 @@ bool RecordCursor::open_next_section() {
   }
   if (compare_bytes(range_.from, range_.end) >= 0) return true;
   for (const RecordMap& buffer : view_.buffers)
-    if (buffer.size() > 0) sources_.push_back(std::make_unique<Source>(buffer, range_));
+    if (buffer.size() > 0) add_source().open(buffer, range_);
   for (const TablePtr& table : *view_.tables)
     if (table->info().newest > options_.after && range_.may_be_in(*table))
-      sources_.push_back(std::make_unique<Source>(*table, range_, options_.caching));
-  for (const auto& source : sources_) waiting_.push_back(source.get());
+      add_source().open(*table, range_, options_.caching);
   return true;
 }
 

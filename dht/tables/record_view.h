@@ -84,6 +84,11 @@ class RecordCursor {
   ~RecordCursor();
   RecordCursor(const RecordCursor&) = delete;
 
+  // Begins again, with a range as in RecordRange::of() whose `end` is not empty. This needs no new memory.
+  void seek(const Id& partition_key, ByteView from, ByteView end);
+  // Makes the next seek() read these records.
+  void replace_view(const RecordView& view, const std::shared_ptr<Gaps>& gaps);
+
   // Also false from time to time, so that fetch() lets other tasks run.
   bool ready();
   Task<Status> fetch(Env& env);
@@ -105,6 +110,8 @@ class RecordCursor {
   class Source;
   bool find_record();
   bool open_next_section();
+  Source& add_source();
+  void close_sources();
   bool has_gaps() const { return options_.gaps && options_.gaps->changes() == gaps_changes_; }
   void note_gap();
   void insert(Source& source);
@@ -112,10 +119,10 @@ class RecordCursor {
   bool examine();
   void advance();
 
-  const RecordView view_;
-  const RecordRange whole_;
-  const CursorOptions options_;
-  const std::uint64_t gaps_changes_;
+  RecordView view_;
+  RecordRange whole_;
+  CursorOptions options_;
+  std::uint64_t gaps_changes_;
   Section next_section_;
   ByteVector from_, behind_gap_, end_;
   // While nothing was returned from the section: where it begins, and skipped_ at that time.
@@ -123,6 +130,7 @@ class RecordCursor {
   std::size_t skipped_before_ = 0;
   SortKeyRange range_;  // that the sources read
   std::vector<std::unique_ptr<Source>> sources_;
+  std::size_t open_sources_ = 0;  // the others are kept for later sections
   std::vector<Source*> active_;   // ready and not done; the one with the first version is last
   std::vector<Source*> waiting_;  // not known to be ready
   Version version_ = 0;           // examined last, with key_
