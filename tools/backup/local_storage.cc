@@ -148,7 +148,7 @@ class LocalStorage final : public Storage {
 
   // This also makes sure that no directory is a link to another place, where files would be written or removed.
   Status make_directories() override {
-    for (const char* name : {"backups", "incoming", "objects"}) RETURN_IF_ERROR(make_local_directory(path(name)));
+    for (const char* name : {"backups", kStagedDirectory, "objects"}) RETURN_IF_ERROR(make_local_directory(path(name)));
     for (unsigned group = 0; group < kGroups; ++group)
       RETURN_IF_ERROR(make_local_directory(path(group_directory(group))));
     return Status();
@@ -191,7 +191,7 @@ class LocalStorage final : public Storage {
     return Status();
   }
 
-  std::string staged_path(const Id& name) const { return path("incoming/" + name.hex()); }
+  std::string staged_path(const Id& name) const { return path(kStagedDirectory) + "/" + name.hex(); }
 
   std::optional<remote::Descriptor> lock_, settings_file_;  // both are locked
   bool removes_ = false;

@@ -115,13 +115,13 @@ Result<std::uint64_t> Repository::stage(const Id& name, ObjectKind kind, ByteVie
 Status Repository::adopt_staged() const {
   std::vector<Id> complete;
   auto take = [this, &complete](const std::string& file_name) {
-    const std::string staged = "incoming/" + file_name;
+    const std::string staged = std::string(kStagedDirectory) + "/" + file_name;
     const std::optional<Id> name = object_name_in(file_name);
     if (!name || !read_file(staged, *name, kObjectBytesMax).ok()) return storage_->remove(staged);
     complete.push_back(*name);
     return Status();
   };
-  RETURN_IF_ERROR(storage_->list("incoming", take));
+  RETURN_IF_ERROR(storage_->list(kStagedDirectory, take));
   return publish(complete);
 }
 

@@ -33,19 +33,10 @@ class S3Storage final : public Storage {
   }
 
   Status open(Use use, const MakeSettings& settings) override {
-    ASSIGN_OR_RETURN(bool initialized, has_settings());
+    ASSIGN_OR_RETURN(const bool initialized, has_settings());
     if (!initialized && use != Use::add) return has_no_settings();
     RETURN_IF_ERROR(call<void>([&] { return lock_->acquire(use); }));
-    if (initialized) return Status();
-    // Another command may have been faster.
-    ASSIGN_OR_RETURN(initialized, has_settings());
-    if (initialized) return Status();
-    auto ours = [this](const s3_client::ListedObject& file) {
-      return file.key.empty() || file.key.starts_with(S3Lock::kPrefix) ? Status() : has_other_files();
-    };
-    RETURN_IF_ERROR(visit_keys("", ours));
-    ASSIGN_OR_RETURN(const ByteVector bytes, settings());
-    return write_durably(kSettingsName, bytes);
+    return initialized ? Status() : initialize(settings);
   }
 
   std::size_t parallelism() const override { return cli::kS3RequestsAtOnce; }
@@ -61,6 +52,7 @@ class S3Storage final : public Storage {
   }
 
   Status list(const std::string& folder, const VisitName& visit) override {
+    if (folder == kStagedDirectory) return Status();  // stage() gives objects their names at once
     return visit_keys(folder + "/",
                       [&](const s3_client::ListedObject& file) { return visit(file.key.substr(folder.size() + 1)); });
   }
@@ -113,6 +105,23 @@ class S3Storage final : public Storage {
       if (complete) sizes[name] = size;
     }
   };
+
+  Status initialize(const MakeSettings& settings) {
+    auto ours = [this](const s3_client::ListedObject& file) {
+      return file.key.empty() || file.key.starts_with(S3Lock::kPrefix) ? Status() : has_other_files();
+    };
+    const Status empty = visit_keys("", ours);
+    if (empty.is(Code::not_empty)) {
+      // Another command may have been faster.
+      ASSIGN_OR_RETURN(const bool initialized, has_settings());
+      if (initialized) return Status();
+    }
+    RETURN_IF_ERROR(empty);
+    // No other command can add objects while this one has the lock.
+    for (Group& group : groups_) group.listed = true;
+    ASSIGN_OR_RETURN(const ByteVector bytes, settings());
+    return write_durably(kSettingsName, bytes);
+  }
 
   static std::optional<Id> object_in(const std::string& file) {
     const std::optional<Id> name = Id::from_hex(file.substr(file.rfind('/') + 1));

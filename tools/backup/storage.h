@@ -14,6 +14,8 @@
 namespace vnetfs::backup {
 
 inline constexpr const char* kSettingsName = "format";
+// Has the objects that are staged, but not published.
+inline constexpr const char* kStagedDirectory = "incoming";
 
 // Names of files are relative, such as "backups/1". All calls block, and several threads may make them at once.
 class Storage {
