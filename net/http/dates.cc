@@ -1,6 +1,7 @@
 #include "net/http/dates.h"
 
 #include <array>
+#include <chrono>
 #include <cstdio>
 #include <ctime>
 
@@ -8,7 +9,7 @@ namespace vnetfs::http {
 
 namespace {
 
-constexpr std::int64_t kSecond = 1'000'000'000, kMillisecond = 1'000'000;
+constexpr std::int64_t kSecond = 1'000'000'000;
 
 std::string formatted(std::int64_t ns, const char* format) {
   const std::time_t time = ns / kSecond;
@@ -30,9 +31,24 @@ std::optional<std::int64_t> parsed(std::string_view text, const char* format) {
 
 std::string http_date(std::int64_t ns) { return formatted(ns, "%a, %d %b %Y %H:%M:%S GMT"); }
 
+// Listings have one for each key, for which strftime() is too slow.
 std::string iso_date(std::int64_t ns) {
-  std::string milliseconds = std::to_string(1000 + ns % kSecond / kMillisecond).substr(1);
-  return formatted(ns, "%Y-%m-%dT%H:%M:%S.") + milliseconds + "Z";
+  using std::chrono::days, std::chrono::floor;
+  const auto time = floor<std::chrono::milliseconds>(std::chrono::sys_days() + std::chrono::nanoseconds(ns));
+  const std::chrono::year_month_day date(floor<days>(time));
+  const std::chrono::hh_mm_ss of_day(time - floor<days>(time));
+  std::string text = "0000-00-00T00:00:00.000Z";
+  auto write_before = [&text](std::size_t end, std::int64_t number) {
+    for (; number > 0; number /= 10) text[--end] = static_cast<char>('0' + number % 10);
+  };
+  write_before(4, int(date.year()));
+  write_before(7, unsigned(date.month()));
+  write_before(10, unsigned(date.day()));
+  write_before(13, of_day.hours().count());
+  write_before(16, of_day.minutes().count());
+  write_before(19, of_day.seconds().count());
+  write_before(23, of_day.subseconds().count());
+  return text;
 }
 
 std::string basic_date(std::int64_t ns) { return formatted(ns, "%Y%m%dT%H%M%SZ"); }

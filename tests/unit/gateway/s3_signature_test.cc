@@ -151,6 +151,9 @@ TEST_CASE("dates are written and read in the formats of HTTP and S3") {
   constexpr std::int64_t kNs = kExampleTime * 1'000'000'000 + 5'000'000;
   EXPECT_EQ(http_date(kNs), "Fri, 24 May 2013 00:00:00 GMT");
   EXPECT_EQ(iso_date(kNs), "2013-05-24T00:00:00.005Z");
+  EXPECT_EQ(iso_date(-1), "1969-12-31T23:59:59.999Z");
+  EXPECT_EQ(iso_date(INT64_MAX), "2262-04-11T23:47:16.854Z");
+  EXPECT_EQ(iso_date(INT64_MIN), "1677-09-21T00:12:43.145Z");
   EXPECT((parse_http_date(http_date(kNs)) == kExampleTime));
   EXPECT((parse_basic_date("20130524T000000Z") == kExampleTime));
   EXPECT(!parse_http_date("yesterday").has_value());
