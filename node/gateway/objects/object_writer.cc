@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "node/model/schema/content_attributes.h"
+
 namespace vnetfs::gateway {
 
 namespace {
@@ -118,7 +120,9 @@ Task<Result<node::Inode>> ObjectWriter::commit_with(std::string path, node::Chan
 
 Task<Result<node::Inode>> ObjectWriter::store_small(std::string path, ByteVector content, node::Attributes attributes,
                                                     node::Change change) {
-  label(attributes, chunker::etag_of_inline(content));
+  // The node hashes the content anyway. Only attributes that describe it need the result here.
+  const bool described = std::ranges::any_of(attributes.xattrs, node::describes_content);
+  label(attributes, described ? chunker::etag_of_inline(content) : chunker::Etag());
   Send send = [this, &content, &attributes](const std::string& to, const node::Change& conditions) {
     return files_.store_small(to, content, attributes, conditions);
   };
